@@ -3,6 +3,7 @@
 from collections.abc import Mapping
 
 from gitops_rollout.api.values import Json, Object, at, mapping, text
+from gitops_rollout.kinds.written import without
 
 _SYNC = "argocd.argoproj.io/sync-options"
 PROTECTED: Mapping[str, str] = {
@@ -17,10 +18,20 @@ KEPT = frozenset({"PersistentVolumeClaim", "Namespace", "CustomResourceDefinitio
 
 def protected(value: Object) -> Object:
     """Put the protection on; other options that people gave to Argo CD stay."""
+    return annotated(value, {**PROTECTED, _SYNC: ",".join([*_other_options(value), PROTECTED[_SYNC]])})
+
+
+def unprotected(value: Object) -> Object:
+    """Take the protection off; other options that people gave to Argo CD stay."""
+    metadata, others = mapping(value.get("metadata")), ",".join(_other_options(value))
+    kept = without(mapping(metadata.get("annotations")), tuple(PROTECTED))
+    return {**value, "metadata": {**metadata, "annotations": {**kept, _SYNC: others} if others else kept}}
+
+
+def _other_options(value: Object) -> list[str]:
     written = text(at(value, "metadata", "annotations", _SYNC))
     options = [option.strip() for option in written.split(",") if option.strip()]
-    kept = [option for option in options if not option.startswith(("Prune=", "Delete="))]
-    return annotated(value, {**PROTECTED, _SYNC: ",".join([*kept, PROTECTED[_SYNC]])})
+    return [option for option in options if not option.startswith(("Prune=", "Delete="))]
 
 
 def is_protected(value: Object) -> bool:

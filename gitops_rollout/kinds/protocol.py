@@ -95,6 +95,8 @@ class ParallelObjects(Grouped, Protocol):
         """Read the replicas that a published object asks for, as far as they can be read."""
         ...
 
+    def emptied(self, published: Object) -> Object: ...  # with no replicas, as far as they are ours to write
+
     def foreign(self, text: Object, controls: Object) -> frozenset[str]:
         """Name the components whose replicas the cluster owns: they are born once and never written."""
         ...

@@ -207,6 +207,8 @@ class Facts:
         replicas: list[Replica] = []
         for published, live in objects:
             name = text(at(published, "metadata", "name"))
+            if name in self.state.orphans:
+                continue
             pods = self.seen.pods.get(name, Unseen(f"nobody looked for the pods of {name}"))
             if isinstance(live, Unseen):
                 return live

@@ -1,11 +1,13 @@
 """The versions of one workload's folder along the first-parent line of the output branch."""
 
+import re
 from collections.abc import Iterator
 from dataclasses import dataclass
 
-from gitops_rollout.api.values import Object, mapping
+from gitops_rollout.api.values import Object, at, mapping, sequence, text
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.documents.lone import lone
+from gitops_rollout.kinds.protection import is_protected
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.output.obstacles import obstacle
 from gitops_rollout.ports import Entry, Repository
@@ -81,6 +83,20 @@ class Place:
             found = _object(self.repository.blob(entry.oid)) if entry.path.startswith(stem) else None
             if found is not None and found.get("kind") == self.key.kind:
                 yield found
+
+    def protected(self, commit: str) -> dict[str, Object]:
+        """Give by name the objects of this kind that a commit lists as ours, with their protection on."""
+        listing = self.repository.read(commit, f"{self.folder}/capacity/kustomization.yaml")
+        listed = {f"capacity/{text(one)}" for one in sequence(at(lone(listing or b""), "resources"))}
+        named = (
+            (text(at(one, "metadata", "name")), one) for one in self.objects(commit) if is_protected(one)
+        )
+        return {
+            name: one
+            for name, one in named
+            if re.fullmatch(rf"(r[0-9a-f]{{10}}-)?{re.escape(self.key.name)}", name)
+            and workload_path(self.kind, self.key, name) in listed
+        }
 
     def versions(self, head: str) -> Iterator["Version"]:
         """Give the versions of the folder, newest first."""

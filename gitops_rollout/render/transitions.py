@@ -56,6 +56,7 @@ def _quiet(head: Head, after: State) -> str:
         (None not in (before.workload.uid, after.workload.uid) and before.workload != after.workload, _AGAIN),
         (before.published.step != after.published.step, f"step {after.published.step}"),
         (before.stables != after.stables, "remember what was stable"),
+        (before.orphans != after.orphans, f"retire {', '.join(after.orphans or before.orphans)}"),
         (bool(head.restored), "restore its record"),
         (
             merged is None and approved is not None,

@@ -45,14 +45,12 @@ def render_gate(folder: Folder, state: State, base: Fence, history: History, gat
 def inventory(key: WorkloadKey, history: History, state: State) -> tuple[str, ...]:
     """Name everything that is ours, as kind/name."""
     names = [f"ControllerRevision/{name}" for name in (*(one.name(key) for one in history), *history.damaged)]
-    objects = [f"{key.kind}/{graph.name}" for graph in _published(key, state)]
+    objects = [f"{key.kind}/{name}" for name in _names(key, state)]
     return tuple(sorted([*names, *objects, *traffic_items(key, state)]))
 
 
-def _published(key: WorkloadKey, state: State) -> list[Graph]:
-    """Give the objects that are published: one under the workload's name, or one for each revision."""
-    graphs = [one for one in state.graphs if one.stage != "named"]
-    return graphs or [Graph(key.name, state.stable, released=state.released)]
+def _names(key: WorkloadKey, state: State) -> list[str]:
+    return sorted({*(graph.name for graph in state.objects(key.name)), *state.orphans})
 
 
 def workload_path(kind: Kind, key: WorkloadKey, name: str) -> str:
@@ -76,7 +74,7 @@ def paths(kind: Kind, key: WorkloadKey, state: State) -> tuple[str, ...]:
     return (
         "rollout.yaml",
         "capacity/kustomization.yaml",
-        *(workload_path(kind, key, graph.name) for graph in _published(key, state)),
+        *(workload_path(kind, key, name) for name in _names(key, state)),
         *(f"capacity/revisions/{name}.yaml" for name in revisions),
         *traffic_paths(state),
         *render_policy(state),
@@ -100,7 +98,10 @@ def _workload(folder: Folder, state: State, history: History, seq: int) -> dict[
     """Give the files of the workload's objects."""
     stays = state.withdraw is None or state.withdraw.stage == "delete"
     files = {}
-    for graph in _published(folder.key, state):
+    for name, orphan in state.orphans.items():
+        path = workload_path(folder.kind, folder.key, name)
+        files[path] = live_file(orphan, folder.numbered(path), seq, protect=False)
+    for graph in state.objects(folder.key.name):
         path = workload_path(folder.kind, folder.key, graph.name)
         value = _object(folder, state, history, graph)
         if value is None:

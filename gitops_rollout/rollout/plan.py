@@ -17,6 +17,7 @@ from gitops_rollout.rollout.phases.blocked import go_down
 from gitops_rollout.rollout.phases.by_hand import follow_edits
 from gitops_rollout.rollout.phases.follow import follow_presence
 from gitops_rollout.rollout.phases.merges import read_merges
+from gitops_rollout.rollout.phases.orphans import retire_orphans
 from gitops_rollout.rollout.phases.settle import hold, under_policy
 from gitops_rollout.rollout.phases.source import follow_source
 from gitops_rollout.rollout.phases.spelling import Spelling, spelling
@@ -33,6 +34,7 @@ PHASES: tuple[Phase, ...] = (
     orders.follow_order,  # what they ordered by command
     follow_presence,  # whether the source still has the workload
     follow_source,  # which policy, revision and replicas it wants: requests and pods move here
+    retire_orphans,  # what the branch has shown that none of this publishes
     proofs.follow_proofs,  # what a cluster shows to be so
     notes.explain,  # why something stays where it is
 )

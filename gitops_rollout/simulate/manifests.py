@@ -9,7 +9,6 @@ from gitops_rollout.api.values import Json, Object, at, mapping, natural, sequen
 from gitops_rollout.documents.lone import lone
 from gitops_rollout.kinds.protection import PROTECTED
 from gitops_rollout.revision.record import OURS
-from gitops_rollout.rollout.routers.fence import BODY
 
 Name: TypeAlias = tuple[str, str]
 """Kind and name: everything of one workload stands in one namespace, but for grants."""
@@ -67,9 +66,6 @@ class Manifest:
 ARGO, FLUX = PROTECTED
 
 
-_NO_OBJECTS = ("/kustomization.yaml", f"/{BODY}")
-
-
 @dataclass
 class Library:
     """Gives the object of each content; what cannot be read is no object."""
@@ -85,13 +81,13 @@ class Library:
         return self.known[raw]
 
     def below(self, files: Mapping[str, bytes], folder: str) -> dict[Name, Manifest]:
-        """Give the objects that stand in a folder, by name; the list of them is none."""
+        """Give the objects that the kustomization of a folder lists, by name: nobody applies any other."""
         found: dict[Name, Manifest] = {}
-        for path in sorted(files):
-            if path.startswith(f"{folder}/") and not path.endswith(_NO_OBJECTS):
-                manifest = self.read(files[path])
-                if manifest is not None:
-                    found[manifest.name] = manifest
+        listing = self.read(files.get(f"{folder}/kustomization.yaml"))
+        for path in sequence(listing.value.get("resources")) if listing is not None else ():
+            manifest = self.read(files.get(f"{folder}/{text(path)}"))
+            if manifest is not None:
+                found[manifest.name] = manifest
         return found
 
 

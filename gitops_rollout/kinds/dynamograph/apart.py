@@ -6,9 +6,9 @@ workers and no others: affinity by construction (the proposal's invariant 3).
 
 from collections.abc import Collection
 
-from gitops_rollout.api.values import Object, at, mapping, sequence
+from gitops_rollout.api.values import Json, Object, at, mapping, sequence
 from gitops_rollout.api.workload import Thresholds, WorkloadKey
-from gitops_rollout.kinds.dynamograph.controls import replicas
+from gitops_rollout.kinds.dynamograph.controls import controls_of, replicas
 from gitops_rollout.kinds.dynamograph.frontends import PORT
 from gitops_rollout.kinds.dynamograph.graph import Component, Graph
 from gitops_rollout.kinds.endpoint import Endpoint
@@ -62,6 +62,20 @@ def with_replicas(controls: Object, wanted: Thresholds) -> Object:
         for name, one in mapping(controls.get("components")).items()
     }
     return {**controls, "components": components}
+
+
+def emptied(published: Object) -> Object:
+    """Give a graph of either API version with no replicas, but for those that the cluster owns."""
+    spec, theirs = dict(mapping(published.get("spec"))), foreign(published, controls_of(published))
+
+    def empty(name: Json, one: Json) -> Json:
+        return one if str(name) in theirs else {**mapping(one), "replicas": 0}
+
+    if "components" in spec:
+        spec["components"] = [empty(at(one, "name"), one) for one in sequence(spec["components"])]
+    if "services" in spec:
+        spec["services"] = {name: empty(name, one) for name, one in mapping(spec["services"]).items()}
+    return {**published, "spec": spec}
 
 
 def foreign(text: Object, controls: Object) -> frozenset[str]:

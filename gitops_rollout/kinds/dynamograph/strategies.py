@@ -44,6 +44,9 @@ class GraphsBeside(GroupedGraph):
     def replicas(self, published: Object) -> Thresholds:
         return apart.counts(_controls.controls_of(published))
 
+    def emptied(self, published: Object) -> Object:
+        return apart.emptied(published)
+
     def foreign(self, text: Object, controls: Object) -> frozenset[str]:
         return apart.foreign(text, controls)
 

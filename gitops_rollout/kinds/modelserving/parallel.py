@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from gitops_rollout.api.graph_terms import Contract
 from gitops_rollout.api.policy import Policy, ReplicasFrom
 from gitops_rollout.api.problems import Problem
-from gitops_rollout.api.values import Json, Object, at
+from gitops_rollout.api.values import Json, Object, at, mapping
 from gitops_rollout.api.workload import WHOLE, Spec, Thresholds, WorkloadKey
 from gitops_rollout.kinds.modelserving.controls import groups, rolls_by_role
 from gitops_rollout.kinds.modelserving.fields import DEFAULT_REPLICAS
@@ -46,6 +46,9 @@ class ServingsBeside:
 
     def replicas(self, published: Object) -> Thresholds:
         return {WHOLE: count(at(published, "spec", "replicas"), DEFAULT_REPLICAS)}
+
+    def emptied(self, published: Object) -> Object:
+        return {**published, "spec": {**mapping(published.get("spec")), "replicas": 0}}
 
     def foreign(self, text: Object, controls: Object) -> frozenset[str]:  # noqa: ARG002  # see `faults`
         return frozenset()

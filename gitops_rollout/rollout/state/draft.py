@@ -1,5 +1,6 @@
 """What the planner reads and what it works on: all that a decision may depend on, and nothing else."""
 
+from collections.abc import Mapping
 from dataclasses import dataclass, field, fields, replace
 from datetime import datetime, timedelta
 from enum import StrEnum
@@ -120,6 +121,10 @@ class Head:
     """The highest number that the versions since then carried: it is not used again."""
     stale: frozenset[str] = frozenset()
     """Files of objects that were put back as they had been: they get another number (R1)."""
+    protected: Mapping[str, Object] = field(default_factory=dict)
+    """Objects of its kind that those versions listed with their protection on, by name."""
+    rerouted: bool = False
+    """One of those versions had another route than ours."""
 
     @property
     def as_left(self) -> bool:

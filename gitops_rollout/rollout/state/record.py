@@ -234,6 +234,8 @@ class State:
     """How often stable's components have changed their order for a way back (Promises.turns)."""
     released: tuple[str, ...] = ()
     """What a graph's `released` says, of a workload that is one object under its own name."""
+    orphans: dict[str, Object] = field(default_factory=dict)
+    """Objects on their way out that are of no revision in force, by name (phases/orphans.py)."""
     inventory: tuple[str, ...] = ()
     renderer: int = RENDERER
     installation: str
@@ -252,6 +254,11 @@ class State:
     def graph(self, revision: str | None) -> Graph | None:
         """Give the object of a revision, None where it has none of its own."""
         return next((one for one in self.graphs if one.revision == revision), None)
+
+    def objects(self, name: str) -> list[Graph]:
+        """Give the objects that are published: one under the workload's `name`, or one for each revision."""
+        graphs = [one for one in self.graphs if one.stage != "named"]
+        return graphs or [Graph(name, self.stable, released=self.released)]
 
     @property
     def lowest(self) -> Thresholds | None:

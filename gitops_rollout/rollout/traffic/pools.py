@@ -93,6 +93,8 @@ def attested(scene: Scene, draft: Draft) -> Draft:
     """
     routed = draft.state.routed
     seen = draft.policy.proof is Proof.MANUAL or scene.observation.of(LIVE) is Answer.YES
+    if seen and draft.state.orphans:
+        draft = draft.with_state(orphans={})
     if routed is None or not routed.retiring or not seen:
         return draft
     return _published(draft, replace(routed, retiring=()))

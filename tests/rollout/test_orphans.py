@@ -1,0 +1,60 @@
+"""An object that the branch showed, and nothing approves, gives its GPUs back and goes (R6)."""
+
+from collections.abc import Callable
+
+import pytest
+
+from gitops_rollout.rollout.state.draft import Order
+from tests.rollout import graphs
+from tests.rollout.graphs import GraphStage
+from tests.rollout.stage import HOME
+
+NONE = {"Frontend": 0, "Decode": 0, "Prefill": 0}
+
+
+def merged_too_late() -> GraphStage:
+    stage = graphs.going()
+    outdated = stage.question
+    stage.order(Order.DECLINE).line.commit(outdated)
+    return stage.settle()
+
+
+def reverted_unseen() -> GraphStage:
+    stage = graphs.going()
+    before = {path: stage.line.files.get(path) for path in stage.question}
+    stage.merge(look=False).line.commit(before)
+    return stage.settle()
+
+
+def file_of(stage: GraphStage) -> str:
+    (path,) = (one for one in stage.line.files if one.startswith(f"{HOME}/capacity/dgd-r"))
+    return path
+
+
+@pytest.mark.parametrize("shown", [merged_too_late, reverted_unseen])
+def test_it_stays_listed_without_pods_and_without_protection(shown: Callable[[], GraphStage]) -> None:
+    stage = shown()
+    files, path = stage.line.files, file_of(stage)
+    assert path.rpartition("/")[2].encode() in files[f"{HOME}/capacity/kustomization.yaml"]
+    assert (stage.sizes["engine:2.0.0"], b"Prune=false" in files[path]) == (NONE, False)
+
+
+def test_the_next_gate_removes_it() -> None:
+    stage = merged_too_late()
+    path = file_of(stage)
+    stage.source(graphs.graph("engine:3.0.0")).settle().through("canary")
+    assert path not in stage.line.files
+
+
+def test_its_revision_can_still_be_let_in() -> None:
+    stage = reverted_unseen().through(*graphs.ALL_GATES)
+    assert stage.sizes.keys() == {"engine:2.0.0"}
+    assert b"Prune=false" in stage.line.files[file_of(stage)]
+
+
+def test_one_that_came_back_with_its_route_keeps_its_pods_for_now() -> None:
+    stage = graphs.going()
+    older, size = dict(stage.line.files), stage.sizes["engine:1.0.0"]
+    stage.through(*graphs.ALL_GATES).line.commit(older)
+    assert stage.settle().sizes["engine:1.0.0"] == size
+    assert b"Prune=false" not in stage.line.files[f"{HOME}/capacity/dgd.yaml"]
