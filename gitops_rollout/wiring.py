@@ -9,6 +9,7 @@ from pathlib import Path
 
 from gitops_rollout.adapters.configured import (
     folder_of,
+    forge_at,
     identity,
     open_cluster,
     open_metrics,
@@ -22,7 +23,6 @@ from gitops_rollout.adapters.preview import Merged, Preview
 from gitops_rollout.api.places import same_repository
 from gitops_rollout.api.policy_merge import Origin
 from gitops_rollout.api.settings import (
-    ForgeSettings,
     Pipeline,
     Settings,
 )
@@ -33,7 +33,7 @@ from gitops_rollout.errors import BadSettings, BranchProtected, NotSigned, PushR
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.kinds.registry import kinds_of
 from gitops_rollout.output.gates import Writer, answerable
-from gitops_rollout.ports import Forge, Metrics, Repository, Routers, Source
+from gitops_rollout.ports import Metrics, Repository, Routers, Source
 from gitops_rollout.readers import make_reader, observes
 from gitops_rollout.reconcile.applying.head import applied
 from gitops_rollout.reconcile.controllers import Controllers
@@ -55,8 +55,6 @@ from gitops_rollout.source.kustomization import NotBuilt
 from gitops_rollout.source.reader import Reader
 
 Orders = Mapping[WorkloadKey, Order]
-_PATIENCE = 15
-"""So many seconds a forge has to answer at most: the next pass, perhaps a way back, waits while one hangs."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -271,22 +269,6 @@ def opened(settings: Settings, pipeline: Pipeline) -> Iterator[Opened]:
         stack.callback(look.close) if look is not None else None
         routers, memory = open_routers(pipeline.cluster), folder / "memory.json"
         yield Opened(settings, pipeline, source, output, reader, kinds, memory, metrics, look, routers)
-
-
-@contextmanager
-def opened_output(settings: Settings, pipeline: Pipeline, head: str) -> Iterator[Repository]:
-    """Open the output at a commit in a clone of its own: whoever only reads waits for no pass."""
-    clone = folder_of(settings, pipeline) / "read.git"
-    with closing(open_output(settings, pipeline, clone)) as output:
-        output.fetch({f"refs/heads/{pipeline.output.branch}": head})
-        yield output
-
-
-def forge_at(place: ForgeSettings, branch: str, seconds: int, *, forks: bool = False) -> Forge:
-    # Who names no forge does not wait for what asks one.
-    from gitops_rollout.adapters.forges import open_forge  # noqa: PLC0415
-
-    return open_forge(place, branch, min(seconds, _PATIENCE), forks=forks)
 
 
 def _environment(settings: Settings, name: str, commit: str, now: datetime) -> Environment:

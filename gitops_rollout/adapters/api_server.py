@@ -3,6 +3,7 @@
 from collections.abc import Iterator
 from concurrent.futures import Future
 from contextlib import contextmanager
+from pathlib import Path
 from threading import Thread
 from typing import Any
 
@@ -13,12 +14,13 @@ from kubernetes.dynamic import DynamicClient
 from kubernetes.dynamic.exceptions import (
     DynamicApiError,
     ForbiddenError,
+    ResourceNotFoundError,
     UnauthorizedError,
 )
 from urllib3.exceptions import HTTPError
 
 from gitops_rollout.api.settings import ClusterSettings
-from gitops_rollout.errors import BadSettings, ClusterUnavailable, NotReadable
+from gitops_rollout.errors import BadSettings, ClusterUnavailable, NotReadable, NotServed
 
 
 class BoundedClient(DynamicClient):
@@ -30,6 +32,36 @@ class BoundedClient(DynamicClient):
 
     def request(self, method: str, path: str, body: Any = None, **params: Any) -> Any:
         return super().request(method, path, body, _request_timeout=self._seconds, **params)
+
+
+class Connection:
+    """One API server. Nothing is asked before the first call; `cache` keeps what kinds it serves."""
+
+    def __init__(self, place: ClusterSettings, cache: Path, seconds: int) -> None:
+        self._client = ApiClient(configuration(place))
+        self._cache, self._seconds = cache, seconds
+        self._dynamic: DynamicClient | None = None
+
+    @property
+    def dynamic(self) -> DynamicClient:
+        """Give the client; the first time, it asks what the server serves."""
+        if self._dynamic is None:
+            self._cache.parent.mkdir(parents=True, exist_ok=True)
+            self._dynamic = BoundedClient(self._client, str(self._cache), self._seconds)
+        return self._dynamic
+
+    def resource(self, api_version: str, kind: str) -> Any:
+        """Find a kind among what the server serves; raises NotServed."""
+        # Without its prefix, a group is looked for in all of them.
+        prefix = "apis" if "/" in api_version else "api"
+        try:
+            return self.dynamic.resources.get(prefix=prefix, api_version=api_version, kind=kind)
+        except ResourceNotFoundError:
+            raise NotServed(f"it serves no {kind} of {api_version}: is its CRD there?") from None
+
+    def close(self) -> None:
+        """Let go of the connections."""
+        self._client.close()
 
 
 _SIGNING_IN = 30.0

@@ -9,16 +9,13 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
-from kubernetes.client import ApiClient
-from kubernetes.dynamic import DynamicClient
 from kubernetes.dynamic.exceptions import (
     ConflictError,
     DynamicApiError,
     NotFoundError,
-    ResourceNotFoundError,
 )
 
-from gitops_rollout.adapters.api_server import BoundedClient, configuration, told
+from gitops_rollout.adapters.api_server import Connection, told
 from gitops_rollout.api.settings import ClusterSettings
 from gitops_rollout.api.values import Object, at, mapping, sequence, text
 from gitops_rollout.apply.answers import Refusal
@@ -39,15 +36,13 @@ class KubernetesApplier:
 
     def __init__(self, place: ClusterSettings, pipeline: str, folder: Path, seconds: int) -> None:
         """Read where the server is; nothing is asked yet. `folder` keeps what kinds it serves."""
-        self._client = ApiClient(configuration(place))
+        self._server = Connection(place, folder / "discovery.json", seconds)
         self._place, self._pipeline = place, pipeline
-        self._cache, self._seconds = folder / "discovery.json", seconds
-        self._dynamic: DynamicClient | None = None
 
     def live(self, version: str, name: Name) -> Object | None:
         with told(f"{name.kind} in {name.namespace}"):
             try:
-                answer = self._resource(version, name.kind).get(
+                answer = self._server.resource(version, name.kind).get(
                     name=name.name, namespace=name.namespace, serialize=False
                 )
             except NotFoundError:
@@ -56,7 +51,7 @@ class KubernetesApplier:
 
     def seen(self, version: str, kind: str) -> Mapping[Name, Seen]:
         with told(f"lists of {kind}"):
-            answer = self._resource(version, kind).get(
+            answer = self._server.resource(version, kind).get(
                 serialize=False, resource_version="0", header_params={"Accept": _NAMES_ONLY}
             )
             found: dict[Name, Seen] = {}
@@ -66,7 +61,7 @@ class KubernetesApplier:
 
     def everything(self, version: str, kind: str, namespace: str) -> Sequence[Object]:
         with told(f"{kind} in {namespace}"):
-            answer = self._resource(version, kind).get(namespace=namespace, serialize=False)
+            answer = self._server.resource(version, kind).get(namespace=namespace, serialize=False)
             listed = sequence(_value(answer).get("items"))
             return [{"apiVersion": version, "kind": kind, **mapping(one)} for one in listed]
 
@@ -90,7 +85,7 @@ class KubernetesApplier:
             "managedFields": [one for one in sequence(metadata.get("managedFields")) if not is_others(one)],
         }
         with told(f"{name}: to own it"):
-            answer = self._resource(text(taken.get("apiVersion")), name.kind).patch(
+            answer = self._server.resource(text(taken.get("apiVersion")), name.kind).patch(
                 name=name.name,
                 namespace=name.namespace,
                 body={"metadata": change},
@@ -104,7 +99,7 @@ class KubernetesApplier:
         exactly = {name: metadata[name] for name in ("uid", "resourceVersion") if name in metadata}
         with told(f"{live.get('kind')}: to delete it"):
             try:
-                self._resource(version, text(live.get("kind"))).delete(
+                self._server.resource(version, text(live.get("kind"))).delete(
                     name=metadata.get("name"),
                     namespace=metadata.get("namespace"),
                     body={"propagationPolicy": "Background", "preconditions": exactly},
@@ -144,29 +139,17 @@ class KubernetesApplier:
         self.delete("v1", body)
 
     def close(self) -> None:
-        self._client.close()
+        self._server.close()
 
     @property
     def _records(self) -> Any:
-        return self._resource("v1", "ConfigMap")
-
-    def _resource(self, version: str, kind: str) -> Any:
-        """Find a kind among what the server serves; asked once, and again when it is not there."""
-        if self._dynamic is None:
-            self._cache.parent.mkdir(parents=True, exist_ok=True)
-            self._dynamic = BoundedClient(self._client, str(self._cache), self._seconds)
-        # Without its prefix, a group is looked for in all of them.
-        prefix = "apis" if "/" in version else "api"
-        try:
-            return self._dynamic.resources.get(prefix=prefix, api_version=version, kind=kind)
-        except ResourceNotFoundError:
-            raise NotReadable(f"it serves no {kind} of {version}: is its CRD there?") from None
+        return self._server.resource("v1", "ConfigMap")
 
     def _applied(self, value: Object, **how: str) -> Object | Refusal:
         name = name_of(value, "")
         with told(str(name)):
             try:
-                resource = self._resource(text(value.get("apiVersion")), name.kind)
+                resource = self._server.resource(text(value.get("apiVersion")), name.kind)
                 answer = resource.patch(
                     name=name.name,
                     namespace=name.namespace,

@@ -7,17 +7,14 @@ resourceVersion is answered from a quorum of etcd (Kubernetes API concepts, "Sem
 import json
 from collections.abc import Mapping
 from pathlib import Path
-from typing import Any
 from urllib.parse import quote
 
-from kubernetes.client import ApiClient
-from kubernetes.dynamic import DynamicClient
-from kubernetes.dynamic.exceptions import NotFoundError, ResourceNotFoundError
+from kubernetes.dynamic.exceptions import NotFoundError
 
-from gitops_rollout.adapters.api_server import BoundedClient, configuration, told
+from gitops_rollout.adapters.api_server import Connection, told
 from gitops_rollout.api.settings import ClusterSettings
 from gitops_rollout.api.values import Json, Object, at, mapping, sequence, text
-from gitops_rollout.errors import ClusterUnavailable, NotReadable, NotServed
+from gitops_rollout.errors import ClusterUnavailable, NotReadable
 
 PAGE = 500
 """How many objects are asked for at once."""
@@ -30,15 +27,12 @@ class KubernetesCluster:
 
     def __init__(self, place: ClusterSettings, folder: Path, seconds: int) -> None:
         """Read where the server is; nothing is asked yet. `folder` keeps what kinds it serves."""
-        self._client = ApiClient(configuration(place))
-        self._cache = folder / "discovery.json"
-        self._seconds = seconds
-        self._dynamic: DynamicClient | None = None
+        self._server = Connection(place, folder / "discovery.json", seconds)
 
     def live(self, api_version: str, kind: str, namespace: str, name: str) -> Object | None:
         with told(f"{kind} in {namespace}"):
             try:
-                answer = self._resource(api_version, kind).get(
+                answer = self._server.resource(api_version, kind).get(
                     name=name, namespace=namespace or None, serialize=False
                 )
             except NotFoundError:
@@ -52,7 +46,7 @@ class KubernetesCluster:
         found: list[Object] = []
         more: str | None = ""
         with told(f"{kind} in {namespace}"):
-            resource = self._resource(api_version, kind)
+            resource = self._server.resource(api_version, kind)
             while more is not None:
                 where = {
                     "namespace": namespace or None,
@@ -81,7 +75,7 @@ class KubernetesCluster:
 
     def _said(self, url: str) -> Json:
         try:
-            answer = self._asked().request("get", url, serialize=False)
+            answer = self._server.dynamic.request("get", url, serialize=False)
         except NotFoundError:
             return None
         raw = answer.read(LARGEST + 1)
@@ -91,22 +85,7 @@ class KubernetesCluster:
         return said
 
     def close(self) -> None:
-        self._client.close()
-
-    def _resource(self, api_version: str, kind: str) -> Any:
-        # Without its prefix, a group is looked for in all of them.
-        prefix = "apis" if "/" in api_version else "api"
-        try:
-            return self._asked().resources.get(prefix=prefix, api_version=api_version, kind=kind)
-        except ResourceNotFoundError:
-            raise NotServed(f"it serves no {kind} of {api_version}: is its CRD there?") from None
-
-    def _asked(self) -> DynamicClient:
-        """Ask what the server serves, once, at the first question."""
-        if self._dynamic is None:
-            self._cache.parent.mkdir(parents=True, exist_ok=True)
-            self._dynamic = BoundedClient(self._client, str(self._cache), self._seconds)
-        return self._dynamic
+        self._server.close()
 
 
 def _bare(kind: str, value: Object) -> Object:

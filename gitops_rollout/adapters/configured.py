@@ -14,9 +14,9 @@ from gitops_rollout.adapters.remote import Remote
 from gitops_rollout.adapters.signed import Signed
 from gitops_rollout.adapters.trusted import Trusted
 from gitops_rollout.adapters.ways_in import reached
-from gitops_rollout.api.settings import ClusterSettings, MetricsSettings, Pipeline, Settings
+from gitops_rollout.api.settings import ClusterSettings, ForgeSettings, MetricsSettings, Pipeline, Settings
 from gitops_rollout.errors import BadSettings
-from gitops_rollout.ports import Cluster, Metrics, Repository, Routers, Source
+from gitops_rollout.ports import Cluster, Forge, Metrics, Repository, Routers, Source
 
 if TYPE_CHECKING:
     from gitops_rollout.adapters.watch import KubernetesWatch
@@ -111,3 +111,24 @@ def open_cluster(place: ClusterSettings | None, folder: Path, seconds: int) -> C
     from gitops_rollout.adapters.cluster import KubernetesCluster  # noqa: PLC0415
 
     return GatheredCluster(KubernetesCluster(place, folder, min(seconds, PATIENCE)))
+
+
+_FORGE_PATIENCE = 15
+"""So many seconds a forge has to answer at most: the next pass, perhaps a way back, waits while one hangs."""
+
+
+@contextmanager
+def opened_output(settings: Settings, pipeline: Pipeline, head: str) -> Iterator[Repository]:
+    """Open the output at a commit in a clone of its own: whoever only reads waits for no pass."""
+    clone = folder_of(settings, pipeline) / "read.git"
+    with closing(open_output(settings, pipeline, clone)) as output:
+        output.fetch({f"refs/heads/{pipeline.output.branch}": head})
+        yield output
+
+
+def forge_at(place: ForgeSettings, branch: str, seconds: int, *, forks: bool = False) -> Forge:
+    """Connect to the pull requests into one branch."""
+    # Who names no forge does not wait for what asks one.
+    from gitops_rollout.adapters.forges import open_forge  # noqa: PLC0415
+
+    return open_forge(place, branch, min(seconds, _FORGE_PATIENCE), forks=forks)

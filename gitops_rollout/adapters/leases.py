@@ -9,10 +9,9 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
 
-from kubernetes.client import ApiClient
 from kubernetes.dynamic.exceptions import NotFoundError
 
-from gitops_rollout.adapters.api_server import BoundedClient, configuration, told
+from gitops_rollout.adapters.api_server import Connection, told
 from gitops_rollout.api.settings import ClusterSettings
 from gitops_rollout.api.values import Object, at, mapping, sequence, text
 
@@ -34,10 +33,8 @@ class KubernetesLeases:
 
     def __init__(self, place: ClusterSettings, me: str, folder: Path, seconds: int) -> None:
         """Read where the server is; nothing is asked yet. `folder` keeps what kinds it serves."""
-        self._client = ApiClient(configuration(place))
-        self._namespace, self._me, self._seconds = place.namespace, me, seconds
-        self._cache = folder / "discovery.json"
-        self._found: Any = None
+        self._server = Connection(place, folder / "discovery.json", seconds)
+        self._namespace, self._me = place.namespace, me
 
     def renew(self, group: str, lasts: int) -> None:
         now = f"{datetime.now(UTC):%Y-%m-%dT%H:%M:%S.%fZ}"
@@ -72,7 +69,7 @@ class KubernetesLeases:
 
     def close(self) -> None:
         """Let go of the connections."""
-        self._client.close()
+        self._server.close()
 
     def _forgot(self, lease: Object) -> bool:
         """Remove a Lease that nobody has renewed for long; clocks may differ by minutes."""
@@ -90,8 +87,4 @@ class KubernetesLeases:
 
     @property
     def _leases(self) -> Any:
-        if self._found is None:
-            self._cache.parent.mkdir(parents=True, exist_ok=True)
-            client = BoundedClient(self._client, str(self._cache), self._seconds)
-            self._found = client.resources.get(api_version="coordination.k8s.io/v1", kind="Lease")
-        return self._found
+        return self._server.resource("coordination.k8s.io/v1", "Lease")

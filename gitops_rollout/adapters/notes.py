@@ -7,10 +7,9 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
-from kubernetes.client import ApiClient
 from kubernetes.dynamic.exceptions import NotFoundError
 
-from gitops_rollout.adapters.api_server import BoundedClient, configuration, told
+from gitops_rollout.adapters.api_server import Connection, told
 from gitops_rollout.api.settings import ClusterSettings
 from gitops_rollout.api.values import at, text
 
@@ -23,9 +22,8 @@ class KubernetesNote:
 
     def __init__(self, place: ClusterSettings, name: str, folder: Path, seconds: int) -> None:
         """Read where the server is; nothing is asked yet. `folder` keeps what kinds it serves."""
-        self._client = ApiClient(configuration(place))
+        self._server = Connection(place, folder / "discovery.json", seconds)
         self._where = {"name": name, "namespace": place.namespace}
-        self._cache, self._seconds = folder / "discovery.json", seconds
 
     def read(self) -> dict[str, str] | None:
         """Give what was kept, None when nothing was."""
@@ -58,10 +56,8 @@ class KubernetesNote:
 
     def close(self) -> None:
         """Let go of the connections."""
-        self._client.close()
+        self._server.close()
 
     @property
     def _maps(self) -> Any:
-        self._cache.parent.mkdir(parents=True, exist_ok=True)
-        client = BoundedClient(self._client, str(self._cache), self._seconds)
-        return client.resources.get(api_version="v1", kind="ConfigMap")
+        return self._server.resource("v1", "ConfigMap")

@@ -6,18 +6,17 @@ at least once a minute (bookmarks): a connection that is silent for longer is ha
 """
 
 import json
-from collections.abc import Iterator
+from collections.abc import Generator, Iterator
+from contextlib import closing
 from pathlib import Path
 from typing import Any
 
-from kubernetes.client import ApiClient
-from kubernetes.dynamic.exceptions import ResourceNotFoundError
 from urllib3.exceptions import ReadTimeoutError
 
-from gitops_rollout.adapters.api_server import BoundedClient, configuration, told
+from gitops_rollout.adapters.api_server import Connection, told
 from gitops_rollout.api.settings import ClusterSettings
 from gitops_rollout.api.values import Object, at, mapping, text
-from gitops_rollout.errors import ClusterUnavailable, NotServed
+from gitops_rollout.errors import ClusterUnavailable
 
 SILENT = 90
 """So many seconds without a word mean that nobody is there any more."""
@@ -30,39 +29,28 @@ class KubernetesWatch:
     """One connection at a time to the API server that a kubeconfig or a service account names."""
 
     def __init__(self, place: ClusterSettings, folder: Path, silent: int = SILENT) -> None:
-        """Read where the server is; nothing is asked yet. `folder` keeps what kinds it serves."""
-        self._client = ApiClient(configuration(place))
-        self._folder, self._silent = folder, silent
+        """Nothing is asked yet. `folder` keeps what kinds it serves."""
+        self._place, self._folder, self._silent = place, folder, silent
 
-    def changes(self, api_version: str, kind: str, label: str = "") -> Iterator[None]:
-        """Give one item for each change of a kind from now on, in all namespaces; `label` is one that its
-        objects carry. Never ends by itself; raises ClusterUnavailable, also where nobody says anything.
+    def changes(self, api_version: str, kind: str, label: str = "") -> Generator[bool, None, None]:
+        """Give True for each change of a kind from now on, in all namespaces, and False for each bookmark.
+
+        `label` is one that its objects carry. Never ends by itself.
+        Raises ClusterUnavailable, also where nobody says anything.
         """
-        with told(f"{kind} of all namespaces"):
-            resource = self._resource(api_version, kind)
+        # Several listen at once, and a file that is half written is no good to anybody.
+        server = Connection(self._place, self._folder / f"watched-{kind}.json", self._silent)
+        with closing(server), told(f"{kind} of all namespaces"):
+            resource = server.resource(api_version, kind)
             since = self._newest(resource, label)
             while True:
                 for event in self._events(resource, label, since):
                     if event.get("type") == "ERROR":
                         since = self._newest(resource, label)
-                        yield None
+                        yield True
                         break
                     since = text(at(event, "object", "metadata", "resourceVersion"))
-                    if event.get("type") != "BOOKMARK":
-                        yield None
-
-    def close(self) -> None:
-        self._client.close()
-
-    def _resource(self, api_version: str, kind: str) -> Any:
-        self._folder.mkdir(parents=True, exist_ok=True)
-        # Several listen at once, and a file that is half written is no good to anybody.
-        client = BoundedClient(self._client, str(self._folder / f"watched-{kind}.json"), self._silent)
-        prefix = "apis" if "/" in api_version else "api"
-        try:
-            return client.resources.get(prefix=prefix, api_version=api_version, kind=kind)
-        except ResourceNotFoundError:
-            raise NotServed(f"it serves no {kind} of {api_version}") from None
+                    yield event.get("type") != "BOOKMARK"
 
     def _newest(self, resource: Any, label: str) -> str:
         """Ask from where on to listen."""

@@ -9,6 +9,7 @@ from functools import partial
 import typer
 from rich.markup import escape
 
+from gitops_rollout.adapters.configured import forge_at
 from gitops_rollout.api.settings import ForgeSettings
 from gitops_rollout.cli import screen
 from gitops_rollout.cli.exits import Exit
@@ -21,7 +22,7 @@ from gitops_rollout.ports import Metrics, RefUpdate
 from gitops_rollout.reconcile.observed import Look
 from gitops_rollout.rollout.state.facts import Answer, Finding
 from gitops_rollout.rollout.state.gate import PREFIX
-from gitops_rollout.wiring import Opened, forge_at, opened
+from gitops_rollout.wiring import Opened, opened
 
 _COLUMNS = ("CHECK", "FINE", "WHAT")
 _YES = Finding(Answer.YES)

@@ -5,8 +5,7 @@ nobody listens to it.
 """
 
 import logging
-import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Generator
 from contextlib import closing
 from dataclasses import dataclass, field
 from functools import partial
@@ -31,13 +30,12 @@ PATIENCE = 60.0
 class Watch(Protocol):
     """Tells that objects change, as adapters/watch.py does."""
 
-    def changes(self, api_version: str, kind: str, label: str = "") -> Iterator[None]: ...
-    def close(self) -> None: ...
+    def changes(self, api_version: str, kind: str, label: str = "") -> Generator[bool, None, None]: ...
 
 
 @dataclass(frozen=True, slots=True)
 class Alert:
-    """Listens for one pipeline in threads that end with the process. `ring` asks for a pass."""
+    """Listens for one pipeline in threads of its own. `ring` asks for a pass."""
 
     name: str
     connect: Callable[[], Watch]
@@ -45,6 +43,7 @@ class Alert:
     waits: Event = field(default_factory=Event)
     """Set while anything waits for what the cluster shows."""
     moved: Event = field(default_factory=Event)
+    stopped: Event = field(default_factory=Event)
 
     def start(self) -> None:
         """Begin; nothing is asked before a pass has something to wait for."""
@@ -54,6 +53,11 @@ class Alert:
             Thread(target=self._listen, args=what, daemon=True).start()
         Thread(target=self._wake, daemon=True).start()
 
+    def stop(self) -> None:
+        """End all threads; one that listens ends when the server speaks next, within a minute."""
+        for event in (self.stopped, self.waits, self.moved):
+            event.set()
+
     def passed(self, report: Report) -> None:
         """Take up whether anything waits for the cluster; an idle pass found nothing new about that."""
         if report.idle:
@@ -61,23 +65,25 @@ class Alert:
         (self.waits.set if any(one.observes for one in report.workloads) else self.waits.clear)()
 
     def _listen(self, api_version: str, kind: str, label: str) -> None:
-        while self.waits.wait():
+        while self.waits.wait() and not self.stopped.is_set():
             try:
-                with closing(self.connect()) as watch:
-                    for _ in watch.changes(api_version, kind, label):
-                        self.moved.set()
-                        if not self.waits.is_set():
+                with closing(self.connect().changes(api_version, kind, label)) as changes:
+                    for changed in changes:
+                        if changed:
+                            self.moved.set()
+                        if self.stopped.is_set() or not self.waits.is_set():
                             break
             except RolloutError as error:
                 log.debug("%s: nobody listens to %s for a while: %s", self.name, kind, error)
-                time.sleep(PATIENCE)
+                self.stopped.wait(PATIENCE)
 
     def _wake(self) -> None:
-        while self.moved.wait():
+        while self.moved.wait() and not self.stopped.is_set():
             self.moved.clear()
             if self.waits.is_set():
                 self.ring(self.name)
-            time.sleep(GAP)
+            if self.stopped.wait(GAP):
+                return
 
 
 @dataclass
@@ -91,11 +97,11 @@ class Alerts:
     def passed(self, settings: Settings, pipeline: Pipeline, report: Report) -> None:
         """Take up what a pass found."""
         if not observes(pipeline):
+            self.forget(pipeline.name)
             return
         known, alert = self._known.get(pipeline.name, (None, None))
         if alert is None or known != pipeline:
-            if alert is not None:
-                alert.waits.clear()  # it listened under other settings
+            self.forget(pipeline.name)  # it listened under other settings
             connect = partial(open_watch, settings, pipeline)
             alert = Alert(pipeline.name, connect, self.ring)
             self._known[pipeline.name] = pipeline, alert
@@ -106,4 +112,4 @@ class Alerts:
         """Listen no more for a pipeline that is gone."""
         _, alert = self._known.pop(name, (None, None))
         if alert is not None:
-            alert.waits.clear()
+            alert.stop()

@@ -14,7 +14,7 @@ from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.errors import ClusterUnavailable
 from gitops_rollout.reconcile.report import Report, WorkloadReport
 from gitops_rollout.service.alert import Alert
-from tests.servers.api_server import ApiServer
+from tests.servers.api_server import ApiServer, until
 
 LABEL = "modelserving.volcano.sh/name"
 
@@ -36,13 +36,13 @@ class Late(KubernetesWatch):
         return "1" if self.listed == 1 else super()._newest(resource, label)
 
 
-def heard(changes: Iterator[None]) -> Queue[str]:
+def heard(changes: Iterator[bool]) -> Queue[str]:
     """Listen beside the test; what ends it is told, too."""
     told: Queue[str] = Queue()
 
     def listen() -> None:
         try:
-            for _ in changes:
+            for _ in filter(None, changes):
                 told.put("changed")
         except ClusterUnavailable as error:
             told.put(str(error))
@@ -92,3 +92,13 @@ def test_a_pipeline_is_woken_only_while_it_waits_for_the_cluster(server: ApiServ
     assert rung.get(timeout=60) == "default"
     alert.passed(Report("default", "", "", ()))
     assert not alert.waits.is_set()
+    alert.stop()
+
+
+def test_no_thread_is_left_of_a_listener_that_was_stopped(tmp_path: Path) -> None:
+    before = set(threading.enumerate())
+    alert = Alert("default", lambda: KubernetesWatch(ClusterSettings(), tmp_path), print)
+    alert.start()
+    its = set(threading.enumerate()) - before
+    alert.stop()
+    until(lambda: its and not any(one.is_alive() for one in its))
