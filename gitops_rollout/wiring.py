@@ -8,6 +8,7 @@ from functools import partial
 from pathlib import Path
 
 from gitops_rollout.adapters.configured import (
+    PATIENCE,
     folder_of,
     forge_at,
     identity,
@@ -22,10 +23,7 @@ from gitops_rollout.adapters.kept import KeptCache
 from gitops_rollout.adapters.preview import Merged, Preview
 from gitops_rollout.api.places import same_repository
 from gitops_rollout.api.policy_merge import Origin
-from gitops_rollout.api.settings import (
-    Pipeline,
-    Settings,
-)
+from gitops_rollout.api.settings import Pipeline, Settings
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.apply.answers import Application
 from gitops_rollout.apply.port import Applier
@@ -42,6 +40,7 @@ from gitops_rollout.reconcile.grouping import Grouping
 from gitops_rollout.reconcile.heard import Heard
 from gitops_rollout.reconcile.measured import Measured
 from gitops_rollout.reconcile.memory import Memory, read_memory, settings_print, write_memory
+from gitops_rollout.reconcile.mirror import Mirror
 from gitops_rollout.reconcile.obeying import Obeying
 from gitops_rollout.reconcile.observed import Look, Shown
 from gitops_rollout.reconcile.one_pass import Reconciler
@@ -77,7 +76,22 @@ class Opened:
         if self.look is not None and self.routers is not None:
             telling = Telling(self.output, self.pipeline.output, self.look.pods, self.routers)
             self.look.routers = telling.told()
-        report, terms = self._reviewed(now, orders or {}), self.pipeline.previews
+        return self._previewed(now, self._mirrored(now, self._reviewed(now, orders or {})))
+
+    def _mirrored(self, now: datetime, report: Report) -> Report:
+        place = self.pipeline.cluster
+        if place is None or not place.status:
+            return report
+        # Who names no cluster does not wait for what writes to one.
+        from gitops_rollout.adapters.rollouts import KubernetesRollouts  # noqa: PLC0415
+
+        folder, seconds = self.memory.parent / "cluster", min(self.settings.timeout, PATIENCE)
+        connect = partial(KubernetesRollouts, place, self.pipeline.name, folder, seconds)
+        mirror = Mirror(connect, partial(self.status, now), folder / "statuses.json")
+        return replace(report, warnings=(*report.warnings, *mirror.follow(report, now)))
+
+    def _previewed(self, now: datetime, report: Report) -> Report:
+        terms = self.pipeline.previews
         if terms is None or not report.source:
             return report
         # Who names no forge for them does not wait for what looks at them.
@@ -96,7 +110,7 @@ class Opened:
             return report
         with closing(forge_at(terms, self.pipeline.output.branch, self.settings.timeout)) as forge:
             obeying = Obeying(forge, self.output, self.pipeline.output.root, partial(self._pass, now), report)
-            return Reviews(forge, terms, self.output, self._writer, obeying, self._heard).follow()
+            return Reviews(forge, terms, self.output, self._writer, obeying, self._heard).follow(now)
 
     @property
     def _heard(self) -> Heard:

@@ -15,6 +15,8 @@ from hypothesis import HealthCheck, is_hypothesis_test, settings
 from tests.drawn import drawn
 
 if TYPE_CHECKING:
+    from playwright.sync_api import Page
+
     from tests.servers.api_server import ApiServer
     from tests.servers.gitea import GiteaServer
 
@@ -121,3 +123,12 @@ def program(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Path]:
 
     with at_hand(tmp_path_factory.mktemp("program")) as folder:
         yield folder
+
+
+@pytest.fixture
+def browser() -> Iterator["Page"]:
+    """A tab of a real Chromium."""
+    from tests.servers.browser import tab  # noqa: PLC0415
+
+    with tab() as opened:
+        yield opened

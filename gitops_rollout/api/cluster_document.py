@@ -27,6 +27,7 @@ class ClusterModel(PlaceModel):
     """The cluster that is looked at."""
 
     observe: bool = True
+    status: bool = False
     router_credentials: Text | None = None
 
 
@@ -35,4 +36,6 @@ def cluster_settings(model: PlaceModel) -> ClusterSettings:
     place = ClusterSettings(model.context, model.kubeconfig, model.namespace, observe=False)
     if not isinstance(model, ClusterModel):
         return place
-    return replace(place, observe=model.observe, router_credentials=model.router_credentials)
+    return replace(
+        place, observe=model.observe, router_credentials=model.router_credentials, status=model.status
+    )

@@ -1,6 +1,6 @@
 """The CustomResourceDefinitions of what people write, made from the models that read it.
 
-They serve editors, `kubectl explain` and API servers; nothing of ours needs them to be installed.
+They serve editors, `kubectl explain` and API servers; only `cluster: {status: true}` needs one installed.
 Whatever a schema cannot say (rising shares, reserved names) is said when the source is read.
 """
 
@@ -48,6 +48,9 @@ def _definition(kind: str, plural: str, scope: str, schema: Object) -> Object:
         },
     }
     version: Object = {"name": _VERSION, "served": True, "storage": True, "schema": {"openAPIV3Schema": top}}
+    if kind == "RevisionRollout":
+        top["properties"] = {**mapping(top["properties"]), "status": _status()}
+        version |= {"subresources": {"status": {}}, "additionalPrinterColumns": _columns()}
     names: Object = {
         "kind": kind,
         "listKind": f"{kind}List",
@@ -61,6 +64,48 @@ def _definition(kind: str, plural: str, scope: str, schema: Object) -> Object:
         "metadata": {"name": f"{plural}.{GROUP}"},
         "spec": {"group": GROUP, "names": names, "scope": scope, "versions": [version]},
     }
+
+
+_STATUS = {
+    "phase": "Where the rollout stands, such as Stable or WaitingForGate.",
+    "message": "The same in a sentence.",
+    "stable": "The revision that serves.",
+    "candidate": "The revision that is offered, or on its way in or out.",
+    "step": "The step in force.",
+    "published": "How many replicas the output branch gives the candidate.",
+    "gate": "The gate that can be merged now.",
+    "pullRequest": "The pull request of that gate.",
+    "next": "What it waits for, who can move it, and with which command.",
+}
+
+
+def _status() -> Object:
+    condition: Object = {name: {"type": "string"} for name in ("type", "status", "reason", "message")}
+    condition["lastTransitionTime"] = {"type": "string", "format": "date-time"}
+    condition["observedGeneration"] = {"type": "integer"}
+    fields: Object = {name: {"type": "string", "description": words} for name, words in _STATUS.items()}
+    fields["weight"] = {"type": "integer", "description": "The candidate's percentage of the requests."}
+    fields["observedGeneration"] = {"type": "integer"}
+    fields["conditions"] = {"type": "array", "items": {"type": "object", "properties": condition}}
+    return {
+        "type": "object",
+        "description": "Written by the service; never part of a source.",
+        "properties": fields,
+    }
+
+
+def _columns() -> list[Json]:
+    """Give what `kubectl get` shows; priority 1 takes `-o wide`."""
+    rows = (
+        ("Ready", "string", '.status.conditions[?(@.type=="Ready")].status', 0),
+        *((one.title(), "string", f".status.{one}", 0) for one in ("phase", "stable", "candidate", "step")),
+        ("Weight", "integer", ".status.weight", 0),
+        ("Gate", "string", ".status.gate", 0),
+        ("Age", "date", ".metadata.creationTimestamp", 0),
+        ("Workload", "string", ".spec.workload", 1),
+        ("Message", "string", ".status.message", 1),
+    )
+    return [{"name": name, "type": of, "jsonPath": path, "priority": wide} for name, of, path, wide in rows]
 
 
 def _structural(schema: Object, definitions: Object) -> Object:

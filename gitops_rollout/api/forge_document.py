@@ -9,7 +9,7 @@ from pydantic import AfterValidator, Field, model_validator
 from gitops_rollout.api.credentials_document import GitHubAppModel, secret
 from gitops_rollout.api.places import url
 from gitops_rollout.api.settings import ForgeKind, ForgeSettings, GitHubApp, Secret
-from gitops_rollout.api.settings_terms import Line, StrictModel, Text
+from gitops_rollout.api.settings_terms import Duration, Line, StrictModel, Text
 
 _API = re.compile(r"/api/v\d$")
 _REPOSITORY = re.compile(r"[\w.-]+(/[\w.-]+)+", re.ASCII)
@@ -40,6 +40,7 @@ class ForgeModel(StrictModel):
     ca_file: Text | None = None
     labels: list[Line] = Field(default=["gitops-rollout"])
     reviewers: list[Line] = Field(default=[])
+    remind_after: Duration = 3 * 86_400
 
     @model_validator(mode="after")
     def _one_token(self) -> "ForgeModel":
@@ -73,4 +74,5 @@ def forge_settings(
         tuple(model.labels),
         tuple(model.reviewers),
         source.removesuffix(".git") if source.startswith(("http://", "https://")) else "",
+        model.remind_after,
     )

@@ -68,3 +68,15 @@ PROFILES: Mapping[str, Profile] = {
     "nginx-gateway-fabric": Profile(weighted_pools=True, why="#4439; 2.7.0 passes it in GAIE 1.6.0"),
     "traefik": Profile(pools=False, why="an InferencePool gives InvalidKind (3.7)"),
 }
+
+DOMAINS: Mapping[str, str] = {
+    "agentgateway.dev": "agentgateway",
+    "gateway.envoyproxy.io": "envoy-gateway",
+    "higress.io": "higress",
+    "istio.io": "istio",
+    "kgateway.dev": "kgateway",
+    "volcano.sh": "kthena-router",
+    "gateway.nginx.org": "nginx-gateway-fabric",
+    "traefik.io": "traefik",
+}
+"""Which profile is whose, by the domain of a GatewayClass's controllerName; installations choose its path."""

@@ -40,7 +40,7 @@ class PullRequest:
     state: RequestState
     says: Wording
     updated: str = ""
-    """Another text after each comment, edit and event."""
+    """When it had its last comment, edit or event (RFC 3339)."""
 
 
 @dataclass(frozen=True, slots=True)

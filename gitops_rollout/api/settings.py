@@ -4,59 +4,14 @@ import re
 from dataclasses import dataclass
 from enum import StrEnum
 
+from gitops_rollout.api.controllers import Dynamo, Kthena
+
 
 class Others(StrEnum):
     """What happens to the objects beside the workloads."""
 
     PUBLISH = "Publish"
     IGNORE = "Ignore"
-
-
-class Kthena(StrEnum):
-    """Which Kthena controller runs; what each of them does is kinds/modelserving/controllers.py."""
-
-    V0_4 = "v0.4"
-    V1_0 = "v1.0"
-    MAIN = "main"
-    """The main branch of August 2026."""
-    PROPOSAL = "proposal"
-    """What Kthena #1799 describes; no release does it."""
-
-
-RELEASED = Kthena.V1_0
-"""The newest release: what counts where nobody says which Kthena runs."""
-
-_FORMER = {"semantic": Kthena.PROPOSAL}
-
-
-def which_kthena(word: str) -> Kthena:
-    """Read which Kthena runs, in words of today or of before; ValueError says which are known."""
-    try:
-        return _FORMER.get(word) or Kthena(word)
-    except ValueError:
-        known = ", ".join(Kthena)
-        raise ValueError(f"{word} is no Kthena that is known here; write one of {known}") from None
-
-
-class Dynamo(StrEnum):
-    """Who makes the pods of a graph; what each of them does is kinds/dynamograph/controllers.py."""
-
-    MANAGED = "managed"
-    """The operator itself, a Deployment for each component and generation of workers."""
-    GROVE = "grove"
-    LWS = "lws"
-    """LeaderWorkerSets, where a component takes several nodes and there is no Grove."""
-    PROPOSAL = "proposal"
-    """An operator that keeps `spec.rollout`, as the proposal for revision-aware graphs says."""
-
-
-def which_dynamo(word: str) -> Dynamo:
-    """Read who makes the pods of a graph; ValueError says which are known."""
-    try:
-        return Dynamo(word)
-    except ValueError:
-        known = ", ".join(Dynamo)
-        raise ValueError(f"{word} is no way in which a graph is run; write one of {known}") from None
 
 
 def field_path(word: str) -> str:
@@ -152,6 +107,8 @@ class ClusterSettings:
     """Whether rollouts go on by what is seen there. Else people attest it, and `status` alone looks."""
     router_credentials: str | None = None
     """The folder with what routers are shown, one folder a namespace; None: no router is told anything."""
+    status: bool = False
+    """Whether each rollout is shown there as a RevisionRollout, with events."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -216,6 +173,8 @@ class ForgeSettings:
     reviewers: tuple[str, ...] = ()
     specs: str = ""
     """Where a browser shows the source's repository; empty: nobody knows."""
+    remind_after: int = 0
+    """After so many seconds in which nobody touched a gate that can be merged, one reminder; 0: none."""
 
 
 @dataclass(frozen=True, slots=True)

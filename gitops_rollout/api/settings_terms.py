@@ -6,9 +6,10 @@ from typing import Annotated
 from pydantic import AfterValidator, BaseModel, BeforeValidator, ConfigDict, Field
 from pydantic.alias_generators import to_camel
 
+from gitops_rollout.api.controllers import Dynamo, Kthena, which_dynamo, which_kthena
 from gitops_rollout.api.duration import seconds
 from gitops_rollout.api.places import branch, folder, name, overlapping, url
-from gitops_rollout.api.settings import Dynamo, Kthena, field_path, which_dynamo, which_kthena
+from gitops_rollout.api.settings import field_path
 from gitops_rollout.api.values import text
 
 

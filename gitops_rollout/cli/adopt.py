@@ -7,7 +7,8 @@ from typing import Annotated
 import typer
 from rich.markup import escape
 
-from gitops_rollout.api.settings import RELEASED, Pipeline
+from gitops_rollout.api.controllers import RELEASED
+from gitops_rollout.api.settings import Pipeline
 from gitops_rollout.apply.words import clean
 from gitops_rollout.cli import screen
 from gitops_rollout.cli.exits import Exit

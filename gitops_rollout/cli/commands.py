@@ -118,7 +118,7 @@ COMMANDS = (
     Command(
         "doctor",
         "doctor:doctor",
-        "Check that the repositories, the forge, the cluster and the metrics let a pipeline do its work.",
+        "Check that a pipeline can do its work, or what a controller's upgrade would restart.",
         REST,
     ),
     Command(

@@ -1,21 +1,15 @@
-"""explain: what a code, a state or an alert means, what it means for pods, and what to do.
+"""explain: what a code, a state or an alert means, what it means for pods, and what to do."""
 
-codes.json is made of docs/codes.md and docs/how-to/on-call.md by `make codes`.
-"""
-
-import json
 from difflib import get_close_matches
-from importlib.resources import files
 from typing import Annotated
 
 import typer
 from rich.markup import escape
 
+from gitops_rollout.api.codes import PARTS, codes
 from gitops_rollout.cli import screen
 from gitops_rollout.cli.options import Form, Output
 from gitops_rollout.errors import BadSettings
-
-_ROWS = (("what", "meaning"), ("pods", "pods"), ("do", "what to do"))
 
 
 def explain(
@@ -26,15 +20,15 @@ def explain(
     form: Output = Form.TEXT,
 ) -> None:
     """Say what a code or a state means, what it means for pods, and what to do."""
-    known = json.loads(files("gitops_rollout.cli").joinpath("codes.json").read_text(encoding="utf-8"))
+    known = codes()
     spelled = {name.lower(): name for name in known}
     found = {name: known[name] for name in (_named(word, spelled) for word in words)}
     if form is Form.JSON:
-        screen.show_json(found)
+        screen.show_json({name: {**entry} for name, entry in found.items()})
         return
     for name, entry in found.items():
         screen.out.print(f"[bold]{name}[/]")
-        for key, title in _ROWS:
+        for key, title in PARTS:
             if entry[key]:
                 screen.out.print(f"  {title:<10}  {escape(entry[key])}")
 

@@ -7,7 +7,7 @@ from typing import Annotated, TypeVar
 
 import typer
 
-from gitops_rollout.api.settings import RELEASED, Dynamo, Kthena
+from gitops_rollout.api.controllers import RELEASED, Dynamo, Kthena
 
 _WHICH = "Which pipeline"
 """The panel of the options that every command about a pipeline has."""

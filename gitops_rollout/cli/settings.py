@@ -8,15 +8,8 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import TypeVar
 
-from gitops_rollout.api.settings import (
-    Dynamo,
-    Kthena,
-    Pipeline,
-    Settings,
-    field_path,
-    which_dynamo,
-    which_kthena,
-)
+from gitops_rollout.api.controllers import Dynamo, Kthena, which_dynamo, which_kthena
+from gitops_rollout.api.settings import Pipeline, Settings, field_path
 from gitops_rollout.api.settings_document import read_settings, settings_from_urls
 from gitops_rollout.api.values import Object
 from gitops_rollout.api.workload import WorkloadKey
@@ -94,10 +87,12 @@ def somewhere(command: Callable[..., None]) -> Callable[..., None]:
     """Give a command the options that name a pipeline; it gets a `Where` as its first argument.
 
     The options stand at the command and not before it, as people type them:
-    `gitops-rollout once --source … --output …`.
+    `gitops-rollout once --source … --output …`. One that the command has itself is the command's.
     """
-    shared = inspect.signature(PipelineOptions).parameters
     own = list(inspect.signature(command).parameters.values())[1:]
+    shared = dict(inspect.signature(PipelineOptions).parameters)
+    for one in own:
+        shared.pop(one.name, None)
 
     @functools.wraps(command)
     def run(**told: object) -> None:

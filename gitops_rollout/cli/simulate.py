@@ -11,7 +11,7 @@ import typer
 from rich.markup import escape
 from rich.table import Table
 
-from gitops_rollout.api.settings import Dynamo, Kthena
+from gitops_rollout.api.controllers import Dynamo, Kthena
 from gitops_rollout.api.values import Json, Object
 from gitops_rollout.cli import screen
 from gitops_rollout.cli.exits import Exit

@@ -8,7 +8,7 @@ from typing import Annotated
 
 import typer
 
-from gitops_rollout.api.settings import RELEASED
+from gitops_rollout.api.controllers import RELEASED
 from gitops_rollout.api.settings_document import read_settings
 from gitops_rollout.api.values import Object
 from gitops_rollout.cli import screen

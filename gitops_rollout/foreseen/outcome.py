@@ -1,6 +1,7 @@
 """How a rollout would go, played under the controllers that a pipeline names. Nothing real is asked."""
 
-from gitops_rollout.api.settings import RELEASED, Pipeline
+from gitops_rollout.api.controllers import RELEASED
+from gitops_rollout.api.settings import Pipeline
 from gitops_rollout.errors import BadSettings
 from gitops_rollout.foreseen.chart import chart
 from gitops_rollout.foreseen.notice import Going

@@ -11,6 +11,7 @@ from gitops_rollout.api.values import Json, Object
 from gitops_rollout.api.workload import Spec, Thresholds, WorkloadKey
 from gitops_rollout.kinds.compared import Compared
 from gitops_rollout.kinds.endpoint import Endpoint
+from gitops_rollout.kinds.injection import Injection
 from gitops_rollout.kinds.observed import Observed
 from gitops_rollout.kinds.owners import Owned
 from gitops_rollout.kinds.promises import Midway, Promises, Reach
@@ -26,17 +27,6 @@ class Checked:
     warnings: tuple[Problem, ...] = ()
     excusable: Spec | None = None
     """The spec of a document that is refused for nothing but what its policy may excuse."""
-
-
-@dataclass(frozen=True, slots=True)
-class Injection:
-    """Labels that a revision carries in its pod templates, fixed at its first publication (R23).
-
-    `labels` maps a component (role) to the labels added to all its pod templates; the component
-    "*" stands for every component. Empty: nothing is added.
-    """
-
-    labels: Mapping[str, Mapping[str, str]]
 
 
 @dataclass(frozen=True, slots=True)

@@ -4,9 +4,10 @@ from collections.abc import Iterable, Mapping
 from dataclasses import replace
 from functools import cache
 
+from gitops_rollout.api.controllers import RELEASED, Dynamo, Kthena
 from gitops_rollout.api.graph_terms import Strategy
 from gitops_rollout.api.policy import Policy
-from gitops_rollout.api.settings import RELEASED, Dynamo, Kthena, Pipeline
+from gitops_rollout.api.settings import Pipeline
 from gitops_rollout.api.values import Object, text
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.kinds.dynamograph import fields as dynamograph

@@ -9,12 +9,11 @@ from dataclasses import dataclass
 from functools import cached_property
 
 from gitops_rollout.api.values import Object, at, mapping, sequence, text
-from gitops_rollout.api.workload import WHOLE
 from gitops_rollout.kinds.observed import Member
 from gitops_rollout.kinds.protocol import ROUTER, Kind
 from gitops_rollout.observe.live_replicas import Replica
 from gitops_rollout.revision.history import History
-from gitops_rollout.revision.record import OURS, Revision
+from gitops_rollout.revision.record import OURS
 from gitops_rollout.rollout.routers.router_policy import managed
 from gitops_rollout.rollout.state.record import State
 from gitops_rollout.rollout.strategies import sides
@@ -100,7 +99,7 @@ class Counting:
         """Name the recorded revisions that make such a pod."""
         labels = mapping(at(pod, "metadata", "labels"))
         ours = {name: value for name, value in labels.items() if name.startswith(f"{OURS}/")}
-        fit = [one for one in self.history if component and _labels(one, component) == ours]
+        fit = [one for one in self.history if component and one.injection.of(component) == ours]
         forms = {canonical_bytes(self.kind.components(one.text).get(component)) for one in fit}
         if len(forms) > 1:
             fit = [one for one in fit if _runs(self.kind.observed.template(one.text, pod), pod)]
@@ -116,11 +115,6 @@ class Counting:
             for one in self.state.graphs
             if sides.holder(self.state, one.revision, component) == name
         )
-
-
-def _labels(revision: Revision, component: str) -> Mapping[str, str]:
-    labels = revision.injection.labels
-    return {**labels.get(WHOLE, {}), **labels.get(component, {})}
 
 
 def _runs(template: Object, pod: Object) -> bool:

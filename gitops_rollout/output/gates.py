@@ -6,7 +6,7 @@ takes another name.
 """
 
 import re
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 
 from gitops_rollout.api.problems import Problem
@@ -77,7 +77,7 @@ def arrange(
         elif mine:
             remove[ref] = commit
         else:
-            notes.append(_edited(ref))
+            notes += [_edited(ref), *(_conflict(place, head, (ref, commit), us) if asks else ())]
     if wanted is None:
         return Branches(remove, notes=tuple(notes))
     if stale is not None:
@@ -138,6 +138,15 @@ def questions(repository: Repository, refs: Mapping[str, str], writer: Writer) -
     return tuple(found)
 
 
+def outdated(repository: Repository, asked: Asked, head: str, writer: Writer) -> bool:
+    """Say whether a branch stays only for the commits of people on it: its workloads have moved on."""
+    if not asked.edited:
+        return False
+    base, root = base_of(asked.message) or head, writer.output.partition(":")[2]
+    folders = (f"{root}/{key.namespace}/{key.name}" for key, _ in asked.gate.about)
+    return all(repository.tree(base, one) != repository.tree(head, one) for one in folders)
+
+
 def _is_draft(repository: Repository, question: CommitInfo) -> bool:
     """Say whether a question changes nothing: it cannot be answered yet."""
     return question.tree == repository.info(question.parents[0]).tree
@@ -181,6 +190,23 @@ def _free(wanted: str, existing: Mapping[str, str]) -> str:
         number += 1
         name = f"{wanted}-{number}"
     return name
+
+
+def _conflict(place: Place, head: str, branch: tuple[str, str], us: str) -> Iterator[Problem]:
+    """Name the files that a gate with commits of people and the output have both changed (case 68)."""
+    ref, commit = branch
+    question = _question(place.repository, commit, us)
+    if question is None or place.repository.is_ancestor(commit, head):
+        return
+    sides = [place.files(one) for one in (question.parents[0], commit, head)]
+    paths = {path for files in sides for path in files}
+    both = [f"{place.folder}/{path}" for path in sorted(paths) if len({one.get(path) for one in sides}) == 3]
+    if both:
+        message = (
+            f"{ref.removeprefix('refs/heads/')} cannot be merged: the output branch has changed "
+            f"{', '.join(both)}, too. A new gate asks the same step; merge that one, and delete this branch"
+        )
+        yield Problem(code="MERGE_BLOCKED_BY_CONFLICT", message=message)
 
 
 def _edited(ref: str) -> Problem:

@@ -43,7 +43,12 @@ def look(report: WorkloadReport) -> str:
 
 def specific(report: WorkloadReport) -> tuple[Condition, ...]:
     """Give what is known beside Ready: of the cluster, if anybody looked, and of a rollout that is on."""
-    return (*_applied(report), *_of_rollout(report))
+    return (*_applied(report), *_of_rollout(report), *_conflict(report))
+
+
+def _conflict(report: WorkloadReport) -> Iterator[Condition]:
+    if found := [one.message for one in report.notes if one.code == "MERGE_BLOCKED_BY_CONFLICT"]:
+        yield Condition("MergeBlockedByConflict", "True", "EditedByPeople", "; ".join(found))
 
 
 _WORDS = {Answer.YES: "True", Answer.NO: "False", Answer.UNKNOWN: "Unknown"}

@@ -9,7 +9,8 @@ from contextlib import suppress
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from gitops_rollout.api.settings import RELEASED, Kthena, Pipeline
+from gitops_rollout.api.controllers import RELEASED, Kthena
+from gitops_rollout.api.settings import Pipeline
 from gitops_rollout.api.values import Object
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.reconcile.memory import keep

@@ -22,6 +22,8 @@ class Heard:
     seen: dict[int, tuple[str, int]] = field(default_factory=dict)
     pages: dict[str, str] = field(default_factory=dict)
     """Where a browser opens the pull request of a gate's branch."""
+    reminded: set[int] = field(default_factory=set)
+    """The open ones that have had their reminder."""
 
     @classmethod
     def read(cls, path: Path) -> "Heard":
@@ -29,7 +31,8 @@ class Heard:
         with suppress(OSError, ValueError, KeyError, TypeError, AttributeError, RecursionError):
             kept = json.loads(path.read_text(encoding="utf-8"))
             seen = {int(one): (str(when), int(count)) for one, (when, count) in kept["seen"].items()}
-            return cls(path, seen, {str(branch): str(url) for branch, url in kept["pages"].items()})
+            pages = {str(branch): str(url) for branch, url in kept["pages"].items()}
+            return cls(path, seen, pages, {int(one) for one in kept["reminded"]})
         return cls(path)
 
     def knows(self, request: PullRequest) -> bool:
@@ -50,4 +53,4 @@ class Heard:
     def write(self) -> None:
         """Keep it; where that fails, the next pass asks once more."""
         with suppress(OSError):
-            keep(self.path, {"seen": self.seen, "pages": self.pages})
+            keep(self.path, {"seen": self.seen, "pages": self.pages, "reminded": sorted(self.reminded)})

@@ -2,6 +2,7 @@
 
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
+from datetime import datetime
 
 from gitops_rollout.api.pull_request import PullRequest, RequestState
 from gitops_rollout.api.workload import WorkloadKey
@@ -31,6 +32,12 @@ class Board:
             branch: own[one.branch] for one in self.asked if one.branch in own for branch in one.covers
         }
 
+    def untouched(self, since: datetime) -> Iterator[PullRequest]:
+        """Give those that can be merged, and on which nothing has happened since then."""
+        for request in (self.shown.get(one.branch) for one in self.asked if not one.draft):
+            if request is not None and request.state is RequestState.OPEN and _before(request.updated, since):
+                yield request
+
     def heard_on(self) -> Iterator[tuple[PullRequest, GateName]]:
         """Give those on which people may say something: the open ones, and the last one of a workload that is
         asked nothing, where a `retry` belongs.
@@ -44,6 +51,13 @@ class Board:
             if request.state is RequestState.OPEN or keys - busy:
                 yield request, gate
             busy |= keys
+
+
+def _before(written: str, instant: datetime) -> bool:
+    try:
+        return datetime.fromisoformat(written) < instant
+    except (ValueError, TypeError):  # no time, or one without its zone
+        return False
 
 
 @dataclass(frozen=True, slots=True)

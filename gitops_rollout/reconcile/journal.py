@@ -28,10 +28,11 @@ class Journal:
     """The name of the error that lasts; empty while all is well."""
 
     def passed(self, report: Report) -> None:
-        """Say what a pass did; an idle one says nothing but that an error has ended."""
+        """Say what a pass did; an idle one says only what is new about a forge or a cluster."""
         self.mended("passes go on")
         self._applied(report)
         if report.idle:
+            self.lasting |= self._say_new(report)
             return
         commit = report.commits[0] if report.commits else ""
         for one in report.workloads:
@@ -42,15 +43,20 @@ class Journal:
             self.gates[str(one.key)] = one.branch
         if commit and not any(one.words for one in report.workloads):
             self._say(logging.INFO, "objects beside the workloads follow the source", commit=commit)
-        lines = list(dict.fromkeys(_lines(report)))
-        for line in lines:
-            if line not in self.lasting:
-                self._say(*line)
+        lines = self._say_new(report)
         for level, message, workload in sorted(self.lasting.difference(lines)):
             # A warning may only have become quiet; an error stands in every report until it is mended.
             if level == logging.ERROR:
                 self._say(logging.INFO, f"this has ended: {message}", workload)
-        self.lasting = frozenset(lines)
+        self.lasting = lines
+
+    def _say_new(self, report: Report) -> frozenset[tuple[int, str, str]]:
+        """Say what lasts and was not said yet; gives all that lasts."""
+        lines = dict.fromkeys(_lines(report))
+        for line in lines:
+            if line not in self.lasting:
+                self._say(*line)
+        return frozenset(lines)
 
     def _applied(self, report: Report) -> None:
         """Say what was written to the cluster, and once what it does not take."""

@@ -33,7 +33,7 @@ from gitops_rollout.rollout.traffic import routing
 from gitops_rollout.traffic.explicit import GATEWAY_GROUP
 from gitops_rollout.traffic.pools import INFERENCE_GROUP, owner_labels
 
-_FOR_REQUESTS = ((f"{GATEWAY_GROUP}/v1", ROUTE), (f"{INFERENCE_GROUP}/v1", POOL), ("v1", "Service"))
+FOR_REQUESTS = ((f"{GATEWAY_GROUP}/v1", ROUTE), (f"{INFERENCE_GROUP}/v1", POOL), ("v1", "Service"))
 
 
 @dataclass
@@ -72,7 +72,7 @@ class Look:
             self._closed(kind, published, pods),
             self._pools(published),
             self._routes(state),
-            self._definition(kind) if state.strategy is Strategy.IN_PLACE else None,
+            self.definition(kind.observed.definition) if state.strategy is Strategy.IN_PLACE else None,
             self._attached(published),
             self._kept(kind, place, published),
         )
@@ -179,7 +179,7 @@ class Look:
         there = {(one.get("kind"), at(one, "metadata", "name")) for one, _ in published}
         labels = {name: text(value) for name, value in owner_labels(place.key).items()}
         found: list[Object] = []
-        for api_version, kind in _FOR_REQUESTS:
+        for api_version, kind in FOR_REQUESTS:
             listed = self._listed(api_version, kind, place.key.namespace, labels)
             if isinstance(listed, Unseen):
                 return listed
@@ -202,7 +202,7 @@ class Look:
     def _routes(self, state: State) -> Listed:
         """Find all routes, where a new one is to come: it might take requests from one of them."""
         comes = routing.wanted(state) is not None and routing.terms(state) is None
-        return self._listed(*_FOR_REQUESTS[0], "", {}) if comes else ()
+        return self._listed(*FOR_REQUESTS[0], "", {}) if comes else ()
 
     def _kept(self, kind: Kind, place: Place, published: Iterable[tuple[Object, Live]]) -> Listed:
         """Find what its controller keeps of it, where it would make anything of that again (R11)."""
@@ -214,22 +214,24 @@ class Look:
     def _other(self, kind: Kind) -> str:
         """Look which controller runs, once a pass; where nobody tells, the settings count."""
         if kind.kind not in self._others:
-            definition = self._definition(kind)
+            definition = self.definition(kind.observed.definition)
             self._others[kind.kind] = (
                 "" if definition is None or isinstance(definition, Unseen) else self.other(kind, definition)
             )
         return self._others[kind.kind]
 
-    def _definition(self, kind: Kind) -> Live:
-        return self._one("apiextensions.k8s.io/v1", "CustomResourceDefinition", "", kind.observed.definition)
+    def definition(self, name: str) -> Live:
+        """Give a CustomResourceDefinition."""
+        return self._one("apiextensions.k8s.io/v1", "CustomResourceDefinition", "", name)
 
     def _attached(self, published: Iterable[tuple[Object, Live]]) -> dict[Named, str | Unseen]:
         """Find the controllers of the Gateways that the route is attached to."""
         routes = [one for one, _ in published if one.get("kind") == ROUTE]
         places = {one.place for route in routes for one in parents(route) if one.is_gateway}
-        return {place: self._controller(place) for place in places}
+        return {place: self.controller(place) for place in places}
 
-    def _controller(self, place: Named) -> str | Unseen:
+    def controller(self, place: Named) -> str | Unseen:
+        """Name the controller of a Gateway."""
         if place not in self._controllers:
             self._controllers[place] = self._found_controller(place)
         return self._controllers[place]

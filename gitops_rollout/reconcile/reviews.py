@@ -6,12 +6,14 @@ be merged with git. Whatever it leaves undone, the next one does.
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
+from datetime import datetime, timedelta
 
+from gitops_rollout.api.duration import written
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.pull_request import PullRequest, RequestState
 from gitops_rollout.api.settings import ForgeSettings
 from gitops_rollout.errors import ForgeChanged, ForgeRefused, ForgeUnavailable
-from gitops_rollout.output.gates import Writer, questions
+from gitops_rollout.output.gates import Writer, outdated, questions
 from gitops_rollout.output.groups import apart
 from gitops_rollout.output.reviews import Act, Merge, Propose, Reopen, Revise, Table, Withdraw
 from gitops_rollout.output.said import Command, answer, ours
@@ -23,6 +25,8 @@ from gitops_rollout.reconcile.publish import GATES
 from gitops_rollout.reconcile.report import Report
 from gitops_rollout.render.pull_request import Asked, over
 
+_REMINDED = "<!-- reminded -->"
+_WAYS = "Pods and GPUs stay as they are until somebody merges it, or comments `/rollout abort`."
 _ROUNDS = 4
 """What people order changes what is asked, and what is opened is linked: then all is read again."""
 
@@ -39,7 +43,7 @@ class Reviews:
     heard: Heard
     problems: list[Problem] = field(default_factory=list)
 
-    def follow(self) -> Report:
+    def follow(self, now: datetime) -> Report:
         """Do what is to be done, and give the report with what stood in the way."""
         try:
             for _ in range(_ROUNDS):
@@ -48,6 +52,8 @@ class Reviews:
                 moved = board.head != self.obeying.report.output
                 if moved or not (self.hear(board) or self.bring(board)):
                     break
+            if self.terms.remind_after and not moved:
+                self.remind(board, now - timedelta(seconds=self.terms.remind_after))
         except ForgeUnavailable as error:
             self._note("FORGE_UNAVAILABLE", error)
         except (ForgeRefused, ForgeChanged) as error:
@@ -99,6 +105,20 @@ class Reviews:
                 )  # one that the forge does not take stops none of the others
         return touched
 
+    def remind(self, board: Board, since: datetime) -> None:
+        """Comment once on each forgotten gate; the comment itself says that it was done (case 66)."""
+        self.heard.reminded &= {one.number for one in board.latest}
+        for request in board.untouched(since):
+            if request.number in self.heard.reminded:
+                continue
+            if not any(one.ours and _REMINDED in one.body for one in self.forge.comments(request)):
+                waits = f"has waited for more than {written(self.terms.remind_after)}"
+                self.forge.comment(request, f"This gate {waits}. {_WAYS}\n\n{_REMINDED}")
+                self.problems.append(
+                    Problem(code="GATE_FORGOTTEN", message=f"{request.url} {waits}. {_WAYS}")
+                )
+            self.heard.reminded.add(request.number)
+
     def _do(self, act: Act) -> bool:
         """Do one thing; gives whether anything came of it."""
         match act:
@@ -132,7 +152,8 @@ class Reviews:
     def _asked(self, refs: Mapping[str, str]) -> tuple[Asked, ...]:
         self.output.fetch(refs)
         gates = {ref: commit for ref, commit in refs.items() if ref != self._branch}
-        return apart(questions(self.output, gates, self.writer))
+        asked, head = questions(self.output, gates, self.writer), refs.get(self._branch)
+        return apart([one for one in asked if not (head and outdated(self.output, one, head, self.writer))])
 
     @property
     def _branch(self) -> str:

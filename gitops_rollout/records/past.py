@@ -4,14 +4,14 @@ from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import dataclass
 
-from gitops_rollout.adapters.configured import identity
+from gitops_rollout.adapters.configured import identity, opened_output
 from gitops_rollout.api.settings import Pipeline, Settings
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.kinds.registry import kinds_of
 from gitops_rollout.output.versions import Place
 from gitops_rollout.ports import Repository
-from gitops_rollout.wiring import Opened, opened_output
+from gitops_rollout.wiring import Opened
 
 
 @dataclass(frozen=True, slots=True)

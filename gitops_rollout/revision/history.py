@@ -4,7 +4,8 @@ from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass, replace
 
 from gitops_rollout.api.values import Object
-from gitops_rollout.kinds.protocol import Injection, Kind
+from gitops_rollout.kinds.injection import Injection
+from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.revision.identity import digest, revision_id
 from gitops_rollout.revision.record import OURS, Revision
 from gitops_rollout.semantics.canonical import canonical_bytes
@@ -109,3 +110,18 @@ def injected(kind: Kind, stable: Revision | None, text: Object, whole: str | Non
         else:
             labels[name] = {ROLE_LABEL: revision_id(digest(form))}
     return Injection({name: added for name, added in labels.items() if added})
+
+
+def named_in_pods(labels: Injection, stable: Revision | None, name: str) -> Injection:
+    """Let what rolls anyway carry the revision's name, too: routers are told of revisions, not of digests.
+
+    What does not roll keeps the name of the revision that changed it last.
+    """
+    return Injection(
+        {
+            component: own
+            if stable is not None and own == stable.injection.of(component)
+            else {**own, REVISION_LABEL: name}
+            for component, own in labels.labels.items()
+        }
+    )

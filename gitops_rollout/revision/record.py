@@ -11,8 +11,8 @@ from dataclasses import dataclass
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.values import Json, Object, at, mapping, text
 from gitops_rollout.api.workload import WorkloadKey
+from gitops_rollout.kinds.injection import Injection
 from gitops_rollout.kinds.protection import OUTLIVES
-from gitops_rollout.kinds.protocol import Injection
 from gitops_rollout.revision.identity import FORMAT, data_digest
 
 OURS = "gitops-rollout.io"

@@ -23,6 +23,7 @@ from gitops_rollout.reconcile.journal import Journals
 from gitops_rollout.reconcile.report import Report
 from gitops_rollout.service.alert import Alerts
 from gitops_rollout.service.force import Force
+from gitops_rollout.service.parking import Parked
 from gitops_rollout.service.replicas import RENEWED, Replicas
 from gitops_rollout.web.board import Board
 from gitops_rollout.web.meter import Meter
@@ -51,6 +52,7 @@ class Passes:
     meter: Meter = field(default_factory=Meter)
     pulse: Pulse = field(default_factory=Pulse)
     alerts: Alerts = field(default_factory=Alerts)
+    parked: dict[str, Parked] = field(default_factory=dict)
     woken: set[str] = field(default_factory=set)
     """Pipelines that somebody woke us for: their next pass is ours, whoever does the others."""
 
@@ -102,6 +104,7 @@ class Passes:
     def forget(self, name: str) -> None:
         """Let go of a pipeline that is no longer there."""
         self.alerts.forget(name)
+        self.parked.pop(name, None)
         self.board.forget(name)
         self.meter.forget(name)
         self.pulse.done.discard(name)
@@ -120,8 +123,16 @@ class Passes:
             status = pipeline.status(now)
             self.board.passed(status)
             self.meter.stands(status)
+            self.parked[report.pipeline] = Parked()
+            self.parked[report.pipeline].passed(status)
         self.board.passed(report)
-        for labels, gpus in self.meter.passed(report, now, seconds).items():
+        spared, parked = Counter(self.meter.passed(report, now, seconds)), self.parked[report.pipeline]
+        parked.passed(report)
+        for key, size in parked.spared(pipeline.look, pipeline.kinds, now) if pipeline.look else ():
+            labels: tuple[str, ...] = (report.pipeline, key.namespace, key.kind, key.name)
+            self.meter.spared(labels, size.pods, size.gpus)
+            spared[labels] += size.gpus
+        for labels, gpus in spared.items():
             key = WorkloadKey(*labels[1:])
             starts = pipeline.look.starting(pipeline.kinds[key.kind], key) if pipeline.look else None
             if starts is not None:

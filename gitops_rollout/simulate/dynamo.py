@@ -9,7 +9,7 @@ given up depends on who makes the pods (kinds/dynamograph/controllers.py).
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
-from gitops_rollout.api.settings import Dynamo as Way
+from gitops_rollout.api.controllers import Dynamo as Way
 from gitops_rollout.api.values import Json, Object, at
 from gitops_rollout.kinds.dynamograph.controllers import CONTROLLERS, Controller
 from gitops_rollout.kinds.dynamograph.fields import KIND

@@ -4,10 +4,10 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from typing import TypeVar
 
+from gitops_rollout.api.controllers import RELEASED, Kthena, which_dynamo, which_kthena
+from gitops_rollout.api.controllers import Dynamo as Way
 from gitops_rollout.api.graph_terms import Strategy
 from gitops_rollout.api.problems import Problem
-from gitops_rollout.api.settings import RELEASED, Kthena, which_dynamo, which_kthena
-from gitops_rollout.api.settings import Dynamo as Way
 from gitops_rollout.errors import BadSettings
 from gitops_rollout.kinds.dynamograph.controllers import CONTROLLERS as WAYS
 from gitops_rollout.kinds.dynamograph.controllers import possible

@@ -3,8 +3,8 @@
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field, replace
 
+from gitops_rollout.api.controllers import Dynamo, Kthena
 from gitops_rollout.api.problems import Problem
-from gitops_rollout.api.settings import Dynamo, Kthena
 from gitops_rollout.api.values import Json, Object, mapping, sequence, text
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.documents.emit import emit

@@ -192,7 +192,8 @@ def enough_is_left(before: Moment, after: Moment) -> str:
     What died by itself is not its doing. What an operator gives up in mid-update goes at once, whatever we
     write (managed): who goes back then is told how many are left.
     """
-    excused = (Why.DIED, Why.GIVEN_UP)
+    # An object that is scaled down beside another one is no update: what its requests need has its own law.
+    excused = (Why.DIED, Why.GIVEN_UP, *([Why.SCALED] if after.kind.parallel is not None else []))
     took = {death.pod.component for death in after.deaths if death.why not in excused and death.pod.ready}
     if after.hurt or before.hurt or after.ledger.scaled:
         return ""

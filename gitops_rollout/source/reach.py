@@ -2,14 +2,10 @@
 
 from collections.abc import Iterator
 
-from gitops_rollout.api.graph_terms import Strategy
 from gitops_rollout.api.policy import Policy, Proof
 from gitops_rollout.api.problems import Problem
 
 NO_CLUSTER = "this pipeline observes no cluster: name one under `cluster:` in its settings, or write Manual"
-NOT_BOUND = (
-    "pods of one graph name no revision to a router yet; write strategy: NewGraph, or leave the route out"
-)
 NOT_TOLD = (
     "this pipeline has nothing to show routers: name `routerCredentials` under `cluster:` in its settings"
 )
@@ -21,6 +17,5 @@ def out_of_reach(policy: Policy, *, observes: bool, proves: bool, tells: bool) -
     rows = (
         (policy.proof is Proof.CLUSTER and not observes, "proof", invalid, NO_CLUSTER),
         (told and not tells, "routerPolicy", invalid, NOT_TOLD),
-        (told and policy.strategy is Strategy.IN_PLACE, "routerPolicy", "NOT_YET", NOT_BOUND),
     )
     yield from (Problem(path=path, code=code, message=why) for holds, path, code, why in rows if holds)

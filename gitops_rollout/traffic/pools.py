@@ -10,7 +10,7 @@ from dataclasses import dataclass, replace
 
 from gitops_rollout.api.gateway import Backend, Gateway, Picker
 from gitops_rollout.api.values import Json, Object
-from gitops_rollout.api.workload import WHOLE, WorkloadKey
+from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.kinds.endpoint import Endpoint
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.revision.record import OURS, Revision
@@ -101,8 +101,7 @@ def _label(revision: Revision, gateway: Gateway, endpoint: Endpoint) -> Mapping[
     """Give the label that tells this revision's pods: ours, or for what ran before the one to adopt by."""
     if endpoint.apart:
         return {}
-    labels = revision.injection.labels
-    ours = {**labels.get(WHOLE, {}), **labels.get(gateway.component, {})}
+    ours = revision.injection.of(gateway.component)
     if ours:
         return ours
     if gateway.adopt is None:

@@ -30,6 +30,23 @@ def faults(asked: Asked, profile: Profile, steps: Sequence[Step]) -> Iterator[Pr
             "gateway.parentRefs",
             "a route needs a Gateway: write parentRefs, or name a route of the source",
         ),
+    )
+    yield from (problem(path, message) for holds, path, message in rows if holds)
+    yield from backend_faults(backend, profile)
+    if routing.route and asked.route is None:
+        message = f"there is no HTTPRoute {routing.route} in namespace {asked.key.namespace} of the source"
+        yield Problem(path="route", code="ROUTE_UNKNOWN", message=message)
+    yield from _component_faults(asked)
+    yield from _not_taken(mapping(at(asked.route, "spec")))
+    yield from _adopt_faults(asked)
+    if profile is not UNKNOWN:
+        for path, message in traffic_faults(steps, backend, profile):
+            yield problem(f"steps{path}", message)
+
+
+def backend_faults(backend: Backend, profile: Profile) -> Iterator[Problem]:
+    """Refuse a kind of backend that a gateway does not have."""
+    rows = (
         (
             backend is Backend.POOL and not profile.pools,
             "gateway.backend",
@@ -42,15 +59,6 @@ def faults(asked: Asked, profile: Profile, steps: Sequence[Step]) -> Iterator[Pr
         ),
     )
     yield from (problem(path, message) for holds, path, message in rows if holds)
-    if routing.route and asked.route is None:
-        message = f"there is no HTTPRoute {routing.route} in namespace {asked.key.namespace} of the source"
-        yield Problem(path="route", code="ROUTE_UNKNOWN", message=message)
-    yield from _component_faults(asked)
-    yield from _not_taken(mapping(at(asked.route, "spec")))
-    yield from _adopt_faults(asked)
-    if profile is not UNKNOWN:
-        for path, message in traffic_faults(steps, backend, profile):
-            yield problem(f"steps{path}", message)
 
 
 def _component_faults(asked: Asked) -> Iterator[Problem]:

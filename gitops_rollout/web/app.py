@@ -10,6 +10,7 @@ from starlette.responses import HTMLResponse, JSONResponse, Response, StreamingR
 from starlette.routing import BaseRoute, Mount, Route
 from starlette.staticfiles import StaticFiles
 
+from gitops_rollout.api.codes import PARTS, codes
 from gitops_rollout.api.values import natural
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.errors import Refused, RolloutError
@@ -49,6 +50,7 @@ class Site:
         return [
             Route("/", self.home),
             Route(f"/rollouts/{one}", self.rollout),
+            Route("/codes/{code}", self.explained),
             Route("/events", self.events),
             Route("/api/v1/rollouts", self.listed),
             Route(f"/api/v1/rollouts/{one}", self.item),
@@ -65,6 +67,14 @@ class Site:
         """Show one rollout; `from` and `to` name the revisions that are compared."""
         row, found = self._one(request)
         return HTMLResponse(render("rollout.html", {"row": row, "one": found}), headers=HEADERS)
+
+    def explained(self, request: Request) -> Response:
+        """Say what a code or a state means, as `explain` does."""
+        code = request.path_params["code"]
+        if code not in codes():
+            raise HTTPException(404, "there is no such code or state")
+        told = {"code": code, "entry": codes()[code], "parts": PARTS}
+        return HTMLResponse(render("code.html", told), headers=HEADERS)
 
     def events(self, request: Request) -> Response:
         """Say as server-sent events what has changed since the page was made."""

@@ -4,7 +4,7 @@ from collections import Counter
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 from datetime import datetime
-from threading import Lock
+from threading import RLock
 
 from gitops_rollout.reconcile.report import Report
 from gitops_rollout.rollout.phases.spelling import Spelling
@@ -42,7 +42,7 @@ class Meter:
     failing: dict[str, str] = field(default_factory=dict)
     spelled: set[tuple[tuple[str, ...], Spelling]] = field(default_factory=set)
     """The spellings that were seen of each workload: each counts once."""
-    _lock: Lock = field(default_factory=Lock)
+    _lock: RLock = field(default_factory=RLock)
 
     def knows(self, pipeline: str) -> bool:
         """Say whether it was told how everything of a pipeline stands."""
@@ -86,8 +86,14 @@ class Meter:
                 self.readings.pop((report.pipeline, key.namespace, key.kind, key.name), None)
         return {labels: gpus for labels, gpus in spared.items() if gpus}
 
+    def spared(self, labels: tuple[str, ...], pods: int, gpus: int) -> None:
+        """Count pods that a controller would have restarted for nothing."""
+        with self._lock:
+            self.counted["rollout_restarts_avoided", labels] += pods
+            self.counted["rollout_gpu_restarts_avoided", labels] += gpus
+
     def saved(self, labels: tuple[str, ...], minutes: float) -> None:
-        """Count time of GPUs that answered although their spec was spelled anew."""
+        """Count time of GPUs that answered instead of restarting."""
         with self._lock:
             self.counted["rollout_gpu_minutes_avoided", labels] += minutes  # type: ignore[assignment]
 
@@ -129,8 +135,7 @@ class Meter:
         self.spelled.add((after.labels, spelling))
         if before.wanted != spelling.revision:
             return 0
-        self.counted["rollout_restarts_avoided", after.labels] += spelling.pods
-        self.counted["rollout_gpu_restarts_avoided", after.labels] += spelling.gpus
+        self.spared(after.labels, spelling.pods, spelling.gpus)
         return spelling.gpus
 
 

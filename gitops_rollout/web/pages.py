@@ -6,6 +6,7 @@ from functools import cache
 from jinja2 import Environment, PackageLoader, StrictUndefined, select_autoescape
 from markupsafe import Markup
 
+from gitops_rollout.api.codes import codes
 from gitops_rollout.api.duration import written
 from gitops_rollout.render.text import change_lines, component_line
 
@@ -23,6 +24,8 @@ def _templates() -> Environment:
         "duration": written,
         "component": component_line,
         "change": change_lines,
+        "code": _code,
+        "linked": _linked,
         "drawn": _drawn,
         "parted": _parted,
     }
@@ -32,6 +35,17 @@ def _templates() -> Environment:
 def render(name: str, told: Mapping[str, object]) -> str:
     """Render a template."""
     return _templates().get_template(name).render(told)
+
+
+def _code(name: str) -> str:
+    """Link a code or a state to what it means."""
+    return Markup('<a class="code" href="/codes/{0}">{0}</a>').format(name) if name in codes() else name
+
+
+def _linked(message: object) -> str:
+    """Link the code that a message ends with; the rest is escaped."""
+    words, _, code = str(message).rpartition(" [")
+    return Markup("{} [{}]").format(words, _code(code[:-1])) if words and code.endswith("]") else str(message)
 
 
 def _drawn(svg: str) -> Markup:

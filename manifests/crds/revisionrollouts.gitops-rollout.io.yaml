@@ -13,7 +13,48 @@ spec:
     singular: revisionrollout
   scope: Namespaced
   versions:
-  - name: v1alpha1
+  - additionalPrinterColumns:
+    - jsonPath: .status.conditions[?(@.type=="Ready")].status
+      name: Ready
+      priority: 0
+      type: string
+    - jsonPath: .status.phase
+      name: Phase
+      priority: 0
+      type: string
+    - jsonPath: .status.stable
+      name: Stable
+      priority: 0
+      type: string
+    - jsonPath: .status.candidate
+      name: Candidate
+      priority: 0
+      type: string
+    - jsonPath: .status.step
+      name: Step
+      priority: 0
+      type: string
+    - jsonPath: .status.weight
+      name: Weight
+      priority: 0
+      type: integer
+    - jsonPath: .status.gate
+      name: Gate
+      priority: 0
+      type: string
+    - jsonPath: .metadata.creationTimestamp
+      name: Age
+      priority: 0
+      type: date
+    - jsonPath: .spec.workload
+      name: Workload
+      priority: 1
+      type: string
+    - jsonPath: .status.message
+      name: Message
+      priority: 1
+      type: string
+    name: v1alpha1
     schema:
       openAPIV3Schema:
         description: The steps of one workload of its own; its fields come before those of its policy.
@@ -375,8 +416,64 @@ spec:
             required:
             - workload
             type: object
+          status:
+            description: Written by the service; never part of a source.
+            properties:
+              candidate:
+                description: The revision that is offered, or on its way in or out.
+                type: string
+              conditions:
+                items:
+                  properties:
+                    lastTransitionTime:
+                      format: date-time
+                      type: string
+                    message:
+                      type: string
+                    observedGeneration:
+                      type: integer
+                    reason:
+                      type: string
+                    status:
+                      type: string
+                    type:
+                      type: string
+                  type: object
+                type: array
+              gate:
+                description: The gate that can be merged now.
+                type: string
+              message:
+                description: The same in a sentence.
+                type: string
+              next:
+                description: What it waits for, who can move it, and with which command.
+                type: string
+              observedGeneration:
+                type: integer
+              phase:
+                description: Where the rollout stands, such as Stable or WaitingForGate.
+                type: string
+              published:
+                description: How many replicas the output branch gives the candidate.
+                type: string
+              pullRequest:
+                description: The pull request of that gate.
+                type: string
+              stable:
+                description: The revision that serves.
+                type: string
+              step:
+                description: The step in force.
+                type: string
+              weight:
+                description: The candidate's percentage of the requests.
+                type: integer
+            type: object
         required:
         - spec
         type: object
     served: true
     storage: true
+    subresources:
+      status: {}

@@ -12,6 +12,7 @@ from pathlib import Path
 import pytest
 
 from gitops_rollout.adapters import api_server
+from gitops_rollout.adapters.access import KubernetesAccess
 from gitops_rollout.adapters.applier import KubernetesApplier
 from gitops_rollout.adapters.cluster import KubernetesCluster
 from gitops_rollout.adapters.forges import open_forge
@@ -21,6 +22,7 @@ from gitops_rollout.adapters.notes import KubernetesNote
 from gitops_rollout.adapters.prometheus import Prometheus
 from gitops_rollout.adapters.receiver import Receiver
 from gitops_rollout.adapters.remote import Remote, SshCredentials
+from gitops_rollout.adapters.rollouts import KubernetesRollouts
 from gitops_rollout.adapters.routers import HttpRouters
 from gitops_rollout.adapters.watch import KubernetesWatch
 from gitops_rollout.api.router_call import Reply, RouterCall, RouterPod
@@ -113,8 +115,17 @@ def note(hole: Hole) -> None:
 
 
 def watch(hole: Hole) -> None:
-    with closing(KubernetesWatch(hole.cluster, hole.folder, 1)) as asked:
-        next(asked.changes("v1", "Pod"))
+    next(KubernetesWatch(hole.cluster, hole.folder, 1).changes("v1", "Pod"))
+
+
+def rollouts(hole: Hole) -> None:
+    with closing(KubernetesRollouts(hole.cluster, "default", hole.folder, 1)) as asked:
+        asked.listed()
+
+
+def access(hole: Hole) -> None:
+    with closing(KubernetesAccess(hole.cluster, hole.folder, 1)) as asked:
+        asked.version()
 
 
 def receiver(hole: Hole) -> None:
@@ -134,6 +145,8 @@ CALLS: dict[str, Callable[[Hole], None]] = {
     "leases": leases,
     "notes": note,
     "watch": watch,
+    "rollouts": rollouts,
+    "access": access,
     "receiver": receiver,
 }
 ROUTER = {"proxy", "serve", "probe"}
@@ -176,7 +189,9 @@ def test_a_router_that_never_answers_is_silent(hole: Hole) -> None:
 
 def test_no_other_module_opens_connections() -> None:
     """Whoever adds one adds it to the calls above."""
-    ways = re.compile(r"^(from|import) .*\b(Session|ClientSession|ApiClient|urlopen|Transport)\b", re.M)
+    ways = re.compile(
+        r"^(from|import) .*\b(Session|ClientSession|ApiClient|Connection|urlopen|Transport)\b", re.M
+    )
     package = (path for path in (ROOT / "gitops_rollout").rglob("*.py") if path.parent.name != "conformance")
     opening = {path.stem for path in package if ways.search(path.read_text(encoding="utf-8"))}
     assert opening - ROUTER - {"api_server", "http"} == {*CALLS, "forge_api", "routers"} - {"ssh", *ForgeKind}

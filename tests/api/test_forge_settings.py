@@ -28,6 +28,7 @@ def test_what_is_left_out_comes_from_the_output() -> None:
         Secret("/secrets/token"),
         labels=("gitops-rollout",),
         specs="https://git.example.com/team/specs",
+        remind_after=3 * 86_400,
     )
 
 

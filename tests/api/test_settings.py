@@ -6,7 +6,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from gitops_rollout.api.settings import Kthena, Others, ReadingLimits, Secret, Settings
+from gitops_rollout.api.controllers import Kthena
+from gitops_rollout.api.settings import Others, ReadingLimits, Secret, Settings
 from gitops_rollout.api.settings_document import read_settings, settings_from_urls
 from gitops_rollout.api.values import Json
 from gitops_rollout.documents.load import Limits, load

@@ -8,6 +8,8 @@ import os
 import re
 from pathlib import Path
 
+import pytest
+
 from tests.built import go_build, make, place_of
 
 MODULE = Path(__file__).parent
@@ -22,6 +24,16 @@ def place() -> Path:
     if assets and (Path(assets) / NAME).is_file():
         return Path(assets) / NAME
     return place_of(MODULE, NAME)
+
+
+def controllers() -> list[str]:
+    """Give the command of the controller manager: one beside the API server, else that of our own module."""
+    beside = place().with_name("kube-controller-manager")
+    if beside.is_file():
+        return [str(beside)]
+    if not place_of(MODULE, NAME).is_file():
+        pytest.skip(f"KUBEBUILDER_ASSETS has no kube-controller-manager: KUBEBUILDER_ASSETS= {COMMAND}")
+    return [str(place_of(MODULE, NAME)), "controllers"]
 
 
 def build(target: Path) -> None:

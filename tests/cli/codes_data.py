@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 from tests.project.checkout import ROOT
 
-DATA = ROOT / "gitops_rollout/cli/codes.json"
+DATA = ROOT / "gitops_rollout/api/codes.json"
 CODES, ON_CALL = ROOT / "docs/codes.md", ROOT / "docs/how-to/on-call.md"
 
 

@@ -41,7 +41,7 @@ def documents() -> list[dict[str, Any]]:
 
 def names() -> set[str]:
     """Name every command that is not hidden; those of a group with the group's name before them."""
-    found: set[str] = set()
+    found = {"doctor"}  # alone it is `doctor check`
     for one in (command for command in TABLE if not command.hidden):
         inner = getattr(one.imported, "commands", None)
         found |= {f"{one.name} {name}" for name in inner} if inner else {one.name}

@@ -22,12 +22,18 @@ def install_service(server: ApiServer, folder: Path) -> None:
 
 def install(server: ApiServer, objects: list[Any], folder: Path) -> None:
     """Apply objects with kubectl."""
+    listed = json.dumps({"apiVersion": "v1", "kind": "List", "items": objects})
+    kubectl(server, folder, "apply --server-side -f -", listed)
+
+
+def kubectl(server: ApiServer, folder: Path, words: str, given: str = "") -> str:
+    """Type a command as an administrator; gives what it prints."""
     kubeconfig = folder / "admin"
     kubeconfig.write_text(json.dumps(server.kubeconfig()), encoding="utf-8")
-    command = f"{BIN}/kubectl --kubeconfig {kubeconfig} --context test apply --server-side -f -".split()
-    listed = json.dumps({"apiVersion": "v1", "kind": "List", "items": objects})
-    done = subprocess.run(command, input=listed, capture_output=True, text=True, check=False)
+    command = f"{BIN}/kubectl --kubeconfig {kubeconfig} --context test --cache-dir {folder} {words}".split()
+    done = subprocess.run(command, input=given, capture_output=True, text=True, check=False)
     assert done.returncode == 0, done.stderr
+    return done.stdout
 
 
 def token(server: ApiServer, namespace: str, account: str) -> str:

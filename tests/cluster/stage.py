@@ -23,9 +23,10 @@ from gitops_rollout.reconcile.status import status_of
 from gitops_rollout.rollout.state.draft import Order, Word
 from gitops_rollout.wiring import Opened, opened
 from tests import gitrepo
-from tests.cli.shell import Team
+from tests.cli.shell import Ran, Team, run
+from tests.cluster.installed import token
 from tests.project.checkout import ROOT
-from tests.servers.api_server import STRANGER, ApiServer
+from tests.servers.api_server import ApiServer
 from tests.servers.definitions import PLURALS
 from tests.servers.kthena import LABELS, KthenaPlayer
 
@@ -60,6 +61,12 @@ class Stage:
             report = self.reaching(pipeline).once(self.now, orders)
         self.said += [one.words for one in report.workloads if one.words]
         return report
+
+    def typed(self, *words: str) -> Ran:
+        """Type a command about this pipeline."""
+        path = self.team.folder / "settings.json"
+        path.write_text(json.dumps(self.settings), encoding="utf-8")
+        return run(*words, "--config", path)
 
     def stands(self) -> WorkloadReport | None:
         """Say how the workload stands, whoever did the last pass."""
@@ -168,20 +175,25 @@ class Stage:
     def as_shipped(self, *roles: str) -> None:
         """Look with exactly these of the roles that we ship."""
         path, kind = "/apis/rbac.authorization.k8s.io/v1", {"apiGroup": "rbac.authorization.k8s.io"}
-        shipped = (ROOT / "manifests/rbac/observe/roles.yaml").read_text(encoding="utf-8")
-        named = {role["metadata"]["name"]: role for role in yaml.safe_load_all(shipped)}
+        files = (one.read_bytes() for one in ROOT.glob("manifests/rbac/*/roles.yaml"))
+        named = {role["metadata"]["name"]: role for raw in files for role in yaml.safe_load_all(raw)}
+        account = {"name": "service", "namespace": self.namespace}
+        self.server.ask("POST", f"/api/v1/namespaces/{self.namespace}/serviceaccounts", {"metadata": account})
         for role in roles:
             name = f"{role}-{self.namespace}"
             bound = {
                 "metadata": {"name": name},
                 "roleRef": {**kind, "kind": "ClusterRole", "name": name},
-                "subjects": [{**kind, "kind": "User", "name": "stranger"}],
+                "subjects": [{"kind": "ServiceAccount", **account}],
             }
-            made = {"clusterroles": {**named[role], "metadata": {"name": name}}, "clusterrolebindings": bound}
+            made = {
+                "clusterroles": {**named[role], "kind": "ClusterRole", "metadata": {"name": name}},
+                "clusterrolebindings": bound,
+            }
             for plural, value in made.items():
                 assert self.server.ask("POST", f"{path}/{plural}", value).status == 201
-        kubeconfig = self.team.folder / "kubeconfig"
-        kubeconfig.write_text(json.dumps(self.server.kubeconfig(STRANGER)), encoding="utf-8")
+        kubeconfig, own = self.team.folder / "kubeconfig", token(self.server, self.namespace, "service")
+        kubeconfig.write_text(json.dumps(self.server.kubeconfig(own)), encoding="utf-8")
 
     def order(self, word: str) -> WorkloadReport:
         """Have a person give an order about the workload."""

@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from gitops_rollout.api.settings import Dynamo as Way
+from gitops_rollout.api.controllers import Dynamo as Way
 from gitops_rollout.reconcile.status import status_of
 from tests.cluster.conftest import staged
 from tests.cluster.stage import Stage

@@ -5,9 +5,9 @@ from typing import Any
 import pytest
 import yaml
 
-from gitops_rollout.api.settings import Kthena
+from gitops_rollout.api.controllers import Kthena
 from gitops_rollout.api.values import mapping
-from gitops_rollout.kinds.protocol import Injection
+from gitops_rollout.kinds.injection import Injection
 from gitops_rollout.kinds.registry import known_kinds
 from tests.project.checkout import ROOT
 from tests.servers.api_server import ApiServer

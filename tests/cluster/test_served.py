@@ -14,7 +14,7 @@ STEPS = ["canary", "tenth-traffic", "half", "all"]
 
 
 def test_no_request_fails_while_four_gates_let_a_revision_in(server: ApiServer, tmp_path: Path) -> None:
-    with served(server, tmp_path) as it:
+    with served(server, tmp_path) as it, server.collecting(tmp_path):
         it.stage.until("Stable")
         assert it.answering() == ({OLD}, {OLD})
         it.let_in("0.10.1", "0.10.2")
@@ -40,7 +40,7 @@ class Killer:
 def test_nobody_notices_what_goes_wrong(
     server: ApiServer, tmp_path: Path, record_property: Callable[..., None]
 ) -> None:
-    with served(server, tmp_path) as it:
+    with served(server, tmp_path) as it, server.collecting(tmp_path):
         it.pause, it.stage.pace, controller = 1_500, 300, it.stage.player.controller
         it.stage.until("Stable")
         it.stage.players.append(Killer(it, random.Random(13)))

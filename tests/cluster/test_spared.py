@@ -11,6 +11,7 @@ from gitops_rollout.kinds.registry import kind_named
 from gitops_rollout.service.force import Force
 from gitops_rollout.service.passes import Passes
 from tests.cli.shell import made
+from tests.cluster.stage import Stage
 from tests.passes.specs import serving
 from tests.servers.api_server import ApiServer
 
@@ -47,3 +48,20 @@ def test_a_restart_that_did_not_happen_spares_what_a_start_takes(server: ApiServ
     chat = ("default", namespace, "ModelServing", "chat")
     assert passes.meter.counted["rollout_gpu_restarts_avoided", chat] == 8
     assert passes.meter.counted["rollout_gpu_minutes_avoided", chat] == 8 * 6
+
+
+def test_an_upgrade_that_parking_held_is_counted_once(groups: Stage) -> None:
+    groups.change("\nspec:\n", "\nspec:\n  parking: true\n", "policy.yaml")
+    groups.until("Stable")
+    passes, counted = Passes(Force(read_settings({**groups.settings, "listen": "127.0.0.1:0"}))), []
+    for upgraded in (False, False, True, False):
+        if upgraded:
+            groups.player.controller.upgrade()
+        groups.player.settle()
+        passes.tick("default")
+        passes.parked["default"].looked = None  # five minutes pass
+        counted.append(
+            passes.meter.counted["rollout_restarts_avoided", ("default", groups.namespace, *groups.workload)]
+        )
+    (pods,) = groups.images().values()
+    assert counted == [0, 0, pods, pods]

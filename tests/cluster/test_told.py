@@ -6,17 +6,21 @@ from pathlib import Path
 
 import pytest
 
+from gitops_rollout.api.controllers import Dynamo as Way
+from gitops_rollout.kinds.dynamograph.controllers import CONTROLLERS
+from gitops_rollout.simulate.dynamo import Dynamo
 from gitops_rollout.wiring import Opened
 from tests import gitrepo
 from tests.cluster.conftest import staged
 from tests.cluster.stage import Stage
 from tests.servers.api_server import ApiServer
-from tests.servers.definitions import DYNAMO, defined
+from tests.servers.definitions import DYNAMO, defined, keeping_partitions
 from tests.servers.gateways import CONTROLLER, GatewayPlayer, attached
 from tests.servers.routers import TOKEN, Reached, RoutedPlayer
 from tests.servers.traffic import Traffic
 
 TOLD = "  routerPolicy: {mode: ManagementAPI, port: 9090, auth: {tokenFile: token}}\n"
+GROUP = "  - {name: serving, components: [Frontend, Prefill, Decode], revisionAffinity: required}\n"
 MARKED = {"x-assist-canary": "true"}
 
 
@@ -67,3 +71,44 @@ def test_no_request_fails_and_none_meets_two_revisions(told: Stage) -> None:
     assert (traffic.failed, traffic.mixed) == ([], [])
     assert len(traffic.answered) == 2
     assert told.merged == ["canary", "half-traffic", "all"]  # half of two is the one that is there
+
+
+@pytest.mark.slow
+def test_in_one_graph_the_routers_alone_keep_the_revisions_apart(told: Stage) -> None:
+    *_, traffic = in_place(told).players
+    with keeping_partitions(told.server):
+        told.until("Stable")
+        thread = traffic.run()
+        told.change("1.1.0", "1.2.0", "assist.yaml")
+        told.until("WaitingForGate", merges=1)
+        assert len(told.images()) == 2
+        told.until("Stable")
+        traffic.end()
+        thread.join()
+    assert (traffic.failed, traffic.mixed, len(traffic.answered)) == ([], [], 2)
+    assert (told.merged, len(told.images())) == (["canary", "half-traffic", "all-traffic"], 1)
+
+
+@pytest.mark.slow
+def test_new_routers_in_one_graph_use_the_old_workers_under_a_contract_alone(told: Stage) -> None:
+    player, _, traffic = in_place(told).players
+    with keeping_partitions(told.server):
+        told.change(GROUP, "", "rollout.yaml")
+        told.until("Stable")
+        workers, thread = set(player.workers), traffic.run()
+        spec = gitrepo.read(told.team.source, "main", "specs/assist.yaml")
+        told.team.commit({"assist.yaml": spec.replace("1.1.0", "1.2.0", 1)})
+        assert "declare a contract" in str(told.until("TrafficRefused").notes)
+        told.change(
+            TOLD, TOLD + "  compatibility: [{edge: [router, worker], contract: v1}]\n", "rollout.yaml"
+        )
+        told.until("Stable")
+        traffic.end()
+        thread.join()
+    assert (traffic.failed, len(traffic.answered), set(player.workers)) == ([], 2, workers)
+
+
+def in_place(told: Stage) -> Stage:
+    told.players[0].controller = Dynamo(start=0, version=CONTROLLERS[Way.PROPOSAL])
+    told.change("NewGraph\n  renamesGraph: Accepted", "InPlace", "rollout.yaml")
+    return told

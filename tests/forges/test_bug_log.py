@@ -1,12 +1,16 @@
 """What other bots got wrong with their pull requests, played on each forge."""
 
+from dataclasses import replace
+from datetime import datetime, timedelta
+
 import pytest
 
+from gitops_rollout.reconcile.status import status_of
 from tests import gitrepo
 from tests.forges.ground import MEL
 from tests.forges.team import Team
 from tests.passes.specs import policy
-from tests.passes.world import image
+from tests.passes.world import codes, image
 
 pytestmark = pytest.mark.slow
 
@@ -49,5 +53,27 @@ def test_a_branch_with_commits_of_a_person_is_kept_and_its_successor_has_another
     asked.offer("vllm:3")
     asked.settle()
     assert asked.on.head(first.branch) == theirs
-    assert [one.branch for one in asked.requests() if one.branch != first.branch]
-    assert "vllm 3" in asked.requests()[0].says.title
+    assert asked.request().branch != first.branch
+    assert "vllm 3" in asked.request().says.title
+
+
+def test_a_forgotten_gate_gets_one_reminder_whoever_does_the_passes(asked: Team) -> None:
+    assert asked.pipeline.forge is not None
+    asked.told(forge=replace(asked.pipeline.forge, remind_after=86_400))
+    asked.now = datetime.fromisoformat(asked.request().updated) + timedelta(hours=23)
+    assert "GATE_FORGOTTEN" not in codes(asked.poll())
+    asked.later(days=30)
+    told = ["GATE_FORGOTTEN" in codes(one.poll()) for one in (asked, asked, asked.replica())]
+    (reminder,) = asked.on.forge.comments(asked.request())
+    assert (told, "has waited for more than" in reminder.body) == ([True, False, False], True)
+
+
+def test_an_edited_branch_in_conflict_is_told_with_its_files_and_no_side_is_picked(asked: Team) -> None:
+    first = asked.request()
+    theirs = asked.on.push(first.branch, "by hand\n", on=first.branch)
+    assert "MERGE_BLOCKED_BY_CONFLICT" not in codes(asked.settle())
+    asked.commit({"specs/policy.yaml": policy(spec="{steps: [1, 50%, 100%], revisionHistoryLimit: 5}")})
+    (chat,) = asked.settle().workloads
+    (blocked,) = (one for one in status_of(chat).conditions if one.type == "MergeBlockedByConflict")
+    assert "has changed rollouts/serving/chat/rollout.yaml, too" in blocked.message
+    assert (asked.on.head(first.branch), asked.request().branch) == (theirs, f"{first.branch}-2")

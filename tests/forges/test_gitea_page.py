@@ -6,6 +6,7 @@ import subprocess
 from pathlib import Path
 
 import pytest
+from playwright.sync_api import Page
 
 from gitops_rollout.api.settings import Credentials, Secret
 from tests.forges import on_gitea
@@ -52,3 +53,16 @@ def test_gitea_asks_the_owners_of_what_a_gate_changes(
     made.edit({"CODEOWNERS": f"rollouts/serving/.* @{MEL}\n"})
     made.offer("vllm:2")
     assert made.request().says.reviewers == {MEL}
+
+
+def test_a_reviewer_reads_four_lines_first_and_none_of_our_marks(
+    populated: GiteaServer, browser: Page, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("GIT_SSL_CAINFO", str(populated.authority))
+    made = team(on_gitea.ground(populated, tmp_path), tmp_path)
+    made.offer("vllm:2")
+    browser.goto(made.request().url)
+    browser.screenshot(path=tmp_path / "gate.png", full_page=True)  # kept with --basetemp
+    body = browser.locator(".render-content").first
+    assert body.locator("li strong").all_inner_texts()[:4] == ["Merge:", "Then:", "Restarts:", "To stop:"]
+    assert ("vllm:1 → vllm:2" in body.inner_text(), "Rollout-" in body.inner_text()) == (True, False)

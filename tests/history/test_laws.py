@@ -5,7 +5,8 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from gitops_rollout.api.values import Object, at
-from gitops_rollout.kinds.protocol import Injection, Kind
+from gitops_rollout.kinds.injection import Injection
+from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.revision.history import injected
 from gitops_rollout.revision.identity import digest
 from gitops_rollout.revision.record import Revision

@@ -2,7 +2,7 @@
 
 from pathlib import Path
 
-from gitops_rollout.api.settings import Kthena
+from gitops_rollout.api.controllers import Kthena
 from gitops_rollout.api.values import Json, Object
 from gitops_rollout.api.verdict import Impact
 from gitops_rollout.documents.load import Limits, load

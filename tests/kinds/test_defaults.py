@@ -5,7 +5,7 @@ from copy import deepcopy
 
 import pytest
 
-from gitops_rollout.api.settings import Kthena
+from gitops_rollout.api.controllers import Kthena
 from gitops_rollout.api.values import Json, Object, at, mapping
 from gitops_rollout.api.verdict import Verdict
 from gitops_rollout.kinds.dynamograph import fields as graph_fields

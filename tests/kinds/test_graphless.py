@@ -3,10 +3,10 @@
 import pytest
 
 from gitops_rollout.api.amounts import Amount
+from gitops_rollout.api.controllers import Kthena
 from gitops_rollout.api.graph_terms import Capacity, Contract, ReleaseGroup, Strategy
 from gitops_rollout.api.policy import BUILT_IN, Policy
 from gitops_rollout.api.router_terms import RouterMode, RouterTerms
-from gitops_rollout.api.settings import Kthena
 from gitops_rollout.kinds.modelserving.controllers import CONTROLLERS
 from gitops_rollout.kinds.modelserving.kind import MODEL_SERVING, ModelServingKind
 from tests.kinds.manifests import accepted, serving

@@ -7,11 +7,11 @@ import pytest
 from hypothesis import given
 
 from gitops_rollout.api.values import Json, Object, at, mapping, sequence
+from gitops_rollout.kinds.injection import Injection
 from gitops_rollout.kinds.modelserving import foretell
 from gitops_rollout.kinds.modelserving.fields import POD_SPEC, table
 from gitops_rollout.kinds.modelserving.gojson import go_bytes, go_value
 from gitops_rollout.kinds.modelserving.goquantity import printed
-from gitops_rollout.kinds.protocol import Injection
 from tests.kinds.manifests import KIND, accepted, pod, role, serving
 from tests.kinds.specs import servings
 from tests.shared import vectors

@@ -2,7 +2,7 @@
 
 import pytest
 
-from gitops_rollout.api.settings import Kthena
+from gitops_rollout.api.controllers import Kthena
 from gitops_rollout.api.values import Json, Object
 from gitops_rollout.api.verdict import Change, ComponentImpact, Impact, Verdict
 from gitops_rollout.kinds.modelserving.controllers import CONTROLLERS

@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from gitops_rollout.api.settings import Kthena
+from gitops_rollout.api.controllers import Kthena
 from gitops_rollout.kinds.modelserving.controllers import CONTROLLERS
 from gitops_rollout.kinds.modelserving.kind import ModelServingKind
 from tests.rollout.stage import accepted, roles

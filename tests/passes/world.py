@@ -9,7 +9,8 @@ from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
-from gitops_rollout.api.settings import Kthena, OutputSettings, Pipeline, Settings, SourceSettings
+from gitops_rollout.api.controllers import Kthena
+from gitops_rollout.api.settings import OutputSettings, Pipeline, Settings, SourceSettings
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.ports import Repository
 from gitops_rollout.reconcile.report import Report

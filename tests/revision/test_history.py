@@ -5,8 +5,8 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from gitops_rollout.api.values import Object
+from gitops_rollout.kinds.injection import Injection
 from gitops_rollout.kinds.modelserving.kind import MODEL_SERVING as KIND
-from gitops_rollout.kinds.protocol import Injection
 from gitops_rollout.revision.history import REVISION_LABEL, ROLE_LABEL, History, free_name, injected
 from gitops_rollout.revision.identity import digest, revision_id
 from gitops_rollout.revision.record import UNTOUCHED, Revision

@@ -11,8 +11,8 @@ from gitops_rollout.api.values import Json, Object, at, mapping
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.documents.emit import emit
 from gitops_rollout.documents.load import Limits, load
+from gitops_rollout.kinds.injection import Injection
 from gitops_rollout.kinds.modelserving.kind import MODEL_SERVING as KIND
-from gitops_rollout.kinds.protocol import Injection
 from gitops_rollout.revision.identity import digest, revision_id
 from gitops_rollout.revision.record import Revision, controller_revision, read_controller_revision
 from gitops_rollout.semantics.canonical import canonical_bytes

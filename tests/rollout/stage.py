@@ -5,9 +5,9 @@ from dataclasses import dataclass, field
 from datetime import UTC, datetime, timedelta
 from typing import ClassVar, Self
 
+from gitops_rollout.api.controllers import Kthena
 from gitops_rollout.api.policy import Policy, Step
 from gitops_rollout.api.problems import Problem
-from gitops_rollout.api.settings import Kthena
 from gitops_rollout.api.steps import Share
 from gitops_rollout.api.values import Json, Object, at, mapping, sequence
 from gitops_rollout.api.workload import Spec, WorkloadKey

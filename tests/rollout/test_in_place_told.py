@@ -1,5 +1,9 @@
 """What people are told of a graph that holds both revisions: gates, conditions, what a restart takes."""
 
+from typing import Any
+
+import pytest
+
 from gitops_rollout.kinds.registry import typed
 from gitops_rollout.reconcile.drafts import offered_impact, spoken_of
 from gitops_rollout.reconcile.report import WorkloadReport
@@ -7,10 +11,12 @@ from gitops_rollout.reconcile.status import status_of
 from gitops_rollout.render.messages import gate_words
 from gitops_rollout.render.question import Question
 from gitops_rollout.render.transitions import change
+from gitops_rollout.revision.history import REVISION_LABEL
 from gitops_rollout.rollout.state.draft import Head
 from gitops_rollout.rollout.state.facts import About
 from tests.rollout.graphs import graph
 from tests.rollout.in_place import NEXT, InPlaceStage, going, only, resting
+from tests.rollout.in_place_told import UNROUTED, unlabelled
 from tests.rollout.observed import NEW, OLD
 
 
@@ -92,3 +98,14 @@ def test_a_commit_says_partitions_in_words() -> None:
 
 def test_nobody_is_told_that_a_field_is_not_kept_which_is() -> None:
     assert "NOT_KEPT" not in going("1", "50pct", "100pct").all_codes
+
+
+@pytest.mark.parametrize("reads", [True, False])
+def test_before_routers_are_told_pods_are_named_where_a_template_reads_the_name(reads: bool) -> None:
+    wanted: Any = graph(NEW)
+    field = {"fieldPath": f"metadata.labels['{REVISION_LABEL if reads else 'app'}']"}
+    (main,) = wanted["spec"]["components"][0]["podTemplate"]["spec"]["containers"]
+    main["env"] = [{"name": "REVISION", "valueFrom": {"fieldRef": field}}]
+    plan = unlabelled(UNROUTED).source(wanted).look().plan
+    offered = plan.history[plan.state.offered or ""]
+    assert offered.injection.of("Decode").get(REVISION_LABEL) == (offered.id if reads else None)

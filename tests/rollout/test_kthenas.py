@@ -5,8 +5,8 @@ from typing import ClassVar
 
 import pytest
 
+from gitops_rollout.api.controllers import Kthena
 from gitops_rollout.api.policy import BUILT_IN, Policy
-from gitops_rollout.api.settings import Kthena
 from gitops_rollout.api.values import Json, Object, at, sequence
 from gitops_rollout.kinds.modelserving.controllers import CONTROLLERS
 from gitops_rollout.kinds.modelserving.kind import ModelServingKind

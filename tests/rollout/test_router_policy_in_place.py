@@ -6,9 +6,9 @@ from dataclasses import dataclass, replace
 from itertools import pairwise
 from typing import ClassVar
 
+from gitops_rollout.api.controllers import Kthena
 from gitops_rollout.api.policy import Policy, Proof
 from gitops_rollout.api.router_terms import RouterMode, RouterTerms
-from gitops_rollout.api.settings import Kthena
 from gitops_rollout.api.values import Json, Object, at, sequence
 from gitops_rollout.kinds.modelserving.controllers import CONTROLLERS, Controller
 from gitops_rollout.kinds.modelserving.kind import ModelServingKind

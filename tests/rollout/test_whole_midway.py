@@ -2,8 +2,8 @@
 
 import pytest
 
+from gitops_rollout.api.controllers import Dynamo
 from gitops_rollout.api.policy import Policy
-from gitops_rollout.api.settings import Dynamo
 from gitops_rollout.api.values import Json, Object, at, mapping, sequence
 from gitops_rollout.kinds.dynamograph.kind import DynamoGraphKind
 from gitops_rollout.kinds.protocol import Kind

@@ -20,7 +20,7 @@ import trustme
 from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric import rsa
 
-from tests.apiserver.build import COMMAND, place
+from tests.apiserver.build import COMMAND, controllers, place
 from tests.servers.pods import Pods, reached
 
 TOKEN = "admin-token"
@@ -64,6 +64,24 @@ class ApiServer:
         yield
         self.process.start()
         until(lambda: _ready(self))
+
+    @contextmanager
+    def collecting(self, folder: Path) -> Iterator[None]:
+        """Run the real garbage collector. It knows the kinds defined by now; later ones take 30 s."""
+        kubeconfig = folder / "collector"
+        kubeconfig.write_text(json.dumps({**self.kubeconfig(), "current-context": "test"}), encoding="utf-8")
+        flags = [
+            "--controllers=garbagecollector",
+            "--leader-elect=false",
+            "--secure-port=0",
+            "--kube-api-qps=500",
+        ]
+        process = Process([*controllers(), f"--kubeconfig={kubeconfig}", *flags], folder / "collector.log")
+        process.start()
+        try:
+            yield
+        finally:
+            process.end()
 
     def passing_for(self, who: str) -> "ApiServer":
         """Give the server as another user meets it."""

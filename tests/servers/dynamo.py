@@ -8,13 +8,13 @@ from dataclasses import dataclass, field
 from itertools import count
 from typing import Any
 
-from gitops_rollout.api.settings import Dynamo as Way
+from gitops_rollout.api.controllers import Dynamo as Way
 from gitops_rollout.kinds.dynamograph.controllers import CONTROLLERS
 from gitops_rollout.simulate.controllers import Pod
 from gitops_rollout.simulate.dynamo import Dynamo
 from gitops_rollout.simulate.manifests import Manifest
 from tests.servers.api_server import ApiServer
-from tests.servers.kthena import MERGE
+from tests.servers.kthena import MERGE, owner
 
 MODEL = "example/assist-70b"
 _ADDRESSES = count(1)
@@ -95,7 +95,8 @@ class DynamoPlayer:
         address = f"10.1.{number // 250}.{number % 250 + 1}"
         told = {field: main[field] for field in ("name", "image", "args") if field in main}
         labels = self.controller.labels(pod)
-        body = {"metadata": {"name": name, "labels": labels}, "spec": {"containers": [told]}}
+        metadata = {"name": name, "labels": labels, "ownerReferences": [owner(graph)]}
+        body = {"metadata": metadata, "spec": {"containers": [told]}}
         pods = f"/api/v1/namespaces/{self.namespace}/pods"
         made = self.server.ask("POST", pods, body)
         assert made.status == 201, made.message

@@ -10,7 +10,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field
 from typing import Any
 
-from gitops_rollout.api.settings import Kthena
+from gitops_rollout.api.controllers import Kthena
 from gitops_rollout.kinds.modelserving.controllers import CONTROLLERS
 from gitops_rollout.simulate.controllers import Pod
 from gitops_rollout.simulate.kthena import Kthena as Groups
@@ -70,7 +70,7 @@ class KthenaPlayer:
             self._delete(name)
         for name, made in wanted.items():
             if name not in self._made:
-                self._create(name, made[1])
+                self._create(made[1], live)
                 self._made[name] = made
         for pod, name, body in pods:
             self._say(name, body, ready=pod.ready and _image(pod.made_from) not in self.stuck)
@@ -101,7 +101,7 @@ class KthenaPlayer:
             metadata = {
                 "name": name,
                 "labels": {f"{LABELS}/name": self.name, f"{LABELS}/revision": name.rpartition("-")[2]},
-                "ownerReferences": [_owner(live)],
+                "ownerReferences": [owner(live)],
             }
             body = {"metadata": metadata, "data": {"data": wanted[name]}, "revision": 1}
             made = self.server.ask("POST", path, body)
@@ -160,7 +160,8 @@ class KthenaPlayer:
             "spec": {"containers": [{"name": "main", "image": image}]},
         }
 
-    def _create(self, name: str, body: Any) -> None:
+    def _create(self, body: Any, live: Any) -> None:
+        body = {**body, "metadata": {**body["metadata"], "ownerReferences": [owner(live)]}}
         made = self.server.ask("POST", f"/api/v1/namespaces/{self.namespace}/pods", body)
         assert made.status == 201, made.message
 
@@ -209,7 +210,8 @@ class KthenaPlayer:
         assert answer.status == 200, answer.message
 
 
-def _owner(live: Any) -> Any:
+def owner(live: Any) -> Any:
+    """Give the reference by which the garbage collector takes something with this object."""
     return {
         "apiVersion": live["apiVersion"],
         "kind": live["kind"],

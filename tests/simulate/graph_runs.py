@@ -2,7 +2,7 @@
 
 from collections.abc import Callable, Mapping
 
-from gitops_rollout.api.settings import Kthena
+from gitops_rollout.api.controllers import Kthena
 from gitops_rollout.simulate.wishes import AFTER, BEFORE, Wishes
 
 SIZES = {"Frontend": 2, "Prefill": 4, "Decode": 4}

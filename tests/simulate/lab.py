@@ -3,7 +3,7 @@
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 
-from gitops_rollout.api.settings import Kthena
+from gitops_rollout.api.controllers import Kthena
 from gitops_rollout.api.values import Json, Object
 from gitops_rollout.documents.emit import emit
 from gitops_rollout.kinds.modelserving.controllers import CONTROLLERS

@@ -1,6 +1,6 @@
 """Runs of a ModelServing that rolls by role: two roles in each group, of which one or both change."""
 
-from gitops_rollout.api.settings import Kthena
+from gitops_rollout.api.controllers import Kthena
 from gitops_rollout.simulate.faults import Faults
 from gitops_rollout.simulate.play import Play
 from gitops_rollout.simulate.run import prepared

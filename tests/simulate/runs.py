@@ -1,6 +1,6 @@
 """Runs to play: two workloads, one with a route, and graphs, from engine:a to engine:b."""
 
-from gitops_rollout.api.settings import Kthena
+from gitops_rollout.api.controllers import Kthena
 from gitops_rollout.simulate.faults import Faults
 from gitops_rollout.simulate.play import Play
 from gitops_rollout.simulate.promises import Finding

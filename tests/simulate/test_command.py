@@ -7,7 +7,7 @@ from xml.etree import ElementTree
 import pytest
 from typer.testing import CliRunner, Result
 
-from gitops_rollout.api.settings import Kthena
+from gitops_rollout.api.controllers import Kthena
 from gitops_rollout.cli.app import app
 from gitops_rollout.errors import BadSettings
 from gitops_rollout.simulate.faults import told

@@ -127,3 +127,11 @@ def test_every_invariant_has_a_name_and_a_number_of_its_own() -> None:
 def test_a_fault_that_there_is_not_is_refused_by_name(words: str) -> None:
     with pytest.raises(ValueError, match="is no fault"):
         Faults.named(words)
+
+
+def test_stable_may_shrink_while_the_next_step_of_the_candidate_starts() -> None:
+    assert found("routers", "controller-upgrade", 2138) == []
+
+
+def test_a_graph_of_an_outdated_gate_holds_up_no_later_rollout() -> None:
+    assert found("routers-observed", "all", 1548607054) == []

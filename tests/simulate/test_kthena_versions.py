@@ -6,7 +6,7 @@ what was seen there.
 
 import pytest
 
-from gitops_rollout.api.settings import Kthena
+from gitops_rollout.api.controllers import Kthena
 from gitops_rollout.api.values import Json
 from gitops_rollout.simulate.manifests import Manifest
 from tests.simulate.lab import Lab, Role, by_groups, by_roles, role, serving

@@ -9,7 +9,7 @@ from typing import TypeAlias
 
 import pytest
 
-from gitops_rollout.api.settings import Kthena
+from gitops_rollout.api.controllers import Kthena
 from gitops_rollout.simulate.wishes import AFTER, BEFORE, THIRD, Wishes
 from tests.simulate.graph_runs import QUICK, WHOLE, graph_wishes
 from tests.simulate.model import Explored, Move, explore, moves

@@ -5,7 +5,7 @@ from collections.abc import Mapping
 
 import pytest
 
-from gitops_rollout.api.settings import Dynamo as Way
+from gitops_rollout.api.controllers import Dynamo as Way
 from gitops_rollout.documents.load import Limits, load
 from gitops_rollout.kinds.dynamograph.controllers import CONTROLLERS
 from gitops_rollout.simulate.dynamo import Dynamo

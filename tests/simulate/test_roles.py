@@ -6,7 +6,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from gitops_rollout.api.settings import Kthena
+from gitops_rollout.api.controllers import Kthena
 from gitops_rollout.api.values import Object, mapping
 from gitops_rollout.documents.emit import emit
 from gitops_rollout.documents.load import Limits, load

@@ -2,7 +2,7 @@
 
 import pytest
 
-from gitops_rollout.api.settings import Kthena
+from gitops_rollout.api.controllers import Kthena
 from gitops_rollout.simulate.controllers import Why
 from gitops_rollout.simulate.faults import Faults
 from gitops_rollout.simulate.play import Play

@@ -2,7 +2,7 @@
 
 from dataclasses import dataclass, field
 
-from gitops_rollout.api.settings import Kthena
+from gitops_rollout.api.controllers import Kthena
 from gitops_rollout.kinds.modelserving.controllers import CONTROLLERS
 from gitops_rollout.kinds.modelserving.kind import ModelServingKind
 from gitops_rollout.source.cache import MemoryCache

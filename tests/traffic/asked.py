@@ -13,8 +13,8 @@ from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.values import Json, Object, mapping
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.documents.load import Limits, load
+from gitops_rollout.kinds.injection import Injection
 from gitops_rollout.kinds.modelserving.kind import MODEL_SERVING
-from gitops_rollout.kinds.protocol import Injection
 from gitops_rollout.revision.identity import digest, revision_id
 from gitops_rollout.revision.record import UNTOUCHED, Revision
 from gitops_rollout.traffic.asked import Asked

@@ -12,8 +12,8 @@ from gitops_rollout.api.values import Object, at, mapping
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.gateway.inferencepool import pool_problems
 from gitops_rollout.kinds.endpoint import Endpoint
+from gitops_rollout.kinds.injection import Injection
 from gitops_rollout.kinds.modelserving.kind import MODEL_SERVING
-from gitops_rollout.kinds.protocol import Injection
 from gitops_rollout.revision.record import Revision
 from gitops_rollout.traffic.pools import LONGEST, NoPool, Pool, overlap, pool_object, pool_of, under_free_name
 from tests.drawn import drawn

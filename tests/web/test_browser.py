@@ -1,11 +1,10 @@
-"""The page in a real browser, with a thousand rollouts."""
+"""The page in a real browser, with a thousand rollouts, by keyboard, in the dark, and on a phone."""
 
-import os
-import shutil
-import subprocess
-from pathlib import Path
+import re
+from typing import Any
 
 import pytest
+from playwright.sync_api import Page, expect
 
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.reconcile.report import Report, WorkloadReport
@@ -13,34 +12,83 @@ from gitops_rollout.records.past import Past
 from gitops_rollout.web.app import Site
 from gitops_rollout.web.board import Board
 from gitops_rollout.web.listener import listening
+from tests.web.served import Served
 
-BROWSERS = ("chromium", "chromium-browser", "google-chrome")
-QUIET = (
-    "--headless", "--disable-gpu", "--disable-quic", "--no-first-run", "--disable-background-networking",
-    "--disable-component-update", "--disable-sync", "--dump-dom",
-)  # fmt: skip
-
-
-@pytest.fixture
-def browser() -> str:
-    found = next((path for name in BROWSERS if (path := shutil.which(name))), None)
-    if found is None and not os.environ.get("CI"):
-        pytest.skip("no browser: make browser")
-    assert found is not None, "CI needs a browser: make browser"
-    return found
+PATHS = ("/", "/rollouts/default/serving/ms/chat", "/codes/MERGE_BLOCKED_BY_CONFLICT")
+COLOURS = """() => {
+  const paper = (one) => {
+    const own = getComputedStyle(one).backgroundColor;
+    return own.startsWith("rgba") ? paper(one.parentElement) : own;
+  };
+  return [...document.querySelectorAll("body *:not(svg *, progress)")]
+    .filter((one) => [...one.childNodes].some((node) => node.nodeType === 3 && node.data.trim()))
+    .map((one) => [one.textContent, getComputedStyle(one).color, paper(one)]);
+}"""
 
 
 def nowhere(pipeline: str, head: str) -> Past:
     raise AssertionError(f"nobody opens {pipeline} at {head} for the list")
 
 
-def test_a_thousand_rollouts_are_searched_in_the_page(browser: str, tmp_path: Path) -> None:
+def test_a_thousand_rollouts_are_searched_in_the_page(browser: Page) -> None:
     board = Board()
     keys = [WorkloadKey("serving", "ModelServing", f"model-{number}") for number in range(1_000)]
     board.passed(Report("default", "a", "b", tuple(map(WorkloadReport, keys))))
     with listening(("127.0.0.1", 0), Site(board, nowhere).routes()) as url:  # type: ignore[arg-type]
-        alone = ["--no-sandbox"] if os.geteuid() == 0 else []
-        command = [browser, *QUIET, *alone, f"--user-data-dir={tmp_path}", f"{url}/?q=model-99+refused"]
-        shown = subprocess.run(command, capture_output=True, text=True, timeout=120, check=True).stdout
-    rows = [line for line in shown.splitlines() if "data-find=" in line]
-    assert (len(rows), sum('hidden=""' not in row for row in rows)) == (1_000, 11)
+        browser.goto(f"{url}/?q=model-99+refused")
+        assert (browser.locator(".row").count(), browser.locator(".row:visible").count()) == (1_000, 11)
+
+
+def test_the_keyboard_alone_finds_a_rollout_and_opens_it(browser: Page, page: Served) -> None:
+    browser.goto(page.url)
+    browser.keyboard.type("/chat")
+    for key in ("Tab", "Tab", "Enter"):
+        browser.keyboard.press(key)
+    expect(browser.get_by_role("heading", level=1)).to_contain_text("serving/chat")
+
+
+@pytest.mark.parametrize("focused", ["summary", "main a", "select", "button"])
+def test_news_take_nobodys_focus_away(browser: Page, page: Served, focused: str) -> None:
+    browser.goto(page.url + (PATHS[0] if focused in ("summary", "main a") else PATHS[1]))
+    browser.locator(focused).last.focus()
+    browser.evaluate("() => readAgain()")
+    expect(browser.locator(focused).last).to_be_focused()
+
+
+def test_the_page_follows_the_service_without_a_reload(browser: Page, page: Served) -> None:
+    browser.goto(page.url)
+    expect(browser.get_by_role("status")).to_have_text("Live")
+    page.board.failed("other", "nobody answers [RemoteUnavailable]")
+    browser.get_by_role("alert").get_by_role("link", name="RemoteUnavailable").click()
+    expect(browser.get_by_role("heading", name="What to do")).to_be_visible()
+
+
+@pytest.mark.parametrize("path", PATHS)
+def test_a_screen_reader_finds_a_name_for_all_that_it_stops_at(
+    browser: Page, page: Served, path: str
+) -> None:
+    browser.goto(page.url + path)
+    nodes = browser.context.new_cdp_session(browser).send("Accessibility.getFullAXTree")["nodes"]
+    roles = {"link", "button", "combobox", "searchbox", "progressbar", "image", "heading"}
+    stops = [(one["role"]["value"], one["name"]["value"]) for one in nodes if one["role"]["value"] in roles]
+    assert stops
+    assert [role for role, name in stops if not name.strip()] == []
+
+
+@pytest.mark.parametrize("scheme", ["light", "dark"])
+@pytest.mark.parametrize("path", PATHS)
+def test_all_text_can_be_read_on_a_phone(browser: Page, page: Served, path: str, scheme: Any) -> None:
+    browser.emulate_media(color_scheme=scheme)
+    browser.set_viewport_size({"width": 360, "height": 740})
+    browser.goto(page.url + path)
+    texts = [(words, luminance(ink), luminance(paper)) for words, ink, paper in browser.evaluate(COLOURS)]
+    assert [words for words, *both in texts if (max(both) + 0.05) / (min(both) + 0.05) < 4.5] == []  # WCAG AA
+    assert (texts[0][2] < 0.5) is (scheme == "dark")
+    assert browser.evaluate("() => document.documentElement.scrollWidth") <= 360
+
+
+def luminance(colour: str) -> float:
+    """Give the relative luminance of `rgb(…)`, as WCAG 2 defines it."""
+    parts = [int(one) / 255 for one in re.findall(r"\d+", colour)[:3]]
+    red, green, blue = (one / 12.92 if one <= 0.04045 else ((one + 0.055) / 1.055) ** 2.4 for one in parts)
+    return float(0.2126 * red + 0.7152 * green + 0.0722 * blue)

@@ -1,8 +1,6 @@
 """What a browser and a program see of real rollouts."""
 
-from collections.abc import Iterator
 from http.client import HTTPConnection
-from pathlib import Path
 from typing import Any
 
 import pytest
@@ -12,29 +10,9 @@ from referencing import Registry, Resource
 
 from gitops_rollout.errors import BadSettings
 from gitops_rollout.web.listener import listening
-from tests.cli.shell import made
-from tests.passes.specs import policy, serving
-from tests.web.served import Served, serving_page
+from tests.web.served import Served
 
-HOSTILE = "'<b>'"
 CHAT = "default/serving/ms/chat"
-
-
-@pytest.fixture(scope="module")
-def page(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Served]:
-    """One rollout half way in, one at rest whose image is hostile, one that is refused."""
-    team = made(Path(tmp_path_factory.mktemp("page")))
-    calm = serving("calm", HOSTILE)
-    team.commit({"policy.yaml": policy(), "chat.yaml": serving(policy="steps"), "calm.yaml": calm})
-    team("once")
-    team.commit(
-        {"chat.yaml": serving(image="engine:2", policy="steps"), "bad.yaml": serving("bad", replicas=-1)}
-    )
-    team("once")
-    team("gate", "approve", "ms/chat", "-n", "serving")
-    team("once")
-    with serving_page(team) as served:
-        yield served
 
 
 def test_what_waits_for_somebody_stands_before_what_rests(page: Served) -> None:

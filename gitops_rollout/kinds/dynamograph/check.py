@@ -40,8 +40,8 @@ Warnings
 from collections.abc import Collection, Iterator, Mapping
 from dataclasses import replace
 
+from gitops_rollout.api.controllers import Dynamo
 from gitops_rollout.api.problems import Problem
-from gitops_rollout.api.settings import Dynamo
 from gitops_rollout.api.values import Object, mapping, text
 from gitops_rollout.kinds.dynamograph import (
     containers,

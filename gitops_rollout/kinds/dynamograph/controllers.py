@@ -8,7 +8,7 @@ of August 2026 over a real API server; Grove was not run, and the proposal is wh
 from collections.abc import Mapping
 from dataclasses import dataclass
 
-from gitops_rollout.api.settings import Dynamo
+from gitops_rollout.api.controllers import Dynamo
 from gitops_rollout.api.values import Object, at
 from gitops_rollout.kinds.dynamograph.graph import Graph
 from gitops_rollout.kinds.dynamograph.words import ENABLE_GROVE, WORKLOAD_PROVIDER

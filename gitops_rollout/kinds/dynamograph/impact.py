@@ -16,8 +16,8 @@ Warnings
 from collections.abc import Collection, Iterator
 from dataclasses import replace
 
+from gitops_rollout.api.controllers import Dynamo
 from gitops_rollout.api.problems import Problem
-from gitops_rollout.api.settings import Dynamo
 from gitops_rollout.api.values import Object, at, sequence, text
 from gitops_rollout.api.verdict import ComponentImpact, Impact, Verdict
 from gitops_rollout.api.workload import Spec

@@ -15,7 +15,7 @@ from gitops_rollout.kinds.dynamograph import render as _whole
 from gitops_rollout.kinds.dynamograph.controls import replicas
 from gitops_rollout.kinds.dynamograph.graph import Graph
 from gitops_rollout.kinds.endpoint import Endpoint
-from gitops_rollout.kinds.protocol import Injection
+from gitops_rollout.kinds.injection import Injection
 from gitops_rollout.kinds.written import count, without
 
 _ROLLOUT = "rollout"

@@ -3,10 +3,10 @@
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 
+from gitops_rollout.api.controllers import Dynamo
 from gitops_rollout.api.graph_terms import Contract, Strategy
 from gitops_rollout.api.policy import Policy
 from gitops_rollout.api.problems import Problem
-from gitops_rollout.api.settings import Dynamo
 from gitops_rollout.api.values import Json, Object
 from gitops_rollout.api.verdict import ComponentImpact, Impact, Verdict
 from gitops_rollout.api.workload import Spec, Thresholds, WorkloadKey
@@ -29,16 +29,11 @@ from gitops_rollout.kinds.dynamograph import strategy as _strategy
 from gitops_rollout.kinds.dynamograph.observed import OBSERVED
 from gitops_rollout.kinds.dynamograph.strategies import COMPONENT_PARTITIONS, PARALLEL
 from gitops_rollout.kinds.endpoint import Endpoint
+from gitops_rollout.kinds.injection import Injection
 from gitops_rollout.kinds.observed import Observed
 from gitops_rollout.kinds.one_object import OneController
 from gitops_rollout.kinds.promises import Midway, Promises
-from gitops_rollout.kinds.protocol import (
-    Checked,
-    ComponentPartitions,
-    Injection,
-    Kind,
-    ParallelObjects,
-)
+from gitops_rollout.kinds.protocol import Checked, ComponentPartitions, Kind, ParallelObjects
 
 
 @dataclass(frozen=True, slots=True)

@@ -3,7 +3,7 @@
 Only workers have generations: where none of them differs, a component goes on, or back, as any Deployment.
 """
 
-from gitops_rollout.api.settings import Dynamo
+from gitops_rollout.api.controllers import Dynamo
 from gitops_rollout.api.values import Object
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.kinds.dynamograph.controllers import possible

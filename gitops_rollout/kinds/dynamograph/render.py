@@ -7,8 +7,8 @@ from gitops_rollout.api.values import Object, mapping, sequence, text
 from gitops_rollout.api.workload import WHOLE, Thresholds
 from gitops_rollout.kinds.dynamograph.graph import Graph
 from gitops_rollout.kinds.dynamograph.words import SPEC_CONTROLS
+from gitops_rollout.kinds.injection import Injection
 from gitops_rollout.kinds.metadata import labelled
-from gitops_rollout.kinds.protocol import Injection
 from gitops_rollout.kinds.written import without
 
 

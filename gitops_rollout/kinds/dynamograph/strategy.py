@@ -7,10 +7,10 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import TypeAlias
 
+from gitops_rollout.api.controllers import Dynamo
 from gitops_rollout.api.graph_terms import Contract, Strategy
 from gitops_rollout.api.policy import Policy, Proof, ReplicasFrom
 from gitops_rollout.api.problems import Problem
-from gitops_rollout.api.settings import Dynamo
 from gitops_rollout.api.values import Json, Object, at, mapping, sequence
 from gitops_rollout.api.workload import Spec
 from gitops_rollout.kinds.dynamograph import in_place_terms, mixing, roles, rollout

@@ -9,7 +9,7 @@ proposal are what Kthena #1799 and #1797 describe, which no release does.
 from collections.abc import Mapping
 from dataclasses import dataclass
 
-from gitops_rollout.api.settings import Kthena
+from gitops_rollout.api.controllers import Kthena
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

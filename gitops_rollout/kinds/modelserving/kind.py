@@ -3,14 +3,15 @@
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 
+from gitops_rollout.api.controllers import RELEASED
 from gitops_rollout.api.graph_terms import Strategy
 from gitops_rollout.api.policy import Policy
 from gitops_rollout.api.problems import Problem
-from gitops_rollout.api.settings import RELEASED
 from gitops_rollout.api.values import Json, Object
 from gitops_rollout.api.verdict import ComponentImpact, Impact, Verdict
 from gitops_rollout.api.workload import Spec, Thresholds
 from gitops_rollout.kinds.endpoint import Endpoint
+from gitops_rollout.kinds.injection import Injection
 from gitops_rollout.kinds.modelserving import (
     check,
     endpoint,
@@ -34,7 +35,7 @@ from gitops_rollout.kinds.modelserving.observed import OBSERVED
 from gitops_rollout.kinds.observed import Observed
 from gitops_rollout.kinds.one_object import OneObject
 from gitops_rollout.kinds.promises import Promises, Reach
-from gitops_rollout.kinds.protocol import Checked, Injection, Kind, ParallelObjects
+from gitops_rollout.kinds.protocol import Checked, Kind, ParallelObjects
 from gitops_rollout.kinds.written import without
 
 

@@ -6,8 +6,8 @@ Role partitions are a promise of their own (see controllers.py).
 from collections.abc import Collection, Iterator, Mapping, Set
 from dataclasses import replace
 
+from gitops_rollout.api.controllers import Kthena
 from gitops_rollout.api.problems import Problem
-from gitops_rollout.api.settings import Kthena
 from gitops_rollout.api.values import Object, at
 from gitops_rollout.kinds.modelserving.controllers import Controller
 from gitops_rollout.kinds.modelserving.manifest import Manifest

@@ -6,7 +6,7 @@ By whole groups a replica is a serving group; role by role it is one instance of
 
 from collections.abc import Mapping
 
-from gitops_rollout.api.settings import RELEASED, Kthena
+from gitops_rollout.api.controllers import RELEASED, Kthena
 from gitops_rollout.api.values import Object, at, mapping
 from gitops_rollout.api.values import text as word
 from gitops_rollout.api.workload import Spec

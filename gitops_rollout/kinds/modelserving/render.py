@@ -2,11 +2,11 @@
 
 from gitops_rollout.api.values import Json, Object, mapping, sequence
 from gitops_rollout.api.workload import WHOLE, Thresholds
+from gitops_rollout.kinds.injection import Injection
 from gitops_rollout.kinds.metadata import labelled
 from gitops_rollout.kinds.modelserving.controls import foreign, rolls_by_role
 from gitops_rollout.kinds.modelserving.fields import SPEC_CONTROLS, TEMPLATES
 from gitops_rollout.kinds.modelserving.project import role_name
-from gitops_rollout.kinds.protocol import Injection
 
 
 def render(text: Object, controls: Object, injection: Injection, partition: Thresholds | None) -> Object:

@@ -10,9 +10,10 @@ from gitops_rollout.api.policy import BUILT_IN
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.values import Json, Object
 from gitops_rollout.api.workload import Spec
-from gitops_rollout.revision.history import History, free_name, injected
+from gitops_rollout.revision.history import History, free_name, injected, named_in_pods
 from gitops_rollout.revision.identity import digest
 from gitops_rollout.revision.record import UNTOUCHED, Revision
+from gitops_rollout.rollout.routers.router_policy import needs_names
 from gitops_rollout.rollout.state.draft import Scene
 from gitops_rollout.semantics.canonical import canonical_bytes
 
@@ -59,9 +60,12 @@ def _revision(scene: Scene, text: Object, commit: str) -> Revision:
 def _born(scene: Scene, spec: Spec) -> Revision:
     """Give a revision of which no pod runs yet: labels restart nothing."""
     bare = _revision(scene, spec.text, scene.commit)
-    kind = scene.kind.under((scene.desired.policy or BUILT_IN).strategy)
+    policy = scene.desired.policy or BUILT_IN
+    kind = scene.kind.under(policy.strategy)
     whole = None if kind.labels_by_component(spec.controls) else bare.id
-    return replace(bare, injection=injected(kind, None, spec.text, whole))
+    labels = injected(kind, None, spec.text, whole)
+    named = needs_names(kind, policy, spec.text)
+    return replace(bare, injection=named_in_pods(labels, None, bare.id) if named else labels)
 
 
 def _within(written: Json, live: Json) -> bool:

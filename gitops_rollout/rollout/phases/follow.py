@@ -6,10 +6,11 @@ from gitops_rollout.api.policy import Deletion, OnNewRevision
 from gitops_rollout.api.values import Json, Object
 from gitops_rollout.api.verdict import Verdict
 from gitops_rollout.api.workload import Spec
-from gitops_rollout.revision.history import free_name, injected
+from gitops_rollout.revision.history import free_name, injected, named_in_pods
 from gitops_rollout.revision.identity import digest
 from gitops_rollout.revision.record import Revision
 from gitops_rollout.rollout.phases import owners
+from gitops_rollout.rollout.routers.router_policy import needs_names
 from gitops_rollout.rollout.state.draft import Draft, Presence, Scene, instant, left, parsed
 from gitops_rollout.rollout.state.record import State, Withdraw
 from gitops_rollout.rollout.strategies.known import strategy_of
@@ -253,6 +254,8 @@ def born(scene: Scene, draft: Draft, spec: Spec) -> Revision:
     name = free_name(history, full)
     whole = None if kind.labels_by_component(_coming(scene, draft, spec)) else name
     labels = injected(kind, history[draft.state.stable], spec.text, whole)
+    if needs_names(kind, scene.desired.policy or draft.policy, spec.text):
+        labels = named_in_pods(labels, history[draft.state.stable], name)
     # Stable's spelling comes first, then the newest one: what did not change is published as it was.
     known = [history[draft.state.stable].text, *(one.text for one in reversed(history.revisions))]
     text = kind.carried(known, spec.text)

@@ -9,6 +9,7 @@ from gitops_rollout.kinds.protection import unprotected
 from gitops_rollout.kinds.written import without
 from gitops_rollout.revision.record import OURS
 from gitops_rollout.rollout.state.draft import Draft, HeadScene
+from gitops_rollout.rollout.strategies.known import strategy_of
 
 
 def retire_orphans(scene: HeadScene, draft: Draft) -> Draft:
@@ -16,12 +17,14 @@ def retire_orphans(scene: HeadScene, draft: Draft) -> Draft:
 
     It has no replicas meanwhile, unless requests may reach it: their way back is not in force yet (R14).
     """
-    head, parallel = scene.head, scene.kind.parallel
+    head, strategy = scene.head, strategy_of(scene.kind)
     ours = {graph.name for graph in draft.state.objects(scene.key.name)}
     orphans = {name: value for name, value in draft.state.orphans.items() if name not in ours}
-    for name in sorted(head.protected.keys() - ours):
+    # What our last commit published leaves by its own strategy.
+    recorded = {graph.name for graph in head.left.state.objects(scene.key.name) if graph.stage != "leaving"}
+    for name in sorted(head.protected.keys() - ours - recorded):
         value = _unmarked(head.protected[name])
-        orphans[name] = value if parallel is None or head.rerouted else parallel.emptied(value)
+        orphans[name] = value if head.rerouted else strategy.emptied(scene.kind, value)
         pods = "keeps its pods" if orphans[name] == value else "is scaled to zero"
         said = (
             f"the output branch showed {name}, which nothing approves: it {pods}, and goes with the next gate"

@@ -6,16 +6,18 @@ binding, acknowledgement, capacity. Each is a commit of its own (delivery-gatewa
 
 from collections.abc import Mapping
 
+from gitops_rollout.api.policy import Policy
 from gitops_rollout.api.router_terms import RouterMode
-from gitops_rollout.api.values import at
+from gitops_rollout.api.values import Object, at
 from gitops_rollout.api.workload import Thresholds
 from gitops_rollout.kinds.protocol import ROUTER, Kind
-from gitops_rollout.revision.history import History
+from gitops_rollout.revision.history import REVISION_LABEL, History
 from gitops_rollout.rollout.state import gate as gates
 from gitops_rollout.rollout.state.bindings import (
     Binding,
     Bindings,
     RouterPolicy,
+    as_labelled,
     body,
     coherent,
     declared,
@@ -27,6 +29,7 @@ from gitops_rollout.rollout.state.record import State
 from gitops_rollout.rollout.strategies import parallel, sides
 from gitops_rollout.rollout.strategies.holding import holding
 from gitops_rollout.rollout.traffic.routing import RESTORED, changed_components, unit
+from gitops_rollout.semantics.canonical import canonical_bytes
 
 UNGROUPED = "serving"
 """What a graph without release groups is called towards its routers: all of it is one."""
@@ -36,6 +39,12 @@ def managed(state: State) -> bool:
     """Say whether routers are told whom to choose."""
     # Told from the form alone: every pass asks it of every workload.
     return at(state.accepted.policy, "routerPolicy", "mode") == RouterMode.MANAGEMENT_API
+
+
+def needs_names(kind: Kind, policy: Policy, text: Object) -> bool:
+    """Say whether pods have to know their revision: routers are told, or a template reads the label."""
+    reads = bool(kind.roles(text)) and f"['{REVISION_LABEL}']".encode() in canonical_bytes(text)
+    return reads or policy.router_policy.managed
 
 
 def named(state: State, revision: str | None) -> bool:
@@ -141,6 +150,8 @@ def _bound(kind: Kind, history: History, state: State, revision: str) -> Binding
     """Bind a revision to workers of its own, but for those that it shares with stable under a contract."""
     # A revision that cannot be read was bound before; it has the roles that stable has, or is not asked.
     recorded, force = history.get(revision) or history[state.stable], state.bindings
+    if holding(kind).own_workers and recorded.id == revision and (labelled := as_labelled(kind, recorded)):
+        return labelled
     roles = kind.roles(recorded.text)
     workers = sorted(set(roles.values()) - {ROUTER})
     elsewhere = sides.workers_graph(state, revision)

@@ -11,7 +11,9 @@ from itertools import combinations
 
 from gitops_rollout.api.graph_terms import Contract
 from gitops_rollout.api.values import Object
-from gitops_rollout.kinds.protocol import ROUTER, WORKER
+from gitops_rollout.kinds.protocol import ROUTER, WORKER, Kind
+from gitops_rollout.revision.history import REVISION_LABEL
+from gitops_rollout.revision.record import Revision
 from gitops_rollout.semantics.canonical import canonical_bytes
 
 _ROUTERS = {"frontend": ROUTER, "epp": ROUTER}
@@ -118,3 +120,11 @@ def staying(stay: Collection[str]) -> Iterator[tuple[str, ...]]:
     """Give every choice among these roles, the largest first; the empty one last."""
     for count in range(len(stay), -1, -1):
         yield from combinations(sorted(stay), count)
+
+
+def as_labelled(kind: Kind, revision: Revision) -> Binding | None:
+    """Bind routers to the names that their workers carry; those may be older. None: some pods carry none."""
+    roles = kind.roles(revision.text)
+    carried = {role: revision.injection.of(name).get(REVISION_LABEL, "") for name, role in roles.items()}
+    workers = {role: name for role, name in sorted(carried.items()) if role != ROUTER}
+    return Binding(revision.id, workers) if all(carried.values()) else None

@@ -1,6 +1,6 @@
 """What a rollout moves: the components that differ, their replicas, and what stable keeps of them."""
 
-from gitops_rollout.api.workload import WHOLE, Thresholds
+from gitops_rollout.api.workload import Thresholds
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.revision.history import History
 from gitops_rollout.revision.record import Revision
@@ -45,9 +45,8 @@ def _pods(kind: Kind, revision: Revision) -> dict[str, bytes]:
     """Give what the pods of each component are made from. Labels count: a component that only differs
     by them rolls, too, and so must be held (R10).
     """
-    labels = revision.injection.labels
     return {
-        name: canonical_bytes([form, {**labels.get(WHOLE, {}), **labels.get(name, {})}])
+        name: canonical_bytes([form, revision.injection.of(name)])
         for name, form in kind.components(revision.text).items()
     }
 

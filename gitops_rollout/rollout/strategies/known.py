@@ -78,6 +78,9 @@ class Ordinals:
     def keeps_shown(self, _scene: Scene, _head: Head, draft: Draft) -> Draft:
         return draft
 
+    def emptied(self, kind: Kind, orphan: Object) -> Object:
+        return orphan if kind.parallel is None else kind.parallel.emptied(orphan)
+
     def kept(self, _seen: Observation) -> bool:
         return True
 

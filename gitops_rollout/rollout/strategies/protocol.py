@@ -76,6 +76,10 @@ class RolloutStrategy(Protocol):
         """Leave what the branch shows without an approval, for one commit that takes requests away."""
         ...
 
+    def emptied(self, kind: Kind, orphan: Object) -> Object:
+        """Give an object that nothing approves without its replicas, where objects can be scaled alone."""
+        ...
+
     def kept(self, seen: Observation) -> bool:
         """Say whether what holds a candidate back is seen to be kept, where that needs to be seen."""
         ...

@@ -12,6 +12,8 @@ from gitops_rollout.api.values import Object
 from gitops_rollout.api.workload import WHOLE, Thresholds, WorkloadKey
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.revision.history import History
+from gitops_rollout.revision.record import Revision
+from gitops_rollout.rollout.state.bindings import as_labelled, coherent, declared
 from gitops_rollout.rollout.state.record import State
 from gitops_rollout.rollout.strategies import parallel
 from gitops_rollout.rollout.strategies.holding import holding
@@ -205,9 +207,19 @@ def refused(kind: Kind, history: History, state: State) -> str:
     rows = (
         (others and changed != {gateway.component}, _OTHERS.format(gateway.component)),
         (chosen and gateway.component not in changed, _SAME.format(gateway.component)),
+        (chosen and _incoherent(kind, state, offered), _INCOHERENT),
         (overlap(stable, coming, endpoint), _OVERLAP.format(stable.revision, coming.revision)),
     )
     return next((why for holds, why in rows if holds), "") or _alone(kind, history, state, changed)
+
+
+def _incoherent(kind: Kind, state: State, offered: Revision) -> bool:
+    """Say whether routers would have to be told of two revisions that no contract joins (G2.12)."""
+    policy = state.accepted.terms
+    bound = as_labelled(kind, offered) if policy.router_policy.managed else None
+    if bound is None or offered.id in state.stables:  # it has served just so
+        return False
+    return not coherent(bound.router, bound.chooses, declared(policy.contracts, kind.roles(offered.text)))
 
 
 def _alone(kind: Kind, history: History, state: State, changed: Collection[str]) -> str:
@@ -243,6 +255,10 @@ _OVERLAP = "the pods of {} and {} carry the same labels, so that requests cannot
 _ALONE = "one replica cannot be split: scale it to 2 for the rollout, or detach the route first"
 _ALONE_OF = (
     "one replica of {} cannot serve both revisions: scale it to 2 for the rollout, or detach the route first"
+)
+_INCOHERENT = (
+    "its routers would send requests to workers of an earlier revision: declare a contract under "
+    "`compatibility`, or change those workers, too"
 )
 _SAME = (
     "{} is the same in both revisions, so that their requests cannot be told apart: change it, too, or "

@@ -28,18 +28,26 @@ function search() {
   if (none) none.hidden = found > 0 || !asked.length;
 }
 
+// Where a keyboard stops, and what tells one stop from the others when the page has been read again.
+const stops = () => [...document.querySelectorAll("main :is(a, summary, select, button)")];
+const nameOf = (one) => `${one.tagName} ${one.getAttribute("href") ?? one.name ?? one.parentElement.className}`;
+
 async function readAgain() {
   const answer = await fetch(location.href);
   if (!answer.ok) return;
   const page = new DOMParser().parseFromString(await answer.text(), "text/html");
   const open = new Map([...document.querySelectorAll("details")].map((one) => [one.className, one.open]));
-  const focused = document.activeElement?.closest("main a")?.getAttribute("href");
+  const focused = stops().includes(document.activeElement) && nameOf(document.activeElement);
+  const chosen = new Map([...document.querySelectorAll("select[data-chosen]")].map((one) => [one.name, one.value]));
   document.querySelector("main").replaceWith(document.adoptNode(page.querySelector("main")));
   document.title = page.title;
   for (const one of document.querySelectorAll("details")) one.open = open.get(one.className) ?? one.open;
-  if (focused) document.querySelector(`main a[href="${CSS.escape(focused)}"]`)?.focus();
+  for (const one of document.querySelectorAll("select")) {
+    if (chosen.has(one.name)) one.value = one.dataset.chosen = chosen.get(one.name);
+  }
   tellTimes();
   search();
+  stops().find((one) => nameOf(one) === focused)?.focus({ preventScroll: true });
 }
 
 const live = document.getElementById("live");
@@ -48,6 +56,7 @@ events.onopen = () => { live.textContent = "Live"; };
 events.onerror = () => { live.textContent = "Not connected; it tries again."; };
 events.addEventListener("changed", () => { readAgain(); });
 document.addEventListener("input", (event) => { if (event.target.id === "search") search(); });
+document.addEventListener("change", (event) => { event.target.dataset.chosen = event.target.value; });
 document.addEventListener("keydown", (event) => {
   const box = document.getElementById("search");
   if (event.key === "/" && box && document.activeElement !== box) { event.preventDefault(); box.focus(); }

@@ -2,7 +2,7 @@
 
 import pytest
 
-from gitops_rollout.api.settings import Dynamo, which_dynamo
+from gitops_rollout.api.controllers import Dynamo, which_dynamo
 from gitops_rollout.kinds.dynamograph.controllers import CONTROLLERS, possible
 from gitops_rollout.kinds.dynamograph.kind import DynamoGraphKind
 from tests.kinds.dynamograph.manifests import accepted, annotated, component, graph

@@ -13,7 +13,7 @@ from gitops_rollout.kinds.dynamograph.fields import BETA, OBJECTS, table
 from gitops_rollout.kinds.dynamograph.kind import DYNAMO_GRAPH as KIND
 from gitops_rollout.kinds.dynamograph.live import as_stored, read_live
 from gitops_rollout.kinds.dynamograph.project import source_text
-from gitops_rollout.kinds.protocol import Injection
+from gitops_rollout.kinds.injection import Injection
 from gitops_rollout.semantics.canonical import canonical, canonical_bytes
 from tests.kinds.dynamograph.manifests import accepted, alpha, checked, component, graph, service, update
 from tests.kinds.manifests import pod

@@ -14,7 +14,7 @@ from gitops_rollout.api.values import Json, Object, at
 from gitops_rollout.api.verdict import Verdict
 from gitops_rollout.api.workload import Thresholds, WorkloadKey
 from gitops_rollout.kinds.dynamograph.kind import DYNAMO_GRAPH
-from gitops_rollout.kinds.protocol import Injection
+from gitops_rollout.kinds.injection import Injection
 from gitops_rollout.revision.history import ROLE_LABEL
 from gitops_rollout.revision.record import UNTOUCHED, Revision
 from gitops_rollout.traffic.pools import overlap, pool_of

@@ -10,7 +10,7 @@ from gitops_rollout.api.verdict import Verdict
 from gitops_rollout.api.workload import WHOLE
 from gitops_rollout.kinds.dynamograph.kind import DYNAMO_GRAPH as KIND
 from gitops_rollout.kinds.dynamograph.project import source_text
-from gitops_rollout.kinds.protocol import Injection
+from gitops_rollout.kinds.injection import Injection
 from gitops_rollout.semantics.canonical import canonical_bytes
 from tests.kinds.dynamograph.manifests import accepted
 from tests.kinds.dynamograph.respell import respelled

@@ -4,12 +4,12 @@ from dataclasses import replace
 
 import pytest
 
+from gitops_rollout.api.controllers import Dynamo
 from gitops_rollout.api.gateway import Gateway
 from gitops_rollout.api.graph_terms import Contract, ReleaseGroup, Strategy
 from gitops_rollout.api.policy import ALL, BUILT_IN, Policy, Proof, ReplicasFrom, Step
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.router_terms import RouterMode, RouterTerms
-from gitops_rollout.api.settings import Dynamo
 from gitops_rollout.api.steps import Share
 from gitops_rollout.api.values import Json, Object
 from gitops_rollout.kinds.dynamograph.kind import DYNAMO_GRAPH, DynamoGraphKind

@@ -1,0 +1,12 @@
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata:
+  name: gitops-rollout-status
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: ClusterRole
+  name: gitops-rollout-status
+subjects:
+- kind: ServiceAccount
+  name: gitops-rollout
+  namespace: gitops-rollout

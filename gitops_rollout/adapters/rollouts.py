@@ -1,0 +1,87 @@
+"""The RevisionRollouts of one pipeline on an API server. One that somebody else made is never touched."""
+
+import json
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager, suppress
+from pathlib import Path
+from typing import Any
+
+from kubernetes.dynamic.exceptions import DynamicApiError, NotFoundError
+
+from gitops_rollout.adapters.api_server import Connection, told
+from gitops_rollout.api.settings import ClusterSettings
+from gitops_rollout.api.values import Object, at, mapping, sequence
+from gitops_rollout.api.workload import WorkloadKey
+from gitops_rollout.apply.records import PIPELINE
+from gitops_rollout.errors import NotReadable
+from gitops_rollout.rollout.state.file import API_VERSION
+
+_KIND = "RevisionRollout"
+_REFUSALS = {
+    403: "our account may not write it",
+    404: "it is gone, or its namespace is not there yet, or its CRD is an older one",
+    409: "somebody else has written it",
+    422: "the server finds it invalid",
+}
+
+
+class KubernetesRollouts:
+    """The Rollouts port (reconcile/mirror.py)."""
+
+    def __init__(self, place: ClusterSettings, pipeline: str, folder: Path, seconds: int) -> None:
+        """Read where the server is; nothing is asked yet. `folder` keeps what kinds it serves."""
+        self._server = Connection(place, folder / "discovery.json", seconds)
+        self._pipeline = pipeline
+
+    def listed(self) -> Sequence[Object]:
+        with told("RevisionRollouts"):
+            answer = self._rollouts.get(label_selector=f"{PIPELINE}={self._pipeline}", serialize=False)
+            return [mapping(one) for one in sequence(json.loads(answer.data)["items"])]
+
+    def create(self, key: WorkloadKey) -> Object:
+        body: Object = {
+            "apiVersion": API_VERSION,
+            "kind": _KIND,
+            "metadata": {"namespace": key.namespace, "name": key.name, "labels": {PIPELINE: self._pipeline}},
+            "spec": {"workload": f"{key.kind}/{key.name}"},
+        }
+        with _writing(body):
+            return mapping(json.loads(self._rollouts.create(body=body, serialize=False).data))
+
+    def set_status(self, live: Object, status: Object) -> None:
+        with _writing(live):
+            path, body = f"{self._path(live)}/status", {**live, "status": status}
+            self._server.dynamic.request("put", path, body, serialize=False).read()
+
+    def record(self, event: Object) -> None:
+        with _writing(event):
+            self._server.resource("v1", "Event").create(body=event, serialize=False).read()
+
+    def delete(self, live: Object) -> None:
+        exactly = {"preconditions": {"uid": at(live, "metadata", "uid")}}
+        with _writing(live), suppress(NotFoundError):
+            self._server.dynamic.request("delete", self._path(live), exactly, serialize=False).read()
+
+    def close(self) -> None:
+        self._server.close()
+
+    def _path(self, live: Object) -> str:
+        return str(self._rollouts.path(at(live, "metadata", "name"), at(live, "metadata", "namespace")))
+
+    @property
+    def _rollouts(self) -> Any:
+        return self._server.resource(API_VERSION, _KIND)
+
+
+@contextmanager
+def _writing(value: Object) -> Iterator[None]:
+    """Tell what is about one object from what is about the server."""
+    name = at(value, "metadata", "name")
+    what = f"{value['kind']}{f'/{name}' if name else ''} -n {at(value, 'metadata', 'namespace')}"
+    with told(what):
+        try:
+            yield
+        except DynamicApiError as error:
+            if error.status not in _REFUSALS:
+                raise
+            raise NotReadable(f"{what}: {_REFUSALS[error.status]}") from None

@@ -1,0 +1,1 @@
+"""What `doctor` asks of the outside world, and what it makes of the answers."""

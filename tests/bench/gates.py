@@ -1,0 +1,28 @@
+"""What many open gates cost: `python -m tests.bench.gates [HOW MANY]`."""
+
+import sys
+import tempfile
+from pathlib import Path
+
+from tests.bench.run import build, path, spec, timed
+from tests.gitrepo import commit_files
+
+
+def main(many: int) -> None:
+    """Change every workload at once, and then one at a time beside the gates of all."""
+    with tempfile.TemporaryDirectory() as folder:
+        bench = build(Path(folder), many)
+        bench.once()
+        commit_files(bench.source, "main", {path(one): spec(one, "2.0") for one in range(many)})
+        print(f"{many} changes read, recorded and asked: {1000 * timed(bench.once) / many:.1f} ms each")
+        taken = []
+        for number in range(5):
+            while not bench.once().idle:
+                pass
+            commit_files(bench.source, "main", {path(number): spec(number, "3.0")})
+            taken.append(timed(bench.once))
+        print(f"one change beside {many} open gates: {min(taken):.2f} s")
+
+
+if __name__ == "__main__":
+    main(int(sys.argv[1]) if sys.argv[1:] else 1_500)

@@ -1,0 +1,43 @@
+"""What the real garbage collector takes with a workload, and what it leaves. No stand-in deletes here."""
+
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+
+from tests.cluster.stage import Stage
+from tests.servers.api_server import until
+from tests.servers.kthena import HASH, REVISIONS
+
+
+@pytest.fixture
+def collected(groups: Stage, tmp_path: Path) -> Iterator[Stage]:
+    (pipeline,) = groups.settings["pipelines"]
+    pipeline |= {"apply": True, "confirmDeletion": [f"ms/chat -n {groups.namespace}"]}
+    pipeline["cluster"]["namespace"] = groups.namespace
+    with groups.server.collecting(tmp_path):
+        groups.until("Stable")
+        assert groups.images()
+        yield groups
+
+
+def revisions(stage: Stage) -> set[str]:
+    found = stage.server.ask("GET", REVISIONS.format(stage.namespace)).body["items"]
+    return {one["metadata"]["name"] for one in found}
+
+
+def test_our_history_outlives_an_object_that_somebody_deleted(collected: Stage) -> None:
+    (ours,) = revisions(collected) - {f"chat-{HASH}"}
+    collected.server.ask("DELETE", collected.player.path)
+    until(lambda: not collected.images() and f"chat-{HASH}" not in revisions(collected))
+    assert revisions(collected) == {ours}
+
+
+def test_an_approved_deletion_leaves_no_pod_behind(collected: Stage) -> None:
+    collected.team.commit({"chat.yaml": None})
+    collected.until("Withdrawing", merges=0)
+    assert collected.images()
+    collected.merge()
+    for _ in range(4):
+        collected.once()
+    until(lambda: not collected.images())

@@ -1,0 +1,74 @@
+"""`doctor` on a real API server: rights by SelfSubjectAccessReview, CRDs, controllers, gateways."""
+
+from pathlib import Path
+
+from gitops_rollout.api.crds import crds
+from tests.cluster.conftest import staged
+from tests.cluster.stage import Stage
+from tests.servers.api_server import ApiServer
+from tests.servers.definitions import DYNAMO, defined
+from tests.servers.gateways import attached
+
+
+def wrong(stage: Stage) -> dict[str, str]:
+    ran = stage.typed("doctor", "-o", "json")
+    found = {one["check"]: one["what"] for one in ran.json["checks"] if one["fine"] == "no"}
+    assert ran.code == (3 if found else 0)
+    return found
+
+
+def test_each_role_that_we_ship_mends_the_check_of_its_name(canary: Stage) -> None:
+    canary.server.define(crds()[1])
+    (pipeline,) = canary.settings["pipelines"]
+    pipeline["apply"] = pipeline["cluster"]["status"] = True
+    canary.as_shipped()
+    assert f"get, list pods in {canary.namespace}" in wrong(canary)["rights: observe"]
+    canary.as_shipped("gitops-rollout-observe")
+    assert wrong(canary).keys() == {"rights: apply", "rights: status"}
+    canary.as_shipped("gitops-rollout-status", "gitops-rollout-apply", "gitops-rollout-records")
+    assert wrong(canary) == {}
+
+
+def test_graphs_need_their_frontends_asked_and_their_gateway(server: ApiServer, tmp_path: Path) -> None:
+    defined(server, DYNAMO)
+    stage = staged(server, tmp_path, "06-graph-by-requests")
+    stage.as_shipped("gitops-rollout-observe")
+    rights, gateway = wrong(stage).values()
+    assert ("may not get pods/proxy" in rights, "there is no Gateway" in gateway) == (True, True)
+
+
+def test_a_gateway_that_cannot_do_what_the_policy_asks_is_named(server: ApiServer, tmp_path: Path) -> None:
+    stage = staged(server, tmp_path, "05-canary-by-requests")
+    attached(server, "traefik.io/another", stage.namespace, "inference-gateway")
+    (said,) = wrong(stage).values()
+    assert f"it is traefik: ms/chat -n {stage.namespace}: this gateway has no InferencePools" in said
+
+
+def test_another_kthena_than_the_settings_say_is_named(groups: Stage) -> None:
+    groups.settings["pipelines"][0]["kthena"] = "v1.0"
+    assert "write `kthena: main`" in wrong(groups)["controller: ModelServing"]
+
+
+def test_a_field_and_a_kind_that_the_cluster_does_not_know_are_named(groups: Stage) -> None:
+    groups.settings["pipelines"][0]["knownFields"] = ["spec.fancy"]
+    groups.change("\nspec:\n", "\nspec:\n  fancy: true\n")
+    groups.team.commit(
+        {"x.yaml": "{apiVersion: example.com/v2, kind: Scaler, metadata: {name: x, namespace: y1}}"}
+    )
+    found = wrong(groups)
+    assert "does not know spec.fancy" in found["CRD: ModelServing v1alpha1"]
+    assert "install its CRD" in found["CRD: Scaler v2"]
+
+
+def test_a_cluster_that_is_away_is_one_finding(groups: Stage) -> None:
+    groups.unplug()
+    assert wrong(groups).keys() == {"cluster"}
+
+
+def test_parking_protects_from_an_upgrade_only_when_it_is_applied(groups: Stage) -> None:
+    groups.until("Stable")
+    groups.change("\nspec:\n", "\nspec:\n  parking: true\n", "policy.yaml")
+    groups.once()
+    assert "wait until that is applied" in groups.typed("doctor", "upgrade", "--kthena", "main").out
+    groups.sync()
+    assert groups.typed("doctor", "upgrade", "--kthena", "main").code == 0

@@ -1,0 +1,53 @@
+"""Title and body of every pull request of three examples, as reviewers read them."""
+
+import re
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+
+from gitops_rollout.output.gates import Writer, questions
+from gitops_rollout.reconcile.publish import GATES
+from gitops_rollout.render.pull_request import wording
+from tests.golden.conftest import Golden
+from tests.passes.world import World
+from tests.project.checkout import ROOT
+
+EXAMPLES = {
+    "01-first-rollout": ("0.10.1", "0.10.2"),
+    "05-canary-by-requests": ("0.10.1", "0.10.2"),
+    "06-graph-by-requests": ("1.1.0", "1.1.1"),
+}
+
+
+def merged(world: World) -> Iterator[tuple[str, str]]:
+    """Merge every gate; gives its step, and what its pull request says."""
+    while True:
+        report = world.poll()
+        if not world.gates() and report.wake is not None:
+            world.now = report.wake
+            continue
+        if not world.gates():
+            return
+        with world.open() as it:
+            (asked,) = questions(it.output, it.output.refs(GATES), Writer(it.us, it.pipeline.output.place))
+        says = wording(asked, 0, "https://git.example.com/team/specs")
+        yield asked.gate.step, f"# {says.title}\n\n{says.body}\n"
+        world.merge(asked.branch)
+
+
+@pytest.mark.parametrize("example", EXAMPLES)
+def test_what_each_pull_request_says(example: str, tmp_path: Path, golden: Golden) -> None:
+    world, (old, new), pages = World(tmp_path), EXAMPLES[example], list[tuple[str, str]]()
+    files = {
+        f"specs/{one.name}": one.read_text("utf-8")
+        for one in (ROOT / "examples" / example / "specs").iterdir()
+    }
+    for version in (old, new):
+        world.commit({path: text.replace(old, version) for path, text in files.items()})
+        pages += merged(world)
+    plain = ((step, re.sub(r"(Rollout-Base: )\w+", r"\1…", page)) for step, page in pages)
+    golden(
+        f"pull-requests/{example}",
+        {f"{i:02}-{step}.md": page.encode() for i, (step, page) in enumerate(plain)},
+    )
