@@ -98,16 +98,9 @@ def _ways(key: WorkloadKey, question: Question, gate: Gate, waits: str) -> list[
     if gate.route or gate.step == REPLICAS:
         return [f"{merge} Nothing changes until you do."]
     if state.offered is None:
-        again = [f"    gitops-rollout gate retry {question.typed}"]
+        again = ["", f"    gitops-rollout gate retry {question.typed}"]
         return [f"{merge} To try the other revision again:", *again] if state.rejected else [merge]
-    if summary(key, question, gate):
-        return [merge, *whole_way_back(key, question)]
-    return [
-        f"{merge} To stay here, or to go back to stable:",
-        f"    gitops-rollout gate decline {question.typed}",
-        f"    gitops-rollout abort {question.typed}",
-        *whole_way_back(key, question),
-    ]
+    return [merge, *whole_way_back(key, question)]
 
 
 def base_of(message: str) -> str:

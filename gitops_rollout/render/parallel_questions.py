@@ -20,7 +20,7 @@ def stable_shrinks(question: Question, keeps: Thresholds) -> list[str]:
     kept = ", ".join(f"{called(one)} {had.get(one, count)} → {count}" for one, count in fewer)
     facts = (
         f"the route as it stands is applied, and {ACCEPTED}",
-        f"the requests have ended that {'it' if retires else 'what goes of it'} was answering",
+        "the pods that go have finished their requests",
     )
     if parallel.unrouted(question.kind, state):
         facts = (f"every replica of {state.candidate} runs and answers", "what sends requests finds its pods")

@@ -21,6 +21,8 @@ _LABEL = re.compile(r"^- (Waits|Merge|Then|Restarts|To stop):", re.MULTILINE)
 _STOP = re.compile(r"^- To stop: .*$", re.MULTILINE)
 _HERE = "- To stop: close this to stay here, comment `/rollout abort` to go back to stable"
 _COMMIT = re.compile(r"\bcommit ([0-9a-f]{10})\b")
+_AFTER_LIST = re.compile(r"^((?:- |  ).*\n)(?=\w)", re.MULTILINE)
+"""Without an empty line, Markdown takes a sentence after a list for the end of its last item."""
 _OVER = re.compile(r"\A> \*\*.*\*\*\n\n")
 
 
@@ -95,6 +97,7 @@ def wording(asked: Asked, follows: int, source: str = "") -> Wording:
     title, _, rest = asked.message.partition("\n")
     question, _, trailers = rest.strip().rpartition("\n\n")
     question = _LABEL.sub(r"- **\1:**", _STOP.sub(_HERE, harmless(_short(question)), count=1))
+    question = _AFTER_LIST.sub(r"\1\n", question)
     if source:
         question = _COMMIT.sub(rf"commit [\1]({source}/commit/\1)", question, count=1)
     told = [line for line in trailers.splitlines() if line.startswith("Rollout-")]

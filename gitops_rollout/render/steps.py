@@ -3,6 +3,7 @@
 from collections.abc import Iterator
 
 from gitops_rollout.api.duration import written as duration
+from gitops_rollout.api.policy import Proof
 from gitops_rollout.api.verdict import ComponentImpact, Impact
 from gitops_rollout.api.workload import WHOLE
 from gitops_rollout.render.question import Question
@@ -61,6 +62,8 @@ def follows(question: Question, gate: Gate) -> str:
     what = " asks whether everything runs it" if last else " is asked"
     soak = steps[at].soak
     waits = f"this step soaks for {duration(soak)}, then " if soak else ""
+    if last and question.state.accepted.terms.proof is Proof.CLUSTER:
+        return f"{waits}the rollout completes by itself"
     return f"{waits}`{after}`{what}"
 
 

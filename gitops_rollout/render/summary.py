@@ -5,6 +5,8 @@ Whoever reads no further has read what matters.
 
 from collections.abc import Mapping
 
+from gitops_rollout.api.gateway import Traffic
+from gitops_rollout.api.policy import Proof
 from gitops_rollout.api.values import text
 from gitops_rollout.api.verdict import Verdict
 from gitops_rollout.api.workload import WHOLE, Spec, Thresholds, WorkloadKey
@@ -22,6 +24,7 @@ from gitops_rollout.rollout.state.gate import (
     TRAFFIC,
     UNPROTECTED,
     Gate,
+    steps_of,
 )
 from gitops_rollout.rollout.strategies import parallel, sides
 from gitops_rollout.rollout.strategies.extent import extent, published_for
@@ -46,29 +49,57 @@ def title_of(name: str, gate: Gate, question: Question) -> str:
     if gate.step in rows:
         return rows[gate.step]
     moves = _requests(gate) if gate.partition is None else _share(question, gate)
+    if (traffic := _brought(question, gate)) is not None and traffic.weight and moves != "everything":
+        moves += f", {traffic.weight} % of requests"
     return fitting(f"{name} {place_of(question, gate)}: {moves} → ", versions)
 
 
 def summary(key: WorkloadKey, question: Question, gate: Gate) -> list[str]:
     """Give the first lines of a gate that lets a revision go up; what others ask is short anyway."""
-    if not place_of(question, gate) or gate.step in (COMPLETE, DRAINED):
-        return []
-    version = version_of(question, gate.revision)[0]
-    if gate.partition is None:
-        now, restarts = f"{version} answers {_requests(gate)}", "nothing"
+    if gate.step in (COMPLETE, DRAINED) and question.state.offered is not None:
+        now, then, restarts = _of_ending(key, question, gate)
+    elif place_of(question, gate):
+        now, then, restarts = _of_step(key, question, gate)
     else:
-        so_far = extent(question.kind, question.state)
-        now = f"{version} runs {_after(question, gate)}" + (f" ({so_far} so far)" if so_far else "")
-        restarts = _restarts(key, question, gate)
+        return []
     stop = (
         f"`gitops-rollout gate decline {question.typed}` stays here, "
         f"`gitops-rollout abort {question.typed}` goes back to stable"
     )
-    lines = {"Merge": now, "Then": _then(question, gate), "Restarts": restarts, "To stop": stop}
+    lines = {"Merge": now, "Then": then, "Restarts": restarts, "To stop": stop}
     return [f"- {label}: {words}" for label, words in lines.items() if words]
 
 
-def _requests(gate: Gate) -> str:
+def _of_step(key: WorkloadKey, question: Question, gate: Gate) -> tuple[str, str, str]:
+    version, then = version_of(question, gate.revision)[0], _then(question, gate)
+    if gate.partition is None:
+        return f"{version} answers {_requests(gate)}", then, "nothing"
+    so_far = extent(question.kind, question.state)
+    now = f"{version} runs {_after(question, gate)}" + (f" ({so_far} so far)" if so_far else "")
+    return now, then, _restarts(key, question, gate)
+
+
+def _of_ending(key: WorkloadKey, question: Question, gate: Gate) -> tuple[str, str, str]:
+    """Say it of a gate that ends stable, or a part of it."""
+    state = question.state
+    new, old = (version_of(question, one)[0] for one in (gate.revision, state.stable))
+    if gate.step == COMPLETE:
+        return f"{new} becomes stable", f"the rollout is over; a rollback brings {old} back", "nothing"
+    if gate.partition is not None:
+        then = f"`{COMPLETE}` asks whether everything runs it"
+        return f"{new} replaces the last of {old}", then, _restarts(key, question, gate)
+    return f"you confirm that {old} has drained", "the pods that it no longer needs go", "nothing"
+
+
+def _brought(question: Question, gate: Gate) -> Traffic | None:
+    """Give the requests that the merge of a step's replicas approves, too: nobody is asked for them again."""
+    state = question.state
+    if gate.partition is None or routing.terms(state) is None or state.accepted.terms.proof is Proof.MANUAL:
+        return None
+    return next((one.traffic for one in steps_of(question.kind, state) if one.name == gate.step), None)
+
+
+def _requests(gate: Gate | Traffic) -> str:
     marked = ["marked requests"] if gate.header else []
     weighted = [f"{gate.weight} % of the requests"] if gate.weight else []
     return " and ".join([*marked, *weighted]) or "no requests"
@@ -95,6 +126,9 @@ def _then(question: Question, gate: Gate) -> str:
         return follows(question, gate)
     if holding(question.kind).objects and parallel.unrouted(question.kind, question.state):
         return "requests follow its replicas, where pods are selected by labels that both revisions carry"
+    if (traffic := _brought(question, gate)) is not None:
+        share = "its share of the requests" if traffic.weight is None else _requests(traffic)
+        return f"when its replicas answer, it gets {share} without another gate; {follows(question, gate)}"
     if routing.terms(question.state) is not None:
         return f"`{gate.step}{TRAFFIC}` asks for its requests when its replicas answer"
     return follows(question, gate)

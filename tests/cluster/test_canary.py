@@ -1,5 +1,6 @@
 """The canary of example 05 on a real API server: people merge its four steps, and nothing else."""
 
+from tests import gitrepo
 from tests.cluster.stage import Stage
 from tests.servers.kthena import HASH
 
@@ -23,3 +24,12 @@ def test_the_rights_that_we_ship_are_enough_to_go_on_by(canary: Stage) -> None:
     canary.until("WaitingForGate", merges=1)
     path = "/apis/rbac.authorization.k8s.io/v1/clusterrolebindings"
     assert canary.server.ask("DELETE", f"{path}/gitops-rollout-observe-{canary.namespace}").status == 200
+
+
+def test_a_gate_says_that_its_merge_approves_the_requests_too(canary: Stage) -> None:
+    canary.until("Stable")
+    canary.change("0.10.1", "0.10.2")
+    branch = canary.until("WaitingForGate", merges=2).branch
+    said = gitrepo.git(canary.team.output, "log", "-1", "--format=%B", branch)
+    assert "3/4: 2 of 4 groups, 50 % of requests → " in said
+    assert "it gets 50 % of the requests without another gate" in said
