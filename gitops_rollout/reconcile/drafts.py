@@ -51,7 +51,7 @@ class Written:
         if gate is None:
             return {}
         base = Fence(self.state.seq, folder_digest(self.files))
-        folder = replace(self.folder, before=self.files, stale=frozenset())
+        folder = replace(self.folder, before=self.files, stale=frozenset(), recorded=True)
         return difference(self.files, render_gate(folder, self.state, base, self.plan.kept, gate))
 
 

@@ -34,7 +34,7 @@ def looked(
 def _moves(head: Head) -> bool:
     """Say without a plan whether a rollout is on that goes on by what a cluster shows."""
     state = head.file.state
-    return state.candidate is not None and state.accepted.terms.proof is Proof.CLUSTER
+    return bool(state.candidate or state.offered) and state.accepted.terms.proof is Proof.CLUSTER
 
 
 def beginning(scene: Scene, spec: Spec, last_seq: int, place: Place, look: Look | None) -> Plan | Problem:

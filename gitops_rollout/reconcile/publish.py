@@ -97,11 +97,11 @@ class Publisher:
         report = _report(place, draft)
         publish, cleanup = self._stored(draft.publish), self._stored(draft.cleanup)
         part = Part(place, report, draft.words, publish, cleanup, None)
-        asking = PendingGate(self.source, self._writer.output, self._drafts)
-        gate, waits = asking.due(draft.plan)
+        pending = PendingGate(self.source, self._writer.output, self._drafts, report.impact)
+        gate, waits = pending.due(draft.plan)
         if gate is None:
             return part
-        words = asking.words(place.kind, draft, gate, waits) if waits else ""
+        words = pending.words(place.kind, draft, gate, waits) if waits else ""
         wanted = Wanted(gates.ref_name(draft.key, place.kind.short, gate), words)
         if self.head is not None and not part.changes:
             stands = arrange(place, self.head, wanted, open_gates.get(part.folder, {}), self._writer)
@@ -110,7 +110,7 @@ class Publisher:
         if waits:
             return replace(part, asks=Ask(wanted, words, {}))
         files = self._stored(draft.gate_files())
-        return replace(part, asks=Ask(wanted, asking.words(place.kind, draft, gate, waits), files))
+        return replace(part, asks=Ask(wanted, pending.words(place.kind, draft, gate, waits), files))
 
     def publish(self, parts: Sequence[Part], files: Changes, origin: Origin, now: datetime) -> Published:
         """Commit what changed, prune in a commit of its own, and push both at once.

@@ -3,10 +3,11 @@
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
 
+from gitops_rollout.api.verdict import Impact
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.kinds.registry import typed
 from gitops_rollout.ports import Repository
-from gitops_rollout.reconcile.drafts import Written, offered_impact
+from gitops_rollout.reconcile.drafts import Written
 from gitops_rollout.render.harmless import quoted, unlinked
 from gitops_rollout.render.messages import gate_words
 from gitops_rollout.render.question import Question
@@ -18,11 +19,15 @@ from gitops_rollout.rollout.state.gate import Gate
 
 @dataclass(frozen=True, slots=True)
 class PendingGate:
-    """Asks about one output, its branch and folder. `drafts`: whether there is a forge to show them."""
+    """Asks about one output, its branch and folder. `drafts`: whether there is a forge to show them.
+
+    `impact` is what the workload's offered revision does.
+    """
 
     source: Repository
     output: str
     drafts: bool
+    impact: Impact | None
 
     def due(self, plan: Plan) -> tuple[Gate | None, str]:
         """Give the gate that is to stand, and what it waits for; "": it can be answered."""
@@ -36,10 +41,9 @@ class PendingGate:
     def words(self, kind: Kind, draft: Written, gate: Gate, waits: str) -> str:
         """Say what the merge of a gate means."""
         history, under = draft.plan.kept, kind.under(draft.state.strategy)
-        impact = None if draft.plan.blocked else offered_impact(kind, draft.key, draft.plan)
         wrote = self._wrote(history[gate.revision].commit)
         revision = named(history, gate.revision)
-        question = Question(draft.state, impact, revision, typed(draft.key), under, history, wrote)
+        question = Question(draft.state, self.impact, revision, typed(draft.key), under, history, wrote)
         return gate_words(draft.key, replace(question, seen=draft.plan.seen), gate, self.output, waits)
 
     def _wrote(self, commit: str) -> str:

@@ -17,6 +17,8 @@ class Folder:
     before: Mapping[str, bytes]
     stale: frozenset[str] = frozenset()
     """Files of objects whose number does not go on, whatever they say."""
+    recorded: bool = False
+    """The files of its revisions are known to be right: none is read again."""
 
     def numbered(self, path: str) -> bytes | None:
         """Give the file of an object whose number goes on where it says the same."""

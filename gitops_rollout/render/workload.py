@@ -85,7 +85,8 @@ def _capacity(folder: Folder, state: State, history: History, seq: int) -> dict[
     files = _workload(folder, state, history, seq)
     for revision in history:
         path = f"capacity/revisions/{revision.name(folder.key)}.yaml"
-        files[path] = record_file(folder.key, revision, folder.before.get(path))
+        before = folder.before.get(path)
+        files[path] = before if before and folder.recorded else record_file(folder.key, revision, before)
     for name in history.damaged:
         path = f"capacity/revisions/{name}.yaml"
         files.update({path: folder.before[path]} if path in folder.before else {})

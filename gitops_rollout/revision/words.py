@@ -2,24 +2,30 @@
 
 from collections.abc import Collection, Iterator
 
-from gitops_rollout.api.values import Json
+from gitops_rollout.api.values import Json, Object
 from gitops_rollout.revision.history import History
 from gitops_rollout.revision.record import Revision
+from gitops_rollout.semantics.remembered import remembered
 
 _MOST = 2
 
 
-def images(value: Json) -> Iterator[str]:
+@remembered
+def images(text: Object) -> tuple[str, ...]:
     """Give the images that a source text names, in its order."""
+    return tuple(_images(text))
+
+
+def _images(value: Json) -> Iterator[str]:
     if isinstance(value, dict):
         for name, member in value.items():
             if name == "image" and isinstance(member, str):
                 yield member
             else:
-                yield from images(member)
+                yield from _images(member)
     elif isinstance(value, list):
         for member in value:
-            yield from images(member)
+            yield from _images(member)
 
 
 def described(revision: Revision) -> str:

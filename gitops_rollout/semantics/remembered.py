@@ -1,6 +1,6 @@
 """Pure functions of whole values, computed once for equal ones."""
 
-import json
+import pickle
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from functools import lru_cache, wraps
@@ -17,7 +17,7 @@ MOST = 64
 class _Written:
     """A value that is told from others as it is written: 1 is not true, and order counts."""
 
-    form: str
+    form: bytes
     value: Object = field(compare=False)
 
 
@@ -30,7 +30,7 @@ def remembered(function: Callable[[Object], _Result]) -> Callable[[Object], _Res
 
     @wraps(function)
     def ask(value: Object) -> _Result:
-        return once(_Written(json.dumps(value), value))
+        return once(_Written(pickle.dumps(value), value))  # never loaded; a third of what JSON takes
 
     return ask
 
