@@ -170,7 +170,7 @@ class Opened:
         # What nobody has written yet is looked at again: its commits are nowhere but here.
         if report.settled and not report.idle:
             self._remember(told, report, kept, now)
-        return report if report.idle else self._standing(report)
+        return report if report.idle else self._with_open_gates(report)
 
     def preview(self, now: datetime, orders: Orders | None = None) -> Report:
         """Say what the next pass would do: the same pass, over a repository that publishes nothing."""
@@ -187,9 +187,9 @@ class Opened:
 
     def status(self, now: datetime) -> Report:
         """Say how things stand: what a pass foresees, with only those gates that can be merged now."""
-        return self._standing(self.preview(now))
+        return self._with_open_gates(self.preview(now))
 
-    def _standing(self, report: Report) -> Report:
+    def _with_open_gates(self, report: Report) -> Report:
         """Name of a pass that was foreseen only those gates that can be merged now."""
         refs = self.output.refs(GATES)
         self.output.fetch(refs)

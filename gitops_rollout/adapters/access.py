@@ -6,7 +6,7 @@ from datetime import datetime
 from email.utils import parsedate_to_datetime
 from pathlib import Path
 
-from gitops_rollout.adapters.api_server import Connection, told
+from gitops_rollout.adapters.api_server import Connection, api_errors
 from gitops_rollout.api.access import Right
 from gitops_rollout.api.settings import ClusterSettings
 from gitops_rollout.api.values import at, text
@@ -26,14 +26,14 @@ class KubernetesAccess:
 
     def version(self) -> tuple[str, datetime]:
         """Give its release, and what its clock shows."""
-        with told("its version"):
+        with api_errors("its version"):
             answer = self._server.dynamic.request("get", "/version", serialize=False)
             return text(json.loads(answer.data)["gitVersion"]), parsedate_to_datetime(answer.headers["Date"])
 
     def plural(self, api_version: str, kind: str) -> str:
         """Name the resource of a kind; empty where this version of it is not served."""
         try:
-            with told(kind):
+            with api_errors(kind):
                 return str(self._server.resource(api_version, kind).name)
         except NotServed:
             return ""
@@ -42,7 +42,7 @@ class KubernetesAccess:
         """Ask by a SelfSubjectAccessReview."""
         resource, _, part = right.resource.partition("/")
         asked = {**asdict(right), "resource": resource, "subresource": part}
-        with told("its own rights"):
+        with api_errors("its own rights"):
             body = {"spec": {"resourceAttributes": asked}}
             answer = self._server.dynamic.request("post", _REVIEWS, body, serialize=False)
             return at(json.loads(answer.data), "status", "allowed") is True

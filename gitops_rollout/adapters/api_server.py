@@ -109,7 +109,7 @@ def _read(place: ClusterSettings) -> Configuration:
 
 
 @contextmanager
-def told(what: str) -> Iterator[None]:
+def api_errors(what: str) -> Iterator[None]:
     """Say what went wrong in our words: what a server or a proxy answers may hold anything."""
     try:
         yield

@@ -15,7 +15,7 @@ from kubernetes.dynamic.exceptions import (
     NotFoundError,
 )
 
-from gitops_rollout.adapters.api_server import Connection, told
+from gitops_rollout.adapters.api_server import Connection, api_errors
 from gitops_rollout.api.settings import ClusterSettings
 from gitops_rollout.api.values import Object, at, mapping, sequence, text
 from gitops_rollout.apply.answers import Refusal
@@ -40,7 +40,7 @@ class KubernetesApplier:
         self._place, self._pipeline = place, pipeline
 
     def live(self, version: str, name: Name) -> Object | None:
-        with told(f"{name.kind} in {name.namespace}"):
+        with api_errors(f"{name.kind} in {name.namespace}"):
             try:
                 answer = self._server.resource(version, name.kind).get(
                     name=name.name, namespace=name.namespace, serialize=False
@@ -50,7 +50,7 @@ class KubernetesApplier:
             return _value(answer)
 
     def seen(self, version: str, kind: str) -> Mapping[Name, Seen]:
-        with told(f"lists of {kind}"):
+        with api_errors(f"lists of {kind}"):
             answer = self._server.resource(version, kind).get(
                 serialize=False, resource_version="0", header_params={"Accept": _NAMES_ONLY}
             )
@@ -60,7 +60,7 @@ class KubernetesApplier:
             return found
 
     def everything(self, version: str, kind: str, namespace: str) -> Sequence[Object]:
-        with told(f"{kind} in {namespace}"):
+        with api_errors(f"{kind} in {namespace}"):
             answer = self._server.resource(version, kind).get(namespace=namespace, serialize=False)
             listed = sequence(_value(answer).get("items"))
             return [{"apiVersion": version, "kind": kind, **mapping(one)} for one in listed]
@@ -84,7 +84,7 @@ class KubernetesApplier:
             "resourceVersion": metadata.get("resourceVersion"),
             "managedFields": [one for one in sequence(metadata.get("managedFields")) if not is_others(one)],
         }
-        with told(f"{name}: to own it"):
+        with api_errors(f"{name}: to own it"):
             answer = self._server.resource(text(taken.get("apiVersion")), name.kind).patch(
                 name=name.name,
                 namespace=name.namespace,
@@ -97,7 +97,7 @@ class KubernetesApplier:
     def delete(self, version: str, live: Object) -> bool:
         metadata = mapping(live.get("metadata"))
         exactly = {name: metadata[name] for name in ("uid", "resourceVersion") if name in metadata}
-        with told(f"{live.get('kind')}: to delete it"):
+        with api_errors(f"{live.get('kind')}: to delete it"):
             try:
                 self._server.resource(version, text(live.get("kind"))).delete(
                     name=metadata.get("name"),
@@ -112,7 +112,7 @@ class KubernetesApplier:
             return True
 
     def records(self) -> Sequence[Record]:
-        with told("what was applied before"):
+        with api_errors("what was applied before"):
             answer = self._records.get(
                 namespace=self._place.namespace,
                 label_selector=f"{PIPELINE}={self._pipeline}",
@@ -122,7 +122,7 @@ class KubernetesApplier:
 
     def keep(self, record: Record) -> Record | None:
         body = config_map(record, self._pipeline, self._place.namespace)
-        with told("records of what is applied"):
+        with api_errors("records of what is applied"):
             try:
                 write = self._records.replace if record.version else self._records.create
                 return read_record(_value(write(body=body, namespace=self._place.namespace, serialize=False)))
@@ -147,7 +147,7 @@ class KubernetesApplier:
 
     def _applied(self, value: Object, **how: str) -> Object | Refusal:
         name = name_of(value, "")
-        with told(str(name)):
+        with api_errors(str(name)):
             try:
                 resource = self._server.resource(text(value.get("apiVersion")), name.kind)
                 answer = resource.patch(

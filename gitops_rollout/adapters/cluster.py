@@ -11,7 +11,7 @@ from urllib.parse import quote
 
 from kubernetes.dynamic.exceptions import NotFoundError
 
-from gitops_rollout.adapters.api_server import Connection, told
+from gitops_rollout.adapters.api_server import Connection, api_errors
 from gitops_rollout.api.settings import ClusterSettings
 from gitops_rollout.api.values import Json, Object, at, mapping, sequence, text
 from gitops_rollout.errors import ClusterUnavailable, NotReadable
@@ -30,7 +30,7 @@ class KubernetesCluster:
         self._server = Connection(place, folder / "discovery.json", seconds)
 
     def live(self, api_version: str, kind: str, namespace: str, name: str) -> Object | None:
-        with told(f"{kind} in {namespace}"):
+        with api_errors(f"{kind} in {namespace}"):
             try:
                 answer = self._server.resource(api_version, kind).get(
                     name=name, namespace=namespace or None, serialize=False
@@ -45,7 +45,7 @@ class KubernetesCluster:
         chosen = ",".join(f"{name}={value}" if value else name for name, value in sorted(labels.items()))
         found: list[Object] = []
         more: str | None = ""
-        with told(f"{kind} in {namespace}"):
+        with api_errors(f"{kind} in {namespace}"):
             resource = self._server.resource(api_version, kind)
             while more is not None:
                 where = {
@@ -68,7 +68,7 @@ class KubernetesCluster:
         namespace, name = (quote(text(at(pod, "metadata", one)), safe="") for one in ("namespace", "name"))
         url = f"/api/v1/namespaces/{namespace}/pods/{name}:{port}/proxy{path}"
         try:
-            with told("pods/proxy"):
+            with api_errors("pods/proxy"):
                 return self._said(url)
         except ClusterUnavailable as error:
             raise NotReadable(str(error)) from None

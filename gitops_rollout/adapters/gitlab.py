@@ -70,7 +70,7 @@ class GitLab:
         return max(found, key=lambda one: (one.state is RequestState.OPEN, one.number), default=None)
 
     def propose(self, branch: str, says: Wording) -> PullRequest:
-        told = {"source_branch": branch, "target_branch": self._base, **_told(says)}
+        told = {"source_branch": branch, "target_branch": self._base, **_request_fields(says)}
         answer = self._api.ask("POST", self._requests, told, fine=(409,))
         if answer.status != 409:
             return self.revise(_read(mapping(answer.value)), says)
@@ -82,7 +82,7 @@ class GitLab:
     def revise(self, request: PullRequest, says: Wording) -> PullRequest:
         had, changes = request.says, Object()
         if (had.title, had.draft, had.body) != (says.title, says.draft, says.body):
-            changes |= _told(says)
+            changes |= _request_fields(says)
         if missing := says.labels - had.labels:
             changes["add_labels"] = ",".join(sorted(missing))
         if says.reviewers and not had.reviewers:  # some editions take one only: whom they took is enough
@@ -194,7 +194,7 @@ class GitLab:
         return self._api.clean("; ".join(map(str, said)) if isinstance(said, list) else said) or "it waits"
 
 
-def _told(says: Wording) -> Object:
+def _request_fields(says: Wording) -> Object:
     return {"title": f"{_DRAFT if says.draft else ''}{says.title}", "description": _harmless(says.body)}
 
 

@@ -11,7 +11,7 @@ from typing import Any
 
 from kubernetes.dynamic.exceptions import NotFoundError
 
-from gitops_rollout.adapters.api_server import Connection, told
+from gitops_rollout.adapters.api_server import Connection, api_errors
 from gitops_rollout.api.settings import ClusterSettings
 from gitops_rollout.api.values import Object, at, mapping, sequence, text
 
@@ -44,7 +44,7 @@ class KubernetesLeases:
             "metadata": {"name": self._me, "labels": {GROUP: group}},
             "spec": {"holderIdentity": self._me, "leaseDurationSeconds": lasts, "renewTime": now},
         }
-        with told(f"Leases in {self._namespace}"):
+        with api_errors(f"Leases in {self._namespace}"):
             self._leases.patch(
                 name=self._me,
                 namespace=self._namespace,
@@ -55,7 +55,7 @@ class KubernetesLeases:
             )
 
     def listed(self, group: str) -> Mapping[str, str]:
-        with told(f"Leases in {self._namespace}"):
+        with api_errors(f"Leases in {self._namespace}"):
             answer = self._leases.get(
                 namespace=self._namespace, label_selector=f"{GROUP}={group}", serialize=False
             )
@@ -64,7 +64,7 @@ class KubernetesLeases:
             return {text(at(one, "metadata", "name")): text(at(one, "spec", "renewTime")) for one in living}
 
     def release(self) -> None:
-        with told(f"Leases in {self._namespace}"):
+        with api_errors(f"Leases in {self._namespace}"):
             self._remove(self._me)
 
     def close(self) -> None:

@@ -9,7 +9,7 @@ from typing import Any
 
 from kubernetes.dynamic.exceptions import NotFoundError
 
-from gitops_rollout.adapters.api_server import Connection, told
+from gitops_rollout.adapters.api_server import Connection, api_errors
 from gitops_rollout.api.settings import ClusterSettings
 from gitops_rollout.api.values import at, text
 
@@ -27,7 +27,7 @@ class KubernetesNote:
 
     def read(self) -> dict[str, str] | None:
         """Give what was kept, None when nothing was."""
-        with told(f"ConfigMaps in {self._where['namespace']}"):
+        with api_errors(f"ConfigMaps in {self._where['namespace']}"):
             try:
                 answer = self._maps.get(**self._where, serialize=False)
             except NotFoundError:
@@ -45,7 +45,7 @@ class KubernetesNote:
             "metadata": {"name": self._where["name"]},
             "binaryData": {_KEY: packed},
         }
-        with told(f"ConfigMaps in {self._where['namespace']}"):
+        with api_errors(f"ConfigMaps in {self._where['namespace']}"):
             self._maps.patch(
                 **self._where,
                 body=json.dumps(body).encode(),

@@ -8,7 +8,7 @@ from typing import Any
 
 from kubernetes.dynamic.exceptions import DynamicApiError, NotFoundError
 
-from gitops_rollout.adapters.api_server import Connection, told
+from gitops_rollout.adapters.api_server import Connection, api_errors
 from gitops_rollout.api.settings import ClusterSettings
 from gitops_rollout.api.values import Object, at, mapping, sequence
 from gitops_rollout.api.workload import WorkloadKey
@@ -34,7 +34,7 @@ class KubernetesRollouts:
         self._pipeline = pipeline
 
     def listed(self) -> Sequence[Object]:
-        with told("RevisionRollouts"):
+        with api_errors("RevisionRollouts"):
             answer = self._rollouts.get(label_selector=f"{PIPELINE}={self._pipeline}", serialize=False)
             return [mapping(one) for one in sequence(json.loads(answer.data)["items"])]
 
@@ -78,7 +78,7 @@ def _writing(value: Object) -> Iterator[None]:
     """Tell what is about one object from what is about the server."""
     name = at(value, "metadata", "name")
     what = f"{value['kind']}{f'/{name}' if name else ''} -n {at(value, 'metadata', 'namespace')}"
-    with told(what):
+    with api_errors(what):
         try:
             yield
         except DynamicApiError as error:

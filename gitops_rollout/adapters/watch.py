@@ -13,7 +13,7 @@ from typing import Any
 
 from urllib3.exceptions import ReadTimeoutError
 
-from gitops_rollout.adapters.api_server import Connection, told
+from gitops_rollout.adapters.api_server import Connection, api_errors
 from gitops_rollout.api.settings import ClusterSettings
 from gitops_rollout.api.values import Object, at, mapping, text
 from gitops_rollout.errors import ClusterUnavailable
@@ -40,7 +40,7 @@ class KubernetesWatch:
         """
         # Several listen at once, and a file that is half written is no good to anybody.
         server = Connection(self._place, self._folder / f"watched-{kind}.json", self._silent)
-        with closing(server), told(f"{kind} of all namespaces"):
+        with closing(server), api_errors(f"{kind} of all namespaces"):
             resource = server.resource(api_version, kind)
             since = self._newest(resource, label)
             while True:

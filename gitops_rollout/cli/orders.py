@@ -14,7 +14,7 @@ from gitops_rollout.cli.settings import Aim, Where, aimed, somewhere
 from gitops_rollout.errors import Refused
 from gitops_rollout.kinds.registry import typed
 from gitops_rollout.reconcile import as_json
-from gitops_rollout.reconcile.approve import Approver, Standing
+from gitops_rollout.reconcile.approve import Approver, OpenGate
 from gitops_rollout.reconcile.approve import approve as merge
 from gitops_rollout.reconcile.status import Tense
 from gitops_rollout.reconcile.voice import Voice
@@ -30,7 +30,7 @@ def listed(where: Where, form: Output = Form.TEXT) -> None:
     """List the open gates, and what each of them asks."""
     with opened(where.settings, where.pipeline) as pipeline, screen.working("Reading both repositories"):
         report = pipeline.status(datetime.now(UTC))
-        groups = pipeline.grouping.standing() if where.pipeline.gate_group else ()
+        groups = pipeline.grouping.mergeable() if where.pipeline.gate_group else ()
     asked = [one for one in report.workloads if one.gate is not None and one.branch]
     speak = Voice(Tense.STANDS, where.options)
     if form is Form.JSON:
@@ -71,7 +71,7 @@ def approved(
             raise Refused(f"{name}: {changes}: gitops-rollout once{where.options}")
         if step is not None and step_typed(step) != gate.step:
             raise Refused(f"{name} asks for step {gate.step}, not for {step}")
-        asks = pipeline.grouping.of(found.key) if together else Standing(found.branch, [found.key])
+        asks = pipeline.grouping.of(found.key) if together else OpenGate(found.branch, [found.key])
         who = Approver(person(), datetime.now(UTC))
         merge(pipeline.output, pipeline.pipeline, asks, pipeline.us, who)
         report = pipeline.once(datetime.now(UTC))

@@ -104,7 +104,7 @@ def _faults(words: str) -> Faults:
 
 def _wishes(asked: SimulateOptions) -> Wishes:
     paths = (asked.before, asked.after, *(asked.policy or ()))
-    told = dict(zip(paths, _told(paths), strict=True))
+    told = dict(zip(paths, _relative_names(paths), strict=True))
     names = {BEFORE: told[asked.before], AFTER: told[asked.after]}
     manifests = {BEFORE: _read(asked.before), AFTER: _read(asked.after)}
     beside = {told[path]: _read(path) for path in asked.policy or ()}
@@ -113,7 +113,7 @@ def _wishes(asked: SimulateOptions) -> Wishes:
     return Wishes(manifests, names, beside, kthena, asked.controller, dynamo=dynamo, fields=fields)
 
 
-def _told(paths: Sequence[Path]) -> list[str]:
+def _relative_names(paths: Sequence[Path]) -> list[str]:
     """Name files as a source does: from a folder that holds all of them, without a way up or a dot."""
     if not any(part.startswith(".") for path in paths for part in path.parts):
         return [str(path).lstrip("/") for path in paths]

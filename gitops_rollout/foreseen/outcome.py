@@ -29,10 +29,10 @@ def outcome(one: Compared, before: Side, after: Side, pipeline: Pipeline) -> Goi
     kthena = f"Kthena {pipeline.kthena or RELEASED}" if one.key.kind == MODEL_SERVING.kind else ""
     who = kthena or (f"Dynamo ({pipeline.dynamo})" if pipeline.dynamo else "Dynamo")
     changed = next((row.tick for row in run.timeline.rows if row.actor == "source"), 0)
-    return Going(f"under {who} {_told(run, changed)}", chart(run.timeline, changed))
+    return Going(f"under {who} {_summary(run, changed)}", chart(run.timeline, changed))
 
 
-def _told(run: Played, changed: int) -> str:
+def _summary(run: Played, changed: int) -> str:
     rows = run.timeline.rows
     gates = [f"`{row.merges}`" for row in rows if row.merges and row.tick > changed]
     names = f" ({', '.join(gates)})" if gates else ""

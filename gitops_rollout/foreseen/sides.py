@@ -97,8 +97,8 @@ class Compared:
     @property
     def silent(self) -> bool:
         """Say whether there is nothing new to tell about it: what it was warned of before is not."""
-        known = {_told(one) for one in self.old.warnings} if self.old is not None else set()
-        news = any(_told(one) not in known for one in self.impact.warnings)
+        known = {_without_place(one) for one in self.old.warnings} if self.old is not None else set()
+        news = any(_without_place(one) not in known for one in self.impact.warnings)
         return self.impact.verdict is Verdict.NO_CHANGE and not (self.impact.changes or news)
 
 
@@ -127,11 +127,11 @@ def compare(before: Side, after: Side) -> Iterator[Compared]:
 
 def lost_policies(before: Side, after: Side) -> tuple[Problem, ...]:
     """Give what a pass would refuse of the policies of `after`, as far as `before` had it in order."""
-    known = {_told(one) for one in before.policies}
-    return tuple(one for one in after.policies if _told(one) not in known)
+    known = {_without_place(one) for one in before.policies}
+    return tuple(one for one in after.policies if _without_place(one) not in known)
 
 
-def _told(problem: Problem) -> tuple[str, str, str]:
+def _without_place(problem: Problem) -> tuple[str, str, str]:
     """Give what a problem says, wherever it stands."""
     return problem.code, problem.path, problem.message
 

@@ -32,7 +32,7 @@ def judged(check: Check, soaking: Soaking, answer: Sequence[Series]) -> Finding:
     worst = max(numbers, default=None)
     if worst is None:
         return Finding(Answer.UNKNOWN, "there is no data")
-    said = f"{_told(check, worst)}; good is {limits(check)}"
+    said = f"{_worst_value(check, worst)}; good is {limits(check)}"
     if worst.beyond > 0:
         return Finding(Answer.NO, said)
     missing = len(answer) * len(moments) - len(numbers)
@@ -64,7 +64,7 @@ def _exact(seconds: float) -> int:
     return round(seconds * 1000)
 
 
-def _told(check: Check, number: Number) -> str:
+def _worst_value(check: Check, number: Number) -> str:
     """Say the worst number: `p95 time to first token at worst 1.4 s (2026-05-01T12:17:00Z)`."""
     unit = MEASURES[check.preset].unit if check.preset is not None else ""
     whose = f" of {{{number.labels}}}" if number.labels else ""

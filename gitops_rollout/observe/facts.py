@@ -94,7 +94,7 @@ class Facts:
         named = {self.state.stable, self.state.candidate, self.state.offered}
         for revision in sorted(one for one in named if one is not None):
             abouts = (one for one in _OF_REPLICAS if one is not About.REGISTERED or managed(self.state))
-            told |= {Fact(about, revision): self._counted(revision, about) for about in abouts}
+            told |= {Fact(about, revision): self._replica_fact(revision, about) for about in abouts}
             told[Fact(About.DRAINED, revision)] = self._drained()
         replicas = self._replicas
         answering = {} if isinstance(replicas, Unseen) else replicas.answering()
@@ -147,7 +147,7 @@ class Facts:
         wait = timedelta(seconds=self.state.accepted.terms.timeouts.drain)
         return drained(route, self.state.since.changed, wait, self.now)
 
-    def _counted(self, revision: str, about: About) -> Finding:
+    def _replica_fact(self, revision: str, about: About) -> Finding:
         """Answer a fact about replicas."""
         replicas = self._replicas
         if isinstance(replicas, Unseen):
@@ -192,14 +192,14 @@ class Facts:
     @cached_property
     def _replicas(self) -> LiveReplicas | Unseen:
         """Count the replicas that stand; what does not tell whether it answers does not."""
-        return self._standing(self.seen.closed.keys())
+        return self._live_replicas(self.seen.closed.keys())
 
     @cached_property
     def _at_best(self) -> LiveReplicas | Unseen:
         """Count them as if everything answered that does not tell."""
-        return self._standing({uid for uid, one in self.seen.closed.items() if isinstance(one, str)})
+        return self._live_replicas({uid for uid, one in self.seen.closed.items() if isinstance(one, str)})
 
-    def _standing(self, closed: Collection[str]) -> LiveReplicas | Unseen:
+    def _live_replicas(self, closed: Collection[str]) -> LiveReplicas | Unseen:
         """Count the replicas that stand; unknown where any pod of the workload may be out of sight."""
         counting, observed = Counting(self.kind, self.state, self.history, closed), self.kind.observed
         objects = [one for one in self.seen.published if one[0].get("kind") == self.kind.kind]

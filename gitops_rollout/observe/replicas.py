@@ -57,11 +57,11 @@ class Counting:
             }
         for member in sorted(found, key=lambda one: (one.component, one.replica)):
             served = self._served(name, member.component, made[member])
-            told = member.component in self._told
+            told = member.component in self._managed_routers
             yield Replica(member.component, made[member], served, member in answers, told=told)
 
     @cached_property
-    def _told(self) -> frozenset[str]:
+    def _managed_routers(self) -> frozenset[str]:
         """Name the components that are told whom to choose."""
         if not managed(self.state):
             return frozenset()

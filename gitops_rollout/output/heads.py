@@ -48,7 +48,7 @@ def read_head(
 def _read_head(place: Place, commit: str, removed_by: str | None, ours: Ours) -> Head | Absent | Problem:
     version = place.version(commit)
     if version.file is not None:
-        return _with_history(place, commit, _standing(place, commit, version, ours))
+        return _with_history(place, commit, _since_our_commit(place, commit, version, ours))
     if version.newer:
         path = f"{place.folder}/{rollout_file.NAME}"
         return Problem(file=path, code="NEWER_FORMAT", message=version.why)
@@ -88,7 +88,7 @@ def not_older(place: Place, head: Head | Absent, past: str, now: str | None) -> 
     return replace(before, stands=head.stands, now=version.shown, went_back=True)
 
 
-def _standing(place: Place, commit: str, version: Version, ours: Ours) -> Head:
+def _since_our_commit(place: Place, commit: str, version: Version, ours: Ours) -> Head:
     """Find what our last commit left, and what was shown since."""
     file = version.file
     assert file is not None  # noqa: S101  # the caller has looked

@@ -52,10 +52,10 @@ def replicas_text(row: Row) -> str:
     """Say how many replicas of each revision there are, and of them how many do not answer yet; components
     are told apart where they have other replicas than the whole.
     """
-    return ", ".join(f"{name} {_told(row, name)}" for name in row.replicas)
+    return ", ".join(f"{name} {_replica_words(row, name)}" for name in row.replicas)
 
 
-def _told(row: Row, revision: str) -> str:
+def _replica_words(row: Row, revision: str) -> str:
     parts, whole = row.parts[revision], row.replicas[revision]
     if all(part == whole for part in parts.values()):
         return _count(whole)

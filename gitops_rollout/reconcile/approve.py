@@ -23,14 +23,14 @@ class Approver:
 
 
 @dataclass(frozen=True, slots=True)
-class Standing:
+class OpenGate:
     """A gate's branch, and the workloads that it asks about."""
 
     branch: str
     keys: Sequence[WorkloadKey]
 
 
-def approve(output: Repository, pipeline: Pipeline, asks: Standing, us: str, by: Approver) -> str:
+def approve(output: Repository, pipeline: Pipeline, asks: OpenGate, us: str, by: Approver) -> str:
     """Merge a gate, as `by` ordered; gives the merge commit.
 
     Refused when the branch is not exactly our question on what is published now: then git, and a

@@ -25,7 +25,7 @@ class Condition:
     message: str
 
 
-def told(report: WorkloadReport) -> list[Finding]:
+def findings(report: WorkloadReport) -> list[Finding]:
     """Give what was seen instead of the facts that are missing."""
     return [report.seen.told[fact] for fact in report.unproven if fact in report.seen.told]
 
@@ -38,7 +38,7 @@ def lacking(report: WorkloadReport) -> str:
 
 def look(report: WorkloadReport) -> str:
     """Give the command that shows what is missing."""
-    return next((one.look for one in told(report) if one.look), "")
+    return next((one.look for one in findings(report) if one.look), "")
 
 
 def specific(report: WorkloadReport) -> tuple[Condition, ...]:

@@ -14,7 +14,7 @@ from gitops_rollout.output.gates import Writer, questions
 from gitops_rollout.output.groups import apart, groups
 from gitops_rollout.output.versions import Place
 from gitops_rollout.ports import Content, NewCommit, RefUpdate, Repository
-from gitops_rollout.reconcile.approve import Standing
+from gitops_rollout.reconcile.approve import OpenGate
 from gitops_rollout.reconcile.drafts import difference
 from gitops_rollout.reconcile.publish import GATES
 from gitops_rollout.render.messages import gate_message
@@ -52,17 +52,17 @@ class Grouping:
                 continue  # somebody else was faster; the next pass looks again
         return len(updates)
 
-    def standing(self) -> tuple[Asked, ...]:
+    def mergeable(self) -> tuple[Asked, ...]:
         """Give the groups that can be merged now."""
         _, refs = self._read()
         return tuple(one for one in apart(questions(self.output, refs, self.writer)) if one.gate.members)
 
-    def of(self, key: WorkloadKey) -> Standing:
+    def of(self, key: WorkloadKey) -> OpenGate:
         """Give the group that asks about a workload; Refused where there is none."""
-        for one in self.standing():
+        for one in self.mergeable():
             keys = [each for each, _ in one.gate.members]
             if key in keys:
-                return Standing(one.branch, keys)
+                return OpenGate(one.branch, keys)
         raise Refused(f"{typed(key)} is asked in no group: leave out --together")
 
     def _read(self) -> tuple[str | None, Mapping[str, str]]:

@@ -36,7 +36,7 @@ class Measured:
             return scene
         # All at once: together they have the deadline of one.
         with ThreadPoolExecutor(max(1, len(asked.checks))) as beside:
-            found = beside.map(lambda one: self._told(one, asked), asked.checks)
+            found = beside.map(lambda one: self._check_result(one, asked), asked.checks)
             told = {Fact(About.PASSED, one.name): said for one, said in zip(asked.checks, found, strict=True)}
         return _with(scene, told)
 
@@ -58,14 +58,14 @@ class Measured:
         replicas = seen.routable.get(fact.of, {}).get(unit, 0) if observed else 1
         subject = subject_of(scene.key, head.history, state, fact.of)
         settled = parsed(since) + timedelta(seconds=state.accepted.terms.timeouts.settle)
-        answer = self._counted(subject, settled, scene.now)
+        answer = self._in_flight(subject, settled, scene.now)
         found, many = ended(answer, replicas, settled), flying(answer)
         if many is not None:
             scene = replace(scene, observation=replace(seen, in_flight={fact.of: many}))
         # What nobody counts ends by the clock, and the cluster has said when.
         return scene if found.answer is Answer.UNKNOWN and observed else _with(scene, {fact: found})
 
-    def _counted(self, subject: Subject, since: datetime, now: datetime) -> tuple[Series, ...]:
+    def _in_flight(self, subject: Subject, since: datetime, now: datetime) -> tuple[Series, ...]:
         query = selector(subject, since, now) if now > since else ""
         if self.metrics is None or self._silent or not query:
             return ()
@@ -74,7 +74,7 @@ class Measured:
         except MetricsUnavailable:
             return ()
 
-    def _told(self, check: Check, asked: Soaking) -> Finding:
+    def _check_result(self, check: Check, asked: Soaking) -> Finding:
         unknown = refusal(check, check.engine or asked.subject.engine) or self._silent
         if self.metrics is None or unknown:
             return Finding(Answer.UNKNOWN, unknown or _NOBODY)

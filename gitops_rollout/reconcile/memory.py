@@ -70,7 +70,7 @@ def read_memory(path: Path, settings: str) -> Memory:
         kept = _kept(path, settings)
         since, wake = _instant(kept["since"]), _instant(kept["wake"])
         heads, refused = str(kept["heads"]), bool(kept["refused"])
-        quiet = partial(_read_quiet, _beside(path), settings)
+        quiet = partial(_read_quiet, _quiet_file(path), settings)
         seen = (_commit(kept["source"]), _commit(kept["output"]))
         return Memory(heads, since, wake, refused, quiet, *seen)
     except _DAMAGED:
@@ -90,7 +90,7 @@ def _commit(written: object) -> str:
     return written if isinstance(written, str) and _OID.fullmatch(written) else ""
 
 
-def _beside(path: Path) -> Path:
+def _quiet_file(path: Path) -> Path:
     return path.with_name(f"quiet-{path.name}")
 
 
@@ -114,7 +114,7 @@ def _instant(written: str | None) -> datetime | None:
 
 def write_memory(path: Path, settings: str, memory: Memory, quiet: Quiet) -> None:
     """Write the memory in one go; where that fails there is none, and the next pass is slower."""
-    _write(_beside(path), {"settings": settings, "quiet": dict(quiet)})
+    _write(_quiet_file(path), {"settings": settings, "quiet": dict(quiet)})
     _write(
         path,
         {

@@ -22,11 +22,11 @@ def looked(
     scene = measured.seen(scene, head)
     if look is not None:
         # Routers are told at all times, and so is what they say.
-        scene = replace(scene, observation=scene.observation.beside(look.heard(scene.key, head)))
+        scene = replace(scene, observation=scene.observation.merged_with(look.heard(scene.key, head)))
     found = None if look is None or _moves(head) else plan(replace(scene, order=None), head)
     if look is not None and (found is None or found.observes):
         seen = look.observation(place, head, scene.now)
-        scene, found = replace(scene, observation=scene.observation.beside(seen)), None
+        scene, found = replace(scene, observation=scene.observation.merged_with(seen)), None
     known = measured.drained(scene, head)
     return known, found if known is scene and scene.order is None else None
 

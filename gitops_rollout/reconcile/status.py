@@ -8,7 +8,7 @@ from enum import StrEnum
 
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.kinds.registry import kind_named, typed
-from gitops_rollout.reconcile.conditions import Condition, lacking, look, specific, told
+from gitops_rollout.reconcile.conditions import Condition, findings, lacking, look, specific
 from gitops_rollout.reconcile.report import WorkloadReport
 from gitops_rollout.rollout.state.draft import instant
 from gitops_rollout.rollout.state.gate import BACK, COMPLETE, DRAINED, REPLICAS
@@ -101,13 +101,13 @@ def _reason(report: WorkloadReport, tense: Tense) -> tuple[str, str]:
         if report.problems:
             return "Refused", "its spec is refused; nothing of it is published"
         return ("Gone", "it was removed") if report.removed else ("Refused", "it was never accepted")
-    reason = _standing(report, state)
+    reason = _phase(report, state)
     if tense is Tense.WOULD and reason == "Stable" and report.words and report.stands is None:
         return reason, f"not published yet: at once all of it is on {_called(report, state.stable)}"
     return reason, _words(reason, report, state)
 
 
-def _standing(report: WorkloadReport, state: State) -> str:
+def _phase(report: WorkloadReport, state: State) -> str:
     """The table of where a rollout stands; the first row that holds counts."""
     rejected, offered = state.rejected, state.offered is not None
     told = {note.code for note in report.notes}
@@ -274,7 +274,7 @@ def _since(report: WorkloadReport, reason: str) -> str:
     if reason == "Closed":
         return own
     if reason == "WaitingForProof":
-        return next((one.since for one in told(report) if one.since), changed)
+        return next((one.since for one in findings(report) if one.since), changed)
     return max(own, changed) if reason == "WaitingForGate" else "" if reason in _NOT_RECORDED else changed
 
 

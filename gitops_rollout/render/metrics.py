@@ -26,7 +26,7 @@ def metrics(key: WorkloadKey, question: Question) -> list[str]:
     return ["", *(_answered(subject, step, question.seen) if asked else _unasked(subject, step))]
 
 
-def counted(question: Question, revision: str | None) -> str:
+def in_flight_words(question: Question, revision: str | None) -> str:
     """Say how many requests of a revision metrics count that is to lose its pods; empty where nobody does."""
     told = question.seen.told.get(Fact(About.DRAINED, revision or ""))
     return f" (metrics: {told})" if told is not None else ""

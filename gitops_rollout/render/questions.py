@@ -11,7 +11,7 @@ from gitops_rollout.api.gateway import Gateway
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.render.in_place_questions import in_place_lines
 from gitops_rollout.render.look import left_behind
-from gitops_rollout.render.metrics import counted, metrics
+from gitops_rollout.render.metrics import in_flight_words, metrics
 from gitops_rollout.render.ordinal_questions import ordinal_lines
 from gitops_rollout.render.owner_questions import owner_lines
 from gitops_rollout.render.parallel_questions import completes, parallel_lines, stable_shrinks
@@ -50,7 +50,7 @@ def _complete(key: WorkloadKey, question: Question, gate: Gate) -> list[str]:
         return completes(question)
     listed = left_behind(key, question)
     if listed:
-        return _counted(question, listed)
+        return _complete_by_pod_count(question, listed)
     return [
         "By merging this you say what you have seen on the running workload:",
         f"- every replica runs {gate.revision}, is updated and available;",
@@ -62,7 +62,7 @@ def _complete(key: WorkloadKey, question: Question, gate: Gate) -> list[str]:
     ]
 
 
-def _counted(question: Question, listed: list[str]) -> list[str]:
+def _complete_by_pod_count(question: Question, listed: list[str]) -> list[str]:
     """Ask for what can be seen where the status of the workload does not tell which revision runs."""
     state, promises = question.state, question.kind.promises(question.state.accepted.controls)
     back = state.offered is None
@@ -188,7 +188,7 @@ def _drained(_key: WorkloadKey, question: Question, gate: Gate) -> list[str]:
     goes = state.stable if retires else state.candidate
     facts = [
         f"the route without {goes} is applied, and {ACCEPTED}",
-        f"the requests that {goes} was answering have ended{counted(question, goes)}",
+        f"the requests that {goes} was answering have ended{in_flight_words(question, goes)}",
     ]
     if gate.partition is not None:
         return seen(*facts, then=f"The merge moves the last replicas of {goes} to {gate.revision}.")

@@ -50,14 +50,14 @@ class Apart:
 
     @property
     def pods(self) -> tuple[Pod, ...]:
-        return tuple(self._told(name, pod) for name, one in self._each.items() for pod in one.pods)
+        return tuple(self._renumbered(name, pod) for name, one in self._each.items() for pod in one.pods)
 
     @property
     def deaths(self) -> Sequence[Death]:
         for name, one in self._each.items():
             new = one.deaths[self._counted.get(name, 0) :]
             self._counted[name] = len(one.deaths)
-            self._gone += [replace(death, pod=self._told(name, death.pod)) for death in new]
+            self._gone += [replace(death, pod=self._renumbered(name, death.pod)) for death in new]
         return self._gone
 
     @property
@@ -102,5 +102,5 @@ class Apart:
     def least(self, manifest: Manifest) -> Mapping[str, int]:
         return self._first.least(manifest)
 
-    def _told(self, name: str, pod: Pod) -> Pod:
+    def _renumbered(self, name: str, pod: Pod) -> Pod:
         return replace(pod, uid=self._numbers[name] * _BLOCK + pod.uid, graph=name)

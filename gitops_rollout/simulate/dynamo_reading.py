@@ -70,7 +70,7 @@ def understood(graph: Graph, scaled: int | None) -> Iterator[Wanted]:
         labels = {**written, **{f"{_LABELS}/{label}": value for label, value in told.items()}}
         template = Template(replicas, made, *_pace(graph, component, replicas), graph.recreates(component))
         key = (graph.name, name)
-        looks, kept, paused = _told(component) or prefix, *_kept(graph, name)
+        looks, kept, paused = _own_prefix(component) or prefix, *_kept(graph, name)
         type_, worker = component.type, component.is_worker
         yield Wanted(key, type_, worker, template, prefix, looks, labels, adapted, kept, paused)
 
@@ -83,7 +83,7 @@ def _kept(graph: Graph, component: str) -> tuple[int | None, bool]:
     return partition if isinstance(partition, int) else None, entry.get("paused") is True
 
 
-def _told(component: Component) -> str:
+def _own_prefix(component: Component) -> str:
     """Give the prefix that a container is told itself; the last one counts, as everywhere in Kubernetes."""
     told = [at(one, "value") for one in sequence(component.main.get("env")) if at(one, "name") == BOUND_BY]
     return text(told[-1]) if told else ""

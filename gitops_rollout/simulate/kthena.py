@@ -197,7 +197,7 @@ class Kthena(Ordinals[int, Wanted]):
             )
             if complete or not self.current:
                 self.current = wanted.update
-        self._told(self.current, wanted.update)
+        self._write_status(self.current, wanted.update)
 
     def _heal(self) -> None:
         """What died is well again when another one answers in its place, or as many as are wanted do."""

@@ -274,7 +274,7 @@ class KthenaRoles(Ordinals[Place, Wanted]):
         )
         if complete or not self.current:
             self.current = {name: role.update for name, role in wanted.roles.items()}
-        self._told(current_of(self.status[0], wanted.update, self.revisions.values()), wanted.update)
+        self._write_status(current_of(self.status[0], wanted.update, self.revisions.values()), wanted.update)
 
     def _heal(self, wanted: Wanted) -> None:
         for place in list(self._dead):

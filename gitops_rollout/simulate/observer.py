@@ -43,7 +43,7 @@ class Observer:
         hidden = self.blind | {
             one for one, lot in self._lots.items() if lot < self.world.faults.unknown_facts
         }
-        answers = dict(self._told(seen, hidden))
+        answers = dict(self._reported(seen, hidden))
         sure = {fact.of for fact, told in answers.items() if fact.about is About.ROUTABLE}
         kept = {
             one for one in sure if answers[Fact(About.ROUTABLE, one)] == seen.of(Fact(About.ROUTABLE, one))
@@ -90,7 +90,7 @@ class Observer:
         self._last = commit, seen
         return seen
 
-    def _told(self, seen: Observation, hidden: frozenset[About]) -> Iterator[tuple[Fact, Answer]]:
+    def _reported(self, seen: Observation, hidden: frozenset[About]) -> Iterator[tuple[Fact, Answer]]:
         for fact, answer in sorted(seen.answers.items()):
             flaps = self.rng.random() < self.world.faults.flapping
             if fact.about not in hidden:

@@ -166,7 +166,7 @@ class Ordinals(Generic[_Place, _Asked]):
         kept = self._kept.get(revision, today)
         return kept, kept.plugins if self.version.plugins_return else today.plugins
 
-    def _told(self, current: str, update: str) -> None:
+    def _write_status(self, current: str, update: str) -> None:
         """Write the status; today's Kthena then drops the revisions that it names no more."""
         changed, self.status = self.status != (current, update), (current, update)
         if changed and not self.version.status_true:

@@ -45,7 +45,7 @@ class Readings:
             return Reading(problem=Problem(file=folder.file, code="KUSTOMIZE_MISSING", message=_MISSING))
         try:
             told = f"{kustomizations.key(folder)} {self.builder.version} {self.builder.most}"
-            key = f"build-{self._told}-{hashlib.sha256(told.encode()).hexdigest()}"
+            key = f"build-{self._cache_key}-{hashlib.sha256(told.encode()).hexdigest()}"
             raw = self.cache.get(key)
             if raw is not None:
                 return decode(raw, [folder.file])[0]
@@ -74,7 +74,7 @@ class Readings:
         return Reading(tuple(replace(item, via=via) for item in items)), bodies
 
     @cached_property
-    def _told(self) -> str:
+    def _cache_key(self) -> str:
         return f"{self.terms.key}-{hashlib.sha256(repr(self.limits).encode()).hexdigest()[:8]}"
 
     def _identified(self, documents: Iterable[tuple[Document, str]]) -> Parsed:
@@ -90,7 +90,7 @@ class Readings:
     def _batch(self, batch: Sequence[File]) -> list[Reading]:
         paths = [file.path for file in batch]
         told = "\n".join(f"{file.oid} {file.path}" for file in batch)
-        key = f"batch-{self._told}-{hashlib.sha256(told.encode()).hexdigest()}"
+        key = f"batch-{self._cache_key}-{hashlib.sha256(told.encode()).hexdigest()}"
         raw = self.cache.get(key)
         if raw is not None:
             return decode(raw, paths)
@@ -100,7 +100,7 @@ class Readings:
 
     def _file(self, file: File) -> Reading:
         spelled = "json-" if is_json(file.path) else ""
-        key = f"file-{spelled}{self._told}-{file.oid}"
+        key = f"file-{spelled}{self._cache_key}-{file.oid}"
         raw = self.cache.get(key)
         return (
             decode(raw, [file.path])[0] if raw is not None else self._keep(key, file.path, self.parse(file))

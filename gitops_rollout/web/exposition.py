@@ -1,6 +1,6 @@
 """/metrics: what the meter holds, as Prometheus reads it."""
 
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 from datetime import UTC, datetime
 
@@ -20,7 +20,6 @@ PROCESS = {
     "rollout_build_info": "The version that runs.",
     "rollout_settings_accepted": "0 while the settings file is refused, and former settings are in force.",
 }
-Families = Mapping[str, tuple[str, tuple[str, ...]]]
 
 
 @dataclass(frozen=True, slots=True, eq=False)

@@ -118,13 +118,13 @@ def reading_of(pipeline: str, report: WorkloadReport) -> Reading:
         report.gate.step if report.gate is not None and report.branch else "",
         status.waiting.since if status.waiting is not None else "",
         state.rejected.why if state.rejected is not None else "",
-        (*_counted(report.seen),),
+        (*_routable_samples(report.seen),),
         _wanted(state),
         report.spelling,
     )
 
 
-def _counted(seen: Observation) -> Iterator[tuple[str, tuple[str, ...], float]]:
+def _routable_samples(seen: Observation) -> Iterator[tuple[str, tuple[str, ...], float]]:
     for revision, parts in seen.routable.items():
         yield from (("rollout_routable_replicas", (revision, name), many) for name, many in parts.items())
     yield from (("rollout_inflight_requests", (one,), many) for one, many in seen.in_flight.items())

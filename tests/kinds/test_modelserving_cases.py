@@ -1,11 +1,13 @@
 """Public bug reports as small cases: what each update does."""
 
+from dataclasses import replace
+
 import pytest
 
 from gitops_rollout.api.values import Json, Object, at, mapping, sequence
 from gitops_rollout.api.verdict import ComponentImpact, Verdict
-from gitops_rollout.api.workload import WHOLE
-from gitops_rollout.kinds.modelserving.live import as_stored, read_live
+from gitops_rollout.api.workload import WHOLE, Spec
+from gitops_rollout.kinds.modelserving.live import read_live
 from gitops_rollout.kinds.modelserving.project import source_text
 from gitops_rollout.semantics.canonical import canonical_bytes
 from tests.kinds.manifests import (
@@ -214,3 +216,14 @@ def test_43_percentages_of_the_new_replicas_round_up() -> None:
 
 def _with(value: Object, **spec: Json) -> Object:
     return {**value, "spec": {**mapping(value["spec"]), **spec}}
+
+
+def as_stored(spec: Spec) -> Spec:
+    """Give a spec as the API server stores it: replicas written out where they are absent.
+
+    Only for comparing a file with a live object; what is published writes replicas iff the file does.
+    """
+    roles: Object = {
+        name: {"replicas": 1, **mapping(role)} for name, role in mapping(spec.controls.get("roles")).items()
+    }
+    return replace(spec, controls={"replicas": 1, **spec.controls, "roles": roles})

@@ -3,7 +3,7 @@
 import pytest
 
 from gitops_rollout.errors import PushRejected, Refused
-from gitops_rollout.reconcile.approve import Approver, Standing, approve
+from gitops_rollout.reconcile.approve import Approver, OpenGate, approve
 from gitops_rollout.reconcile.report import WorkloadReport
 from tests import gitrepo
 from tests.passes.arranged import two_changes
@@ -27,7 +27,7 @@ def approved(world: World, name: str = "chat", around: Around = as_it_is) -> str
         return approve(
             pipeline.output,
             pipeline.pipeline,
-            Standing(found.branch, [found.key]),
+            OpenGate(found.branch, [found.key]),
             pipeline.us,
             Approver("Mel <mel@example.com>", world.now),
         )
@@ -72,7 +72,7 @@ def test_a_question_that_no_longer_stands_is_not_approved(asked: World) -> None:
         approve(
             pipeline.output,
             pipeline.pipeline,
-            Standing(old.branch, [old.key]),
+            OpenGate(old.branch, [old.key]),
             pipeline.us,
             Approver("Mel <mel@example.com>", asked.now),
         )

@@ -4,7 +4,7 @@ import pytest
 
 from gitops_rollout.api.settings import ForgeSettings, Secret
 from gitops_rollout.errors import Refused
-from gitops_rollout.reconcile.approve import Approver, Standing, approve
+from gitops_rollout.reconcile.approve import Approver, OpenGate, approve
 from gitops_rollout.reconcile.report import WorkloadReport
 from tests import gitrepo
 from tests.passes import specs
@@ -65,7 +65,7 @@ def test_a_command_does_not_approve_a_draft(soaking: World) -> None:
         approve(
             pipeline.output,
             pipeline.pipeline,
-            Standing(report.branch, [report.key]),
+            OpenGate(report.branch, [report.key]),
             pipeline.us,
             Approver("mel", soaking.now),
         )

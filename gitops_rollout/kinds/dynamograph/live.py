@@ -1,11 +1,8 @@
 """Graphs as a cluster holds them, read so that they compare with what stands in Git."""
 
-from dataclasses import replace
-
 from gitops_rollout.api.values import Json, Object, at, mapping, sequence
-from gitops_rollout.api.workload import Spec
 from gitops_rollout.kinds.dynamograph.check import check
-from gitops_rollout.kinds.dynamograph.words import DEFAULT_REPLICAS, WORKLOAD_PROVIDER, is_operators_own
+from gitops_rollout.kinds.dynamograph.words import WORKLOAD_PROVIDER, is_operators_own
 from gitops_rollout.kinds.metadata import unlabelled
 from gitops_rollout.kinds.protocol import Checked
 from gitops_rollout.kinds.written import with_part
@@ -48,18 +45,6 @@ def _service(service: Json) -> Json:
     if isinstance(read.get("extraPodSpec"), dict):
         read["extraPodSpec"] = folded({"spec": read["extraPodSpec"]})["spec"]
     return read
-
-
-def as_stored(spec: Spec) -> Spec:
-    """Give a spec as the API server stores it: replicas written out where they are absent.
-
-    Only for comparing a file with a live object; what is published writes replicas iff the file does.
-    """
-    components: Object = {
-        name: {"replicas": DEFAULT_REPLICAS, **mapping(component)}
-        for name, component in mapping(spec.controls.get("components")).items()
-    }
-    return replace(spec, controls={**spec.controls, "components": components})
 
 
 def restored(_data: Json, _current: Object) -> Object | None:

@@ -35,7 +35,9 @@ def routers_alone(old: Kept, new: Kept, controls: Object, answers: str) -> Route
     changed = changed_components(old.text, new.text)
     routers = [one for one in after.components() if one.name in changed]
     workers = [one for one in after.components() if one.is_worker]
-    alike = before.by_name().keys() == after.by_name().keys() and _beside(old.text) == _beside(new.text)
+    alike = before.by_name().keys() == after.by_name().keys() and _graphwide_form(
+        old.text
+    ) == _graphwide_form(new.text)
     if not routers or not workers or not alike or not all(map(_routes, routers)):
         return RoutersAlone()
     kept = [_kept(one, routers, workers) for one in (old, new)]
@@ -93,7 +95,7 @@ def _routes(component: Component) -> bool:
     return not component.is_worker and component.type not in _PLANNERS
 
 
-def _beside(source: Object) -> bytes:
+def _graphwide_form(source: Object) -> bytes:
     """Give what shapes no pod of a text, but its contracts."""
     return canonical_bytes(dict(without(project.shapes_no_pod(source), ("contracts",))))
 

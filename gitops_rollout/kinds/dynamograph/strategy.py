@@ -97,7 +97,7 @@ def _at_once(asked: _Asked) -> Iterator[Problem]:
         yield _invalid("routerPolicy", message)
 
 
-def _told(asked: _Asked) -> Iterator[Problem]:
+def _router_policy_faults(asked: _Asked) -> Iterator[Problem]:
     """Requests go to routers, and those are what is told whom to choose."""
     gateway = asked.policy.gateway
     if not asked.policy.router_policy.managed:
@@ -129,7 +129,7 @@ def _renamed(asked: _Asked) -> Iterator[Problem]:
         yield _invalid("strategy", message)
 
 
-def _counted(asked: _Asked) -> Iterator[Problem]:
+def _replicas_from_faults(asked: _Asked) -> Iterator[Problem]:
     if asked.policy.replicas_from is ReplicasFrom.CLUSTER:
         message = "replicas of several graphs that the cluster owns are not built yet; write Source"
         yield problem("replicasFrom", "NOT_YET", message)
@@ -221,10 +221,10 @@ def _ungrouped(asked: _Asked) -> Iterator[Problem]:
     yield _invalid("gateway.component", message)
 
 
-_BESIDE: tuple[_Rule, ...] = (_routed, _renamed, _counted, _parts, _named, _told)
+_BESIDE: tuple[_Rule, ...] = (_routed, _renamed, _replicas_from_faults, _parts, _named, _router_policy_faults)
 _RULES: Mapping[Strategy, tuple[_Rule, ...]] = {
     Strategy.WHOLE: (_at_once,),
     Strategy.NEW_GRAPH: _BESIDE,
     Strategy.PARALLEL: _BESIDE,
-    Strategy.IN_PLACE: (_observed, _in_place, _parts, _told),
+    Strategy.IN_PLACE: (_observed, _in_place, _parts, _router_policy_faults),
 }

@@ -1,12 +1,9 @@
 """Objects as a cluster holds them, read so that they compare with what stands in Git."""
 
-from dataclasses import replace
-
 from gitops_rollout.api.values import Json, Object, mapping, sequence
-from gitops_rollout.api.workload import Spec
 from gitops_rollout.kinds.metadata import unlabelled
 from gitops_rollout.kinds.modelserving.check import check
-from gitops_rollout.kinds.modelserving.fields import DEFAULT_REPLICAS, TEMPLATES
+from gitops_rollout.kinds.modelserving.fields import TEMPLATES
 from gitops_rollout.kinds.protocol import Checked
 from gitops_rollout.kinds.written import with_part
 from gitops_rollout.semantics.canonical import folded
@@ -38,15 +35,3 @@ def _role(role: Object) -> Object:
 
 def _unlabelled(template: Object) -> Object:
     return with_part(template, "metadata", unlabelled(template.get("metadata")))
-
-
-def as_stored(spec: Spec) -> Spec:
-    """Give a spec as the API server stores it: replicas written out where they are absent.
-
-    Only for comparing a file with a live object; what is published writes replicas iff the file does.
-    """
-    roles: Object = {
-        name: {"replicas": DEFAULT_REPLICAS, **mapping(role)}
-        for name, role in mapping(spec.controls.get("roles")).items()
-    }
-    return replace(spec, controls={"replicas": DEFAULT_REPLICAS, **spec.controls, "roles": roles})

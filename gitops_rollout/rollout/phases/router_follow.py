@@ -18,14 +18,16 @@ from gitops_rollout.rollout.transitions import PROOFS, Transition
 
 def changed(scene: Scene, draft: Draft, change: str) -> Draft:
     """Tell routers what a change says, at a version that nobody has used."""
-    draft = _told(scene, draft, router_policy.after(scene.kind, draft.history, draft.state, change))
+    draft = _with_next_policy(
+        scene, draft, router_policy.after(scene.kind, draft.history, draft.state, change)
+    )
     if change == gates.UNBIND and overdue(scene, draft):
         # Routers get as long to take it as requests get to end.
         return draining.waiting(scene, draft)
     return draft
 
 
-def _told(scene: Scene, draft: Draft, bindings: Bindings) -> Draft:
+def _with_next_policy(scene: Scene, draft: Draft, bindings: Bindings) -> Draft:
     reported = scene.observation.policy_version or 0
     policy, bindings = router_policy.next_version(draft.state, bindings, reported)
     return draft.with_state(routerPolicy=policy, bindings=bindings)
@@ -42,7 +44,7 @@ def overtaken(scene: Scene, draft: Draft) -> Draft | None:
     if not (ahead or seen.policy_refused) or not timing.dwelt(scene, draft):
         return None
     said = f"routers hold another policy than version {policy.version}: they are told again"
-    return _told(scene, draft, force).note("POLICY_OVERTAKEN", said)
+    return _with_next_policy(scene, draft, force).note("POLICY_OVERTAKEN", said)
 
 
 def overdue(scene: Scene, draft: Draft) -> bool:

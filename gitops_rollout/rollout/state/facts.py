@@ -108,7 +108,7 @@ class Observation:
         answers = {fact: self.of(fact) for fact in self.told}
         return Observation(answers, counted, told=self.told, in_flight=self.in_flight, uid=self.uid)
 
-    def beside(self, other: "Observation") -> "Observation":
+    def merged_with(self, other: "Observation") -> "Observation":
         """Give what both have seen; where both answer a fact, this one counts."""
         mine, theirs = self.policy_version, other.policy_version
         return Observation(

@@ -46,7 +46,7 @@ def _pods(kind: Kind, revision: Revision) -> dict[str, bytes]:
     by them rolls, too, and so must be held (R10).
     """
     return {
-        name: canonical_bytes([form, revision.injection.of(name)])
+        name: canonical_bytes([form, {**revision.injection.of(name)}])
         for name, form in kind.components(revision.text).items()
     }
 

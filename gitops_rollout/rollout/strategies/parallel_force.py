@@ -117,7 +117,7 @@ def stable_shrinks(scene: Scene, draft: Draft, gate: gates.Gate) -> Draft:
 
 
 def step_taken(scene: Scene, draft: Draft, partition: Thresholds) -> Draft:
-    """Take from stable what a step takes where requests follow replicas (see `beside.makes_room`): who lets
+    """Take from stable what a step takes where requests follow replicas (see `parallel.makes_room`): who lets
     the candidate take it has seen that it answers with all that the steps before gave it.
     """
     kind, history, state = scene.kind, draft.history, draft.state

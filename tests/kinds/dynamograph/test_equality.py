@@ -1,17 +1,19 @@
 """Pod templates under the verdicts of Kubernetes, and real graphs: each gets an answer."""
 
 from collections.abc import Iterator
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
 
 from gitops_rollout.api.values import Json, Object, at, mapping, sequence
 from gitops_rollout.api.verdict import Verdict
+from gitops_rollout.api.workload import Spec
 from gitops_rollout.documents.load import Limits, load
 from gitops_rollout.documents.unreadable import Unreadable
 from gitops_rollout.kinds.dynamograph.fields import BETA, OBJECTS, table
 from gitops_rollout.kinds.dynamograph.kind import DYNAMO_GRAPH as KIND
-from gitops_rollout.kinds.dynamograph.live import as_stored, read_live
+from gitops_rollout.kinds.dynamograph.live import read_live
 from gitops_rollout.kinds.dynamograph.project import source_text
 from gitops_rollout.kinds.injection import Injection
 from gitops_rollout.semantics.canonical import canonical, canonical_bytes
@@ -155,3 +157,15 @@ def test_a_deprecated_alias_is_folded_in_live_objects_only() -> None:
     assert live is not None
     assert KIND.impact(accepted(named), live).verdict is Verdict.NO_CHANGE
     assert update(named, both).verdict is Verdict.RESTART
+
+
+def as_stored(spec: Spec) -> Spec:
+    """Give a spec as the API server stores it: replicas written out where they are absent.
+
+    Only for comparing a file with a live object; what is published writes replicas iff the file does.
+    """
+    components: Object = {
+        name: {"replicas": 1, **mapping(component)}
+        for name, component in mapping(spec.controls.get("components")).items()
+    }
+    return replace(spec, controls={**spec.controls, "components": components})
