@@ -30,7 +30,7 @@ class KubernetesCluster:
         self._server = Connection(place, folder / "discovery.json", seconds)
 
     def live(self, api_version: str, kind: str, namespace: str, name: str) -> Object | None:
-        with api_errors(f"{kind} in {namespace}"):
+        with api_errors(f"{kind} in {namespace or 'the whole cluster'}"):
             try:
                 answer = self._server.resource(api_version, kind).get(
                     name=name, namespace=namespace or None, serialize=False
@@ -45,7 +45,7 @@ class KubernetesCluster:
         chosen = ",".join(f"{name}={value}" if value else name for name, value in sorted(labels.items()))
         found: list[Object] = []
         more: str | None = ""
-        with api_errors(f"{kind} in {namespace}"):
+        with api_errors(f"{kind} in {namespace or 'the whole cluster'}"):
             resource = self._server.resource(api_version, kind)
             while more is not None:
                 where = {

@@ -17,13 +17,13 @@ class Kthena(StrEnum):
 RELEASED = Kthena.V1_0
 """The newest release: what counts where nobody says which Kthena runs."""
 
-_FORMER = {"semantic": Kthena.PROPOSAL}
+_ALIASES = {"semantic": Kthena.PROPOSAL, "v0.4.0": Kthena.V0_4, "v1.0.0": Kthena.V1_0}
 
 
 def which_kthena(word: str) -> Kthena:
-    """Read which Kthena runs, in words of today or of before; ValueError says which are known."""
+    """Read which Kthena runs, also by a release's tag; ValueError says which are known."""
     try:
-        return _FORMER.get(word) or Kthena(word)
+        return _ALIASES.get(word) or Kthena(word)
     except ValueError:
         known = ", ".join(Kthena)
         raise ValueError(f"{word} is no Kthena that is known here; write one of {known}") from None

@@ -14,6 +14,6 @@ class Exit(IntEnum):
     REFUSED = 3
     """Some input was refused, the rest went on."""
     RESTARTS = 4
-    """`diff --exit-code`: something would restart."""
+    """`diff --exit-code`, `doctor upgrade`: something would restart."""
     INTERRUPTED = 130
     """By Ctrl-C, as shells say it."""

@@ -43,7 +43,9 @@ def load_settings(config: Path | None) -> Settings:
         documents = load(path.read_bytes(), Limits())
     except OSError as error:
         where = f"{path}: {error.strerror}"
-        raise BadSettings(f"{where}; name one with --config, or give --source and --output") from None
+        raise BadSettings(
+            f"{where}; name one with --config, or give --source and --output. `gitops-rollout init` makes one"
+        ) from None
     except Unreadable as error:
         raise BadSettings(f"{path}: {error.problem.message}") from None
     if len(documents) != 1:

@@ -32,7 +32,9 @@ def findings(report: WorkloadReport) -> list[Finding]:
 
 def lacking(report: WorkloadReport) -> str:
     """Say which facts are missing, and what was seen instead; empty where none is."""
-    seen = ((str(fact), report.seen.told.get(fact)) for fact in report.unproven)
+    # What was seen before this pass's commit says nothing of what is missing after it.
+    known = {} if report.words else report.seen.told
+    seen = ((str(fact), known.get(fact)) for fact in report.unproven)
     return "; ".join(f"{fact} ({one})" if one is not None else fact for fact, one in seen)
 
 

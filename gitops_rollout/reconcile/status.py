@@ -149,6 +149,7 @@ def _words(reason: str, report: WorkloadReport, state: State) -> str:
     stable, candidate = _called(report, state.stable), _called(report, state.candidate)
     rejected = _called(report, state.rejected.revision if state.rejected else None)
     step, lacks = report.gate.step if report.gate else "", lacking(report)
+    allowed = "the cluster is ready for it" if report.follows or lacks else "somebody approves it"
     words = {
         "Withdrawing": "its spec is gone; it is deleted when somebody approves it",
         "RollingBack": f"from {candidate} back to {stable}{f'; not seen yet: {lacks}' if lacks else ''}",
@@ -161,7 +162,7 @@ def _words(reason: str, report: WorkloadReport, state: State) -> str:
         "Suspended": f"{offered} waits: its policy suspends it",
         "Soaking": f"{offered} soaks at step {state.published.step}",
         "Closed": f"{offered} waits: {report.closed}",
-        "Attaching": f"its route changes when somebody approves it; {stable} answers",
+        "Attaching": f"its route changes when {allowed}; {stable} answers",
         "Draining": f"{candidate} gets no more requests; its pods go when those have ended",
         "TrafficRefused": f"{offered} waits: its requests could not follow, as the note says",
         "WaitingForGate": f"{offered} may take step {step} when approved"

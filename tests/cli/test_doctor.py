@@ -53,7 +53,7 @@ def upgrade(team: Team, *words: str) -> tuple[int, str, int, str]:
         ("v1.0", "main", (4, "yes", 4), "`partition: 100%` in its spec"),
         ("main", "main", (4, "maybe", 4), "`parking: true`"),
         ("v0.4", "v1.0", (4, "maybe", 4), "no partition is known to hold"),
-        ("v1.0", "v1.0", (0, "no", 0), "runs already"),
+        ("v1.0", "v1.0.0", (0, "no", 0), "runs already"),
         ("main", "proposal", (0, "no", 0), "by meaning"),
     ],
 )

@@ -1,5 +1,6 @@
 """The canary of example 05 on a real API server: people merge its four steps, and nothing else."""
 
+from gitops_rollout.reconcile.status import status_of
 from tests import gitrepo
 from tests.cluster.stage import Stage
 from tests.servers.kthena import HASH
@@ -33,3 +34,10 @@ def test_a_gate_says_that_its_merge_approves_the_requests_too(canary: Stage) -> 
     said = gitrepo.git(canary.team.output, "log", "-1", "--format=%B", branch)
     assert "3/4: 2 of 4 groups, 50 % of requests → " in said
     assert "it gets 50 % of the requests without another gate" in said
+
+
+def test_what_held_before_a_commit_is_no_reason_for_waiting_after_it(canary: Stage) -> None:
+    canary.until("Stable")
+    canary.change("0.10.1", "0.10.2")
+    (chat,) = canary.once().workloads
+    assert "waits for Live; " in status_of(chat).message
