@@ -1,6 +1,8 @@
 """python -m gitops_rollout: runs the command line and turns errors into exit codes."""
 
+import atexit
 import errno
+import gc
 import io
 import os
 import sys
@@ -50,6 +52,9 @@ def main() -> None:
 
 
 def _run() -> None:
+    # Imports and specs make many objects and few cycles; and a process that ends need not look for any.
+    gc.set_threshold(max(20_000, gc.get_threshold()[0]))
+    atexit.register(gc.freeze)
     # Most of the time of a command is its imports: they are interrupted like the command itself.
     from gitops_rollout.cli.app import app  # noqa: PLC0415
 

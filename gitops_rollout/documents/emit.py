@@ -5,9 +5,9 @@ Text is quoted where a reader of YAML 1.1, of YAML 1.2 or Kubernetes' own could 
 else; text of several lines is a literal block where no character of it is lost that way.
 """
 
-import io
 import math
 import re
+from collections.abc import Callable
 from functools import lru_cache
 
 import yaml
@@ -30,7 +30,10 @@ _AMBIGUOUS = re.compile(
 _AMBIGUOUS_STARTS = frozenset(["", *"~=<nNtTfFyYoO+-.0123456789"])
 # Breaks of YAML 1.1 that are none in YAML 1.2, and what no plain text may hold.
 _ESCAPED = re.compile("[\x00-\x09\x0b-\x1f\x7f-\x9f\u2028\u2029\ufeff\ufffe\uffff]")
-_TAG = ""
+_UNTAGGED = (True, True)
+# An empty mapping or list comes out as {} or [] in any style.
+_MAPPING = yaml.MappingStartEvent(None, None, True, flow_style=False), yaml.MappingEndEvent()
+_LIST = yaml.SequenceStartEvent(None, None, True, flow_style=False), yaml.SequenceEndEvent()
 _UNLIMITED = -1
 
 
@@ -40,49 +43,46 @@ def emit(value: Json, *, sort: bool = True) -> str:
     `sort` False keeps the order of every mapping. Whole floats are written as integers: JSON has one
     kind of number. Raises ValueError for numbers that are not finite.
     """
-    stream = io.StringIO()
-    emitter = _Emitter(stream, indent=2, width=_UNLIMITED, allow_unicode=True, line_break="\n")
-    try:
-        emitter.open()
-        emitter.serialize(_node(value, sort))
-        emitter.close()
-    finally:
-        emitter.dispose()
-    return stream.getvalue()
+    events: list[yaml.Event] = [yaml.StreamStartEvent(), yaml.DocumentStartEvent()]
+    _events(value, sort, events.append)
+    events += [yaml.DocumentEndEvent(), yaml.StreamEndEvent()]
+    return str(
+        yaml.emit(
+            events, None, yaml.CSafeDumper, indent=2, width=_UNLIMITED, allow_unicode=True, line_break="\n"
+        )
+    )
 
 
-class _Emitter(yaml.CSafeDumper):
-    """Writes nodes as they are styled, without asking what their text resembles."""
-
-    def resolve(self, _kind: type[yaml.Node], _value: str | None, _implicit: object) -> str:
-        return _TAG
-
-    def descend_resolver(self, current_node: yaml.Node | None, current_index: object) -> None:
-        """Do nothing: no resolver here depends on the path."""
-
-    def ascend_resolver(self) -> None:
-        """Do nothing: no resolver here depends on the path."""
-
-
-def _node(value: Json, sort: bool) -> yaml.Node:
-    """Give a node of its own for every value: a node that stands twice would become an anchor."""
+def _events(value: Json, sort: bool, put: Callable[[yaml.Event], None]) -> None:
+    """Put the events of a value. Unlike nodes they can be used again, and never become anchors."""
     if isinstance(value, str):
-        return yaml.ScalarNode(_TAG, value, None, None, _style(value))
-    if isinstance(value, dict):
-        items = sorted(value.items()) if sort else value.items()
-        pairs = [(_key(key), _node(item, sort)) for key, item in items]
-        return yaml.MappingNode(_TAG, pairs, None, None, not pairs)
-    if isinstance(value, list):
-        return yaml.SequenceNode(_TAG, [_node(item, sort) for item in value], None, None, not value)
-    return yaml.ScalarNode(_TAG, _word(value))
+        put(_text(value))
+    elif isinstance(value, dict):
+        put(_MAPPING[0])
+        for key in sorted(value) if sort else value:
+            put(_key(key))
+            _events(value[key], sort, put)
+        put(_MAPPING[1])
+    elif isinstance(value, list):
+        put(_LIST[0])
+        for item in value:
+            _events(item, sort, put)
+        put(_LIST[1])
+    else:
+        put(yaml.ScalarEvent(None, None, _UNTAGGED, _word(value)))
 
 
-def _key(key: str) -> yaml.Node:
+@lru_cache(maxsize=1024)
+def _key(key: str) -> yaml.Event:
     style = _style(key)
-    return yaml.ScalarNode(_TAG, key, None, None, '"' if style == "|" else style)
+    return yaml.ScalarEvent(None, None, _UNTAGGED, key, style='"' if style == "|" else style)
 
 
-@lru_cache(maxsize=4096)  # most texts of a fleet are its keys, over and over
+@lru_cache(maxsize=4096)  # most texts of a fleet come over and over
+def _text(text: str) -> yaml.Event:
+    return yaml.ScalarEvent(None, None, _UNTAGGED, text, style=_style(text))
+
+
 def _style(text: str) -> str | None:
     """Give the style that a text needs; None leaves it plain, or single-quoted for its punctuation."""
     if _ESCAPED.search(text):

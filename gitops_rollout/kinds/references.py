@@ -42,13 +42,15 @@ def references(value: Json) -> Iterator[tuple[str, str]]:
     if isinstance(value, dict):
         yield from _named_here(value)
         for member in value.values():
-            yield from references(member)
+            if not isinstance(member, str):
+                yield from references(member)
 
 
 def _named_here(value: Object) -> Iterator[tuple[str, str]]:
     for field, member in value.items():
-        kind, names = _BY_MEMBER.get(field, ("", ()))
-        yield from ((kind, name) for one in names if (name := text(mapping(member).get(one))))
+        if field in _BY_MEMBER:
+            kind, names = _BY_MEMBER[field]
+            yield from ((kind, name) for one in names if (name := text(mapping(member).get(one))))
         if field in _BY_NAME and text(member):
             yield _BY_NAME[field], text(member)
         if field in _LISTS:

@@ -229,9 +229,9 @@ class Source:
         """Find what of a policy its workload, or a pipeline of this version, cannot do."""
         policy, kind = explained.policy, self.kinds.get(key.kind)
         yield from out_of_reach(policy, observes=self.observes, proves=self.proves, tells=self.tells)
-        parks = kind.under(policy.strategy).promises(self.specs[key].controls) if kind is not None else None
-        if policy.parking and parks is not None and parks.unparked:
-            yield Problem(path="parking", code="POLICY_INVALID", message=parks.unparked)
+        under = kind.under(policy.strategy) if kind is not None and policy.parking else None
+        if under is not None and (why := under.promises(self.specs[key].controls).unparked):
+            yield Problem(path="parking", code="POLICY_INVALID", message=why)
         # The route of a policy with problems is left out: nothing can be said of it.
         if kind is not None and policy.particular and not explained.problems:
             yield from kind.strategy_faults(self.specs[key], policy)
