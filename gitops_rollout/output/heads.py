@@ -9,9 +9,9 @@ from gitops_rollout.api.values import Object
 from gitops_rollout.documents.load import Unreadable
 from gitops_rollout.documents.lone import only
 from gitops_rollout.output.ours import Ours
+from gitops_rollout.output.protected import with_protected
 from gitops_rollout.output.versions import MOST, Place, Version
 from gitops_rollout.render.marks import is_numbered
-from gitops_rollout.render.traffic import ROUTE
 from gitops_rollout.revision.history import History
 from gitops_rollout.revision.record import Revision, read_controller_revision
 from gitops_rollout.rollout.state import file as rollout_file
@@ -84,7 +84,8 @@ def not_older(place: Place, head: Head | Absent, past: str, now: str | None) -> 
     if now is None or isinstance(head, Absent):
         return before
     version = place.version(now)
-    before = _with_protected(place, before, [version, place.version(past)])
+    shown = replace(before, protected={**head.protected, **before.protected}, rerouted=head.rerouted)
+    before = with_protected(place, shown, [version])
     return replace(before, stands=head.stands, now=version.shown, went_back=True)
 
 
@@ -104,18 +105,8 @@ def _since_our_commit(place: Place, commit: str, version: Version, ours: Ours) -
     left, later = versions[at].file or file, versions[:at]
     seen = max((rollout_file.seen_seq(one.files) for one in later[1:]), default=0)
     head = Head(file, left, History(), _shown(later), seen=seen, stale=_put_back(file, left, later))
-    return _with_protected(place, head, later)
-
-
-def _with_protected(place: Place, head: Head, later: list[Version]) -> Head:
-    """Add what whoever applies the branch may have made of these versions, and will never prune."""
-    if not any(one.state.graphs for one in (head.file, *(one.file for one in later)) if one is not None):
-        return head
-    protected = {
-        name: value for one in reversed(later) for name, value in place.protected(one.commit).items()
-    }
-    rerouted = any(one.files.get(ROUTE) not in (None, head.left.files.get(ROUTE)) for one in later)
-    return replace(head, protected=protected, rerouted=rerouted)
+    # Where our own commit was lost, the oldest version with its number is a merge of people, too.
+    return with_protected(place, head, later if versions[at].sound else versions[: at + 1])
 
 
 def _put_back(file: RolloutFile, left: RolloutFile, later: list[Version]) -> frozenset[str]:
@@ -210,7 +201,7 @@ def _resumed(place: Place, version: Version, later: list[Version], last: tuple[i
     now = later[0].shown if later else None
     head = Head(file, file, History(), _shown(later), restored=told, now=now, stale=stale)
     head = replace(head, went_back=bool(later) and later[0].sound)
-    return _with_history(place, version.commit, _with_protected(place, head, [*later, version]))
+    return _with_history(place, version.commit, with_protected(place, head, [*later, version]))
 
 
 def caught_up(head: Head, live: int) -> Head:

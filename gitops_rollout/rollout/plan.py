@@ -139,6 +139,8 @@ def _read(head: Head) -> Draft:
 
 def _blocked(scene: HeadScene, draft: Draft) -> Plan:
     """Write what is safe, ask nothing."""
+    if draft.state != scene.head.file.state:  # else nothing is written, and all stays listed
+        draft = retire_orphans(scene, draft)
     history, damage = draft.history, scene.head.damage
     return Plan(draft.state, draft.approved, history, history, notes=draft.notes, blocked=damage)
 

@@ -70,12 +70,12 @@ def protected_stays(change: Change) -> str:
 
 def pods_or_requests(change: Change) -> str:
     before, after = change.before, change.after
-    pods = [at(one.value, "spec") for one in before.workloads] != [
-        at(one.value, "spec") for one in after.workloads
-    ]
     return (
         "one commit changes the workload and its route"
-        if pods and before.intact and not change.ledger.rewound and _moved(before, after)
+        if before.specs != after.specs
+        and before.intact
+        and not change.ledger.rewound
+        and _moved(before, after)
         else ""
     )
 

@@ -97,7 +97,7 @@ def what_others_need_goes_last(change: Change) -> str:
         return ""
     before, after = _sizes(change, change.before), _sizes(change, change.after)
     desired = change.kind.counts(change.states[1].accepted.controls)
-    for revision in sorted(before):
+    for revision in sorted(before.keys() - _idle_orphans(change)):
         last = change.kind.parallel.last_down(change.texts.get(revision, {}))
         gone = [name for name in last if before[revision].get(name) and not _left(after, revision, name)]
         others = [name for name in before[revision] if name not in last and before[revision][name]]
@@ -105,6 +105,13 @@ def what_others_need_goes_last(change: Change) -> str:
         if wanted and others:
             return f"{wanted[0]} of {revision} goes, and {others[0]} still runs"
     return ""
+
+
+def _idle_orphans(change: Change) -> set[str]:
+    """Name the revisions of orphans that get no requests: they have nothing to drain."""
+    orphans = {name for state in change.states or () for name in state.orphans}
+    found = {change.names(one) for one in change.before.workloads if one.name[1] in orphans}
+    return {revision for revision in found if not _share(change.before, revision)}
 
 
 def _left(sizes: Mapping[str, Thresholds], revision: str, component: str) -> int:
@@ -115,7 +122,11 @@ def what_is_removed_is_empty(change: Change) -> str:
     if change.states is None or not change.before.intact or change.ledger.rewound:
         return ""
     before, after = _sizes(change, change.before), _sizes(change, change.after)
-    full = [revision for revision, sizes in before.items() if revision not in after and any(sizes.values())]
+    full = [
+        one
+        for one in sorted(before.keys() - after.keys() - _idle_orphans(change))
+        if any(before[one].values())
+    ]
     return f"the graph of {full[0]} is removed with its replicas" if full else ""
 
 

@@ -6,6 +6,7 @@ from datetime import datetime
 from functools import cached_property
 
 from gitops_rollout.api.policy import Policy
+from gitops_rollout.api.values import Json
 from gitops_rollout.api.workload import Thresholds
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.observe.live_replicas import counted
@@ -53,6 +54,12 @@ class Shown:
         """Give the objects that pods are made of."""
         kind = self.state.workload.kind if self.state is not None else ""
         return tuple(one for name, one in self.capacity.items() if name[0] == kind)
+
+    @cached_property
+    def specs(self) -> list[Json]:
+        """Give the specs of what may serve; an orphan never does."""
+        orphans = self.state.orphans if self.state is not None else {}
+        return [one.value.get("spec") for one in self.workloads if one.name[1] not in orphans]
 
     @cached_property
     def recorded(self) -> Mapping[str, Manifest]:

@@ -19,9 +19,7 @@ def routers_are_told_alone(change: Change) -> str:
     """What routers are told, what runs and where requests go never change in one commit (R5, R19)."""
     if not change.before.intact or change.ledger.rewound or _body(change.before) == _body(change.after):
         return ""
-    if [at(one.value, "spec") for one in change.before.workloads] != [
-        at(one.value, "spec") for one in change.after.workloads
-    ]:
+    if change.before.specs != change.after.specs:
         return "one commit changes the workload and what routers are told"
     routes = [at(one.route.value, "spec") if one.route else None for one in (change.before, change.after)]
     return "one commit changes the route and what routers are told" if routes[0] != routes[1] else ""

@@ -135,3 +135,11 @@ def test_stable_may_shrink_while_the_next_step_of_the_candidate_starts() -> None
 
 def test_a_graph_of_an_outdated_gate_holds_up_no_later_rollout() -> None:
     assert found("routers-observed", "all", 1548607054) == []
+
+
+def test_a_gate_that_was_merged_where_our_own_commit_is_lost_leaves_no_orphan() -> None:
+    assert found("parallel-main", "all", 29) == []
+
+
+def test_an_abort_under_an_unknown_history_leaves_no_orphan() -> None:
+    assert found("new-graph", "all", 7) == []

@@ -124,7 +124,7 @@ class Head:
     protected: Mapping[str, Object] = field(default_factory=dict)
     """Objects of its kind that those versions listed with their protection on, by name."""
     rerouted: bool = False
-    """One of those versions had another route than ours."""
+    """One of those versions sent requests to a backend that our route does not name."""
 
     @property
     def as_left(self) -> bool:
