@@ -1,6 +1,5 @@
 """Title and body of every pull request of three examples, as reviewers read them."""
 
-import re
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -46,8 +45,7 @@ def test_what_each_pull_request_says(example: str, tmp_path: Path, golden: Golde
     for version in (old, new):
         world.commit({path: text.replace(old, version) for path, text in files.items()})
         pages += merged(world)
-    plain = ((step, re.sub(r"(Rollout-Base: )\w+", r"\1…", page)) for step, page in pages)
     golden(
         f"pull-requests/{example}",
-        {f"{i:02}-{step}.md": page.encode() for i, (step, page) in enumerate(plain)},
+        {f"{i:02}-{step}.md": page.encode() for i, (step, page) in enumerate(pages)},
     )
