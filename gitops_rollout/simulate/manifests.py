@@ -81,11 +81,15 @@ class Library:
         return self.known[raw]
 
     def below(self, files: Mapping[str, bytes], folder: str) -> dict[Name, Manifest]:
-        """Give the objects that the kustomization of a folder lists, by name: nobody applies any other."""
+        """Give the objects that the kustomization of a folder lists, by name; without one, all that are there."""
         found: dict[Name, Manifest] = {}
         listing = self.read(files.get(f"{folder}/kustomization.yaml"))
-        for path in sequence(listing.value.get("resources")) if listing is not None else ():
-            manifest = self.read(files.get(f"{folder}/{text(path)}"))
+        if listing is None:
+            paths = sorted(one for one in files if one.startswith(f"{folder}/") and one.endswith(".yaml"))
+        else:
+            paths = [f"{folder}/{text(one)}" for one in sequence(listing.value.get("resources"))]
+        for path in paths:
+            manifest = self.read(files.get(path))
             if manifest is not None:
                 found[manifest.name] = manifest
         return found
