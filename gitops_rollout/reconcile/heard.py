@@ -9,17 +9,17 @@ from gitops_rollout.api.pull_request import PullRequest
 from gitops_rollout.reconcile.memory import keep
 from gitops_rollout.reconcile.report import Report
 
-_ENOUGH = 2
-"""Read so often at one and the same time of change: a forge tells that time by the second, and somebody may
-comment within it."""
+_SETTLED = 2.0
+"""A forge tells the time of a change by the second, and somebody may comment within that second. Only a read
+that begins so many seconds after we first saw that time has everything."""
 
 
 @dataclass
 class Heard:
-    """Number of a pull request → when it was changed last, and how often it was read since."""
+    """Number of a pull request → when it was changed last, and when we first and last read it since."""
 
     path: Path
-    seen: dict[int, tuple[str, int]] = field(default_factory=dict)
+    seen: dict[int, tuple[str, float, float]] = field(default_factory=dict)
     pages: dict[str, str] = field(default_factory=dict)
     """Where a browser opens the pull request of a gate's branch."""
     reminded: set[int] = field(default_factory=set)
@@ -30,20 +30,23 @@ class Heard:
         """Read what was kept; what is damaged is nothing."""
         with suppress(OSError, ValueError, KeyError, TypeError, AttributeError, RecursionError):
             kept = json.loads(path.read_text(encoding="utf-8"))
-            seen = {int(one): (str(when), int(count)) for one, (when, count) in kept["seen"].items()}
+            seen = {
+                int(one): (str(when), float(first), float(last))
+                for one, (when, first, last) in kept["seen"].items()
+            }
             pages = {str(branch): str(url) for branch, url in kept["pages"].items()}
             return cls(path, seen, pages, {int(one) for one in kept["reminded"]})
         return cls(path)
 
     def knows(self, request: PullRequest) -> bool:
         """Say whether nothing can have been said since it was read."""
-        when, count = self.seen.get(request.number, ("", 0))
-        return when == request.updated and count >= _ENOUGH
+        when, first, last = self.seen.get(request.number, ("", 0.0, 0.0))
+        return when == request.updated and last - first >= _SETTLED
 
-    def took(self, request: PullRequest) -> None:
-        """Note that it was read."""
-        when, count = self.seen.get(request.number, ("", 0))
-        self.seen[request.number] = (request.updated, count + 1 if when == request.updated else 1)
+    def took(self, request: PullRequest, began: float) -> None:
+        """Note a read that began at this instant, in seconds."""
+        when, first, _ = self.seen.get(request.number, ("", began, began))
+        self.seen[request.number] = (request.updated, first if when == request.updated else began, began)
 
     def linked(self, report: Report) -> Report:
         """Say where the pull request of each open gate is."""

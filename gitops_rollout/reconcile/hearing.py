@@ -1,5 +1,6 @@
 """What people say on a forge: who closes a pull request declines its question, and comments give orders."""
 
+import time
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from datetime import datetime
@@ -82,6 +83,7 @@ def said(forge: Forge, board: Board, heard: Heard) -> Iterator[Said]:
                 yield Said(request, question.gate, who, "decline")
     for request, gate in board.heard_on():
         if not heard.knows(request):
+            began = time.time()  # not the instant of the pass, which may have begun long ago
             for one in commands(forge.comments(request)):
                 yield Said(request, gate, one.author, one.word, one)
-            heard.took(request)
+            heard.took(request, began)

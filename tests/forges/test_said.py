@@ -1,9 +1,12 @@
 """What counts as an order in a comment."""
 
+from pathlib import Path
+
 import pytest
 
-from gitops_rollout.api.pull_request import Comment
+from gitops_rollout.api.pull_request import Comment, PullRequest, RequestState, Wording
 from gitops_rollout.output.said import answer, commands
+from gitops_rollout.reconcile.heard import Heard
 
 
 @pytest.mark.parametrize(
@@ -41,3 +44,15 @@ def test_an_answer_repeats_nothing_that_could_do_harm() -> None:
     (heard,) = commands([Comment(1, "mel", "/rollout `@all<img>")])
     assert "@" not in answer([(heard, "that is no order")])
     assert "<img" not in answer([(heard, "that is no order")])
+
+
+@pytest.mark.parametrize(("reads", "known"), [((7.0, 7.2, 7.4), False), ((7.0, 9.0), True)])
+def test_comments_are_read_until_the_second_of_the_last_change_is_over(
+    reads: tuple[float, ...], known: bool, tmp_path: Path
+) -> None:
+    request = PullRequest(1, "", "", "", RequestState.OPEN, Wording("", ""), "2026-05-01T12:00:07Z")
+    heard = Heard(tmp_path / "forge.json")
+    for began in reads:
+        heard.took(request, began)
+    heard.write()
+    assert Heard.read(heard.path).knows(request) is known
