@@ -81,7 +81,7 @@ class Library:
         return self.known[raw]
 
     def below(self, files: Mapping[str, bytes], folder: str) -> dict[Name, Manifest]:
-        """Give the objects that the kustomization of a folder lists, by name; without one, all that are there."""
+        """Give the objects that the kustomization of a folder lists, by name; without one, all."""
         found: dict[Name, Manifest] = {}
         listing = self.read(files.get(f"{folder}/kustomization.yaml"))
         if listing is None:
