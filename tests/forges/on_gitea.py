@@ -82,8 +82,18 @@ class OnGitea:
 
     def merge(self, who: str, number: int, how: str = "merge") -> None:
         # Gitea looks at a push in its own time, and says "try again later" until it has.
-        eventually(lambda: bool(self._ask(who, "GET", f"pulls/{number}")["mergeable"]))
-        self._ask(who, "POST", f"pulls/{number}/merge", {"Do": how})
+        def merged() -> bool:
+            if not self._ask(who, "GET", f"pulls/{number}")["mergeable"]:
+                return False
+            try:
+                self._ask(who, "POST", f"pulls/{number}/merge", {"Do": how})
+            except AssertionError as refused:
+                if "try again later" not in str(refused):
+                    raise
+                return False
+            return True
+
+        eventually(merged)
 
     def approve(self, who: str, number: int) -> None:
         """Approve a pull request as a person."""
