@@ -4,7 +4,7 @@ import secrets
 from collections.abc import Callable, Iterator
 from contextlib import closing
 from datetime import UTC, datetime
-from functools import partial
+from functools import cache, partial
 
 from gitops_rollout.adapters.configured import PATIENCE, forge_at
 from gitops_rollout.api.settings import ForgeSettings
@@ -54,9 +54,10 @@ def _of_cluster(pipeline: Opened) -> Iterator[tuple[str, Finding]]:
         except RolloutError as error:
             yield "rights", Finding(Answer.UNKNOWN, f"they depend on the workloads: {error}")
             return
-        for purpose, rights in needed(pipeline.settings, pipeline.pipeline, fleet, access.plural):
+        plural = cache(access.plural)
+        for purpose, rights in needed(pipeline.settings, pipeline.pipeline, fleet, plural):
             yield f"rights: {purpose}", granted(rights, access.may)
-        yield from cluster.definitions(pipeline.look, pipeline.pipeline, fleet, access.plural)
+        yield from cluster.definitions(pipeline.look, pipeline.pipeline, fleet, plural)
     yield from cluster.controllers(pipeline.look, pipeline.kinds.values(), pipeline.pipeline, fleet)
     yield from cluster.gateways(pipeline.look, fleet)
 

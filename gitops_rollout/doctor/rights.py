@@ -28,9 +28,9 @@ def needed(
     place, shared = pipeline.cluster, settings.replicas
     if place is None:
         return
-    yield "observe", {*_observing(fleet, cache(plural))}
+    yield "observe", {*_observing(fleet, plural)}
     if pipeline.apply:
-        yield "apply", {*_applying(fleet, cache(plural), place.namespace)}
+        yield "apply", {*_applying(fleet, plural, place.namespace)}
     if place.status:
         yield "status", {*_showing(fleet)}
     if shared is not None and (shared.context, shared.kubeconfig) == (place.context, place.kubeconfig):

@@ -46,14 +46,13 @@ class Mirror:
 
     def follow(self, report: Report, now: datetime) -> tuple[Problem, ...]:
         """Bring the cluster in line with a pass; gives what stood in the way."""
-        kept = self._kept()
+        kept, heads = self._kept(), [report.source, report.output]
         wanted, period = self._wanted(report, kept), int(now.timestamp()) // RESYNC
         current = (wanted, period) == (kept.get("statuses"), kept.get("synced"))
-        if current and report.idle:
+        if current and report.idle and kept.get("heads") == heads:
             return ()
         failures = [] if current else list(self._sync(wanted, now))
         quiet = kept.get("quiet") if report.idle else dict(report.quiet)
-        heads = [report.source, report.output]
         with suppress(OSError):
             synced = None if failures else period
             keep(self.path, {"heads": heads, "quiet": quiet, "statuses": wanted, "synced": synced})

@@ -58,7 +58,7 @@ def _role(role: Object, controls: Object, injection: Injection, thresholds: Obje
     rendered = {**role, **mapping(mapping(controls.get("roles")).get(name))}
     if name in thresholds:
         rendered["partition"] = thresholds[name]
-    labels = {**injection.labels.get(WHOLE, {}), **injection.labels.get(name, {})}
+    labels = injection.of(name)
     for field in TEMPLATES:
         if labels and isinstance(rendered.get(field), dict):
             template = mapping(rendered[field])
