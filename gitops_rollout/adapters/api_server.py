@@ -57,7 +57,7 @@ class Connection:
         try:
             return self.dynamic.resources.get(prefix=prefix, api_version=api_version, kind=kind)
         except ResourceNotFoundError:
-            raise NotServed(f"it serves no {kind} of {api_version}: is its CRD there?") from None
+            raise NotServed(f"it serves no {kind} of {api_version}: install the CRD") from None
 
     def close(self) -> None:
         """Let go of the connections."""
@@ -83,7 +83,7 @@ def configuration(place: ClusterSettings) -> Configuration:
     try:
         return asked.result(_SIGNING_IN)
     except TimeoutError:
-        raise ClusterUnavailable("the program that signs us in there does not end") from None
+        raise ClusterUnavailable("the credential plugin timed out") from None
 
 
 def _answer(asked: "Future[Configuration]", place: ClusterSettings) -> None:
@@ -122,4 +122,4 @@ def api_errors(what: str) -> Iterator[None]:
     except (HTTPError, OSError) as error:
         raise ClusterUnavailable(f"it does not answer ({type(error).__name__})") from None
     except (ValueError, AttributeError, KeyError, TypeError):
-        raise ClusterUnavailable("its answer is not one of an API server") from None
+        raise ClusterUnavailable("its response is not from an API server") from None

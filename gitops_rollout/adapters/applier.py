@@ -130,8 +130,8 @@ class KubernetesApplier:
                 return None
             except NotFoundError:
                 raise NotReadable(
-                    f"it has no namespace {self._place.namespace}, where it is kept what was applied: create "
-                    "it, or name another under cluster.namespace"
+                    f"it has no namespace {self._place.namespace} for the inventory of applied objects: "
+                    "create it, or name another under cluster.namespace"
                 ) from None
 
     def forget(self, record: Record) -> None:

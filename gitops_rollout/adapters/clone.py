@@ -59,7 +59,7 @@ class Clone:
         except OSError:
             sound = False
         if not sound:
-            raise CloneDamaged(f"{self.path} is not as it was made")
+            raise CloneDamaged(f"{self.path} was modified")
 
     def reset(self) -> None:
         """Throw everything away and leave an empty clone; raises CloneDamaged when the disk refuses."""
@@ -73,7 +73,7 @@ class Clone:
             for name, text in _FILES.items():
                 (self.path / name).write_text(text, encoding="utf-8")
         except OSError as error:
-            raise CloneDamaged(f"{self.path} cannot be made again: {error.strerror}") from error
+            raise CloneDamaged(f"{self.path} cannot be re-created: {error.strerror}") from error
 
     def crowded(self) -> bool:
         """Say whether so many packs have gathered that reading becomes slow."""

@@ -119,4 +119,4 @@ def _git_dir(repository: Path) -> str:
             return str(folder / ".git")
         if (folder / "HEAD").is_file() and (folder / "objects").is_dir():
             return str(folder)
-    raise BadSettings(f"{repository} is in no git repository")
+    raise BadSettings(f"{repository} is not in a git repository")

@@ -85,7 +85,7 @@ class Account:
                 raise _later("it asked us to wait", self._silent_until - now)
             budget = self.budgets.get(_resource(path))
             if budget is not None and now < budget.until and budget.left * 100 <= budget.whole * need:
-                raise _later("most of our requests are used up", budget.until - now)
+                raise _later("our rate limit is nearly used up", budget.until - now)
             if method != "GET":
                 self._write(need, now)
 
@@ -119,7 +119,7 @@ class Account:
         for seconds, most in self.pace:
             recent = [moment for moment in self._writes if moment > now - seconds]
             if len(recent) * 100 >= most * (100 - need):
-                raise _later("we have used up what it lets us write", recent[0] + seconds - now)
+                raise _later("our write limit is used up", recent[0] + seconds - now)
         if self.pace:
             self._writes.append(now)
 
@@ -130,7 +130,7 @@ def _resource(path: str) -> str:
 
 
 def _later(why: str, seconds: float) -> ForgeUnavailable:
-    return ForgeUnavailable(f"{why}; the next pass goes on", max(0.0, seconds))
+    return ForgeUnavailable(f"{why}; the next pass continues", max(0.0, seconds))
 
 
 def _number(headers: Mapping[str, str], name: str) -> int | None:

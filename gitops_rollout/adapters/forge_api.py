@@ -65,9 +65,9 @@ class ForgeApi:
         """Send one request and read its answer. What is no 2xx is an error, but for those in `fine`."""
         self.most -= 1
         if self.most < 0:
-            raise ForgeUnavailable("this pass has asked enough of it; the next one goes on")
+            raise ForgeUnavailable("this pass has used its request budget; the next one continues")
         if self.ca_file is not None and not Path(self.ca_file).is_file():
-            raise ForgeRefused(f"forge.caFile: {self.ca_file} is no file")
+            raise ForgeRefused(f"forge.caFile: {self.ca_file} is not a file")
         self.account.admit(method, path)
         url = f"{self.url}{path}{'?' if query else ''}{urlencode(query)}"
         known = self.account.known(url) if method == "GET" else None
@@ -139,7 +139,7 @@ def _value(status: int, raw: bytes) -> Json:
         return value
     except (ValueError, RecursionError):
         if 200 <= status < 300:
-            raise ForgeUnavailable("its answer is cut short, or is not one of a forge") from None
+            raise ForgeUnavailable("its response is truncated, or is not from a forge") from None
         return None
 
 
@@ -163,7 +163,7 @@ def _refusal(answer: Answer, wait: float | None, said: str) -> Exception:
         wait = retry_after(answer.headers) if wait is None else wait
         return ForgeUnavailable(f"it limits our requests: it answers with {status}{words}", wait)
     rows = {
-        401: "it does not take our token",
+        401: "it refuses our token",
         403: "our account may not do that",
         404: "it is not there, or our account may not see it",
         423: "the repository is archived",

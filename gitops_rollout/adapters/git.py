@@ -101,7 +101,7 @@ class GitRepository:
             if not self._lost(updates):
                 raise
             self._rebuild()
-            raise CloneDamaged("what was to be pushed was lost with the clone") from None
+            raise CloneDamaged("the commits to push were lost with the clone") from None
         for update in updates:
             if update.new is None:
                 self._wanted.pop(update.ref, None)
@@ -270,7 +270,9 @@ class GitRepository:
         if not self._objects.has(update.new):
             raise CloneDamaged(f"the commit {update.new} was lost with the clone before it was pushed")
         if update.fast_forward and update.old and not self.is_ancestor(update.old, update.new):
-            raise PushRejected(f"{update.new} does not follow {update.old}: {update.ref} would lose commits")
+            raise PushRejected(
+                f"{update.new} does not descend from {update.old}: {update.ref} would lose commits"
+            )
 
     def _lost(self, updates: Sequence[RefUpdate]) -> bool:
         """Say whether the clone cannot give what is to be pushed."""

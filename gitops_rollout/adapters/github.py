@@ -21,7 +21,7 @@ _STATUS_LETTERS = 140
 _WAITS = {
     "BEHIND": "the branch is behind, and the rules want it up to date",
     "DIRTY": "it conflicts with the branch",
-    "UNKNOWN": "GitHub still works out whether it can be merged",
+    "UNKNOWN": "GitHub is still checking whether it can be merged",
 }
 _REVIEWS = {
     "REVIEW_REQUIRED": "a review is required",
@@ -93,7 +93,7 @@ class GitHub:
             return self.revise(self._read(mapping(answer.value)), says)
         there = self.find(branch)
         if there is None or there.state is not RequestState.OPEN:
-            raise ForgeRefused(f"it takes no pull request of {branch}: {self._complaint(answer.value)}")
+            raise ForgeRefused(f"it refuses a pull request for {branch}: {self._complaint(answer.value)}")
         return self.revise(there, says)
 
     def revise(self, request: PullRequest, says: Wording) -> PullRequest:
@@ -220,7 +220,7 @@ class GitHub:
         answer = self._api.ask("POST", place, {"query": question, "variables": variables}).value
         for error in sequence(at(answer, "errors")):
             if text(at(error, "type")) == "RATE_LIMITED":
-                raise ForgeUnavailable("it limits our requests: too much was asked in GraphQL")
+                raise ForgeUnavailable("it limits our requests: the GraphQL quota is used up")
             raise ForgeRefused(self._api.clean(at(error, "message")))
         return at(answer, "data")
 

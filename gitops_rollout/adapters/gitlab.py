@@ -23,8 +23,8 @@ _STATES = {"merged": RequestState.MERGED, "closed": RequestState.CLOSED}
 _OUTCOMES = {Outcome.PENDING: "pending", Outcome.SUCCESS: "success", Outcome.FAILURE: "failed"}
 _READY = ("", "mergeable")
 _WAITS = {
-    "approvals_syncing": "GitLab still looks at its approvals",
-    "checking": "GitLab still works out whether it can be merged",
+    "approvals_syncing": "GitLab is still checking its approvals",
+    "checking": "GitLab is still checking whether it can be merged",
     "ci_must_pass": "its pipeline has not passed",
     "ci_still_running": "its pipeline is running",
     "conflict": "it conflicts with the branch",
@@ -32,10 +32,10 @@ _WAITS = {
     "draft_status": "it is a draft",
     "need_rebase": "the branch is behind, and the project wants it up to date",
     "not_approved": "an approval is missing",
-    "preparing": "GitLab still works out whether it can be merged",
+    "preparing": "GitLab is still checking whether it can be merged",
     "requested_changes": "a reviewer wants changes",
     "status_checks_must_pass": "an external status check has not passed",
-    "unchecked": "GitLab still works out whether it can be merged",
+    "unchecked": "GitLab is still checking whether it can be merged",
 }
 _ORDER = re.compile(r"^/", re.MULTILINE)
 _HELD = re.compile(r"^\u2060/", re.MULTILINE)
@@ -129,7 +129,7 @@ class GitLab:
         told = {"name": name, "state": _OUTCOMES[outcome], "description": words[:_STATUS_LETTERS]}
         answer = self._api.ask("POST", f"{self._at}/statuses/{commit}", told, fine=(400,))
         if answer.status == 400 and self._status(commit, name) != told["state"]:
-            raise ForgeRefused(f"it takes no status of {commit[:10]}: {self._complaint(answer.value)}")
+            raise ForgeRefused(f"it refuses a status for {commit[:10]}: {self._complaint(answer.value)}")
 
     def merge(self, request: PullRequest) -> str:
         place = f"{self._requests}/{request.number}"

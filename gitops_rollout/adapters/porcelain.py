@@ -42,7 +42,7 @@ def refusal(output: str, words: str) -> PushRejected | BranchProtected | RemoteU
     if gravest is PushRejected:
         return PushRejected(f"{refs} moved since it was read")
     why = words or "; ".join(sorted({match["why"] or match["by"] for match in refused}))
-    return gravest(f"{refs} takes no push of ours: {why}")
+    return gravest(f"{refs} refuses our push: {why}")
 
 
 def server_words(complaint: str) -> str:

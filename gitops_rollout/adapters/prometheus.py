@@ -30,7 +30,7 @@ class Prometheus:
     def __init__(self, place: MetricsSettings, seconds: float) -> None:
         """Nothing is asked yet. `seconds` is the deadline of each question."""
         if place.ca_file is not None and not Path(place.ca_file).is_file():
-            raise BadSettings(f"metrics.caFile: {place.ca_file} is no file")
+            raise BadSettings(f"metrics.caFile: {place.ca_file} is not a file")
         self._place, self._seconds = place, seconds
         self._session = Session()
 
@@ -67,7 +67,7 @@ class Prometheus:
             said = self._clean(value.get("error")) or f"it answers with {answer.status}"
             raise (NoAnswer if value.get("errorType") in _OF_ONE_QUERY else MetricsUnavailable)(said)
         if warnings := sequence(value.get("warnings")):
-            raise NoAnswer(f"it answers in part: {self._clean(warnings[0])}")
+            raise NoAnswer(f"it gives a partial result: {self._clean(warnings[0])}")
         return _read(value)
 
     def _signed(self) -> dict[str, str]:
@@ -87,11 +87,11 @@ class Prometheus:
 
 def _read(value: Object) -> tuple[Series, ...]:
     if at(value, "data", "resultType") != "matrix":
-        raise MetricsUnavailable("its answer is not one of Prometheus")
+        raise MetricsUnavailable("its response is not from Prometheus")
     try:
         return tuple(_series(mapping(one)) for one in sequence(at(value, "data", "result")))
     except ValueError:
-        raise MetricsUnavailable("its answer is not one of Prometheus") from None
+        raise MetricsUnavailable("its response is not from Prometheus") from None
 
 
 def _series(value: Object) -> Series:

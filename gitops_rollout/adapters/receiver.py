@@ -60,5 +60,5 @@ class Receiver:
             return base64.b64decode(secret.removeprefix(_PREFIX), validate=True)
         except binascii.Error:
             raise BadSettings(
-                f"notify: the secret of {self._place.name} is no base64 after {_PREFIX}"
+                f"notify: the secret of {self._place.name} is not base64 after {_PREFIX}"
             ) from None

@@ -88,7 +88,7 @@ class Remote:
     def __post_init__(self) -> None:
         protocol = self.protocol
         if self.timeout_seconds <= 0:
-            raise BadSettings(f"{self}: a time limit is more than nothing")
+            raise BadSettings(f"{self}: the timeout must be above zero")
         kinds = {"http": HttpCredentials, "https": HttpCredentials, "ssh": SshCredentials}
         if self.credentials is not None and not isinstance(self.credentials, kinds.get(protocol, ())):
             raise BadSettings(f"{self} takes no such credentials: they are for another protocol")
@@ -146,15 +146,14 @@ class Remote:
         if _LONGER_IDS in complaint:
             return self.longer_ids()
         if _REFUSED.search(complaint):
-            return CredentialsRefused(f"{self} does not let us in: {said}")
+            return CredentialsRefused(f"{self} denies access: {said}")
         return RemoteUnavailable(f"{self} cannot be used: {said}")
 
     def owned_by_another(self) -> RepositoryUnfit:
         """Say that git works in no folder of somebody else; no setting of git's reaches us."""
         return RepositoryUnfit(
-            f"{self} is a folder that another user owns, and git does not work there (safe.directory is not "
-            f"read here): run this as its owner, hand the folder over (chown -R {os.getuid()}), or serve it "
-            "over https or ssh"
+            f"another user owns {self}, so git refuses it (safe.directory is not read here). Run this as "
+            f"its owner, change the owner (chown -R {os.getuid()}), or serve it over https or ssh"
         )
 
     def longer_ids(self) -> BadSettings:
@@ -195,7 +194,7 @@ def _checked_scheme(scheme: str, rest: str, shown: str) -> str:
     authority = rest.partition("/")[0]
     userinfo = authority.rpartition("@")[0]
     if ":" in userinfo or (userinfo and scheme != "ssh"):
-        raise BadSettings(f"{shown}: credentials do not belong into a URL; name a file or a variable")
+        raise BadSettings(f"{shown}: credentials do not belong in a URL; name a file or a variable")
     if (scheme == "file") == bool(authority) or (authority and not _AUTHORITY.fullmatch(authority)):
         raise BadSettings(f"{shown}: not a host")
     return scheme

@@ -118,7 +118,7 @@ async def _said(client: ClientSession, keys: _Keys, call: RouterCall) -> Heard:
     except TimeoutError:
         return Heard(call, Reply.SILENT, why="it does not answer in time")
     except (ClientError, OSError, ValueError) as error:
-        return Heard(call, Reply.SILENT, why=f"it cannot be asked ({type(error).__name__})")
+        return Heard(call, Reply.SILENT, why=f"it cannot be reached ({type(error).__name__})")
 
 
 async def _read(call: RouterCall, answer: ClientResponse) -> Heard:
@@ -131,9 +131,9 @@ async def _read(call: RouterCall, answer: ClientResponse) -> Heard:
     async for chunk in answer.content.iter_any():
         raw += chunk
         if len(raw) > LARGEST:
-            return Heard(call, Reply.SILENT, why="its answer is too long")
+            return Heard(call, Reply.SILENT, why="its response is too long")
     try:
         reported = RouterStatus.from_json(json.loads(raw))
     except (ValueError, RecursionError):
-        return Heard(call, Reply.SILENT, why="its answer is not one of a router's management API")
+        return Heard(call, Reply.SILENT, why="its response is not from a router's management API")
     return Heard(call, reply, reported, reported.message)

@@ -43,7 +43,7 @@ class Secret:
 
     def __post_init__(self) -> None:
         if (self.file is None) == (self.variable is None):
-            raise BadSettings("a secret is in a file or in an environment variable: name one of both")
+            raise BadSettings("name either a file or an environment variable for the secret")
 
     def read(self) -> str:
         """Read it now, without the newline at its end; raises CredentialsRefused when it is not there."""

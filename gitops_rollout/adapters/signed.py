@@ -43,11 +43,9 @@ class Signed(Through):
             with _signing(self._key) as (keys, sign):
                 signed = tuple(self._with_signature(one, sign) for one in written)
                 if doubts := keys.doubts(self._clone, signed):
-                    raise NotSigned(f"git does not find its signature good: {doubts}")
+                    raise NotSigned(f"git rejects its signature: {doubts}")
         except NotSigned as error:
-            raise NotSigned(
-                f"signing: {self._key.file} signs no commit, and nothing is pushed: {error}"
-            ) from None
+            raise NotSigned(f"signing: {self._key.file} cannot sign, so nothing is pushed: {error}") from None
         return signed
 
     def _with_signature(self, commit: str, sign: Sign) -> str:

@@ -32,7 +32,7 @@ def begin() -> Callable[[], None]:
         from opentelemetry.sdk.trace import TracerProvider  # noqa: PLC0415
         from opentelemetry.sdk.trace.export import BatchSpanProcessor  # noqa: PLC0415
     except ImportError:
-        raise BadSettings(f"{_WHERE[0]}: install gitops-rollout[otel], or take it away") from None
+        raise BadSettings(f"{_WHERE[0]}: install gitops-rollout[otel], or unset it") from None
     theirs = logging.getLogger("opentelemetry")
     theirs.propagate = False
     theirs.addHandler(_Once())

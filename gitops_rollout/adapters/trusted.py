@@ -29,8 +29,8 @@ class Trusted(Through):
             if doubts := self._doubts(head):
                 author = self.behind.info(head).author
                 raise RepositoryUnfit(
-                    f"{head[:10]} by {author} is not signed by anybody whom source.signatures names "
-                    f"({doubts}): put a signed commit on top of it"
+                    f"{head[:10]} by {author} is not signed by a key of source.signatures ({doubts}): put a "
+                    "signed commit on top of it"
                 )
         return refs
 

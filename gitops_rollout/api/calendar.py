@@ -32,15 +32,15 @@ def check_cron(cron: str) -> str:
     fields = cron.split()
     if len(fields) != 5 or not all(map(_CRON_FIELD.fullmatch, fields)):
         raise ValueError(
-            f"{cron[:40]!r} is no cron line; write five fields (minute, hour, day, month, weekday),"
-            ' such as "0 9 * * 1-5"'
+            f"{cron[:40]!r} is not a cron expression; write five fields (minute, hour, day, month, "
+            'weekday), such as "0 9 * * 1-5"'
         )
     try:
         next(CronSim(cron, _A_MONDAY))
     except StopIteration:
         raise ValueError(f"{cron[:40]!r} never comes; write a day that exists") from None
     except (CronSimError, ValueError, AssertionError) as error:
-        raise ValueError(f"{cron[:40]!r} is no cron line: {str(error)[:60].lower()}") from None
+        raise ValueError(f"{cron[:40]!r} is not a cron expression: {str(error)[:60].lower()}") from None
     return cron
 
 
@@ -54,7 +54,7 @@ def check_zone(tz: str) -> str:
     except (KeyError, ValueError, OSError):
         known = False
     if not known:
-        raise ValueError(f"{tz[:40]!r} is no time zone; write one as Europe/Berlin, or UTC")
+        raise ValueError(f"{tz[:40]!r} is not a time zone; write one such as Europe/Berlin or UTC")
     return tz
 
 

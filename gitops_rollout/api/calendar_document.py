@@ -49,7 +49,7 @@ def _namespaces(value: list[str]) -> list[str]:
 
 def _namespace(value: str) -> str:
     if not _NAMESPACE.fullmatch(value):
-        raise ValueError(f"{value[:40]!r} is no namespace: at most 63 of a-z, 0-9 and inner dashes")
+        raise ValueError(f"{value[:40]!r} is not a namespace: at most 63 of a-z, 0-9 and inner dashes")
     return value
 
 
@@ -83,15 +83,13 @@ class FreezeModel(Written):
     """A time in which no step upward is asked."""
 
     start: Instant | None = Field(
-        None, alias="from", description="First instant of the freeze; at once when it is not written."
+        None, alias="from", description="Start of the freeze; immediately by default."
     )
     until: Instant | None = Field(
-        None, description="First instant after the freeze; until the file is removed when it is not written."
+        None, description="End of the freeze, exclusive; by default it lasts until you remove the file."
     )
-    reason: str = Field("", description="Why, in the words that people read where a step waits.")
-    namespaces: Namespaces | None = Field(
-        None, description="Whose workloads are frozen; all when it is not written."
-    )
+    reason: str = Field("", description="The reason, shown wherever a step waits.")
+    namespaces: Namespaces | None = Field(None, description="Namespaces to freeze; all by default.")
 
 
 def read_freeze(value: Object) -> tuple[Freeze, tuple[Problem, ...]]:

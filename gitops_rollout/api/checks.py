@@ -136,7 +136,7 @@ class Check:
 
     def _faults(self) -> Iterator[str]:
         if not _NAME.fullmatch(self.name):
-            yield f"{self.name[:40]!r} is no name of a check: at most 63 of a-z, 0-9 and inner dashes"
+            yield f"{self.name[:40]!r} is not a check name: at most 63 of a-z, 0-9 and inner dashes"
         if (self.query is None) == (self.preset is None):
             yield "write either a query or a preset"
         if self.engine is not None and (fault := refusal(self, self.engine)):
@@ -145,7 +145,7 @@ class Check:
         if not limits or not all(map(isfinite, limits)):
             yield "write max, min or both, each a number"
         if limits != sorted(limits):
-            yield "min is above max: no answer is good"
+            yield "min is above max, so the check can never pass"
 
     def to_json(self) -> Object:
         """Give the object that stands in the rollout file; `from_json` reads it back."""
@@ -194,9 +194,11 @@ class Subject:
 def refusal(check: Check, engine: Engine | None) -> str:
     """Say why `check` cannot be asked of a workload with this engine; empty when it can."""
     if check.preset is None:
-        return "" if check.engine is None else "an engine is for a preset; leave it out beside a query"
+        return (
+            "" if check.engine is None else "engine applies only to a preset; remove it, or remove the query"
+        )
     if engine is None:
-        return f"nothing tells the engine that serves {check.name}; write engine: {', '.join(Engine)}"
+        return f"cannot infer the engine that serves {check.name}; write engine: {', '.join(Engine)}"
     return "" if (check.preset, engine) in QUERIES else NO_ERRORS.format(engine)
 
 
@@ -233,7 +235,7 @@ def limits(check: Check) -> str:
 def check_query(query: str) -> str:
     """Give `query` when it is PromQL that answers with numbers; ValueError for people otherwise."""
     if not query.strip() or len(query) > QUERY_LIMIT:
-        raise ValueError(f"write a query of PromQL of at most {QUERY_LIMIT} characters")
+        raise ValueError(f"write a PromQL query of at most {QUERY_LIMIT} characters")
     strange = next((name for name in _PLACEHOLDER.findall(query) if name not in PLACEHOLDERS), None)
     if strange is not None:
         known = ", ".join(f"{{{name}}}" for name in PLACEHOLDERS)
@@ -258,8 +260,8 @@ def _parsed(query: str) -> promql_parser.Expr:
         if not isinstance(error, ValueError | OverflowError) and type(error).__name__ != "PanicException":
             raise
         fault = " ".join(str(error).split())
-    quotes = "; namespace, workload and revision stand in quotes" if "'\\" in fault else ""
-    raise ValueError(f"the query is no PromQL: {fault}"[: 200 - len(quotes)] + quotes)
+    quotes = "; put namespace, workload and revision in quotes" if "'\\" in fault else ""
+    raise ValueError(f"the query is not valid PromQL: {fault}"[: 200 - len(quotes)] + quotes)
 
 
 def filled(query: str, subject: Subject, window_seconds: int) -> str:

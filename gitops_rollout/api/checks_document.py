@@ -15,7 +15,7 @@ Limit = Annotated[float, Field(allow_inf_nan=False)]
 class CheckModel(Written):
     """One check: what is asked of Prometheus and which answers are good."""
 
-    name: str | None = Field(None, description="Name of the check; that of its preset when it has none.")
+    name: str | None = Field(None, description="Name of the check; the name of its preset by default.")
     query: Annotated[str, AfterValidator(check_query)] | None = Field(
         None,
         description="PromQL that gives numbers; {namespace}, {workload}, {revision}, {window} and {pods}"
@@ -27,15 +27,15 @@ class CheckModel(Written):
         " latency. Limits that are not written are 0.01, 2 s and 0.2 s; write your own.",
     )
     engine: Literal["VLLM", "SGLANG", "DYNAMO"] | None = Field(
-        None, description="Whose metrics a preset reads; told from the workload when it is not written."
+        None, description="The engine whose metrics a preset reads; inferred from the workload by default."
     )
     maximum: Limit | None = Field(None, alias="max", description="The largest good answer.")
     minimum: Limit | None = Field(None, alias="min", description="The smallest good answer.")
     no_data: Literal["Hold"] | None = Field(
-        None, description="What no data means. Hold: it is waited for; it is never good."
+        None, description="What missing data means. Hold: wait for data; the check never passes without it."
     )
     on_failure: Literal["Hold", "Rollback"] | None = Field(
-        None, description="What a bad answer does. Hold (default): wait for a person. Rollback: go back."
+        None, description="What a failed check does. Hold (default): wait for a person. Rollback: go back."
     )
 
     @model_validator(mode="after")

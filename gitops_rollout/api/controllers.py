@@ -26,7 +26,7 @@ def which_kthena(word: str) -> Kthena:
         return _ALIASES.get(word) or Kthena(word)
     except ValueError:
         known = ", ".join(Kthena)
-        raise ValueError(f"{word} is no Kthena that is known here; write one of {known}") from None
+        raise ValueError(f"{word} is not a known Kthena version; write one of {known}") from None
 
 
 class Dynamo(StrEnum):
@@ -47,4 +47,4 @@ def which_dynamo(word: str) -> Dynamo:
         return Dynamo(word)
     except ValueError:
         known = ", ".join(Dynamo)
-        raise ValueError(f"{word} is no way in which a graph is run; write one of {known}") from None
+        raise ValueError(f"{word} is not a known Dynamo mode; write one of {known}") from None

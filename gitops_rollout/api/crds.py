@@ -67,7 +67,7 @@ def _definition(kind: str, plural: str, scope: str, schema: Object) -> Object:
 
 
 _STATUS = {
-    "phase": "Where the rollout stands, such as Stable or WaitingForGate.",
+    "phase": "State of the rollout, such as Stable or WaitingForGate.",
     "message": "The same in a sentence.",
     "stable": "The revision that serves.",
     "candidate": "The revision that is offered, or on its way in or out.",

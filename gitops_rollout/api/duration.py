@@ -15,7 +15,7 @@ def seconds(text: str) -> int:
     if text == "0":
         return 0
     if not text or match is None:
-        raise ValueError(f"{text[:40]!r} is no duration; write it as 90s, 30m, 1h30m or 2d")
+        raise ValueError(f"{text[:40]!r} is not a duration; write it as 90s, 30m, 1h30m or 2d")
     return sum(int(number or 0) * unit for number, (_, unit) in zip(match.groups(), _UNITS, strict=True))
 
 

@@ -58,11 +58,11 @@ def forge_settings(
     parts = urlsplit(repository)
     web = parts.scheme in ("http", "https")
     if not web and not (model.url and model.repository):
-        raise ValueError("name url and repository of the forge: the URL of the repository does not tell them")
+        raise ValueError("name url and repository of the forge: they cannot be inferred from the Git URL")
     app = GitHubApp(model.github_app.id, model.github_app.key_file) if model.github_app else None
     token = app or secret(model.token_file, model.token_env) or password
     if isinstance(token, GitHubApp) and model.type is not ForgeKind.GITHUB:
-        raise ValueError("a githubApp has tokens for GitHub alone")
+        raise ValueError("githubApp works only with GitHub")
     if token is None:
         raise ValueError("name a tokenFile or tokenEnv of the forge, or credentials of the repository")
     return ForgeSettings(

@@ -69,18 +69,18 @@ class GatewayModel(Written):
     )
     hostnames: list[str] | None = Field(None, description="As in an HTTPRoute.")
     matches: Annotated[list[Opaque], Field(min_length=1)] | None = Field(
-        None, description="Which requests this workload answers, as in an HTTPRoute; all by default."
+        None, description="Which requests this workload serves, as in an HTTPRoute; all by default."
     )
     canary_header: HeaderModel | None = Field(None, description="What marks a request for the candidate.")
     component: Name | None = Field(
         None,
-        description="The role or component whose pods answer requests; may be left out where only one can.",
+        description="The role or component that serves requests; optional if only one can.",
     )
     backend: Literal["InferencePool", "Service"] | None = Field(
         None, description="What each revision's requests are sent to; InferencePool by default."
     )
     target_port: Port | None = Field(
-        None, description="The pods' port; each revision's own, from its containers, where it is not written."
+        None, description="The pods' port; by default the container port of each revision."
     )
     endpoint_picker: PickerModel | None = Field(
         None, description="The pools' endpoint picker; InferencePools before GAIE 1.6 need one."

@@ -46,7 +46,7 @@ class ContractModel(Written):
         description="Two components, or kinds of them, such as [prefill, decode]."
     )
     contract: Annotated[str, Field(min_length=1, max_length=253)] = Field(
-        description="A name for what both keep to, such as nixl/0.7+fp8."
+        description="Name of the contract between both ends, such as nixl/0.7+fp8."
     )
 
 

@@ -17,14 +17,16 @@ _SECRETS = {"authorization", "cookie", "proxy-authorization"}
 def _server(value: str) -> str:
     parts = urlsplit(url(value))
     if parts.scheme not in ("http", "https") or parts.query or parts.fragment:
-        raise ValueError("write the http(s):// URL of Prometheus, or of what speaks its API")
+        raise ValueError("write the http(s):// URL of Prometheus, or of a compatible API")
     return value.rstrip("/").removesuffix("/api/v1")
 
 
 def _headers(value: dict[str, str]) -> dict[str, str]:
     for name, told in value.items():
         if not _HEADER.fullmatch(name) or not told.isprintable() or not told.isascii():
-            raise ValueError(f"{name[:40]!r} and its value are no header: one line of plain letters each")
+            raise ValueError(
+                f"{name[:40]!r} is not a valid header: name and value take one line of plain letters each"
+            )
         if name.lower() in _SECRETS:
             raise ValueError(f"{name} holds a secret: name its file as tokenFile or passwordFile")
     return value

@@ -12,7 +12,7 @@ from gitops_rollout.api.settings_terms import Name, StrictModel, Text
 
 def _address(value: str) -> str:
     if urlsplit(url(value)).scheme not in ("http", "https"):
-        raise ValueError("write an http(s):// URL; one that is a secret itself belongs into a file: urlFile")
+        raise ValueError("write an http(s):// URL; if the URL is a secret, use urlFile")
     return value
 
 

@@ -12,7 +12,7 @@ _SCP = re.compile(r"(?:([^@:/\s]+)@)?([^:/\s]+):(?!/)(.+)")
 _DNS_LABEL = re.compile(r"[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?", re.ASCII)
 _NOT_IN_BRANCH = re.compile(r"[\x00-\x20\x7f~^:?*\[\\]|\.\.|@\{|//|/\.|\.lock(/|$)|[./]$|^[-/.]")
 _SECRET_IN_SCP = re.compile(r"[^/@]*:[^/@]*@")
-_CREDENTIALS = "credentials do not stand in a URL; write them under credentials"
+_CREDENTIALS = "credentials do not belong in a URL; write them under credentials"
 PROTOCOLS = ("file", "http", "https", "ssh")
 
 
@@ -20,7 +20,7 @@ def url(value: str) -> str:
     """Accept a local path, file://, http(s)://, ssh:// or scp form, without credentials."""
     match = _SCHEME.match(value)
     if not value or value.startswith("-") or _CONTROL.search(value) or "::" in value.partition("/")[0]:
-        raise ValueError("this is no URL of a repository")
+        raise ValueError("this is not a repository URL")
     if match is None and _SECRET_IN_SCP.match(value):
         raise ValueError(_CREDENTIALS)
     if match is None:
@@ -39,7 +39,7 @@ def url(value: str) -> str:
 def branch(value: str) -> str:
     """Accept a branch name as git does, short form only."""
     if not value or _NOT_IN_BRANCH.search(value) or value in ("@", "HEAD") or value.startswith("refs/"):
-        raise ValueError("this is no branch name; write it short, such as main")
+        raise ValueError("this is not a branch name; write it short, such as main")
     return value
 
 

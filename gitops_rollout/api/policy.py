@@ -108,7 +108,7 @@ _LATER_TIMEOUTS: Object = {"progress": "1h", "settle": "10s"}
 """What is left out of a rollout file where it is as built in; in the order of the fields."""
 
 RENAMES_GRAPH = "Accepted"
-COUNTS_NEED_REPLICAS = "a count says nothing where the cluster owns the replicas; write percentages"
+COUNTS_NEED_REPLICAS = "steps cannot be counts when the cluster owns the replicas; write percentages"
 ALL = Step("all", Share(100, percent=True))
 
 

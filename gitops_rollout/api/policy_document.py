@@ -52,8 +52,8 @@ OWN_ONLY = (
     "workload",
 )
 NO_AUTOMATIC = (
-    "Automatic needs facts about the cluster, and under Manual proof a person gives them;"
-    " leave it out, or write Merge for a gate and Gate for deletion"
+    "Automatic needs proof: Cluster, not Manual proof. "
+    "Leave it out, or write Merge for a gate and Gate for deletion"
 )
 
 _Written = TypeVar("_Written", bound=PolicyModel)
@@ -230,7 +230,7 @@ def _validated(model: type[_Written], value: Object) -> tuple[_Written | None, t
 def _not_yet(problem: Problem) -> Problem:
     """Tell a field that stands elsewhere from one that nobody knows."""
     if problem.code == "UNKNOWN_FIELD" and problem.path in OWN_ONLY:
-        message = f"{problem.path} is of one workload: write it in its RevisionRollout"
+        message = f"{problem.path} applies to one workload: write it in its RevisionRollout"
         return replace(problem, code="POLICY_INVALID", message=message)
     return problem
 
@@ -259,7 +259,9 @@ def _faults(model: PolicyModel) -> Iterator[Problem]:
 
 def _own_faults(model: RolloutModel) -> Iterator[Problem]:
     if model.adopt and not (model.route or model.gateway):
-        yield Problem(path="adopt", code="POLICY_INVALID", message="it says nothing without route or gateway")
+        yield Problem(
+            path="adopt", code="POLICY_INVALID", message="it has no effect without route or gateway"
+        )
     for path, message in routers.faults(model.router_policy):
         yield Problem(path=f"routerPolicy{path}", code="POLICY_INVALID", message=message)
 

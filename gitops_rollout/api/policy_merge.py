@@ -111,10 +111,7 @@ def _nearest(file: str, policies: Iterable[RolloutPolicy]) -> RolloutPolicy | No
 
 
 def _unknown(wish: Wish, path: str, what: str) -> Problem:
-    message = (
-        f"{what}; a policy that was accepted before stays in force, and where none was, nothing that goes "
-        "upward is asked"
-    )
+    message = f"{what}; the last accepted policy stays in force. Without one, no rollout advances"
     return Problem(file=wish.file, path=path, code="POLICY_UNKNOWN", message=message)
 
 
@@ -166,8 +163,7 @@ def _contradictions(steps: Sequence[Step], values: Mapping[str, object]) -> Iter
 
 
 _NOBODY_SEES = (
-    "what routers answer is observed, and under Manual proof nobody asks them;"
-    " write proof: Cluster, or mode: Isolation"
+    "Manual proof cannot see whether routers acknowledge a policy; write proof: Cluster, or mode: Isolation"
 )
 _PLAIN = {
     "proof": "proof",

@@ -27,17 +27,17 @@ class StepModel(Written):
     replicas: Replicas = Field(
         description="How much of the workload runs the candidate: a count or a percentage."
     )
-    name: str | None = Field(None, description="Name of the step's gate; by its value when it has none.")
+    name: str | None = Field(None, description="Name of the step's gate; derived from its value by default.")
     soak: Duration | None = Field(None, description="How long the candidate stays at this step at least.")
     gate: Literal["Merge", "Automatic"] | None = Field(
         None, description="Merge: a person merges the step's pull request. Automatic: its proofs are enough."
     )
     traffic: TrafficModel | None = Field(
         None,
-        description="What of the requests reaches the candidate: {header, weight}; by default as many as it"
-        " has replicas. Only for a workload with a route.",
+        description="The candidate's traffic: {header, weight}; its share of the replicas by default. Needs "
+        "a route.",
     )
-    checks: list[WrittenCheck] | None = Field(None, description="What is asked of metrics at this step.")
+    checks: list[WrittenCheck] | None = Field(None, description="Metric checks of this step.")
 
 
 def _step(value: object) -> object:
@@ -54,9 +54,15 @@ WrittenStepModel = Annotated[
 class TimeoutsModel(Written):
     """How long something is waited for; a way down then goes on without a proof."""
 
-    drain: Duration | None = Field(None, description="From taking the requests away to taking the pods.")
-    rollback: Duration | None = Field(None, description="From giving stable its pods back to its requests.")
-    progress: Duration | None = Field(None, description="How long a way up may stand still; 1h by default.")
+    drain: Duration | None = Field(
+        None, description="Longest wait between removing traffic and removing pods."
+    )
+    rollback: Duration | None = Field(
+        None, description="Longest wait between restoring stable's pods and returning its traffic."
+    )
+    progress: Duration | None = Field(
+        None, description="How long a rollout may make no progress; 1h by default."
+    )
     settle: Duration | None = Field(
         None, description="How long a fact has to hold until it is a proof; 10s by default."
     )
@@ -80,20 +86,20 @@ class PolicyModel(Written):
     )
     strategy: Literal["Whole", "Parallel", "NewGraph", "InPlace"] | None = Field(
         None,
-        description="InPlace, the default of a ModelServing: a part of it moves. Whole, the default of"
-        " a DynamoGraphDeployment: it moves at once. Parallel: every revision is an object of its own beside"
-        " the other (NewGraph: the same, of graphs).",
+        description="InPlace (default of a ModelServing): a partition moves. Whole (default of a "
+        "DynamoGraphDeployment): all moves at once. Parallel: blue/green, with one object per "
+        "revision. NewGraph: Parallel, for graphs.",
     )
     renames: Literal["Accepted"] | None = Field(
         None, description="Parallel: accept that no object has the workload's own name after a rollout."
     )
-    renames_graph: Literal["Accepted"] | None = Field(None, description="The same, said of graphs.")
+    renames_graph: Literal["Accepted"] | None = Field(None, description="The same as renames, for graphs.")
     capacity: CapacityModel | None = Field(
-        None, description="What two revisions may have together: {maxSurge: 25%, maxUnavailable: 0}."
+        None, description="Capacity limits for both revisions together: {maxSurge: 25%, maxUnavailable: 0}."
     )
     retire_delay: Duration | None = Field(
         None,
-        description="Parallel: how long an object stays warm that serves nothing more; 0 by default.",
+        description="Parallel: how long a drained object stays warm; 0 by default.",
     )
     parking: bool | None = Field(
         None,
@@ -106,7 +112,7 @@ class PolicyModel(Written):
         description="What happens to a workload whose spec is gone. Automatic is refused under Manual proof.",
     )
     revision_history_limit: Annotated[int, Field(ge=0)] | None = Field(
-        None, description="How many revisions that nothing uses are kept; 10 by default."
+        None, description="How many unused revisions to keep; 10 by default."
     )
     rollback_window: Annotated[int, Field(ge=0)] | None = Field(
         None, description="How many former stable revisions come back through one gate; 3 by default."
@@ -116,16 +122,16 @@ class PolicyModel(Written):
     )
     replicas_from: Literal["Source", "Cluster"] | None = Field(
         None,
-        description="Cluster: an autoscaler owns the count; a gate lets it go, and steps are percentages.",
+        description="Cluster: an autoscaler owns the count. A gate hands it over, and steps are percentages.",
     )
     checks: list[WrittenCheck] | None = Field(
         None,
-        description="What is asked of metrics at steps without their own: errors, ttft, itl, or"
-        " {name, query, max, min}. People who merge are shown the queries.",
+        description="Default metric checks of the steps: errors, ttft, itl, or {name, query, max, min}. "
+        "Gates show the queries.",
     )
     windows: Annotated[list[WindowModel], Field(min_length=1)] | None = Field(
         None,
-        description="When steps upward may be asked; always, where there are none. Ways down never wait.",
+        description="When rollouts may advance; always by default. Rollbacks never wait.",
     )
     timeouts: TimeoutsModel | None = Field(
         None, description="How long to wait: {drain: 10m, rollback: 10m, progress: 1h, settle: 10s}."
@@ -142,12 +148,14 @@ class RolloutModel(PolicyModel):
         None, description="Name of the RolloutPolicy for everything that is not written here."
     )
     route: Annotated[str, Field(min_length=1, max_length=253)] | None = Field(
-        None, description="An HTTPRoute of the source, in this namespace, whose place the owned one takes."
+        None, description="The HTTPRoute of the source that the owned route replaces; in this namespace."
     )
     gateway: GatewayModel | None = Field(
-        None, description="The terms of the owned route; with `route`, what that does not say."
+        None, description="Settings of the owned route; with `route`, only those that it lacks."
     )
-    adopt: AdoptModel | None = Field(None, description="How pods are told that ran before: {revisionLabel}.")
+    adopt: AdoptModel | None = Field(
+        None, description="How to select pods that ran before adoption: {revisionLabel}."
+    )
     release_groups: Annotated[list[ReleaseGroupModel], Field(min_length=1)] | None = Field(
         None, description="Components of a graph that serve a request in one revision."
     )

@@ -61,7 +61,7 @@ class RouterStatus:
         told = mapping(value)
         version = told.get("policyVersion")
         if not isinstance(version, str) or not re.fullmatch(r"[0-9]{1,18}", version):
-            raise ValueError("policyVersion is no decimal number in a string")
+            raise ValueError("policyVersion is not a decimal number in a string")
         ready, revisions = told.get("ready"), told.get("revisions")
         known = {name: _read_known(one) for name, one in mapping(revisions).items()}
         return cls(

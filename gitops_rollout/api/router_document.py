@@ -33,7 +33,7 @@ class RouterTlsModel(Written):
         description="Name of the file with the authorities that are trusted (PEM); the system's by default.",
     )
     server_name: Annotated[str, Field(min_length=1, max_length=253)] | None = Field(
-        None, description="The name in the router's certificate, for pods are called by their address."
+        None, description="The name in the router's certificate; the service calls pods by IP address."
     )
 
 
@@ -41,14 +41,15 @@ class RouterPolicyModel(Written):
     """How routers learn which workers they choose."""
 
     mode: Literal["Isolation", "ManagementAPI"] = Field(
-        description="Isolation: a router finds the workers of its revision only. ManagementAPI: it is told."
+        description="Isolation: a router finds only workers of its revision. ManagementAPI: it gets a "
+        "router policy."
     )
     port: Port | None = Field(None, description="The port of the management API in every router's pod.")
     path: Annotated[str, Field(pattern=r"^/[!-~]*$", max_length=1024)] | None = Field(
         None, description=f"The path of the API; {PATH} by default."
     )
     auth: RouterAuthModel | None = Field(
-        None, description="What the service shows: {tokenFile}, or {certificateFile, keyFile}."
+        None, description="Credentials of the service: {tokenFile}, or {certificateFile, keyFile}."
     )
     tls: RouterTlsModel | None = Field(
         None, description="The API speaks TLS: {caFile, serverName}. Without it, plain HTTP."
@@ -81,7 +82,7 @@ def faults(model: RouterPolicyModel | None) -> Iterator[tuple[str, str]]:
         return
     if RouterMode(model.mode) is RouterMode.ISOLATION:
         written = [name for name in ("port", "path", "auth", "tls") if getattr(model, name) is not None]
-        yield from ((f".{name}", "it says nothing with mode: Isolation; remove it") for name in written)
+        yield from ((f".{name}", "it has no effect with mode: Isolation; remove it") for name in written)
         return
     auth = model.auth or RouterAuthModel()
     pair = (auth.certificate_file, auth.key_file)
@@ -94,4 +95,4 @@ def faults(model: RouterPolicyModel | None) -> Iterator[tuple[str, str]]:
     yield from ((path, message) for holds, path, message in rows if holds)
 
 
-_AUTH = "the API is never open: write {tokenFile}, or {certificateFile, keyFile}, and not both"
+_AUTH = "the API needs authentication: write either {tokenFile} or {certificateFile, keyFile}"

@@ -17,7 +17,7 @@ class Others(StrEnum):
 def field_path(word: str) -> str:
     """Read the path of a field below `spec`; ValueError says how one is written."""
     if not re.fullmatch(r"spec(\.[A-Za-z0-9_-]+|\[\d*\])+", word):
-        raise ValueError(f"{word!r} is no path of a field; write it as messages show it, such as spec.x.y")
+        raise ValueError(f"{word!r} is not a field path; write it as messages show it, such as spec.x.y")
     return word
 
 

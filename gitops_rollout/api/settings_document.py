@@ -97,7 +97,7 @@ class PipelineModel(StrictModel):
     @model_validator(mode="after")
     def _applied_somewhere(self) -> "PipelineModel":
         if self.apply and self.cluster is None:
-            raise ValueError("apply needs to know where: name the cluster")
+            raise ValueError("apply needs a cluster: name one")
         return self
 
     @model_validator(mode="after")
@@ -155,11 +155,11 @@ class SettingsModel(StrictModel):
             raise ValueError("interval and timeout are at least 1s")
         names = [pipeline.name for pipeline in self.pipelines]
         if len(set(names)) < len(names):
-            raise ValueError("pipelines have names of their own")
+            raise ValueError("pipeline names must be unique")
         if len({one.name for one in self.notify}) < len(self.notify):
-            raise ValueError("receivers have names of their own")
+            raise ValueError("receiver names must be unique")
         if (wrong := _disordered(self.pipelines)) is not None:
-            raise ValueError(f"after: {wrong} has to come before itself, or is no pipeline of this file")
+            raise ValueError(f"after: {wrong} forms a cycle, or is not a pipeline of this file")
         if self.webhooks and not self.listen:
             raise ValueError("webhooks need an address: write listen, too")
         if any(_one_output(one, other) for one, other in combinations(self.pipelines, 2)):

@@ -52,7 +52,9 @@ def _dynamo(value: object) -> Dynamo | None:
 def _address(value: object) -> tuple[str, int]:
     host, colon, port = value.rpartition(":") if isinstance(value, str) else ("", "", "")
     if not colon or not port.isascii() or not port.isdigit() or int(port) > 65535:
-        raise ValueError("write a host and a port, such as 127.0.0.1:8080; 0.0.0.0:8080 is everybody")
+        raise ValueError(
+            "write a host and a port, such as 127.0.0.1:8080; 0.0.0.0:8080 listens on all interfaces"
+        )
     return host.strip("[]") or "127.0.0.1", int(port)
 
 

@@ -59,9 +59,9 @@ def step_faults(steps: Iterable[tuple[str, Share]]) -> Iterator[tuple[str, str]]
 
 def _name_fault(name: str, taken: set[str]) -> str:
     if len(name) > STEP_NAME_LIMIT or not _STEP_NAME.fullmatch(name):
-        return f"{name[:40]!r} is no step name: at most {STEP_NAME_LIMIT} of a-z, 0-9 and inner dashes"
+        return f"{name[:40]!r} is not a step name: at most {STEP_NAME_LIMIT} of a-z, 0-9 and inner dashes"
     if name in RESERVED_STEPS or name.endswith(("-traffic", "-policy")):
-        return f"{name!r} names a step of our own; choose another name"
+        return f"{name!r} is a reserved step name; choose another"
     if name in taken:
         return f"a second step named {name!r}; names are unique"
     return ""

@@ -45,7 +45,7 @@ def unknown(model: type[BaseModel], name: str) -> str:
     """Say that there is no such field, and which one may have been meant."""
     known = sorted(_names(model.model_json_schema()))
     if name in known:
-        return f"field {name} does not stand here"
+        return f"field {name} does not belong here"
     near = get_close_matches(name, known, n=1)
     return f"unknown field {name[:40]!r}" + (f"; did you mean {near[0]}?" if near else "")
 

@@ -35,18 +35,18 @@ def refused(one: Published, refusal: Refusal) -> Problem:
     """Say why the server did not take an object: who owns what, or its own words."""
     if not refusal.owners:
         # What a server says of a Secret may hold its values.
-        said = "its answer is not repeated here" if one.name.kind == "Secret" else clean(refusal.said)
-        return one.problem("NOT_TAKEN", f"the API server does not take {one.name}: {said}")
+        said = "its response is redacted" if one.name.kind == "Secret" else clean(refusal.said)
+        return one.problem("NOT_TAKEN", f"the API server refuses {one.name}: {said}")
     path, owner = refusal.owners[0]
     more = f", and {len(refusal.owners) - 1} more fields have owners" if len(refusal.owners) > 1 else ""
     hint = (
-        " An autoscaler may keep it: write replicasFrom: Cluster into the policy."
+        " To leave it to an autoscaler, write replicasFrom: Cluster into the policy."
         if path.endswith("replicas") and owner in _SCALERS
         else ""
     )
     message = (
-        f"{clean(owner)} wrote this field of {one.name} in the cluster{more}. Nothing is taken by force, so "
-        f"the change waits.{hint} To take it back: {one.take}"
+        f"{clean(owner)} owns this field of {one.name} in the cluster{more}. The change waits, because "
+        f"applies are never forced.{hint} To take the field back: {one.take}"
     )
     return one.problem(FIELD_OWNED, message, clean(path))
 
@@ -54,8 +54,8 @@ def refused(one: Published, refusal: Refusal) -> Problem:
 def owned_by_others(one: Published) -> Problem:
     """Say that what is published runs already, by other means."""
     message = (
-        f"{one.name} is in the cluster already, applied by others, and says the same. To take over all that "
-        "does, which restarts nothing: gitops-rollout adopt --take"
+        f"{one.name} is already in the cluster and identical, but another tool applied it. To adopt all "
+        "such objects without a restart: gitops-rollout adopt --take"
     )
     return one.problem(NOT_ADOPTED, message)
 
@@ -63,8 +63,8 @@ def owned_by_others(one: Published) -> Problem:
 def differs(one: Published, path: str) -> Problem:
     """Say that an object runs that was never applied from here, and is something else."""
     message = (
-        f"{one.name} is in the cluster already, was never applied from here, and differs. It stays as it is: "
-        f"make the source say what runs. To write over it all the same: {one.take}"
+        f"{one.name} is already in the cluster and differs; another tool applied it. It stays as it is. "
+        f"Make the source match it, or overwrite it: {one.take}"
     )
     return one.problem(LIVE_DIFFERS, message, clean(path))
 
@@ -72,15 +72,15 @@ def differs(one: Published, path: str) -> Problem:
 def ahead(one: Published, live: int, published: int) -> Problem:
     """Say that the cluster holds a later change than the branch."""
     message = (
-        f"the cluster holds change {live} of {one.name}, and the branch change {published}: an older text is "
-        "never applied. The next pass goes on"
+        f"the cluster holds change {live} of {one.name}, but the branch has change {published}. An older "
+        "change is never applied. The next pass tries again"
     )
     return one.problem("CLUSTER_AHEAD", message)
 
 
 def overtaken(one: Published) -> Problem:
     """Say that somebody wrote to an object while it was looked at."""
-    message = f"somebody wrote to {one.name} while it was looked at: it is left alone. The next pass goes on"
+    message = f"{one.name} changed during this pass and stays untouched. The next pass tries again"
     return one.problem("CLUSTER_AHEAD", message)
 
 
@@ -90,7 +90,8 @@ def left(one: Published, why: str) -> Problem:
     kind = f"{one.name.kind}.{one.name.group}" if one.name.group else one.name.kind
     command = f"kubectl delete {kind.lower()} {one.name.name}{space}"
     return one.problem(
-        "LEFT_BEHIND", f"{one.name} is not in the branch any more and stays: {why}. To remove it: {command}"
+        "LEFT_BEHIND",
+        f"{one.name} has left the branch but stays in the cluster: {why}. To remove it: {command}",
     )
 
 

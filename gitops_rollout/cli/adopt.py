@@ -31,7 +31,7 @@ _COLUMNS = ("WORKLOAD", "CLUSTER", "REVISION", "STRATEGY", "CONTROLLER", "REPLIC
 def adopt(
     where: Where,
     take: Annotated[
-        bool, typer.Option("--take", help="Take over what others applied and what says the same")
+        bool, typer.Option("--take", help="Take ownership of identical objects that others applied")
     ] = False,
     form: Output = Form.TEXT,
 ) -> None:
@@ -42,7 +42,7 @@ def adopt(
     with opened(where.settings, where.pipeline) as pipeline, screen.working("Asking the cluster"):
         report = pipeline.preview(datetime.now(UTC))
         if take and report.commits:
-            raise Refused(f"not all of it is published yet: gitops-rollout once{where.options}")
+            raise Refused(f"some changes are not published yet: gitops-rollout once{where.options}")
         output = read_output(pipeline.output, report.output, pipeline.pipeline.output.root)
         with closing(pipeline.applier()) as cluster:
             found = adoptions(output, cluster, take=take)

@@ -41,10 +41,12 @@ class Command:
 
 
 LOOK, ROLL_OUT, GO_BACK = "Before a merge", "Roll out", "Go back"
-REST = "Set up, look back, routers"
+REST = "Setup, history, routers"
 
 COMMANDS = (
-    Command("plan", "passes:plan", "Show what the next pass would write and ask. Nothing is written.", LOOK),
+    Command(
+        "plan", "passes:plan", "Show the commits and gates of the next pass, without writing anything.", LOOK
+    ),
     Command(
         "diff",
         "compare:diff",
@@ -54,32 +56,32 @@ COMMANDS = (
     Command(
         "validate",
         "compare:validate",
-        "Check specs and policies as a pass would, every problem of every file at once.",
+        "Check specs and policies as a pass does, and list every problem.",
         LOOK,
     ),
     Command(
         "simulate",
         "simulate:simulate",
-        "Play a rollout to its end in a simulated world, and check every safety invariant after every step.",
+        "Simulate a whole rollout, and check every safety invariant after each step.",
         LOOK,
     ),
     Command(
         "once",
         "passes:once",
-        "Do exactly one pass: read both repositories, commit what follows, ask what is due.",
+        "Run one pass: read both repositories, commit the changes, open the gates that are due.",
         ROLL_OUT,
     ),
     Command("sync", "passes:once", "The same as once.", ROLL_OUT, hidden=True),
     Command(
         "run",
         "start:run",
-        "Poll all pipelines until SIGTERM: with jitter, one pass at a time for each output.",
+        "Poll all pipelines until SIGTERM. Each output gets one pass at a time.",
         ROLL_OUT,
     ),
     Command(
         "status",
         "watching:status",
-        "Show where every rollout stands, what it waits for, and who can move it.",
+        "Show the state of every rollout, what it waits for, and who can move it.",
         ROLL_OUT,
     ),
     Command(
@@ -88,31 +90,30 @@ COMMANDS = (
         "Wait until a rollout is stable, has an open gate, or is rolled back: for scripts and pipelines.",
         ROLL_OUT,
     ),
-    Command("gate", "orders:gate", "Open gates: list, approve, decline, ask again.", ROLL_OUT),
+    Command("gate", "orders:gate", "List, approve, decline or retry gates.", ROLL_OUT),
     Command(
         "promote",
         "ways:promote",
-        "Approve all steps up to one of them, as merging their gates would.",
+        "Approve all steps up to the one you name, without their gates.",
         ROLL_OUT,
     ),
     Command(
         "abort",
         "orders:aborted",
-        "Go back to stable. The revision is not offered again until the source wants another one, "
-        "or until `gate retry`.",
+        "Roll back to stable. The revision stays rejected until the source changes or you run `gate retry`.",
         GO_BACK,
     ),
     Command(
         "rollback",
         "ways:rollback",
-        "Go back to an earlier revision, and stay until `resume`, or until the source wants another one.",
+        "Roll back to an earlier revision. It stays until the source changes or you run `resume`.",
         GO_BACK,
     ),
-    Command("resume", "ways:resume", "End a rollback that is held: the source is followed again.", GO_BACK),
+    Command("resume", "ways:resume", "End a held rollback and follow the source again.", GO_BACK),
     Command(
         "init",
         "start:init",
-        "Write a settings file from two URLs; everything in it can be changed afterwards.",
+        "Write a settings file from two repository URLs.",
         REST,
     ),
     Command(
@@ -124,7 +125,7 @@ COMMANDS = (
     Command(
         "history",
         "history:history",
-        "List the recorded revisions of a workload, the newest first, then what happened: when, who, why.",
+        "List the revisions of a workload, newest first, and who did what when.",
         REST,
     ),
     Command(
@@ -148,13 +149,13 @@ COMMANDS = (
     Command(
         "import-history",
         "ways:import_history",
-        "Keep ControllerRevisions of an older Kthena as baselines. Nothing that runs is touched.",
+        "Import ControllerRevisions of an older Kthena as baselines. No pod restarts.",
         REST,
     ),
     Command(
         "router",
         "router:router",
-        "Routers that follow a policy: run the reference router, or test any router.",
+        "Run the reference router, or test a router for conformance.",
         REST,
     ),
 )

@@ -41,12 +41,12 @@ class DiffOptions:
     new: Annotated[str, typer.Argument(metavar="B", help="What A becomes")]
     form: Annotated[
         DiffForm,
-        typer.Option("-o", metavar="|".join(DiffForm), parser=one_of(DiffForm), help="How to print"),
+        typer.Option("-o", metavar="|".join(DiffForm), parser=one_of(DiffForm), help="Output format"),
     ] = DiffForm.TEXT
     exit_code: Annotated[bool, typer.Option("--exit-code", help="Exit 4 when something would restart")] = (
         False
     )
-    path: Annotated[str, typer.Option("--path", help="Folder to read of a revision")] = ""
+    path: Annotated[str, typer.Option("--path", help="Folder to read in a git revision")] = ""
     kthena: Controller = None
     dynamo: Operator = None
     known_field: KnownFields = None
@@ -55,7 +55,7 @@ class DiffOptions:
 def diff(**told: object) -> None:
     """Show what really changes between A and B: what restarts, how many pods and GPUs, and what does not.
 
-    A workload that is deleted counts as one that restarts: its pods go.
+    A deleted workload counts as a restart: its pods stop.
 
     Exit codes: 0 fine, 2 bad usage, 3 some input was refused, 4 (with --exit-code) something restarts.
     """
@@ -88,9 +88,9 @@ def validate(
     dynamo: Operator = None,
     known_field: KnownFields = None,
 ) -> None:
-    """Check specs and policies as a pass would, every problem of every file at once.
+    """Check specs and policies as a pass does, and list every problem.
 
-    Places that are named together are checked together: a policy may stand in one, its workload in another.
+    All paths are checked together: a policy may be in one, and its workload in another.
 
     Exit codes: 0 fine, 2 bad usage, 3 something is refused.
     """

@@ -40,44 +40,45 @@ class Tried:
     ]
     requests: Annotated[
         str | None,
-        Option("--requests", metavar="URL", help="Where it takes requests; half of the checks send some"),
+        Option("--requests", metavar="URL", help="URL for inference requests; half of the checks need it"),
     ] = None
     ready: Annotated[
         str | None,
         Option("--ready", metavar="URL", help="Its readiness probe (default: /readyz of --requests)"),
     ] = None
     token_file: Annotated[
-        Path | None, Option("--token-file", help="File with a bearer token that it takes")
+        Path | None, Option("--token-file", help="File with a bearer token for the API")
     ] = None
     certificate: Annotated[
-        Path | None, Option("--certificate", help="A client certificate that it takes (PEM)")
+        Path | None, Option("--certificate", help="Client certificate for the API (PEM)")
     ] = None
-    key: Annotated[Path | None, Option("--key", help="The private key of that (PEM)")] = None
+    key: Annotated[Path | None, Option("--key", help="Private key of the client certificate (PEM)")] = None
     ca: Annotated[
-        Path | None, Option("--ca", help="Who signs its own certificate (PEM) (default: the system's)")
+        Path | None, Option("--ca", help="CA of the router's certificate (PEM) (default: the system's)")
     ] = None
     server_name: Annotated[
-        str | None, Option("--server-name", help="The name in its certificate, where URL has an address")
+        str | None, Option("--server-name", help="Name in the router's certificate, if URL has an IP address")
     ] = None
     revision: Annotated[
-        str, Option("--revision", help="What the router is of, where it does not tell itself")
+        str, Option("--revision", help="The router's revision, if it does not report one")
     ] = ""
     disaggregated: Annotated[
         bool, Option("--disaggregated", help="Its requests take a decode and a prefill worker")
     ] = False
     only: Annotated[
-        list[str] | None, Option("--only", metavar="CHECK", help="Do this check alone; may be repeated")
+        list[str] | None, Option("--only", metavar="CHECK", help="Run only this check; may be repeated")
     ] = None
     host: Annotated[
         str,
-        Option("--host", help="An address of this machine that the router reaches: workers are played there"),
+        Option("--host", help="Address of this machine for test workers; the router must reach it"),
     ] = "127.0.0.1"
     register: Annotated[
         str,
         Option(
             "--register",
             metavar="COMMAND",
-            help="Makes a worker known to it, with {name}, {revision}, {role} and {url} (default: its API)",
+            help="Command that registers a worker, with {name}, {revision}, {role} and {url} (default: its "
+            "API)",
         ),
     ] = ""
     known: Annotated[
@@ -85,7 +86,7 @@ class Tried:
         Option(
             "--known",
             metavar="REVISION REVISION",
-            help="Two revisions that it has workers of: none is played",
+            help="Use existing workers of these two revisions instead of test workers",
         ),
     ] = None
     restart: Annotated[
@@ -99,17 +100,17 @@ class Tried:
     disturb: Annotated[
         bool, Option("--disturb", help="Test it although it holds a policy and may serve users")
     ] = False
-    patience: Annotated[int, Option("--patience", min=1, help="Seconds to wait for anything")] = 10
+    patience: Annotated[int, Option("--patience", min=1, help="Timeout of each wait, in seconds")] = 10
     form: Output = Form.TEXT
 
 
 def conformance(**told: object) -> None:
-    """Try any router: does it keep to the management API? Every check names its clause of the proposal.
+    """Test a router against the management API. Every check names its clause of the proposal.
 
-    It plays workers of two revisions, binds the router to one and to the other, and looks where requests go.
-    The policy of the router is replaced: try one that serves nobody, and start it anew afterwards.
+    It starts test workers of two revisions, binds the router to each in turn, and checks where requests go.
+    It replaces the router's policy: use a router without users, and restart it afterwards.
 
-    Exit codes: 0 nothing that was tested failed, 1 it cannot be tried, 2 bad usage, 3 a clause is not kept.
+    Exit codes: 0 no check failed, 1 the test cannot run, 2 bad usage, 3 a check failed.
     """
     asked = Tried(**told)  # type: ignore[arg-type]
     # No other command needs what this imports.
@@ -122,7 +123,7 @@ def conformance(**told: object) -> None:
             f"--only: there is no check {min(unknown)}; {', '.join(one.name for one in CHECKS)}"
         )
     ways = Ways(asked.host, asked.register, asked.restart, asked.known or (), asked.disturb)
-    with screen.working("Trying the router"):
+    with screen.working("Testing the router"):
         found = asyncio.run(conforms(_target(asked), ways, asked.only or ()))
     if asked.form is Form.JSON:
         screen.show_json([_found_json(one) for one in found])

@@ -52,7 +52,7 @@ def check(where: Where, form: Output = Form.TEXT) -> None:
 
     This is what `doctor` alone does.
     It makes one branch below gitops-rollout/gate, and removes it; nothing else changes.
-    Exit codes: 0 nothing is wrong, 1 an error, 2 bad settings, 3 something has to be mended.
+    Exit codes: 0 nothing is wrong, 1 an error, 2 bad settings, 3 something needs a fix.
     """
     with opened(where.settings, where.pipeline) as pipeline, screen.working("Looking at everything"):
         found = checks(pipeline)
@@ -74,12 +74,14 @@ def check(where: Where, form: Output = Form.TEXT) -> None:
 def upgrade(
     where: Where,
     kthena: Annotated[
-        str | None, typer.Option(metavar="VERSION", help=f"The Kthena to come: {', '.join(Kthena)}")
+        str | None, typer.Option(metavar="VERSION", help=f"Kthena version to upgrade to: {', '.join(Kthena)}")
     ] = None,
-    dynamo: Annotated[str | None, typer.Option(metavar="VERSION", help="The Dynamo operator to come")] = None,
+    dynamo: Annotated[
+        str | None, typer.Option(metavar="VERSION", help="Dynamo operator version to upgrade to")
+    ] = None,
     runs: Annotated[
         str | None,
-        typer.Option("--from", metavar="VERSION", help="The Kthena that runs (default: the settings')"),
+        typer.Option("--from", metavar="VERSION", help="Current Kthena version (default: from the settings)"),
     ] = None,
     form: Output = Form.TEXT,
 ) -> None:
@@ -88,7 +90,7 @@ def upgrade(
     Nothing changes. Exit codes: 0 nothing restarts, 1 an error, 2 bad settings, 4 something would, or may.
     """
     if kthena is None and dynamo is None:
-        raise BadSettings("name what is to come: --kthena VERSION or --dynamo VERSION")
+        raise BadSettings("name the target version: --kthena VERSION or --dynamo VERSION")
     with opened(where.settings, where.pipeline) as pipeline, screen.working("Looking at every workload"):
         old, judges = kthena_named(runs) or pipeline.pipeline.kthena or RELEASED, dict[str, Judge]()
         if (new := kthena_named(kthena)) is not None:

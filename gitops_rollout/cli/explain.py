@@ -38,6 +38,6 @@ def _named(word: str, spelled: dict[str, str]) -> str:
     typed = word.strip("[]").lower()
     if typed not in spelled:
         near = get_close_matches(typed, spelled, 1)
-        hint = f"; is it {spelled[near[0]]}?" if near else ": it stands in brackets behind a message"
+        hint = f"; is it {spelled[near[0]]}?" if near else ": look in the brackets after a message"
         raise BadSettings(f"there is no code or state {word}{hint}")
     return spelled[typed]

@@ -36,7 +36,7 @@ def history(
     ] = None,
     form: Output = Form.TEXT,
 ) -> None:
-    """List the recorded revisions of a workload, the newest first, then what happened: when, who, why."""
+    """List the revisions of a workload, newest first, and who did what when."""
     head, happened = _head(aim), _happened(aim) if show is None and diff is None else []
     if show is not None:
         _printed(dict(revision_of(head, show).text), form)
@@ -75,16 +75,16 @@ def render(
         str | None, typer.Option("--revision", help="A recorded revision, see history")
     ] = None,
     ordinal: Annotated[
-        int | None, typer.Option("--ordinal", min=0, help="What this ordinal is re-created as")
+        int | None, typer.Option("--ordinal", min=0, help="Print the spec that would re-create this ordinal")
     ] = None,
     component: Annotated[
-        str | None, typer.Option("--role", help="Whose ordinal, where roles roll on their own")
+        str | None, typer.Option("--role", help="Role of the ordinal, under RoleRollingUpdate")
     ] = None,
     form: Output = Form.TEXT,
 ) -> None:
     """Print a workload as it is published now, or with the pods of a recorded revision.
 
-    Without a revision: every object that serves, as it stands in the branch, ready for kubectl. With one: the
+    Without a revision: every serving object of the output branch, ready for kubectl. With one: the
     whole historical template: scheduler, plugins, entry and worker layout. A role that only history has comes
     with one replica; one that only today's spec has is left out (Kthena #1799).
     """
@@ -125,7 +125,7 @@ def _of_ordinal(kind: Kind, head: Head, ordinal: int, component: str | None) -> 
     state = head.file.state
     reach = kind.reach(state.accepted.controls)
     if holding(kind).objects or not reach:
-        raise BadSettings("no ordinal of it stands for a revision: name a --revision")
+        raise BadSettings("its ordinals do not map to revisions: name a --revision")
     by_role = kind.by_component(state.accepted.controls)
     if by_role and component is None:
         raise BadSettings("its roles roll on their own: name one with --role")
@@ -156,7 +156,7 @@ def _head(aim: Aim) -> Head:
         head = recorded(published, aim.key) if published is not None else None
     if head is None:
         every = f"gitops-rollout status{aim.where.options}"
-        raise Refused(f"nothing of {typed(aim.key)} is published; what there is: {every}")
+        raise Refused(f"{typed(aim.key)} is not published; to list the workloads: {every}")
     return head
 
 
@@ -164,7 +164,7 @@ def _kind(aim: Aim) -> Kind:
     pipeline = aim.where.pipeline
     kinds = {kind.kind: kind for kind in kinds_of(pipeline).values()}
     if aim.key.kind not in kinds:
-        raise BadSettings(f"{aim.key.kind} is of a kind that is not known")
+        raise BadSettings(f"{aim.key.kind} has an unknown kind")
     return kinds[aim.key.kind]
 
 

@@ -51,7 +51,7 @@ _RUNS = f"Which Kthena runs: {', '.join(Kthena)} (default: the newest release, {
 Controller = Annotated[
     str | None, typer.Option("--kthena", metavar="VERSION", help=_RUNS, rich_help_panel=_WHICH)
 ]
-_MAKES = f"Who makes the pods of graphs: {', '.join(Dynamo)} (default: what a graph says of itself)"
+_MAKES = f"How the Dynamo operator runs graphs: {', '.join(Dynamo)} (default: inferred from each graph)"
 Operator = Annotated[
     str | None, typer.Option("--dynamo", metavar="|".join(Dynamo), help=_MAKES, rich_help_panel=_WHICH)
 ]
@@ -83,10 +83,8 @@ def one_of(forms: type[_Form]) -> Callable[[str], _Form]:
     return read
 
 
-Output = Annotated[Form, typer.Option("-o", metavar="text|json", parser=one_of(Form), help="How to print")]
+Output = Annotated[Form, typer.Option("-o", metavar="text|json", parser=one_of(Form), help="Output format")]
 Reason = Annotated[str, typer.Option("--reason", help="The reason; it is recorded in the commit")]
-Together = Annotated[
-    bool, typer.Option("--together", help="Every workload that its group asks about (gateGroup)")
-]
+Together = Annotated[bool, typer.Option("--together", help="Act on every workload of its gateGroup")]
 Workload = Annotated[str, typer.Argument(help="ms/chat, ModelServing/chat")]
 Namespace = Annotated[str | None, typer.Option("-n", "--namespace", help="Its namespace")]

@@ -21,7 +21,7 @@ from gitops_rollout.reconcile.voice import Voice
 from gitops_rollout.rollout.state.draft import Order, Word
 from gitops_rollout.wiring import opened
 
-gate = typer.Typer(help="Open gates: list, approve, decline, ask again.", no_args_is_help=True)
+gate = typer.Typer(help="List, approve, decline or retry gates.", no_args_is_help=True)
 
 
 @gate.command("list")
@@ -45,7 +45,7 @@ def listed(where: Where, form: Output = Form.TEXT) -> None:
     if not asked:
         screen.out.print("No gate is open.")
     if not report.settled:
-        screen.out.print(f"A pass is due, which may ask something else: gitops-rollout once{where.options}")
+        screen.out.print(f"A pass is due and may open other gates: gitops-rollout once{where.options}")
 
 
 @gate.command("approve")
@@ -67,7 +67,7 @@ def approved(
             waits = Voice(Tense.STANDS, where.options)(found).waiting
             raise Refused(f"{name} has no open gate" + (f": it {waits}" if waits else ""))
         if not found.branch:
-            changes = "what it asks changes with the next pass"
+            changes = "the next pass replaces its gate"
             raise Refused(f"{name}: {changes}: gitops-rollout once{where.options}")
         if step is not None and step_typed(step) != gate.step:
             raise Refused(f"{name} asks for step {gate.step}, not for {step}")
@@ -81,7 +81,7 @@ def approved(
 @gate.command("decline")
 @aimed
 def declined(aim: Aim, reason: Reason = "", together: Together = False, form: Output = Form.TEXT) -> None:
-    """Decline the open step: stay here. The same revision is not asked about again until `retry`."""
+    """Decline the open step: stay here. The revision gets no new gate until `retry`."""
     ordered(aim, Order(Word.DECLINE, reason=reason), form, together=together)
 
 
@@ -94,7 +94,5 @@ def retried(aim: Aim, reason: Reason = "", form: Output = Form.TEXT) -> None:
 
 @aimed
 def aborted(aim: Aim, reason: Reason = "", form: Output = Form.TEXT) -> None:
-    """Go back to stable. The revision is not offered again until the source wants another one, or until
-    `gate retry`.
-    """
+    """Roll back to stable. The revision stays rejected until the source changes or you run `gate retry`."""
     ordered(aim, Order(Word.ABORT, reason=reason), form)

@@ -23,7 +23,7 @@ from gitops_rollout.wiring import opened
 
 @somewhere
 def once(where: Where, form: Output = Form.TEXT) -> None:
-    """Do exactly one pass: read both repositories, commit what follows, ask what is due.
+    """Run one pass: read both repositories, commit the changes, open the gates that are due.
 
     Exit codes: 0 fine, 1 an error, 2 bad settings, 3 some input was refused and the rest went on.
     """
@@ -40,7 +40,7 @@ def plan(
         bool, typer.Option("--explain-policy", help="Print every value of each policy and where it came from")
     ] = False,
 ) -> None:
-    """Show what the next pass would write and ask. Nothing is written.
+    """Show the commits and gates of the next pass, without writing anything.
 
     Exit codes: 0 fine, 1 an error, 2 bad settings, 3 some input is refused.
     """

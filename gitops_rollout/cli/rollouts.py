@@ -44,7 +44,7 @@ def show_pass(report: Report, voice: Voice) -> None:
         out.print("Nothing new since the last pass.")
         if report.still_refused:
             again = f"gitops-rollout plan{voice.options}"
-            err.print(f"[red]refused[/] something is refused still; to see it: {escape(again)}")
+            err.print(f"[red]refused[/] some input is still refused; to see it: {escape(again)}")
         _show_applied(report.application)
         return
     told = [one for one in report.workloads if _tells(one, voice(one))]
@@ -129,7 +129,7 @@ def show_workload(report: WorkloadReport, voice: Voice, *, long: bool = False) -
     if status.waiting is not None:
         out.print(f"  [bold]→[/] {escape(str(status.waiting))}")
         if status.waiting.back:
-            out.print(f"  [bold]←[/] to take it back: {escape(status.waiting.back)}")
+            out.print(f"  [bold]←[/] to abort: {escape(status.waiting.back)}")
 
 
 def show_policies(origins: Mapping[WorkloadKey, Iterable[Origin]]) -> None:

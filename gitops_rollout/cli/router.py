@@ -24,7 +24,7 @@ if TYPE_CHECKING:
     from gitops_rollout.router.serve import Terms
 
 router = typer.Typer(
-    help="Routers that follow a policy: run the reference router, or test any router.",
+    help="Run the reference router, or test a router for conformance.",
     no_args_is_help=True,
 )
 
@@ -37,26 +37,28 @@ class RouterOptions:
 
     revision: Annotated[
         str,
-        Option("--revision", help="What the router is of: the label gitops-rollout.io/revision of its pod"),
+        Option("--revision", help="The router's revision: the label gitops-rollout.io/revision of its pod"),
     ]
     requests: Annotated[
-        str, Option("--requests", metavar="HOST:PORT", help="Where requests, probes and metrics are answered")
+        str, Option("--requests", metavar="HOST:PORT", help="Listen address for requests, probes and metrics")
     ] = "0.0.0.0:8000"  # a pod's address is known to nobody before it is there
-    control: Annotated[str, Option("--control", metavar="HOST:PORT", help="Where the management API is")] = (
-        "0.0.0.0:9090"
-    )
+    control: Annotated[
+        str, Option("--control", metavar="HOST:PORT", help="Listen address of the management API")
+    ] = "0.0.0.0:9090"
     token_file: Annotated[
-        Path | None, Option("--token-file", help="Bearer tokens that may use the API, one in each line")
+        Path | None,
+        Option("--token-file", help="File with the bearer tokens that the API accepts, one per line"),
     ] = None
     client_ca: Annotated[
-        Path | None, Option("--client-ca", help="Who signs client certificates that may use it (PEM)")
+        Path | None, Option("--client-ca", help="CA of the client certificates that the API accepts (PEM)")
     ] = None
     client_name: Annotated[
-        list[str] | None, Option("--client-name", help="DNS name or URI in those; may be repeated")
+        list[str] | None,
+        Option("--client-name", help="DNS name or URI that a client certificate must carry; may be repeated"),
     ] = None
-    certificate: Annotated[Path | None, Option("--certificate", help="What the API shows itself (PEM)")] = (
-        None
-    )
+    certificate: Annotated[
+        Path | None, Option("--certificate", help="Server certificate of the API (PEM)")
+    ] = None
     key: Annotated[Path | None, Option("--key", help="Its private key (PEM)")] = None
     worker: Annotated[
         list[str] | None,
@@ -68,21 +70,21 @@ class RouterOptions:
         bool, Option("--disaggregated", help="A request takes a decode and a prefill worker")
     ] = False
     health: Annotated[
-        str, Option("--health", metavar="PATH", help="What workers answer with 200 when they take requests")
+        str, Option("--health", metavar="PATH", help="Readiness path of the workers; 200 means ready")
     ] = "/health"
     linger: Annotated[
-        int, Option("--linger", min=0, help="Seconds in which it still takes requests after SIGTERM")
+        int, Option("--linger", min=0, help="Seconds to keep accepting requests after SIGTERM")
     ] = 5
     log_format: Annotated[
-        Form, Option("--log-format", metavar="text|json", parser=one_of(Form), help="How lines are logged")
+        Form, Option("--log-format", metavar="text|json", parser=one_of(Form), help="Log format")
     ] = Form.TEXT
 
 
 def serve(**told: object) -> None:
-    """Be the reference router: a proxy whose requests stay with workers of one revision.
+    """Run the reference router: a proxy whose requests stay with workers of one revision.
 
-    It answers nobody until its management API is told of its own revision. /livez, /readyz and /metrics are
-    its own; everything else goes to workers. After SIGTERM it ends when the last request has its answer.
+    It serves no request until it gets a router policy that names its revision. It answers /livez, /readyz
+    and /metrics itself, and sends everything else to workers. After SIGTERM it drains, then exits.
     """
     asked = RouterOptions(**told)  # type: ignore[arg-type]
     handler = logging.StreamHandler(sys.stderr)
@@ -112,7 +114,9 @@ def _terms(asked: RouterOptions) -> "Terms":
     from gitops_rollout.router.serve import Terms  # noqa: PLC0415
 
     if asked.token_file is None and not (asked.client_ca and asked.client_name):
-        raise BadSettings("the API is never open: give --token-file, or --client-ca with --client-name")
+        raise BadSettings(
+            "the API needs authentication: give --token-file, or --client-ca with --client-name"
+        )
     if (asked.certificate is None) is not (asked.key is None) or (asked.client_ca and not asked.certificate):
         raise BadSettings("TLS needs --certificate and --key, and so does --client-ca")
     certificates = None

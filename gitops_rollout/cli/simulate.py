@@ -35,10 +35,10 @@ _ACTORS = {
     "service": "green",
 }
 _PLAYS = (
-    f"Which controller plays: of a ModelServing {', '.join(Kthena)}; of a graph {', '.join(Dynamo)} "
-    "[default: the one that the planner takes for it, as --kthena and --dynamo say]"
+    f"Controller to simulate. ModelServing: {', '.join(Kthena)}. Graph: {', '.join(Dynamo)} [default: "
+    "follows --kthena and --dynamo]"
 )
-_FAULTS = "none, some (everyday ones), all, or names with commas between them: " + ", ".join(told())
+_FAULTS = "none, some (everyday ones), all, or a comma-separated list: " + ", ".join(told())
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -46,13 +46,15 @@ class SimulateOptions:
     """What stands on the command line."""
 
     before: Annotated[Path, typer.Argument(metavar="BEFORE", help="The manifest as it is published now")]
-    after: Annotated[Path, typer.Argument(metavar="AFTER", help="What a merge would make of it")]
+    after: Annotated[Path, typer.Argument(metavar="AFTER", help="The manifest after the merge")]
     policy: Annotated[
         list[Path] | None,
         typer.Option("--policy", help="File with its policy, or its route; may be repeated"),
     ] = None
     faults: Annotated[str, typer.Option("--faults", help=_FAULTS)] = "none"
-    seed: Annotated[int, typer.Option("--seed", help="Faults are drawn from it: equal seeds, equal runs")] = 0
+    seed: Annotated[
+        int, typer.Option("--seed", help="Random seed for faults; the same seed gives the same run")
+    ] = 0
     form: Output = Form.TEXT
     svg: Annotated[Path | None, typer.Option("--svg", help="Write a picture of the run there")] = None
     kthena: Controller = None
@@ -62,10 +64,10 @@ class SimulateOptions:
 
 
 def simulate(**told: object) -> None:
-    """Play a rollout to its end in a simulated world, and check every safety invariant after every step.
+    """Simulate a whole rollout, and check every safety invariant after each step.
 
-    The plan, the commits and the gates are the real ones; the cluster, its controller, the gateway, whoever
-    applies the output and the people who merge are simulated. Start with the two manifests alone, add the
+    The plan, the commits and the gates are the real ones; the cluster, its controller, the gateway, Argo CD
+    or Flux, and the people who merge are simulated. Start with the two manifests alone, add the
     policy, then `--faults some` and `--faults all` under several seeds.
 
     A rollout that a partition, a pause, a freeze or its policy holds is fine: it says where it holds.

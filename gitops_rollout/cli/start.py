@@ -21,7 +21,7 @@ from gitops_rollout.service.force import SettingsFile
 from gitops_rollout.service.loop import Service
 
 LogFormat = Annotated[
-    Form, typer.Option("--log-format", metavar="text|json", parser=one_of(Form), help="How lines are logged")
+    Form, typer.Option("--log-format", metavar="text|json", parser=one_of(Form), help="Log format")
 ]
 
 
@@ -32,7 +32,7 @@ def init(
     kthena: Controller = None,
     form: Output = Form.TEXT,
 ) -> None:
-    """Write a settings file from two URLs; everything in it can be changed afterwards."""
+    """Write a settings file from two repository URLs."""
     pipeline: Object = {
         "name": "default",
         "source": {"url": absolute(source), "branch": "main", "paths": ["specs"]},
@@ -47,7 +47,7 @@ def init(
         with config.open("x", encoding="utf-8") as file:
             file.write(emit(settings))
     except FileExistsError:
-        raise BadSettings(f"{config} is there already; it is not overwritten") from None
+        raise BadSettings(f"{config} already exists; edit it, or choose another path") from None
     except OSError as error:
         raise BadSettings(f"{config}: {error.strerror}") from None
     option = "" if config == DEFAULT else f" --config {shlex.quote(str(config))}"
@@ -57,13 +57,13 @@ def init(
     screen.out.print(f"Wrote {config}: it reads specs/ of branch main, and writes rollouts/ on branch main.")
     if runs is None:
         screen.out.print(
-            f"Which Kthena runs? Until `kthena:` in it says so, it is {RELEASED}: no steps, one gate."
+            f"Set `kthena:` in it to your Kthena version. The default, {RELEASED}, rolls out in one step."
         )
     screen.out.print(f"Next: gitops-rollout plan{option}, then gitops-rollout once{option}")
 
 
 def run(config: Config = None, log_format: LogFormat = Form.TEXT) -> None:
-    """Poll all pipelines until SIGTERM: with jitter, one pass at a time for each output.
+    """Poll all pipelines until SIGTERM. Each output gets one pass at a time.
 
     The settings are read again when their file changes, and at SIGHUP.
     """

@@ -29,7 +29,7 @@ from gitops_rollout.wiring import opened
 _SECONDS = 2.0
 """Between two looks; as long as nothing has moved each costs one question to each repository."""
 Only = Annotated[str | None, typer.Argument(help="Only this workload: ms/chat")]
-Watch = Annotated[bool, typer.Option("--watch", "-w", help="Show it again whenever something moves")]
+Watch = Annotated[bool, typer.Option("--watch", "-w", help="Refresh whenever the state changes")]
 
 
 @somewhere
@@ -40,9 +40,9 @@ def status(
     watch: Watch = False,
     form: Output = Form.TEXT,
 ) -> None:
-    """Show where every rollout stands, what it waits for, and who can move it.
+    """Show the state of every rollout, what it waits for, and who can move it.
 
-    Exit codes: 0 whatever is found, 1 an error, 2 bad settings.
+    Exit codes: 0 in any state, 1 an error, 2 bad settings.
     """
     aim = Aim(where, workload_key(workload, namespace, where.pipeline)) if workload is not None else None
     if not watch:
@@ -125,7 +125,7 @@ _STUCK = frozenset({"Declined", "Aborted", "Failed", "Refused", "Blocked"})
 """Where nothing goes on before a person does something."""
 Goal = Annotated[
     Awaited,
-    typer.Option("--for", metavar="|".join(Awaited), parser=one_of(Awaited), help="What is waited for"),
+    typer.Option("--for", metavar="|".join(Awaited), parser=one_of(Awaited), help="The state to wait for"),
 ]
 Timeout = Annotated[str, typer.Option("--timeout", help="Give up after so long, such as 30m")]
 
@@ -134,8 +134,8 @@ Timeout = Annotated[str, typer.Option("--timeout", help="Give up after so long, 
 def wait(aim: Aim, goal: Goal = Awaited.STABLE, timeout: Timeout = "1h") -> None:
     """Wait until a rollout is stable, has an open gate, or is rolled back: for scripts and pipelines.
 
-    It ends early where only a person can go on: what is declined, aborted or refused never gets stable.
-    Exit codes: 0 it has come, 1 it has not, 2 bad settings.
+    It ends early if a person must act: a declined, aborted or refused revision never becomes stable.
+    Exit codes: 0 reached, 1 not reached, 2 bad settings.
     """
     speak, waits, said = Voice(Tense.STANDS, aim.where.options), "", ""
     for report in reports(aim.where, time.monotonic() + _seconds(timeout)):
@@ -149,7 +149,7 @@ def wait(aim: Aim, goal: Goal = Awaited.STABLE, timeout: Timeout = "1h") -> None
             raise typer.Exit(Exit.FINE)
         if status.reason in _STUCK:
             break
-    screen.err.print(f"[red]not {goal}[/]: it {escape(waits) or 'does not come to it'}")
+    screen.err.print(f"[red]not {goal}[/]: it {escape(waits) or 'cannot get there by itself'}")
     raise typer.Exit(Exit.FAILED)
 
 

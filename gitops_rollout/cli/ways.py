@@ -28,9 +28,9 @@ def rollback(
     reason: Reason = "",
     form: Output = Form.TEXT,
 ) -> None:
-    """Go back to an earlier revision, and stay until `resume`, or until the source wants another one.
+    """Roll back to an earlier revision. It stays until the source changes or you run `resume`.
 
-    A revision that was stable waits for no freeze, window, soak or step: one gate lets it in within the
+    A former stable revision waits for no freeze, window, soak or step. It takes one gate within the
     policy's rollbackWindow, and two beyond it.
     """
     ordered(aim, Order(Word.ROLLBACK, revision=to, reason=reason), form)
@@ -38,7 +38,7 @@ def rollback(
 
 @aimed
 def resume(aim: Aim, reason: Reason = "", form: Output = Form.TEXT) -> None:
-    """End a rollback that is held: the source is followed again."""
+    """End a held rollback and follow the source again."""
     ordered(aim, Order(Word.RESUME, reason=reason), form)
 
 
@@ -49,7 +49,7 @@ class Promotion:
     to: Annotated[str, typer.Option("--to", parser=step_typed, help="The step to go to at once")]
     skip_soak: Annotated[bool, typer.Option("--skip-soak", help="Do not wait for the running soak")] = False
     override: Annotated[
-        bool, typer.Option("--override", help="Go up in spite of a freeze or a closed window")
+        bool, typer.Option("--override", help="Promote despite a freeze or a closed window")
     ] = False
     reason: Annotated[str, typer.Option("--reason", help="Why; needed with --skip-soak and --override")] = ""
     form: Output = Form.TEXT
@@ -58,9 +58,9 @@ class Promotion:
 @aimed
 @taking(Promotion)
 def promote(aim: Aim, asked: Promotion) -> None:
-    """Approve all steps up to one of them, as merging their gates would.
+    """Approve all steps up to the one you name, without their gates.
 
-    Freezes and windows hold it, as they hold gates; what brings back a former stable is held by none.
+    Freezes and closed windows block it, unless it brings back a former stable revision.
     """
     order = Order(
         Word.PROMOTE,
@@ -82,17 +82,17 @@ def import_history(
     undo: Annotated[bool, typer.Option("--undo", help="Forget what was imported")] = False,
     form: Output = Form.TEXT,
 ) -> None:
-    """Keep ControllerRevisions of an older Kthena as baselines. Nothing that runs is touched.
+    """Import ControllerRevisions of an older Kthena as baselines. No pod restarts.
 
     Without files they are read from the cluster that the pipeline names.
 
     A baseline holds the historical roles with the scheduler and the plugins of today's spec; it is
-    pinned, and never rebuilt. Files may hold anything else beside: it is passed over. Where the
-    ModelServing itself is among it, its UID has to be that of the owner of what is imported.
+    pinned, and never rebuilt. Other objects in the files are skipped. If the files hold the ModelServing
+    itself, its UID must match the owner of the ControllerRevisions.
     """
     asks = not files and not undo and aim.where.pipeline.cluster is not None
     if bool(files) is undo and not asks:
-        raise BadSettings("name files to import, or --undo to let go what was imported")
+        raise BadSettings("name files to import, or use --undo to unpin the imported baselines")
     values = tuple(value for file in files or () for value in _objects(file))
     values = tuple(_in_cluster(aim)) if asks else values
     ordered(aim, Order(Word.IMPORT, legacy=values, undo=undo), form)

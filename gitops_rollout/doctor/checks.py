@@ -20,10 +20,10 @@ from gitops_rollout.wiring import Opened
 
 _YES = Finding(Answer.YES)
 _PROTECTED = (
-    "its protection refuses our commits, so that nothing could be published or taken back: let our account "
-    "push there (docs/forges)"
+    "its protection refuses our commits, which blocks rollouts and rollbacks: let our account push there "
+    "(docs/forges)"
 )
-_HIDDEN = "a rule protects it, and whether that lets our account pass is told to administrators alone"
+_HIDDEN = "a rule protects it; only administrators can see whether our account may push"
 
 Question = Callable[[], Finding]
 
@@ -95,7 +95,7 @@ def _gates(pipeline: Opened) -> Finding:
     output, branch = pipeline.output, pipeline.pipeline.output.branch
     refs = output.refs(f"refs/heads/{branch}")
     if not refs:
-        return Finding(Answer.YES, f"branch {branch} is made by the first pass")
+        return Finding(Answer.YES, f"the first pass creates branch {branch}")
     output.fetch(refs)
     (head,), ref = refs.values(), f"{PREFIX}/doctor/{secrets.token_hex(4)}"
     output.push([RefUpdate(ref, None, head)])
@@ -108,11 +108,11 @@ def _forge(pipeline: Opened, terms: ForgeSettings) -> Finding:
         forge.latest()
         may = forge.may_publish()
     if may is None:
-        return Finding(Answer.UNKNOWN, f"pull requests can be read; of the output branch: {_HIDDEN}")
+        return Finding(Answer.UNKNOWN, f"pull requests are readable; output branch: {_HIDDEN}")
     return _YES if may else Finding(Answer.NO, f"the output branch: {_PROTECTED}")
 
 
 def _metrics(metrics: Metrics) -> Finding:
     if metrics.at("vector(1)", [datetime.now(UTC)]):
         return _YES
-    return Finding(Answer.NO, "it answers, and not even with a number that stands in the question")
+    return Finding(Answer.NO, "it responds, but gives a wrong result for a constant query")

@@ -100,14 +100,14 @@ def controllers(look: Look, kinds: Iterable[Kind], pipeline: Pipeline, fleet: Fl
 def _version(possible: Sequence[str], planned: str) -> Finding:
     if planned in possible:
         return Finding(Answer.YES, f"its CRD fits Kthena {planned}")
-    said = f"its CRD is that of Kthena {possible[0]}, not {planned}: write `kthena: {possible[0]}`"
+    said = f"its CRD belongs to Kthena {possible[0]}, not {planned}: write `kthena: {possible[0]}`"
     return Finding(Answer.NO, said)
 
 
 def _works(look: Look, published: Sequence[Object]) -> Finding:
     if any(isinstance(one, dict) and one.get("status") for one in map(look.live, published)):
-        return Finding(Answer.YES, "it has written a status; its CRD tells no version")
-    return Finding(Answer.UNKNOWN, "no workload has a status yet, and its CRD tells no version")
+        return Finding(Answer.YES, "it has written a status; its CRD shows no version")
+    return Finding(Answer.UNKNOWN, "no workload has a status yet, and its CRD shows no version")
 
 
 def gateways(look: Look, fleet: Fleet) -> Checks:
@@ -127,7 +127,7 @@ def _gateway(controller: str | Unseen, users: Iterable[tuple[WorkloadKey, Policy
     name = DOMAINS.get(controller.partition("/")[0])
     if name is None:
         return Finding(
-            Answer.UNKNOWN, f"there is no profile of {clean(controller)}: what policies say counts"
+            Answer.UNKNOWN, f"there is no profile for {clean(controller)}: the settings of each policy apply"
         )
     profile, faults = PROFILES[name], []
     for key, policy, gateway in users:

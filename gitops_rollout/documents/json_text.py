@@ -112,7 +112,7 @@ def _pairs(pairs: list[tuple[str, Json]]) -> Object:
     result: Object = {}
     for key, value in pairs:
         if key in result:
-            raise _Duplicate(f"key `{key[:60]}` stands twice in one object; keep one")
+            raise _Duplicate(f"key `{key[:60]}` appears twice in one object; keep one")
         result[key] = value
     return result
 
@@ -120,9 +120,9 @@ def _pairs(pairs: list[tuple[str, Json]]) -> Object:
 def _number(word: str) -> Json:
     value = scalars.plain(word)
     if isinstance(value, str):  # YAML takes for text what no number can hold; in JSON it is a number
-        raise scalars.NotJson(f"{word} is no number that JSON can carry; write a finite one")
+        raise scalars.NotJson(f"{word} is not a JSON number; write a finite one")
     return value
 
 
 def _constant(word: str) -> Json:
-    raise scalars.NotJson(f"{word} is no number that JSON can carry; write a finite one")
+    raise scalars.NotJson(f"{word} is not a JSON number; write a finite one")

@@ -225,7 +225,7 @@ class _Reading:
         )
         lines = f"lines {first.start_mark.line + 1} and {second.start_mark.line + 1}"
         return Unreadable(
-            self.document, "DUPLICATE_KEY", f"key `{key[:60]}` stands twice, on {lines}; keep one"
+            self.document, "DUPLICATE_KEY", f"key `{key[:60]}` appears twice, on {lines}; keep one"
         )
 
     def _bad_tag(self, node: yaml.Node) -> Unreadable:

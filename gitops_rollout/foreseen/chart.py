@@ -24,7 +24,7 @@ def chart(timeline: Timeline, since: int) -> str:
     lines = [
         _COLOURS,
         "xychart-beta",
-        '    title "Replicas that answer: the old ones go, the new ones come"',
+        '    title "Serving replicas of stable and candidate"',
         f'    x-axis "what happens, in order" 1 --> {len(points)}',
         f'    y-axis "replicas" 0 --> {max(1, *old, *new)}',
         f"    line {list(old)}",

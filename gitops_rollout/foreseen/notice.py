@@ -24,10 +24,10 @@ _DOES = {
     Verdict.CONTROL_ONLY: "nothing restarts",
     Verdict.SCALE_ONLY: "scales at once",
     Verdict.RESTART: "restarts, gate by gate",
-    Verdict.TOPOLOGY: "is made anew, gate by gate",
+    Verdict.TOPOLOGY: "is re-created, gate by gate",
     Verdict.NEW: "starts at once",
-    Verdict.DELETED: "goes, after its gates",
-    Verdict.REJECT: "is refused: what was accepted last stays",
+    Verdict.DELETED: "is deleted, after its gates",
+    Verdict.REJECT: "is refused: the last accepted spec stays",
     Verdict.BLOCK: "is blocked",
 }
 
@@ -74,7 +74,7 @@ class Foreseen:
     def headline(self) -> str:
         """Say the most important thing in a few words."""
         if self.conflicts:
-            return "conflicts with the branch: nothing can be told yet"
+            return "conflicts with the branch, so it has no preview yet"
         count = len(self.refused)
         brings = f", and brings {count} problem{'s' * (count != 1)}" if count else ""
         pods, gpus = _sum(one.impact for one in self.compared if one.impact.restarts)
@@ -117,13 +117,13 @@ def _table(told: Sequence[Compared]) -> Iterator[str]:
 
 def _refused(problems: Sequence[Refused]) -> Iterator[str]:
     if problems:
-        yield from ("", "Refused (what was accepted last stays in force):", "")
+        yield from ("", "Refused (the last accepted spec stays in force):", "")
         yield from map(_problem, problems[:_MANY])
 
 
 def _outcomes(outcomes: Mapping[WorkloadKey, Going]) -> Iterator[str]:
     if outcomes:
-        yield from ("", "How it would go, simulated:", "")
+        yield from ("", "Simulated rollout:", "")
         yield from (f"- {quoted(typed(key))}: {going.words}" for key, going in outcomes.items())
     for key, going in outcomes.items():
         if going.drawn:
@@ -177,4 +177,4 @@ def _sum(impacts: Iterator[Impact]) -> tuple[int, int]:
 def _short(text: str) -> str:
     if len(text) <= MOST:
         return text
-    return f"{text[:MOST].rpartition(chr(10))[0]}\n\n… there is more: `gitops-rollout diff` tells all of it."
+    return f"{text[:MOST].rpartition(chr(10))[0]}\n\n… there is more: `gitops-rollout diff` shows all of it."

@@ -39,7 +39,7 @@ def _summary(run: Played, changed: int) -> str:
     answer = [(row.tick, sum(one.ready for one in row.replicas.values())) for row in run.timeline.samples]
     before = [ready for tick, ready in answer if tick <= changed][-1:]
     least = min((ready for tick, ready in answer if tick > changed), default=0)
-    served = f"; never fewer than {least} of {before[0]} replicas answer" if before and before[0] else ""
+    served = f"; at least {least} of {before[0]} replicas always serve" if before and before[0] else ""
     holds = f"; it then holds at {run.holds}" if run.holds else ""
-    end = holds if run.fine else "; it does not come to its end"
+    end = holds if run.fine else "; it does not finish"
     return f"{len(gates)} merge{'s' * (len(gates) != 1)}{names}{served}{end}"

@@ -170,13 +170,13 @@ def _unseen(kind: Kind, key: WorkloadKey, before: Side, after: Side) -> Iterator
     _, new = _as_left(kind, key, before, after)
     counts = kind.written_counts(new.controls)
     if was is not now and now is ReplicasFrom.CLUSTER and counts:
-        message = f"the cluster is to own the replicas; {owners.asked_about(counts)}"
+        message = f"the cluster will own the replicas; {owners.asked_about(counts)}"
         yield Problem(new.file, new.document, "replicas", "REPLICAS_UNSEEN", message)
 
 
 def _elsewhere(problem: Problem) -> Problem:
     """Say of a policy that is nowhere here what to do when it stands somewhere else."""
-    return replace(problem, message=f"{problem.message}. If it stands elsewhere, name that place, too")
+    return replace(problem, message=f"{problem.message}. If it is in another folder, name that folder, too")
 
 
 def _terms(key: WorkloadKey, before: Side, after: Side) -> Iterator[Change]:
@@ -219,9 +219,9 @@ def _looks_moved(kind: Kind, new: Spec, before: Side, after: Side) -> Iterator[P
         gone = key.kind == new.key.kind and not after.may_hold(key)
         if gone and kind.canonical(before.source.specs[key].text) == form:
             message = (
-                f"{typed(key)} is gone and this is its equal: all of it starts beside the old one, and the "
-                f'old one waits for two gates. If it moved, write {MOVED_FROM}: "{typed(key)}" into its '
-                "annotations: the old one then goes when the new one answers"
+                f"{typed(key)} is gone, and this workload is identical. All its pods start, while the old "
+                f"one waits for two gates. If you moved it, add the annotation {MOVED_FROM}: "
+                f'"{typed(key)}". The old one is then deleted once the new one serves'
             )
             yield Problem(new.file, new.document, "metadata", "LOOKS_MOVED", message)
 

@@ -64,7 +64,7 @@ def _once(filters: list[Json]) -> Iterator[Problem]:
     """Most types stand once in a list."""
     kinds = ((index, text(mapping(found).get("type"))) for index, found in enumerate(filters))
     for index, first in repeated((i, kind) for i, kind in kinds if kind in _ONCE):
-        message = f"a filter of this type already stands at [{first}]; put both into one"
+        message = f"a filter of this type already appears at [{first}]; put both into one"
         yield problem(f"[{index}].type", "DUPLICATE", message)
 
 
@@ -73,7 +73,7 @@ def _redirect_or_rewrite(filters: list[Json]) -> Iterator[Problem]:
     kinds = [text(mapping(found).get("type")) for found in filters]
     if "RequestRedirect" in kinds and "URLRewrite" in kinds:
         path = f"[{kinds.index('URLRewrite')}].type"
-        yield problem(path, "CONFLICT", "URLRewrite cannot stand beside RequestRedirect; remove one")
+        yield problem(path, "CONFLICT", "URLRewrite cannot be combined with RequestRedirect; remove one")
 
 
 def _path_by_type(path: Object) -> Iterator[Problem]:

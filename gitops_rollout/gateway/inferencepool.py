@@ -32,7 +32,7 @@ def pool_problems(value: Object) -> tuple[Problem, ...]:
 def _repeated_ports(ports: list[Json]) -> Iterator[Problem]:
     numbers = ((index, mapping(port).get("number")) for index, port in enumerate(ports))
     for index, first in repeated((i, number) for i, number in numbers if whole(number)):
-        yield problem(f"[{index}].number", "DUPLICATE", f"this port already stands at [{first}]; remove one")
+        yield problem(f"[{index}].number", "DUPLICATE", f"this port already appears at [{first}]; remove one")
 
 
 def _picker_port(ref: Object) -> Iterator[Problem]:

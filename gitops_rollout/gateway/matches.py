@@ -44,7 +44,9 @@ def repeated_headers(items: list[Json]) -> Iterator[Problem]:
     """A header stands once. The API server compares names letter by letter, gateways without case."""
     names = ((index, mapping(item).get("name")) for index, item in enumerate(items))
     for index, first in repeated((i, name.lower()) for i, name in names if isinstance(name, str)):
-        message = f"this header already stands at [{first}], case apart, and only that one counts; remove one"
+        message = (
+            f"this header already appears at [{first}], ignoring case, and only that one counts; remove one"
+        )
         yield problem(f"[{index}].name", "DUPLICATE", message)
 
 
@@ -52,7 +54,7 @@ def _repeated_parameters(items: list[Json]) -> Iterator[Problem]:
     names = ((index, mapping(item).get("name")) for index, item in enumerate(items))
     for index, first in repeated((i, name) for i, name in names if isinstance(name, str)):
         yield problem(
-            f"[{index}].name", "DUPLICATE", f"this parameter already stands at [{first}]; remove one"
+            f"[{index}].name", "DUPLICATE", f"this parameter already appears at [{first}]; remove one"
         )
 
 

@@ -29,7 +29,9 @@ def sound_problems(value: Object) -> tuple[Problem, ...]:
 def _unsound(value: Object) -> Iterator[Problem]:
     rules = at(value, "spec", "rules")
     if rules is None:
-        yield problem("spec.rules", "REQUIRED", "without rules nothing answers; write one with backendRefs")
+        yield problem(
+            "spec.rules", "REQUIRED", "a route without rules serves nothing; write one with backendRefs"
+        )
     for index, rule in enumerate(sequence(rules)):
         for found in (*_weights(mapping(rule)), *_pools(mapping(rule))):
             yield found.under(f"spec.rules[{index}]")

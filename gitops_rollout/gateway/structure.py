@@ -65,7 +65,7 @@ def repeated(keys: Iterable[tuple[int, Hashable]]) -> Iterator[tuple[int, int]]:
 def repeated_texts(items: list[Json]) -> Iterator[Problem]:
     """A list of type set holds no text twice."""
     for index, first in repeated((i, item) for i, item in enumerate(items) if isinstance(item, str)):
-        yield problem(f"[{index}]", "DUPLICATE", f"it already stands at [{first}]; remove one")
+        yield problem(f"[{index}]", "DUPLICATE", f"it already appears at [{first}]; remove one")
 
 
 def _mistyped(value: Json, wanted: str, advice: str = "") -> Problem:
@@ -238,4 +238,4 @@ class Fields:
     def _unknown(self, name: str) -> str:
         near = get_close_matches(name[:_SHOWN], self.fields, n=1)
         meant = f"did you mean {near[0]}?" if near else "remove it"
-        return f"no field of the standard channel: the API server drops it in silence; {meant}"
+        return f"not a field of the standard channel: the API server drops it silently; {meant}"

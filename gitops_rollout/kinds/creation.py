@@ -58,7 +58,7 @@ def refused_when_made(pod: Pod) -> Iterator[Problem]:
     yield from _places(pod)
     yield from _volumes(pod)
     if pod.spec.get("ephemeralContainers") not in (None, []):
-        message = "a pod is never made with ephemeral containers; remove them"
+        message = "a pod template cannot have ephemeral containers; remove them"
         yield problem(f"{pod.path}.ephemeralContainers", "STRATEGY", message)
     claims = frozenset(text(at(claim, "name")) for claim in sequence(pod.spec.get("resourceClaims")))
     for path, container in pod.containers:
@@ -163,7 +163,7 @@ def _single(path: str, sources: Object) -> Iterator[Problem]:
     named = sorted(key for key, part in sources.items() if part is not None)
     if len(named) != 1:
         found = " and ".join(named) or "nothing"
-        yield problem(path, "STRATEGY", f"it says {found}, and must say exactly one source")
+        yield problem(path, "STRATEGY", f"it has {found}, but needs exactly one source")
 
 
 def _probes(path: str, container: Object, *, whole: bool) -> Iterator[Problem]:
@@ -175,7 +175,7 @@ def _probes(path: str, container: Object, *, whole: bool) -> Iterator[Problem]:
         actions = [action for action in _ACTIONS if isinstance(probe.get(action), dict)]
         if len(actions) > 1 or (whole and not actions):
             found = " and ".join(actions) or "nothing"
-            message = f"it asks {found}; write exactly one of {', '.join(_ACTIONS)}"
+            message = f"it has {found}; write exactly one of {', '.join(_ACTIONS)}"
             yield problem(f"{path}.{field}", "STRATEGY", message)
         yield from _times(f"{path}.{field}", probe, _TIMES)
         if field != "readinessProbe" and probe.get("successThreshold") not in (None, 0, 1):

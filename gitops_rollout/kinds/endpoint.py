@@ -28,4 +28,6 @@ class Endpoint:
         if label in self.telling or not label.startswith(self.prefix):
             return ""
         known = " and ".join(sorted(self.telling))
-        return f"{label} is the controller's and alike in every revision; of its labels only {known} tell"
+        return (
+            f"the controller sets {label} to the same value in every revision; only its labels {known} differ"
+        )

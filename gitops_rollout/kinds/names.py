@@ -27,7 +27,7 @@ def bad_dns_1035(name: str) -> str:
         return ""
     rule = 'use lower-case letters, digits and "-", with a letter first'
     strange = foreign(name)
-    return f'"{name}" is no DNS-1035 label: {strange + "; " if strange else ""}{rule}'
+    return f'"{name}" is not a DNS-1035 label: {strange + "; " if strange else ""}{rule}'
 
 
 def bad_dns_1123(name: str) -> str:
@@ -36,7 +36,7 @@ def bad_dns_1123(name: str) -> str:
         return ""
     strange = foreign(name)
     rule = f'use at most {LABEL_LENGTH} lower-case letters, digits and "-"'
-    return f'"{name}" is no DNS-1123 label: {strange + "; " if strange else ""}{rule}'
+    return f'"{name}" is not a DNS-1123 label: {strange + "; " if strange else ""}{rule}'
 
 
 def bad_label(key: str, value: Json) -> str:

@@ -152,7 +152,7 @@ def repeated_env(found: Iterable[tuple[str, Object]], field: str = "env") -> Ite
             name = text(mapping(entry).get("name"))
             if name in first:
                 places = f"{field}[{first[name]}] and {field}[{index}]"
-                message = f'"{name}" stands at {places}; the last one counts'
+                message = f'"{name}" appears at {places}; the last one wins'
                 yield problem(f"{path}.{field}[{index}]", "DUPLICATE_ENV", message)
             first.setdefault(name, index)
 

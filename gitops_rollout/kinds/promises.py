@@ -22,7 +22,7 @@ class Promises:
     object and of the component. None: its status tells."""
     lost: str = "until it is re-created"
     """Until when what runs the candidate stays with it below a partition that rises."""
-    unparked: str = "only groups of a ModelServing are parked: a partition is of their ordinals; leave it out"
+    unparked: str = "parking applies only to the groups of a ModelServing; leave it out"
     """Why no partition may hold everything at rest; empty: it restarts nothing."""
 
 

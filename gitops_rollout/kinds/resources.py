@@ -42,9 +42,9 @@ def _amount(path: str, name: str, amount: int) -> Iterator[Problem]:
     if amount < 0:
         yield problem(path, "RESOURCES", "the amount is negative")
     if _is_device(name) and amount % _UNIT:
-        yield problem(path, "RESOURCES", f"{name} comes in whole numbers; there is no part of one")
+        yield problem(path, "RESOURCES", f"{name} must be a whole number")
     if "/" not in name and name not in _STANDARD and not name.startswith(_PAGES):
-        message = f'"{name}" is no resource of a container; devices have a domain, as in nvidia.com/gpu'
+        message = f'"{name}" is not a container resource; devices have a domain, as in nvidia.com/gpu'
         yield problem(path, "RESOURCES", message)
 
 
@@ -57,7 +57,7 @@ def _within(path: str, name: str, asked: int, limit: int | None) -> Iterator[Pro
     elif asked > limit:
         yield problem(place, "RESOURCES", f"more {name} is requested than its limit allows")
     elif asked < limit and _is_fixed(name):
-        yield problem(place, "RESOURCES", f"request and limit of {name} must be one amount")
+        yield problem(place, "RESOURCES", f"request and limit of {name} must be equal")
 
 
 def _is_device(name: str) -> bool:

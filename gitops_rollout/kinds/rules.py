@@ -81,10 +81,8 @@ class Rules(Generic[_Document]):
 
 def _unknown(path: str) -> str:
     if path.split(".", maxsplit=1)[0].split("[", maxsplit=1)[0] in ("spec", "metadata"):
-        return "not a field that we know: server-side apply refuses what a CRD does not name; check it"
-    return (
-        "not a field that we know: it is not published and makes no revision; take it out, or mend its name"
-    )
+        return "unknown field: server-side apply refuses it unless your CRD has it; check it"
+    return "unknown field: it is not published and makes no revision; remove it, or fix its name"
 
 
 def untold(found: Iterable[Problem], told: Iterable[Problem]) -> list[Problem]:

@@ -84,7 +84,7 @@ def _lacking(
     for parent in attached:
         controller = controllers.get(parent.place, "") if parent.is_gateway else ""
         if isinstance(controller, Unseen):
-            yield Finding(Answer.UNKNOWN, f"which controller {parent} has is not known: {controller.why}")
+            yield Finding(Answer.UNKNOWN, f"the controller of {parent} is unknown: {controller.why}")
             continue
         yield from _refused(route, "HTTPRoute", parent, controller)
     for name, pool in sorted(pools.items()):
@@ -108,7 +108,7 @@ def _refused(value: Object, kind: str, parent: Parent, controller: str) -> Itera
         and controller in ("", text(one.get("controllerName")))
     ]
     if not found:
-        yield Finding(Answer.NO, f"{parent} has not said anything of {kind} {name} yet", look=look)
+        yield Finding(Answer.NO, f"{parent} has reported no status for {kind} {name} yet", look=look)
         return
     generation = at(value, "metadata", "generation")
     lacks = [next(_conditions(one, generation), None) for one in found]
@@ -132,7 +132,7 @@ def _conditions(status: Object, generation: Json) -> Iterator[tuple[str, str]]:
             reason = f" ({text(one.get('reason'))})" if one.get("reason") else ""
             yield f"{name} is {text(one.get('status')) or 'not said'}{reason}", since
         elif one.get("observedGeneration") != generation:
-            yield f"{name} is of an older state of it", ""
+            yield f"{name} refers to an older generation", ""
     partly = found.get("PartiallyInvalid", {})
     if partly.get("status") == "True":
         yield (

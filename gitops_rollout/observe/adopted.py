@@ -16,17 +16,23 @@ def running(kind: Kind, live: Live, desired: Desired, kept: Listed = ()) -> Runn
     ControllerRevisions that its controller has of it: what can be read of them can be gone back to.
     """
     if isinstance(live, Unseen):
-        return _held(f"whether it runs already is not known: {live.why}")
+        return _held(f"cannot check whether it already runs: {live.why}")
     if live is None:
         return Running()
     spec, moves = kind.observed.read(live), kind.observed.unsettled(live)
     ours = text(at(live, "metadata", "annotations", f"{OURS}/seq"))
     scaler = _scaler(live) if spec is not None and _scaled(kind, spec, desired) else ""
     rows = (
-        (at(live, "metadata", "deletionTimestamp") is not None, "what runs under its name is being deleted"),
+        (
+            at(live, "metadata", "deletionTimestamp") is not None,
+            "the live object of this name is being deleted",
+        ),
         (bool(ours), _LOST.format(ours)),
-        (bool(moves), f"what runs is not one revision: {moves}. It is taken over when that has ended"),
-        (spec is None, "what runs under its name cannot be read as a spec"),
+        (
+            bool(moves),
+            f"the live object runs more than one revision: {moves}. Adoption waits until that ends",
+        ),
+        (spec is None, "the live object of this name is not a readable spec"),
         (bool(scaler), _SCALED.format(scaler)),
     )
     why = next((said for holds, said in rows if holds), "")
@@ -40,10 +46,10 @@ def running(kind: Kind, live: Live, desired: Desired, kept: Listed = ()) -> Runn
 
 
 _LOST = (
-    "what runs was published from an output branch (change {}) whose record is not here: put its folder back "
-    "from the history of that branch, or take the annotations gitops-rollout.io/… off the live object"
+    "the live object came from an output branch (change {}), but its record is missing. Restore its folder "
+    "from that branch's history, or remove the annotations gitops-rollout.io/… from the live object"
 )
-_SCALED = "{} scales it: write replicasFrom: Cluster into its policy, or take the autoscaler away"
+_SCALED = "{} scales it: write replicasFrom: Cluster into its policy, or remove the autoscaler"
 
 
 def _scaled(kind: Kind, spec: Spec, desired: Desired) -> bool:

@@ -55,7 +55,7 @@ def not_removed(left: Listed) -> Iterator[Applied]:
         yield unknown(left.why)
         return
     for one in left:
-        said = f"{_called(one)} is published no more, and whoever applies the branch has not removed it yet"
+        said = f"{_called(one)} has left the output, but no sync has pruned it yet"
         yield _no("NotRemoved", said)
 
 
@@ -80,9 +80,7 @@ def _by_number(name: str, published: Object, live: Object) -> Applied | None:
     if has > wanted:
         return _no("Ahead", f"the cluster holds change {has} of {name}, and the branch change {wanted}")
     said = f"the cluster holds change {has} of {name}, and change {wanted} is published"
-    return _no(
-        "WaitingForSync", f"{said}: Argo CD, Flux or whoever applies the branch has not applied it yet"
-    )
+    return _no("WaitingForSync", f"{said}: Argo CD or Flux has not synced it yet")
 
 
 def _by_fields(name: str, published: Object, live: Object) -> Applied | None:
@@ -100,7 +98,7 @@ def _taken_up(name: str, live: Object) -> Applied:
     """Ask the controller's word for the spec that is there, where it gives one."""
     seen, wanted = at(live, "status", "observedGeneration"), at(live, "metadata", "generation")
     if isinstance(seen, int) and isinstance(wanted, int) and seen < wanted:
-        return _no("NotTakenUp", f"the controller of {name} has not taken up its newest spec")
+        return _no("NotTakenUp", f"the controller of {name} has not observed its newest spec")
     return HELD
 
 

@@ -38,7 +38,7 @@ def judged(check: Check, soaking: Soaking, answer: Sequence[Series]) -> Finding:
     missing = len(answer) * len(moments) - len(numbers)
     if missing:
         return Finding(
-            Answer.UNKNOWN, f"{missing} of {missing + len(numbers)} answers are missing or no number"
+            Answer.UNKNOWN, f"{missing} of {missing + len(numbers)} samples are missing or not a number"
         )
     return Finding(Answer.YES, said)
 

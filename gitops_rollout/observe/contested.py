@@ -24,7 +24,7 @@ def uncontested(terms: Gateway, namespace: str, routes: Listed) -> Finding:
     for request in _requests(terms):
         if answering([*replaced, *others], request) != answering(replaced, request):
             theirs = next(one for one in others if answering([one], request) is not None)
-            said = f"HTTPRoute {'/'.join(_named(theirs))} answers {request.host}{request.path} today"
+            said = f"HTTPRoute {'/'.join(_named(theirs))} serves {request.host}{request.path} today"
             return Finding(Answer.NO, said)
     return Finding(Answer.YES)
 

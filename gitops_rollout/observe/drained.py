@@ -22,7 +22,7 @@ def drained(route: Live, changed: str, wait: timedelta, now: datetime) -> Findin
     since = max([changed, *wrote])
     ends = parsed(since) + wait
     if now >= ends:
-        said = "requests are not counted; those that were sent before had time to end"
+        said = "in-flight requests are not counted; the drain time has passed"
         return Finding(Answer.YES, said, since)
-    said = f"requests are not counted; those that were sent before may take until {instant(ends)}"
+    said = f"in-flight requests are not counted; the drain lasts until {instant(ends)}"
     return Finding(Answer.NO, said, since)

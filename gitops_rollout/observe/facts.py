@@ -130,9 +130,7 @@ class Facts:
             return Finding(Answer.UNKNOWN, definition.why if isinstance(definition, Unseen) else "")
         if self.kind.observed.keeps_partitions(definition or {}, live or {}):
             return Finding(Answer.YES)
-        return Finding(
-            Answer.NO, "its CRD, or the status of the object, does not know what holds a candidate back"
-        )
+        return Finding(Answer.NO, "its CRD or its status does not support per-component partitions")
 
     def _accepted(self) -> Finding:
         route = next((one for one in self.seen.published if one[0].get("kind") == ROUTE), None)
@@ -209,7 +207,7 @@ class Facts:
             name = text(at(published, "metadata", "name"))
             if name in self.state.orphans:
                 continue
-            pods = self.seen.pods.get(name, Unseen(f"nobody looked for the pods of {name}"))
+            pods = self.seen.pods.get(name, Unseen(f"the pods of {name} were not listed"))
             if isinstance(live, Unseen):
                 return live
             if isinstance(pods, Unseen):

@@ -37,7 +37,7 @@ def ended(answer: Sequence[Series], replicas: int, since: datetime) -> Finding:
     pods = {series.labels.get("pod") or series.labels.get("instance") for series in answer}
     many = f"{len(pods)} replica{'s' * (len(pods) != 1)}"
     if len(pods) < replicas or any(len(samples) < _SCRAPES for samples in told) or not replicas:
-        return Finding(Answer.UNKNOWN, f"{many} of {replicas} say how many requests they answer")
+        return Finding(Answer.UNKNOWN, f"{many} of {replicas} report their in-flight requests")
     flying = sum(samples[-1][1] for samples in told)
     if flying:
         return Finding(Answer.NO, f"{flying:g} requests are in flight in {many}")

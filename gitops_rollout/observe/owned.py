@@ -24,8 +24,8 @@ def owned(live: Live, names: Collection[str]) -> Finding:
         path = _path(live, name)
         found = [one for one in managers_of(live, path) if one not in applies]
         if not found:
-            said = f"nobody but {' and '.join(applies) or 'whoever applies the branch'} owns {_written(path)}"
-            return Finding(Answer.NO, f"{said}: without it the default 1 would come in")
+            said = f"only {' and '.join(applies) or 'the GitOps tool'} owns {_written(path)}"
+            return Finding(Answer.NO, f"{said}: without it the count falls back to the default, 1")
         others.append(f"{found[0]} owns {_written(path)}")
     return Finding(Answer.YES, ", ".join(others))
 

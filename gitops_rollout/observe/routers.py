@@ -65,7 +65,7 @@ class RoutersSeen:
         selected = {one.pod: one.boot for one in self.selected}
         found = fence.acknowledged(self.answers, selected, policy)
         if found is Answer.YES:
-            return Finding(found, f"all {len(selected)} routers hold version {policy.version}")
+            return Finding(found, f"all {len(selected)} routers acknowledged version {policy.version}")
         held = {(one.pod, one.boot) for one in self.answers if one.version == policy.version}
         lacking = [one for one in self.selected if (one.pod, one.boot) not in held]
         if not lacking:
@@ -73,7 +73,7 @@ class RoutersSeen:
         first = lacking[0]
         others = f", and {len(lacking) - 1} more" if lacking[1:] else ""
         return Finding(
-            found, f"{first.name} does not hold version {policy.version}: {self._why(first)}{others}"
+            found, f"{first.name} has not acknowledged version {policy.version}: {self._why(first)}{others}"
         )
 
     def _why(self, router: RouterPod) -> str:

@@ -24,12 +24,12 @@ class Words:
         """Say how many replicas answer, and what the first of the others waits for."""
         runs, given = self.live.runs(revision), self.live.given.get(revision, {})
         few = [
-            f"{runs[name].ready} of {count} replicas of {name} answer"
+            f"{runs[name].ready} of {count} replicas of {name} are serving"
             for name, count in given.items()
             if runs[name].ready < count
         ]
         what, since = next(self._trouble(), ("", ""))
-        said = "; ".join([*few, *([what] if what else [])]) or f"nothing is to run of {revision}"
+        said = "; ".join([*few, *([what] if what else [])]) or f"{revision} has no desired replicas"
         return Finding(Answer.NO, said, since, self.look)
 
     def not_updated(self, revision: str) -> Finding:
@@ -60,7 +60,7 @@ class Words:
             yield f"{name} is not ready{f' ({why})' if why else ''}", since
         for pod in self.pods:
             if lack := self.closed.get(text(at(pod, "metadata", "uid"))):
-                yield f"{text(at(pod, 'metadata', 'name'))} is Ready and answers nobody: {lack}", ""
+                yield f"{text(at(pod, 'metadata', 'name'))} is Ready but not serving: {lack}", ""
 
 
 def _why(pod: Object) -> str:

@@ -204,7 +204,8 @@ def _conflict(place: Place, head: str, branch: tuple[str, str], us: str) -> Iter
     if both:
         message = (
             f"{ref.removeprefix('refs/heads/')} cannot be merged: the output branch has changed "
-            f"{', '.join(both)}, too. A new gate asks the same step; merge that one, and delete this branch"
+            f"{', '.join(both)}, too. A new gate offers the same step; merge that one, and delete this "
+            "branch"
         )
         yield Problem(code="MERGE_BLOCKED_BY_CONFLICT", message=message)
 
@@ -212,5 +213,5 @@ def _conflict(place: Place, head: str, branch: tuple[str, str], us: str) -> Iter
 def _edited(ref: str) -> Problem:
     return Problem(
         code="GATE_MODIFIED",
-        message=f"{ref.removeprefix('refs/heads/')} holds commits of people: it is left alone",
+        message=f"{ref.removeprefix('refs/heads/')} holds manual commits and stays untouched",
     )

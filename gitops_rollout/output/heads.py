@@ -142,7 +142,7 @@ def _set_back(place: Place, versions: list[Version], newest: int) -> Head:
     at = _oldest(versions, newest)
     later = versions[:at]
     last = max(rollout_file.seen_seq(one.files) for one in later)
-    return _resumed(place, versions[at], later, (last, "its record was set back"))
+    return _resumed(place, versions[at], later, (last, "an older record replaced its record"))
 
 
 def _no_older(version: Version, seq: int) -> bool:
@@ -195,7 +195,7 @@ def _resumed(place: Place, version: Version, later: list[Version], last: tuple[i
     assert file is not None  # noqa: S101  # the callers have looked
     seq, why = last
     file = replace(file, state=replace(file.state, seq=max(seq, file.state.seq)))
-    told = f"{why}; the record of {version.commit[:10]} goes on"
+    told = f"{why}; the rollout continues from the record of {version.commit[:10]}"
     # Where the whole folder was gone, everything of it may have been taken away by who applies the branch.
     stale = _other_than(file.files, later) if later else frozenset(file.files)
     now = later[0].shown if later else None
@@ -211,7 +211,9 @@ def caught_up(head: Head, live: int) -> Head:
     if live <= max(rollout_file.seen_seq(head.file.files), head.file.state.seq, head.seen):
         return head
     file = replace(head.file, state=replace(head.file.state, seq=live))
-    told = f"the cluster holds change {live}, which is not in the branch any more; what stands here goes on"
+    told = (
+        f"the cluster holds change {live}, which the branch has lost; the rollout continues from the branch"
+    )
     return replace(head, file=file, restored=told, stale=frozenset(head.file.files))
 
 

@@ -28,10 +28,10 @@ def not_lost(repository: Repository, writer: Writer, gates: Mapping[str, str], p
     found = stands or list(_records(repository, writer.output, pipeline))
     if found:
         raise Refused(
-            f"the output branch {branch} is missing, but {found[-1].removesuffix('^')} proves that it was "
-            "there: it was lost and is not new, so nothing is published over what runs. Restore it from a "
-            f"backup, or from there: git push URL '{found[-1]}:refs/heads/{branch}'. To begin anew all the "
-            "same, take the refs that hold its records away first"
+            f"the output branch {branch} is missing, but {found[-1].removesuffix('^')} proves that it "
+            "existed. Nothing is published, and pods stay as they are. Restore it from a backup, or run: "
+            f"git push URL '{found[-1]}:refs/heads/{branch}'. To start over instead, first delete the refs "
+            "that hold its records"
         )
 
 
@@ -41,7 +41,7 @@ def _records(repository: Repository, place: str, pipeline: str) -> Iterator[str]
     refs = repository.refs(*_EVERYTHING)
     if f"refs/heads/{branch}" in refs:
         # It came into being since it was asked for: another pass was faster.
-        raise PushRejected(f"{branch} has been made meanwhile")
+        raise PushRejected(f"{branch} was created meanwhile")
     repository.fetch(refs)
     for ref, commit in sorted(refs.items()):
         output = read_output(repository, commit, root)

@@ -109,11 +109,11 @@ class Table:
             return
         if after is not None:
             words = (
-                f"Merged. What comes next is #{after.number}." if merged else f"Replaced by #{after.number}."
+                f"Merged. The next gate is #{after.number}." if merged else f"Replaced by #{after.number}."
             )
             yield Revise(request, over(request, words))
         elif all(one.gate.key != gate.key for one in self.asked):
-            yield Revise(request, over(request, "This is asked no more."))
+            yield Revise(request, over(request, "This gate is no longer needed."))
 
     def _says(self, question: Asked, follows: int) -> Wording:
         return replace(wording(question, follows, self.source), labels=self.labels, reviewers=self.reviewers)

@@ -40,16 +40,16 @@ def approve(output: Repository, pipeline: Pipeline, asks: OpenGate, us: str, by:
     branch, gate = f"refs/heads/{pipeline.output.branch}", f"refs/heads/{asks.branch}"
     refs = output.refs(branch, gate)
     if branch not in refs or gate not in refs:
-        raise Refused(f"{asks.branch} is not there any more; look again with `gitops-rollout gate list`")
+        raise Refused(f"{asks.branch} no longer exists; run `gitops-rollout gate list`")
     output.fetch(refs)
     head, asked = refs[branch], refs[gate]
     if not answerable(output, {gate: asked}):
-        raise Refused(f"{asks.branch} is a draft: the next pass asks it, with gitops-rollout once")
+        raise Refused(f"{asks.branch} is a draft; to open it, run gitops-rollout once")
     if not is_ours(output, asked, us):
-        raise Refused(f"{asks.branch} holds commits of people: merge it with git, if that is meant")
+        raise Refused(f"{asks.branch} holds manual commits: merge it with git if you want them")
     base = output.info(asked).parents[0]
     if any(output.tree(base, place.folder) != output.tree(head, place.folder) for place in places):
-        raise Refused(f"{asks.branch} does not stand on what is published now; do a pass and look again")
+        raise Refused(f"{asks.branch} is outdated; run `gitops-rollout once`, then review the new gate")
     changes = {
         f"{place.folder}/{path}": part
         for place in places
@@ -65,5 +65,5 @@ def approve(output: Repository, pipeline: Pipeline, asks: OpenGate, us: str, by:
 def _place(output: Repository, root: str, key: WorkloadKey) -> Place:
     kind = kind_named(key.kind)
     if kind is None:
-        raise Refused(f"{key} is of a kind that is not known")
+        raise Refused(f"{key} has an unknown kind")
     return Place(output, root, key, kind)

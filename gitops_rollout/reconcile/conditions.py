@@ -100,11 +100,11 @@ def _field_kept(report: WorkloadReport) -> Condition:
 def _observed(report: WorkloadReport, state: State, about: About, name: str) -> Condition:
     """Say what is known of a fact that the next transition stands on."""
     if state.accepted.terms.proof is Proof.MANUAL:
-        return Condition(name, "Unknown", "Attested", "whoever merges the next gate confirms it")
+        return Condition(name, "Unknown", "Attested", "merging the next gate confirms it")
     lacks = next((fact for fact in report.unproven if fact.about is about), None)
     if lacks is not None:
         seen = report.seen.told.get(lacks)
-        return Condition(name, "False", "NotProven", f"{lacks}: {seen or 'nobody has seen it yet'}")
+        return Condition(name, "False", "NotProven", f"{lacks}: {seen or 'not observed yet'}")
     return Condition(name, "True", "Observed", "")
 
 
@@ -116,5 +116,5 @@ def _gate(report: WorkloadReport) -> Condition:
 
 def _draining(state: State) -> Condition:
     drains = state.since.drain is not None
-    said = "its requests have left; the pods that answered them still run" if drains else ""
+    said = "it gets no new requests; its pods still run" if drains else ""
     return Condition("Draining", str(drains), "RequestsLeave" if drains else "NothingDrains", said)

@@ -46,6 +46,6 @@ class Controllers:
         with suppress(OSError):
             keep(self.path, {"kthena": found})
         return (
-            f"the {kind.kind} CRD is that of Kthena {found[0]}, and {reckoned} was reckoned with: the next "
-            f"pass goes by what runs. To say so: `kthena: {found[0]}` in the settings"
+            f"the {kind.kind} CRD belongs to Kthena {found[0]}, not {reckoned}. The next pass follows the "
+            f"CRD. Write `kthena: {found[0]}` in the settings"
         )

@@ -66,8 +66,8 @@ class Wanted:
         if not self.held:
             return ()
         message = (
-            f"{self.held}: nothing is deleted. If this is meant, name the workloads under confirmDeletion "
-            "in the settings; else put the files back"
+            f"{self.held}: nothing is deleted. To delete them, list the workloads under confirmDeletion in "
+            "the settings. Otherwise restore the files"
         )
         return (Problem(code="DELETION_HELD", message=message),)
 

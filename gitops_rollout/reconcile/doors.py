@@ -30,7 +30,7 @@ def closed(
         try:
             return observed.lacks(partial(cluster.said, *door))
         except ClusterUnavailable as error:
-            return Unseen(f"{text(at(door[0], 'metadata', 'name'))} does not tell: {error}")
+            return Unseen(f"{text(at(door[0], 'metadata', 'name'))} does not report it: {error}")
 
     with ThreadPoolExecutor(_AT_ONCE) as pool:
         found = zip(asked, pool.map(lacks, asked), strict=True)

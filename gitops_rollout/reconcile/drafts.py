@@ -143,8 +143,8 @@ def _relabelled(impact: Impact, kind: Kind, new: Spec, moving: Collection[str]) 
         return impact
     components = tuple(whole[one.name] if one.name in alike else one for one in impact.components)
     message = (
-        f"{', '.join(sorted(alike))}: the same but for our revision label, which was put on before roles "
-        "rolled on their own; it restarts as well"
+        f"{', '.join(sorted(alike))}: restarts, too, but only its revision label changes. The label dates "
+        "from before RoleRollingUpdate"
     )
     warnings = (*impact.warnings, Problem(code="RELABELLED", message=message))
     return replace(impact, components=components, warnings=warnings)

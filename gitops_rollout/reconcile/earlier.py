@@ -55,7 +55,7 @@ class Earlier:
 
     def _at(self, name: str, commit: str, now: datetime) -> Environment | str:
         if self.look is None:
-            return f"{name}, which nobody has read"
+            return f"{name}, which has not been read yet"
         if (name, commit) not in self._seen:
             try:
                 self._seen[name, commit] = self.look(name, commit, now)

@@ -97,8 +97,8 @@ def in_the_way(world: World, place: Place, head: Head | Absent, gateway: Gateway
     if file is None:
         return None
     message = (
-        f"the route {gateway.name} of {place.key} would be written here, and this is not ours: "
-        "it stays as it is. Move it, or name it under route"
+        f"the route {gateway.name} of {place.key} needs this path, but your file is here and stays "
+        "untouched. Move it, or name it under route"
     )
     return Problem(file=file, code="ROUTE_NOT_OWNED", message=message)
 

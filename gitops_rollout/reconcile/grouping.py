@@ -63,7 +63,7 @@ class Grouping:
             keys = [each for each, _ in one.gate.members]
             if key in keys:
                 return OpenGate(one.branch, keys)
-        raise Refused(f"{typed(key)} is asked in no group: leave out --together")
+        raise Refused(f"{typed(key)} is in no gate group: leave out --together")
 
     def _read(self) -> tuple[str | None, Mapping[str, str]]:
         branch = f"refs/heads/{self.writer.output.partition(':')[0]}"

@@ -29,7 +29,7 @@ class Journal:
 
     def passed(self, report: Report) -> None:
         """Say what a pass did; an idle one says only what is new about a forge or a cluster."""
-        self.mended("passes go on")
+        self.mended("passes work again")
         self._applied(report)
         if report.idle:
             self.lasting |= self._say_new(report)
@@ -42,7 +42,7 @@ class Journal:
                 self._say(logging.INFO, f"gate {one.gate.step} is open: {one.branch}", str(one.key))
             self.gates[str(one.key)] = one.branch
         if commit and not any(one.words for one in report.workloads):
-            self._say(logging.INFO, "objects beside the workloads follow the source", commit=commit)
+            self._say(logging.INFO, "pass-through objects follow the source", commit=commit)
         lines = self._say_new(report)
         for level, message, workload in sorted(self.lasting.difference(lines)):
             # A warning may only have become quiet; an error stands in every report until it is mended.

@@ -17,7 +17,7 @@ from gitops_rollout.rollout.state.facts import About, Answer, Fact, Finding
 from gitops_rollout.rollout.state.soaking import Soaking, soaking, subject_of
 from gitops_rollout.rollout.traffic import routing
 
-_NOBODY = "no metrics can be read, so nothing goes up: name a Prometheus under `metrics` in the settings"
+_NOBODY = "checks cannot run, so the rollout waits: name a Prometheus under `metrics` in the settings"
 
 
 @dataclass

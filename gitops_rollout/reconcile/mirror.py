@@ -57,7 +57,8 @@ class Mirror:
             synced = None if failures else period
             keep(self.path, {"heads": heads, "quiet": quiet, "statuses": wanted, "synced": synced})
         words = (
-            "the cluster does not show how rollouts stand: {}. They go on; `gitops-rollout doctor` checks it"
+            "cannot write the rollout status to the cluster: {}. Rollouts continue; run `gitops-rollout "
+            "doctor`"
         )
         return tuple(
             Problem(code="STATUS_NOT_SHOWN", message=words.format(one)) for one in sorted({*failures})

@@ -87,8 +87,8 @@ def absent(world: World, after: After) -> Iterator[Problem]:
         names = [f"{kind} {name}" for kind, name in lacking if name not in _EVERYWHERE]
         if names:
             message = (
-                f"{typed(key)}: {stands.coming} names {', '.join(names)}, which is not published here: where "
-                "nobody else applies it, none of its pods starts. Put it into the source, then go on"
+                f"{typed(key)}: {stands.coming} names {', '.join(names)}, which is not published here. Its "
+                "pods cannot start without it. Add it to the source, unless another tool applies it"
             )
             yield Problem(code="NAMES_ABSENT", message=message)
 
@@ -133,7 +133,7 @@ def _named_by(
     if not leaving or stands is None:
         return
     if isinstance(stands, Problem):
-        yield from ((one, f"what {typed(key)} needs is not known ({stands.code})") for one in leaving)
+        yield from ((one, f"the references of {typed(key)} are unknown ({stands.code})") for one in leaving)
         return
     for revision, names in stands.live.items():
         for one in leaving:

@@ -44,7 +44,7 @@ class Obeying:
     def obey(self, one: Said, *, asked: bool) -> Outcome:
         """Do what a person said. `asked`: the question of this pull request stands."""
         if one.word not in (*_WORDS, PROMOTE):
-            return Outcome(False, f"that is no order; known are {_KNOWN}")
+            return Outcome(False, f"unknown command; use one of {_KNOWN}")
         if one.command is not None and (no := self._forbidden(one.who)):
             return Outcome(False, no)
         if one.word == PROMOTE:
@@ -64,7 +64,7 @@ class Obeying:
             may = self.forge.may_write(who)
         except ForgeRefused:
             # Without this right nobody is obeyed, and everything else goes on.
-            return "our account is not allowed to ask who may write here; merge, close, or use the command"
+            return "our account may not check your permissions; merge, close, or use the command line"
         return "" if may else "only people with write access to this repository can do that"
 
     def _followed(self, key: WorkloadKey, order: Order) -> Outcome:

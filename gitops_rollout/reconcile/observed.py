@@ -169,7 +169,7 @@ class Look:
             return self._unseen(error)
 
     def _unseen(self, error: ClusterUnavailable) -> Unseen:
-        why = f"the cluster does not tell: {error}"
+        why = f"cannot read the cluster: {error}"
         if not isinstance(error, NotReadable):
             self._silent = why
         return Unseen(why)
@@ -246,7 +246,7 @@ class Look:
             return found
         controller = text(at(found, "spec", "controllerName"))
         return controller or Unseen(
-            f"there is no Gateway {place[1]} in {place[0]}, or its class is not there"
+            f"there is no Gateway {place[1]} in {place[0]}, or its GatewayClass is missing"
         )
 
 

@@ -236,7 +236,7 @@ def grouped(refs: Mapping[str, str], *, apart: bool = False) -> Gates:
 
 def _unasked(report: WorkloadReport) -> WorkloadReport:
     """Say that the question could not be put where it belongs."""
-    message = f"{report.branch} was not taken: it has moved, or another branch's name is in its way"
+    message = f"the server rejected {report.branch}: it has moved, or its name conflicts with another branch"
     return replace(report, branch="", notes=(*report.notes, Problem(code="GATE_NOT_OPENED", message=message)))
 
 

@@ -58,9 +58,9 @@ def _warning(key: WorkloadKey, names: set[str], found: list[str]) -> Problem:
     shown = ", ".join(found[:_MOST]) + (f" and {len(found) - _MOST} more" if len(found) > _MOST else "")
     lost = f"nothing is called {key.name} any more"
     if key.name not in names:
-        lost = f"{' and '.join(sorted(names))} answers nothing any more"
+        lost = f"{' and '.join(sorted(names))} no longer serves"
     message = (
-        f"after this rollout {lost}, and {shown} names it: let it select "
-        "labels that every revision carries, or name the new one when the rollout is complete"
+        f"after this rollout {lost}, but {shown} names it. Select labels that every revision carries, or "
+        "name the new object after the rollout"
     )
     return Problem(code="GRAPH_RENAMED", message=f"{typed(key)}: {message}")

@@ -140,7 +140,8 @@ class Reviews:
         """Say what came of closing a pull request; a question that nobody can decline is asked again."""
         if outcome.done:
             words = (
-                f"Declined by {one.who}. `/rollout retry` asks again, `/rollout abort` goes back to stable."
+                f"Declined by {one.who}. `/rollout retry` reopens the gate, `/rollout abort` goes back to "
+                "stable."
             )
             self.forge.revise(one.request, over(one.request, words))
         elif self.forge.reopen(one.request):
@@ -160,7 +161,7 @@ class Reviews:
         return f"refs/heads/{self.writer.output.partition(':')[0]}"
 
     def _note(self, code: str, error: Exception) -> None:
-        message = f"the forge: {error}; the gates stand as branches, and can be merged with git"
+        message = f"the forge: {error}; you can still merge the gate branches with git"
         self.problems.append(Problem(code=code, message=message))
 
 

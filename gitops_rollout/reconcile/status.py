@@ -48,7 +48,7 @@ class Waiting:
     @property
     def whole(self) -> str:
         """Say it in one line, with the way back."""
-        return f"{self}; to take it back: {self.back}" if self.back else str(self)
+        return f"{self}; to abort: {self.back}" if self.back else str(self)
 
     def __str__(self) -> str:
         since = f" since {self.since}" if self.since else ""
@@ -94,7 +94,7 @@ def _word(holds: bool) -> str:
 def _reason(report: WorkloadReport, tense: Tense) -> tuple[str, str]:
     state = report.state
     if report.blocked:
-        return "Blocked", "nothing is written and nothing is asked"
+        return "Blocked", "it gets no commits and no gates"
     if tense is Tense.STANDS and (report.words or report.removed):
         return "PassDue", f"the next pass: {report.words or 'remove it'}"
     if state is None:
@@ -103,7 +103,7 @@ def _reason(report: WorkloadReport, tense: Tense) -> tuple[str, str]:
         return ("Gone", "it was removed") if report.removed else ("Refused", "it was never accepted")
     reason = _phase(report, state)
     if tense is Tense.WOULD and reason == "Stable" and report.words and report.stands is None:
-        return reason, f"not published yet: at once all of it is on {_called(report, state.stable)}"
+        return reason, f"not published yet: all replicas start on {_called(report, state.stable)}"
     return reason, _words(reason, report, state)
 
 
@@ -157,17 +157,17 @@ def _words(reason: str, report: WorkloadReport, state: State) -> str:
         "Aborted": f"{stable} stays; {rejected} was aborted",
         "Failed": f"{stable} stays; {rejected} {_why_failed(state)}",
         "ProgressDeadlineExceeded": f"{offered} is stuck: {step} waits for {lacks}",
-        "Following": f"{offered} goes on with step {step}: all its proofs are in",
+        "Following": f"{offered} continues with step {step}: all its proofs are in",
         "WaitingForProof": f"{offered} waits for {lacks}",
         "Suspended": f"{offered} waits: its policy suspends it",
         "Soaking": f"{offered} soaks at step {state.published.step}",
         "Closed": f"{offered} waits: {report.closed}",
-        "Attaching": f"its route changes when {allowed}; {stable} answers",
-        "Draining": f"{candidate} gets no more requests; its pods go when those have ended",
-        "TrafficRefused": f"{offered} waits: its requests could not follow, as the note says",
+        "Attaching": f"its route changes when {allowed}; {stable} serves",
+        "Draining": f"{candidate} gets no new requests; its pods stop when they have drained",
+        "TrafficRefused": f"{offered} waits: its traffic cannot be split; see the warning",
         "WaitingForGate": f"{offered} may take step {step} when approved"
         if step != COMPLETE
-        else f"everything may run {offered}; it is stable when somebody confirms that it does",
+        else f"all replicas are set to {offered}; it becomes stable when you confirm that they run it",
         "ReplicasKept": f"{stable} serves; its replicas stay in Git until somebody approves their new owner",
         "NothingRuns": f"{offered} cannot be proven while nothing runs",
         "PausedByPartition": f"the source holds {offered} back, by a partition or a pause",
@@ -191,7 +191,7 @@ def _published(report: WorkloadReport, state: State) -> str:
 
 def _why_failed(state: State) -> str:
     said = state.rejected.said if state.rejected is not None else ""
-    return f"failed its check {said}" if said else "did not answer within its progress deadline"
+    return f"failed its check {said}" if said else "was not serving at its progress deadline"
 
 
 _ON = {
@@ -231,23 +231,23 @@ def _waiting(report: WorkloadReport, reason: str, options: str) -> Waiting | Non
         "ReplicasKept": gate,
         "Draining": gate,
         "Closed": _closed(report, until),
-        "TrafficRefused": ("the policy", "who owns the policy", "change it as the note says", ""),
+        "TrafficRefused": ("the policy", "the policy's owner", "change it as the warning says", ""),
         "Withdrawing": gate,
         "RollingBack": gate,
         "Soaking": (f"the soak of step {step}", f"nobody: it ends at {until}", "", ""),
-        "Declined": ("somebody to go on or back", "anybody", abort, retry),
-        "Aborted": ("another revision in the source", "who owns the spec", "merge one", retry),
-        "Failed": ("another revision in the source", "who owns the spec", "merge one", retry),
-        "ProgressDeadlineExceeded": ("what it is stuck at", "who runs the cluster", "mend it", abort),
+        "Declined": ("a retry or an abort", "anybody", abort, retry),
+        "Aborted": ("another revision in the source", "the spec's owner", "merge one", retry),
+        "Failed": ("another revision in the source", "the spec's owner", "merge one", retry),
+        "ProgressDeadlineExceeded": ("the missing proof", "the cluster's operator", "fix it", abort),
         "Following": ("the next pass", "the service, or anybody", "", f"gitops-rollout once{options}"),
-        "WaitingForProof": ("the cluster", "nobody: it goes on by itself", look(report), abort),
-        "Suspended": ("its policy", "who owns the policy", "set suspend: false", ""),
-        "PausedByPartition": ("the source", "who owns the spec", "lower the partition, or end the pause", ""),
-        "NothingRuns": ("replicas", "who owns the spec", "scale it up", ""),
-        "Blocked": ("its record", "who owns the output branch", "put it right as the message says", ""),
-        "Refused": ("the source", "who owns the spec", "mend the file", ""),
-        "DeletionHeld": ("the source", "who owns the spec", "mend or put back its file", ""),
-        "Held": ("another revision in the source", "who owns the spec", "merge one", resume),
+        "WaitingForProof": ("the cluster", "nobody: it continues automatically", look(report), abort),
+        "Suspended": ("its policy", "the policy's owner", "set suspend: false", ""),
+        "PausedByPartition": ("the source", "the spec's owner", "lower the partition, or end the pause", ""),
+        "NothingRuns": ("replicas", "the spec's owner", "scale it up", ""),
+        "Blocked": ("its record", "the owner of the output branch", "fix it as the message says", ""),
+        "Refused": ("the source", "the spec's owner", "fix the file", ""),
+        "DeletionHeld": ("the source", "the spec's owner", "fix or restore its file", ""),
+        "Held": ("another revision in the source", "the spec's owner", "merge one", resume),
     }
     if reason not in rows:
         return None
@@ -262,10 +262,10 @@ def _closed(report: WorkloadReport, until: str) -> tuple[str, str, str, str]:
     if until:
         return report.closed, f"nobody: it opens at {until}", "", ""
     if "freeze " in report.closed:
-        return report.closed, "who owns the freeze", "end it, or remove its file", ""
+        return report.closed, "the freeze's owner", "end it, or remove its file", ""
     if "(maxConcurrent)" in report.closed:
-        return report.closed, "who merges their gates", "", ""
-    return report.closed, "who can end that", "", ""
+        return report.closed, "the reviewers of their gates", "", ""
+    return report.closed, "its owner", "", ""
 
 
 def _since(report: WorkloadReport, reason: str) -> str:
@@ -282,14 +282,14 @@ def _since(report: WorkloadReport, reason: str) -> str:
 def _for_gate(report: WorkloadReport, options: str) -> tuple[str, str, str, str]:
     """Say who answers the open question; one that is not open yet is asked by the next pass."""
     if report.gate is None:
-        return ("the source", "who owns the spec", "put its file back, or mend what cannot be read", "")
+        return ("the source", "the spec's owner", "restore its file, or fix the unreadable one", "")
     what = f"gate {report.gate.step}"
     if not report.branch:
         once = f"gitops-rollout once{options}"
-        return (what, "the service, or anybody", "the next pass asks it", once)
+        return (what, "the service, or anybody", "the next pass opens it", once)
     approve = f"gitops-rollout gate approve {typed(report.key)}{options}"
     until = report.look_again if _ends_alone(report) else None
-    alone = f" (or nobody: it goes on at {instant(until)})" if until is not None else ""
+    alone = f" (it continues automatically at {instant(until)})" if until is not None else ""
     return (f"{what}{alone}", _REVIEWER, f"merge {report.request or report.branch}", approve)
 
 

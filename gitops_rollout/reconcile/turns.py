@@ -59,4 +59,4 @@ def _is_on(one: Written) -> bool:
 def _waits(on: Sequence[WorkloadKey], most: int) -> str:
     names = [typed(one) for one in sorted(on)]
     told = " or ".join([*names[:2], *([f"one of {len(names) - 2} more"] if len(names) > 2 else [])])
-    return f"{told} has to be complete first: no more than {most} go up at once (maxConcurrent)"
+    return f"{told} has to complete first: at most {most} roll out at once (maxConcurrent)"

@@ -34,7 +34,7 @@ def changed_under(kind: str, name: str, users: list[str]) -> Problem:
     """Say that an object changes at once under the pods of these workloads."""
     shown = ", ".join(users[:3]) + (f" and {len(users) - 3} more" if len(users) > 3 else "")
     message = (
-        f"{kind} {name} changes at once, and pods of {shown} use it: no gate asks. To let it in by "
-        "steps, give it a new name and name that in the spec"
+        f"{kind} {name} changes at once, without a gate, and pods of {shown} use it. To roll it out in "
+        "steps, rename it and use the new name in the spec"
     )
     return Problem(code="UNGATED_CONFIG", message=message)

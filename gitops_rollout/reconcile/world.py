@@ -131,9 +131,8 @@ class World:
 def rewritten(which: str, old: str, new: str, *, kept: bool = False) -> Problem:
     """Say that a branch does not follow from where it was; `kept`: what was seen of it last is at hand."""
     follows = (
-        "newer records of rollouts that were seen before go on, and stable that stands there again is kept. "
-        "To start anew on purpose, stop whoever does the passes, and remove its cache (`cache` in the "
-        "settings) first"
+        "rollouts continue from their newest known records; a restored stable revision stays. To start over "
+        "on purpose, stop the service and remove its cache (`cache` in the settings) first"
         if kept
         else "it is followed"
     )
@@ -152,7 +151,7 @@ def unknown_kind(output: Output, namespace: str, name: str) -> Problem:
     return Problem(
         file=output.path(namespace, name, NAME),
         code="RECORD_TAMPERED",
-        message="it does not tell which workload this is; restore the file by hand",
+        message="it does not name its workload; restore the file by hand",
     )
 
 

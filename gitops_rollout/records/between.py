@@ -16,7 +16,7 @@ def revision_of(head: Head, name: str) -> Revision:
     found = head.history.get(name)
     if found is None:
         known = ", ".join(one.id for one in reversed(head.history.revisions))
-        raise Refused(f"{name} is not recorded; known are {known}")
+        raise Refused(f"{name} is not recorded; the revisions are {known}")
     return found
 
 

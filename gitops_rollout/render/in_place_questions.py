@@ -12,8 +12,8 @@ def in_place_lines(question: Question, gate: Gate) -> list[str]:
     takes_over = state.candidate is not None and state.candidate != gate.revision
     lines = [*_components(question, gate, takes_over=takes_over)]
     if takes_over:
-        lines.append(f"- {state.candidate} is given up: what it holds restarts")
-    nothing = f"- nothing moves: {gate.revision} goes on from where it stands"
+        lines.append(f"- {state.candidate} is abandoned: its pods restart")
+    nothing = f"- no pod moves: {gate.revision} continues from its current step"
     return lines or [nothing]
 
 

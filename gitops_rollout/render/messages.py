@@ -36,7 +36,7 @@ def commit_message(changes: Sequence[tuple[WorkloadKey, str]], others: int, orig
     if others:
         lines.append(f"other objects: {others} changed")
     if not lines:
-        lines = ["aggregates: put back as the workloads need them"]
+        lines = ["aggregates: regenerate from the workloads"]
     counted = [(len(changes), "workload"), (others, "other object")]
     many = " and ".join(f"{count} {word}{'s' * (count > 1)}" for count, word in counted if count)
     return _message(lines[0] if len(lines) == 1 else f"Update {many}", lines, origin)
@@ -89,7 +89,7 @@ def gate_words(key: WorkloadKey, question: Question, gate: Gate, output: str, wa
 
 def _ways(key: WorkloadKey, question: Question, gate: Gate, waits: str) -> list[str]:
     """Give what people can do about a gate: only commands that work while it is open."""
-    merge = "Merge this to approve." if not waits else "It can be merged when it is no draft any more."
+    merge = "Merge this to approve." if not waits else "You can merge this when it is no longer a draft."
     state = question.state
     if not waits and automatic(question.kind, state, gate):
         merge = "It merges itself as soon as the rules of the branch allow."

@@ -37,7 +37,7 @@ def _answered(subject: Subject, step: Step, seen: Observation) -> Iterator[str]:
     bad = [one.name for one, fact in facts.items() if seen.of(fact) is Answer.NO]
     if bad:
         yield f"Look before you merge: {' and '.join(bad)} went beyond the limits."
-    yield f"What metrics say of {subject.revision} at step {step.name}, over the last {written(_soak(step))}:"
+    yield f"Metrics of {subject.revision} at step {step.name}, over the last {written(_soak(step))}:"
     for one, fact in facts.items():
         yield f"- {FOUND[seen.of(fact)]}: {one.name}: {seen.told.get(fact, '')}"
         yield _query(one, subject, looks_back(_soak(step)))
@@ -45,9 +45,9 @@ def _answered(subject: Subject, step: Step, seen: Observation) -> Iterator[str]:
 
 def _unasked(subject: Subject, step: Step) -> Iterator[str]:
     """Give the queries; who pastes one gets a single answer, about all of the soak."""
-    yield f"Look before you merge: nobody has asked this of {subject.revision} at step {step.name} yet."
+    yield f"Look before you merge: these checks have not run for {subject.revision} at step {step.name} yet."
     for one in step.checks:
-        yield f"- to be looked at: {checks.sentence(one, _soak(step))}"
+        yield f"- check yourself: {checks.sentence(one, _soak(step))}"
         yield _query(one, subject, _soak(step))
 
 

@@ -18,8 +18,8 @@ def ordinal_lines(question: Question, gate: Gate) -> list[str]:
     before = gate.counts if takes_over else state.partition or gate.counts
     lines = [*_moved(question, gate, before, None if takes_over else state.lowest)]
     if takes_over:
-        lines.append(f"- {state.candidate} is given up: what it holds restarts")
-    nothing = f"- nothing moves: {gate.revision} goes on from where it stands"
+        lines.append(f"- {state.candidate} is abandoned: its pods restart")
+    nothing = f"- no pod moves: {gate.revision} continues from its current step"
     lines = lines or [nothing]
     reach = question.kind.reach(state.accepted.controls)
     lines += [f"- WARN NONE_READY: {words}" for words in none_ready(reach, before, gate)]
@@ -28,9 +28,7 @@ def ordinal_lines(question: Question, gate: Gate) -> list[str]:
     return [*lines, *_at_once(question)]
 
 
-_UNPARKED = (
-    "- the partition of 100% that parks it goes, and comes back when the rollout is over: nothing restarts"
-)
+_UNPARKED = "- the parking partition of 100% is lifted until the rollout ends; that restarts nothing"
 
 
 def _moved(question: Question, gate: Gate, before: Thresholds, low: Thresholds | None) -> Iterator[str]:
@@ -42,7 +40,7 @@ def _moved(question: Question, gate: Gate, before: Thresholds, low: Thresholds |
         if first >= end:
             continue
         if name == WHOLE and not stay:
-            yield f"- every group that may move goes to {gate.revision}, and is made past the last ordinal"
+            yield f"- every unprotected group moves to {gate.revision} and gets a new, higher ordinal"
             continue
         if reach.percent:
             yield f"- {_share(first, end)} to {gate.revision}"
@@ -92,7 +90,7 @@ def _limit(name: str, reach: Reach) -> str:
     away = f"{reach.unavailable} %" if reach.percent else str(reach.unavailable)
     groups = "of the groups" if reach.percent else "group" if reach.unavailable == 1 else "groups"
     whose = groups if name == WHOLE else f"of {name} in each group"
-    return f"at most {away} {whose} away at once (maxUnavailable)"
+    return f"at most {away} {whose} unavailable at once (maxUnavailable)"
 
 
 def _amount(impact: Impact | None) -> str:

@@ -19,11 +19,11 @@ def owner_lines(key: WorkloadKey, question: Question, gate: Gate) -> list[str]:
     adapted = question.kind.adapted(question.state.accepted.controls) & gate.counts.keys()
     managers = "(Flux: kustomize-controller, Argo CD: argocd-controller)"
     lines = [
-        "By merging this you say that another manager owns these counts. They are written no more:",
+        "By merging you confirm that another field manager owns these counts. They leave the output:",
         *(f"- {owners.path(name)}: {owners.falls(count)}" for name, count in sorted(gate.counts.items())),
         "",
-        f"Where nobody else owns them, {_loss(key, question, gate)}. Look first: the list of managers has",
-        f"to name one beside whoever applies this branch {managers}:",
+        f"Without another owner, {_loss(key, question, gate)}. Check first: the list of field managers has",
+        f"to name one besides your GitOps tool {managers}:",
         f"    kubectl -n {key.namespace} get {_resource(question)} {_name(key, question)} -o yaml "
         "--show-managed-fields",
     ]
@@ -37,16 +37,16 @@ def owner_lines(key: WorkloadKey, question: Question, gate: Gate) -> list[str]:
 
 
 _AUTOSCALER = (
-    "An autoscaler that wants just this count has never written it, and what it does write is set",
-    "back with the next sync. So hand the count over before you merge; nothing moves by that:",
+    "An autoscaler owns the count only after it changes it, and the next sync reverts such a change.",
+    "So hand the count over before you merge. This moves no pod:",
 )
 
 
 def _adapter(names: Collection[str]) -> tuple[str, ...]:
     return (
         f"{', '.join(sorted(names))}: a scaling adapter owns the count; Dynamo lets nobody else change it.",
-        "While it has not scaled yet, nobody but Git owns the field, and Dynamo would refuse the graph",
-        "without it. So hand the count over before you merge; nothing moves by that:",
+        "Until the adapter scales once, only Git owns the field, and Dynamo refuses the graph",
+        "without it. So hand the count over before you merge. This moves no pod:",
     )
 
 

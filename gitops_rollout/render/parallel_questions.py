@@ -19,21 +19,24 @@ def stable_shrinks(question: Question, keeps: Thresholds) -> list[str]:
     fewer = [(one, count) for one, count in sorted(keeps.items()) if count != had.get(one)]
     kept = ", ".join(f"{called(one)} {had.get(one, count)} → {count}" for one, count in fewer)
     facts = (
-        f"the route as it stands is applied, and {ACCEPTED}",
-        "the pods that go have finished their requests",
+        f"the current route is applied, and {ACCEPTED}",
+        "the pods to be removed have drained",
     )
     if parallel.unrouted(question.kind, state):
-        facts = (f"every replica of {state.candidate} runs and answers", "what sends requests finds its pods")
+        facts = (
+            f"every replica of {state.candidate} is ready and serving",
+            "your Services or routers select its pods",
+        )
     if not retires:
         losing = sorted({sides.holder(state, state.stable, one) or state.stable for one in keeps})
         names = _joined(losing, "keeps", "keep")
-        return seen(*facts, then=f"Then {names} what its requests need: {kept}.")
+        return seen(*facts, then=f"Then {names} only the replicas that its traffic needs: {kept}.")
     both = sides.shared(state, state.stable)
     going = [one.name for one in sides.side(state, state.stable) if one.name not in both]
     if going:
         names = _joined(going, "is", "are")
-        last = ": what others need until the end last" if WHOLE not in keeps else ""
-        return seen(*facts, then=f"Then {names} scaled to nothing{last}.")
+        last = "; components that others depend on stop last" if WHOLE not in keeps else ""
+        return seen(*facts, then=f"Then {names} scaled to zero{last}.")
     name = next((one.name for one in sides.side(state, state.stable)), state.stable)
     return seen(*facts, then=f"Then {name} keeps its workers, which serve both: {kept}.")
 
@@ -51,17 +54,17 @@ def completes(question: Question) -> list[str]:
         facts = (
             f"{names} without prune protection {'have' if many else 'has'} been applied",
             f"none of {'their' if many else 'its'} pods is left",
-            f"every replica of {_remains(question)} runs, is updated and answers",
+            f"every replica of {_remains(question)} is updated, ready and serving",
         )
         file = "their files are" if many else "its file is"
-        return seen(*facts, then=f"Then {file} removed, and whoever applies the output deletes it.")
+        return seen(*facts, then=f"Then {file} removed, and the next sync deletes it.")
     left, stays = (state.candidate, state.stable) if state.offered is None else (state.stable, state.offered)
     graph = state.graph(left)
     name = graph.name if graph is not None else left
     parts = sorted(sides.moving(state, question.kind.counts(state.accepted.controls)))
     fact = f"none of the pods of {', '.join(map(called, parts))} is left in {name}"
-    whole = f"every replica of {_remains(question)} runs, is updated and answers"
-    return seen(fact, whole, then=f"Then {stays} serves alone, by the workers of {name}, which stay.")
+    whole = f"every replica of {_remains(question)} is updated, ready and serving"
+    return seen(fact, whole, then=f"Then {stays} serves alone. It keeps using the workers of {name}.")
 
 
 def _remains(question: Question) -> str:
@@ -84,11 +87,11 @@ def parallel_lines(question: Question, gate: Gate) -> list[str]:
         for one, count in whole.items()
         if new or count != had.get(one, 0)
     ]
-    first = f"- {name} is made beside {question.state.stable}, which keeps all of its replicas"
+    first = f"- {name} starts in parallel to {question.state.stable}, which keeps all of its replicas"
     shrinks = _shrinks(question, gate) if parallel.unrouted(question.kind, state) else []
     first = first.partition(", which")[0] if shrinks else first
     alone = [
-        f"- it is routers only: the workers of {one} serve both"
+        f"- it has routers only: the workers of {one} serve both"
         for one in sorted(sides.shared(state, gate.revision))
     ]
     if new:
@@ -103,7 +106,7 @@ def _in_part(question: Question, gate: Gate) -> list[str]:
     whole = step_reached(kind, state, ground(kind, question.history, state), gate) == gate.step
     if whole or state.accepted.terms.proof is not Proof.CLUSTER:
         return []
-    return ["- the rest of this step follows by itself, as `capacity` gets room for it"]
+    return ["- the rest of this step follows automatically, as `capacity` allows"]
 
 
 def _shrinks(question: Question, gate: Gate) -> list[str]:
@@ -141,17 +144,17 @@ def _undivided(question: Question, gate: Gate) -> list[str]:
     if adapted:
         counts = ", ".join(f"{one} at {kind.counts(controls)[one]}" for one in adapted)
         said = f"leave the scaling adapter of {counts} until the gate `{REPLICAS}`, which follows the rollout"
-        lines.append(f"- {said}: with another count Dynamo refuses the graph, ways back included")
+        lines.append(f"- {said}: with another count Dynamo refuses every update, even a rollback")
     return lines
 
 
 def _ready(question: Question) -> list[str]:
     """Give what a step stands on: what was published before is applied, and whoever serves answers."""
     state = question.state
-    facts = [f"what is published is applied, and every replica of {state.stable} runs and answers"]
+    facts = [f"the output is synced, and every replica of {state.stable} is ready and serving"]
     if state.candidate is None or state.candidate != state.offered:
         return facts
-    given = f"every replica that {state.candidate} was given runs and answers"
+    given = f"every current replica of {state.candidate} is ready and serving"
     if parallel.unrouted(question.kind, state):
         return [*facts, given]
-    return [*facts, given, f"the route as it stands is applied, and {ACCEPTED}"]
+    return [*facts, given, f"the current route is applied, and {ACCEPTED}"]

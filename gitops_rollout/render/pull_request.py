@@ -119,4 +119,4 @@ def is_over(request: PullRequest) -> bool:
 def _short(question: str) -> str:
     if len(question) <= MOST:
         return question
-    return f"{question[:MOST].rpartition(chr(10))[0]}\n\n… the rest stands in the message of the commit."
+    return f"{question[:MOST].rpartition(chr(10))[0]}\n\n… the commit message has the rest."

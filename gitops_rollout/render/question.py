@@ -8,7 +8,7 @@ from gitops_rollout.revision.history import History
 from gitops_rollout.rollout.state.facts import NOTHING_SEEN, Observation
 from gitops_rollout.rollout.state.record import State
 
-ACCEPTED = "every Gateway that it names says Accepted and ResolvedRefs, at its newest generation"
+ACCEPTED = "each of its Gateways reports Accepted and ResolvedRefs for the newest generation"
 
 
 @dataclass(frozen=True, slots=True)
@@ -33,4 +33,4 @@ def seen(*facts: str, then: str) -> list[str]:
     """Say what a merge attests, and what follows it."""
     last = len(facts) - 1
     listed = [f"- {fact}{'.' if index == last else ';'}" for index, fact in enumerate(facts)]
-    return ["By merging this you say what you have seen:", *listed, then]
+    return ["By merging you confirm that:", *listed, then]

@@ -52,13 +52,13 @@ def _complete(key: WorkloadKey, question: Question, gate: Gate) -> list[str]:
     if listed:
         return _complete_by_pod_count(question, listed)
     return [
-        "By merging this you say what you have seen on the running workload:",
+        "By merging you confirm that, in the cluster:",
         f"- every replica runs {gate.revision}, is updated and available;",
-        "- none of another revision is left.",
+        "- no replica of another revision is left.",
         *whole_leftover(key, question),
-        "Then the partition is written as people wrote it, and the other revision is history."
+        "Then the source's partition applies again, and the other revision is retired."
         if question.kind.splits
-        else "Then the other revision is history.",
+        else "Then the other revision is retired.",
     ]
 
 
@@ -67,42 +67,39 @@ def _complete_by_pod_count(question: Question, listed: list[str]) -> list[str]:
     state, promises = question.state, question.kind.promises(question.state.accepted.controls)
     back = state.offered is None
     goes = state.candidate if back else state.stable
-    again = f"`gitops-rollout abort {question.typed}` once more takes it back"
+    again = f"run `gitops-rollout abort {question.typed}` again"
     lines = [
-        "By merging this you say what you have seen. Count pods, and do not read the status of the object:",
-        "this Kthena may call a revision current that does not run everywhere.",
+        "By merging you confirm the points below. Count pods, and ignore the object's status:",
+        "this Kthena may report a revision as current before it runs everywhere.",
         "- all pods are ready;",
-        f"- no pod of {goes} is left, that is, nothing is listed by",
+        f"- no pod of {goes} is left, so this lists nothing:",
         *[f"  {one}" for one in listed],
     ]
     if back and promises.turns:
-        lines.append(f"If something is left long after (Kthena's controller was restarted): {again}.")
+        lines.append(f"If pods stay for long, Kthena's controller has restarted: {again}.")
     bare = back and state.partition == {}
     if back and not bare:
         lines.append(
-            "A group below the partition that was lost meanwhile may run it until the partition falls."
+            "If a group below the partition was re-created, it may run that revision until the partition "
+            "falls."
         )
-    ends = (
-        "no partition is written and nothing restarts"
-        if bare
-        else "the partition is written as people wrote it"
-    )
+    ends = "no partition is written and nothing restarts" if bare else "the source's partition applies again"
     if state.accepted.terms.parking:
-        ends = "the partition is 100% again, which parks it and restarts nothing"
-    return [*lines, f"Then {ends}, and {goes} is history."]
+        ends = "the parking partition of 100% returns without a restart"
+    return [*lines, f"Then {ends}, and {goes} is retired."]
 
 
 def _delete(_key: WorkloadKey, _question: Question, _gate: Gate) -> list[str]:
     return [
-        "The spec is gone. Merging this lets the next commit take the prune protection off;",
-        "nothing is deleted yet. Put the spec back to withdraw this question.",
+        "The spec has left the source. After this merge, the next commit removes the prune protection.",
+        "No pod stops yet. Restore the spec to close this gate.",
     ]
 
 
 def _unprotected(_key: WorkloadKey, _question: Question, _gate: Gate) -> list[str]:
     return [
-        "By merging this you say that the objects without prune protection have been applied.",
-        "The next commit removes the folder, and whoever applies the output deletes the workload.",
+        "By merging you confirm that the objects are applied without prune protection.",
+        "The next commit removes the folder, and the next sync deletes the workload.",
     ]
 
 
@@ -114,16 +111,14 @@ def _attach(_key: WorkloadKey, question: Question, gate: Gate) -> list[str]:
     )
     wanted = routing.wanted(question.state)
     facts = [
-        f"{name} is applied, and selects the pods of {gate.revision} that answer requests: `{labels}`",
+        f"{name} is applied and selects the serving pods of {gate.revision}: `{labels}`",
         *(["its endpoint picker runs"] if stable is not None and stable.picker is not None else []),
     ]
     follow = f"Then the route {gate.allows.get('route')} is written: all of its requests go to {name}."
     told = _terms(routing.terms(question.state), wanted)
     if wanted is None or not wanted.replaces:
         return [*seen(*facts, then=follow), *told]
-    beside = (
-        f"The route {wanted.replaces} of the source stays, and answers as the older one, until you say more."
-    )
+    beside = f"The source's route {wanted.replaces} is older, so it keeps the traffic until the next gate."
     return [*seen(*facts, then=follow), beside, *told]
 
 
@@ -140,7 +135,7 @@ def _terms(before: Gateway | None, after: Gateway | None) -> list[str]:
         for name, old, new in rows
         if old != new
     ]
-    return ["", "Its terms:" if before is None else "What changes of its terms:", *shown] if shown else []
+    return ["", "The route:" if before is None else "Changes to the route:", *shown] if shown else []
 
 
 _TERMS = ("parentRefs", "hostnames", "rules", "canaryHeader", "component", "backend", "targetPort")
@@ -154,28 +149,26 @@ def _take_over(_key: WorkloadKey, question: Question, gate: Gate) -> list[str]:
     wanted = routing.wanted(question.state)
     old = wanted.replaces if wanted is not None else ""
     fact = f"the route {gate.allows.get('route')} is applied, and {ACCEPTED}"
-    return seen(
-        fact, then=f"Then the route {old} of the source is no longer published: this one answers alone."
-    )
+    return seen(fact, then=f"Then the source's route {old} is removed, and this one takes all traffic.")
 
 
 def _detach(_key: WorkloadKey, _question: Question, gate: Gate) -> list[str]:
-    fact = "what is to answer these requests from now on is applied and accepted, or nobody needs an answer"
-    then = f"Then the protection of the route {gate.allows.get('route')} is taken off; it still answers."
+    fact = "another route for these requests is applied and accepted, or none is needed"
+    then = f"Then the route {gate.allows.get('route')} loses its prune protection. It still serves."
     return seen(fact, then=then)
 
 
 def _route_unprotected(_key: WorkloadKey, _question: Question, gate: Gate) -> list[str]:
     fact = f"the route {gate.allows.get('route')} without prune protection has been applied"
-    return seen(fact, then="The next commit removes it, and whoever applies the output deletes it.")
+    return seen(fact, then="The next commit removes it, and the next sync deletes it.")
 
 
 def _back(_key: WorkloadKey, question: Question, _gate: Gate) -> list[str]:
     state = question.state
     limit = duration(state.accepted.terms.timeouts.rollback)
-    fact = f"the pods that {state.stable} has been given back run and answer"
+    fact = f"the restored pods of {state.stable} are ready and serving"
     then = (
-        f"Then all requests leave {state.candidate}. Without an answer that happens {limit} after the commit."
+        f"Then all requests leave {state.candidate}. Without a merge, that happens {limit} after the commit."
     )
     return seen(fact, then=then)
 
@@ -188,12 +181,12 @@ def _drained(_key: WorkloadKey, question: Question, gate: Gate) -> list[str]:
     goes = state.stable if retires else state.candidate
     facts = [
         f"the route without {goes} is applied, and {ACCEPTED}",
-        f"the requests that {goes} was answering have ended{in_flight_words(question, goes)}",
+        f"the in-flight requests of {goes} have finished{in_flight_words(question, goes)}",
     ]
     if gate.partition is not None:
         return seen(*facts, then=f"The merge moves the last replicas of {goes} to {gate.revision}.")
     limit = duration(state.accepted.terms.timeouts.drain)
-    return seen(*facts, then=f"Then its pods go. Without an answer that happens {limit} after the commit.")
+    return seen(*facts, then=f"Then its pods stop. Without a merge, that happens {limit} after the commit.")
 
 
 def _requests(_key: WorkloadKey, question: Question, gate: Gate) -> list[str]:
@@ -202,14 +195,14 @@ def _requests(_key: WorkloadKey, question: Question, gate: Gate) -> list[str]:
     name = pool.name if pool is not None else gate.revision
     first = not state.published.traffic
     facts = [
-        f"the replicas that {gate.revision} was given run and answer",
-        f"{name} is applied" if first else f"the route as it stands is applied, and {ACCEPTED}",
+        f"the current replicas of {gate.revision} are ready and serving",
+        f"{name} is applied" if first else f"the current route is applied, and {ACCEPTED}",
     ]
     mark = f"{wanted.header.name}: {wanted.header.value}" if wanted is not None else ""
     rows = (
         (gate.header and not state.published.header, f"Then requests with `{mark}` reach {gate.revision}."),
         (gate.weight == 100, f"Then every request reaches {gate.revision}."),
-        (not gate.header and bool(state.published.header), f"The rule for `{mark}` goes."),
+        (not gate.header and bool(state.published.header), f"The rule for `{mark}` is removed."),
         (0 < (gate.weight or 0) < 100, f"Then {gate.weight} % of all other requests reach {gate.revision}."),
     )
     follow = [words for holds, words in rows if holds]

@@ -194,7 +194,7 @@ def taken(path: str) -> Problem:
     return Problem(
         file=path,
         code="PATH_TAKEN",
-        message="something of yours stands where a generated file belongs; move it, it is not overwritten",
+        message="your file occupies the path of a generated file and stays untouched; move it",
     )
 
 

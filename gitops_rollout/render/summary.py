@@ -39,12 +39,12 @@ def title_of(name: str, gate: Gate, question: Question) -> str:
         COMPLETE: fitting(f"{name} complete: everything runs ", versions),
         DELETE: f"{name} delete: its spec has left the source",
         UNPROTECTED: f"{name} delete{' the route' if gate.route else ''}: its protection is off",
-        ATTACH: f"{name} attach: put its route in force",
-        TAKE_OVER: f"{name} attach: let its route answer alone",
-        DETACH: f"{name} detach: take its route away",
-        BACK: f"{name} back: stable gets its requests",
-        REPLICAS: f"{name} replicas: leave them to whoever owns them",
-        DRAINED: f"{name} drained: no request needs the pods that go",
+        ATTACH: f"{name} attach: publish its route",
+        TAKE_OVER: f"{name} attach: let its route take over",
+        DETACH: f"{name} detach: remove its route",
+        BACK: f"{name} back: return traffic to stable",
+        REPLICAS: f"{name} replicas: hand them over to the cluster",
+        DRAINED: f"{name} drained: remove the drained pods",
     }
     if gate.step in rows:
         return rows[gate.step]
@@ -73,7 +73,7 @@ def summary(key: WorkloadKey, question: Question, gate: Gate) -> list[str]:
 def _of_step(key: WorkloadKey, question: Question, gate: Gate) -> tuple[str, str, str]:
     version, then = version_of(question, gate.revision)[0], _then(question, gate)
     if gate.partition is None:
-        return f"{version} answers {_requests(gate)}", then, "nothing"
+        return f"{version} serves {_requests(gate)}", then, "nothing"
     so_far = extent(question.kind, question.state)
     now = f"{version} runs {_after(question, gate)}" + (f" ({so_far} so far)" if so_far else "")
     return now, then, _restarts(key, question, gate)
@@ -88,7 +88,7 @@ def _of_ending(key: WorkloadKey, question: Question, gate: Gate) -> tuple[str, s
     if gate.partition is not None:
         then = f"`{COMPLETE}` asks whether everything runs it"
         return f"{new} replaces the last of {old}", then, _restarts(key, question, gate)
-    return f"you confirm that {old} has drained", "the pods that it no longer needs go", "nothing"
+    return f"you confirm that {old} has drained", "its surplus pods stop", "nothing"
 
 
 def _brought(question: Question, gate: Gate) -> Traffic | None:
@@ -125,12 +125,12 @@ def _then(question: Question, gate: Gate) -> str:
     if gate.partition is None:
         return follows(question, gate)
     if holding(question.kind).objects and parallel.unrouted(question.kind, question.state):
-        return "requests follow its replicas, where pods are selected by labels that both revisions carry"
+        return "traffic follows the replicas, if your selectors match both revisions"
     if (traffic := _brought(question, gate)) is not None:
         share = "its share of the requests" if traffic.weight is None else _requests(traffic)
-        return f"when its replicas answer, it gets {share} without another gate; {follows(question, gate)}"
+        return f"when its replicas are ready, it gets {share} without another gate; {follows(question, gate)}"
     if routing.terms(question.state) is not None:
-        return f"`{gate.step}{TRAFFIC}` asks for its requests when its replicas answer"
+        return f"`{gate.step}{TRAFFIC}` shifts traffic when its replicas are ready"
     return follows(question, gate)
 
 

@@ -92,7 +92,7 @@ def requests_text(state: State) -> str:
     shares = [(100 - weight, state.stable), (weight, state.candidate)]
     said = [f"{share} % {revision}" for share, revision in shares if share]
     marked = [f"{terms.header.name}: {terms.header.value} {state.candidate}"] if published.header else []
-    older = f" (while {terms.replaces} of the source stands beside it, that one answers)"
+    older = f" (the source's route {terms.replaces} keeps the traffic while it exists)"
     beside = state.routed is not None and state.routed.stage == "beside"
     return ", ".join([*said, *marked]) + (older if beside else "")
 

@@ -17,7 +17,7 @@ def change(head: Head | None, after: State, *, whole: bool = False) -> str:
         (before.candidate is not None and after.candidate is None, f"back on {after.stable}"),
         (
             before.candidate != after.candidate,
-            f"all of it to {after.candidate}" if whole else f"{after.candidate} {_share(after)}",
+            f"all replicas to {after.candidate}" if whole else f"{after.candidate} {_share(after)}",
         ),
         (_requests(before) != _requests(after), _requests(after)),
         (_terms(before) != _terms(after), _route(after)),
@@ -30,14 +30,14 @@ def change(head: Head | None, after: State, *, whole: bool = False) -> str:
         (before.rejected != after.rejected, "try again"),
         (before.withdraw != after.withdraw, _withdraw(after)),
         (before.since.drain is not None and after.since.drain is None, "its requests have ended"),
-        (_let_go(before, after), "leave its replicas to whoever owns them"),
+        (_let_go(before, after), "hand its replicas over to the cluster"),
         (before.accepted.controls != after.accepted.controls, "follow its controls"),
         (before.accepted.policy != after.accepted.policy, "follow its policy"),
         (before.routerPolicy != after.routerPolicy, _policy(after)),
         (bool(_objects(before, after)), _objects(before, after)),
         (before.since.proven != after.since.proven, _proven(after)),
-        (before.routed != after.routed, "see to its pools"),
-        (before.graphs != after.graphs, "see to its graphs"),
+        (before.routed != after.routed, "update its pools"),
+        (before.graphs != after.graphs, "update its parallel objects"),
     )
     words = next((words for holds, words in rows if holds), "") or _quiet(head, after)
     words += _failed(before, after)
@@ -51,8 +51,8 @@ def _quiet(head: Head, after: State) -> str:
         (before.held != after.held and after.held is None, "its rollback is no longer held"),
         (before.held != after.held, f"hold {after.held.revision if after.held else ''}"),
         (len(before.baselines) < len(after.baselines), "import its history"),
-        (before.baselines != after.baselines, "its imported history is like any other"),
-        (before.turns != after.turns, "take it back once more"),
+        (before.baselines != after.baselines, "unpin its imported baselines"),
+        (before.turns != after.turns, "repeat the rollback"),
         (None not in (before.workload.uid, after.workload.uid) and before.workload != after.workload, _AGAIN),
         (before.published.step != after.published.step, f"step {after.published.step}"),
         (before.stables != after.stables, "remember what was stable"),
@@ -60,16 +60,16 @@ def _quiet(head: Head, after: State) -> str:
         (bool(head.restored), "restore its record"),
         (
             merged is None and approved is not None,
-            f"the approval of {approved.step if approved else ''} was taken back",
+            f"the approval of {approved.step if approved else ''} was reverted",
         ),
         (merged != approved, "a merge that approves nothing"),
-        (head.file.files == head.left.files and bool(head.stale), "a merge or an edit was taken back"),
+        (head.file.files == head.left.files and bool(head.stale), "a merge or an edit was reverted"),
         (head.as_left, "bring its record up to date"),
     )
-    return next((words for holds, words in rows if holds), "put back what was changed by hand")
+    return next((words for holds, words in rows if holds), "revert a manual edit")
 
 
-_AGAIN = "its object was made again"
+_AGAIN = "its object was re-created"
 
 
 def _restarts(before: State, after: State) -> bool:
@@ -115,7 +115,7 @@ def _objects(before: State, after: State) -> str:
             continue
         leaves = one.stage == "leaving" and was.stage != "leaving"
         sizes = _numbers(one.replicas or {})
-        said.append(f"take the protection off {one.name}" if leaves else f"{one.name} at {sizes}")
+        said.append(f"remove the prune protection of {one.name}" if leaves else f"{one.name} at {sizes}")
     return " and ".join(said)
 
 
@@ -124,19 +124,19 @@ def _terms(state: State) -> object:
 
 
 def _route(state: State) -> str:
-    return "put its route in force" if _terms(state) is not None else "take its route away"
+    return "publish its route" if _terms(state) is not None else "remove its route"
 
 
 def _stage(state: State) -> str:
     stage = state.routed.stage if state.routed else "alone"
-    return {"beside": "put its route beside the one of the source", "alone": "its route answers alone"}.get(
-        stage, "take the protection off its route"
+    return {"beside": "publish its route next to the source's route", "alone": "its route takes over"}.get(
+        stage, "remove the prune protection of its route"
     )
 
 
 def _policy(state: State) -> str:
     version = state.routerPolicy.version if state.routerPolicy is not None else 0
-    return f"tell its routers version {version} of their policy"
+    return f"publish router policy version {version}"
 
 
 def _share(state: State) -> str:
@@ -183,6 +183,6 @@ def _proven(state: State) -> str:
 def _withdraw(state: State) -> str:
     if state.withdraw is None:
         return "its spec is back"
-    return {"delete": "its spec is gone", "unprotected": "take its protection off"}.get(
+    return {"delete": "its spec is gone", "unprotected": "remove its prune protection"}.get(
         state.withdraw.stage, "removal approved"
     )

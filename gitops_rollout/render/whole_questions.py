@@ -10,14 +10,14 @@ from gitops_rollout.rollout.state.gate import Gate, unconfirmed
 
 def whole_lines(question: Question, gate: Gate) -> list[str]:
     """Say what the one step does, and what a merge attests where another update is not over."""
-    moves = [f"- the whole of it is updated to {gate.revision} by its operator"]
+    moves = [f"- the operator updates the whole graph to {gate.revision}"]
     runs = unconfirmed(question.kind, question.state)
     if not runs:
         return moves
     return [
-        f"{runs} is published, and nobody has confirmed that everything runs it. By merging this you say:",
-        f"- the update to {runs} has ended, or it does not and is to be interrupted:",
-        "  what has just started may start once more, and three revisions may run at once.",
+        f"{runs} is published but not confirmed complete. By merging you confirm that:",
+        f"- the update to {runs} has ended, or you want to interrupt it:",
+        "  new pods may then restart again, and three revisions may run at once.",
         "",
         *moves,
     ]
@@ -41,7 +41,7 @@ def whole_way_back(key: WorkloadKey, question: Question) -> list[str]:
     found = _midway(key, question)
     if not found.back or question.state.offered is None:
         return []
-    return ["", f"Going back in the middle of the update: {found.back}.", *_listed(found.left[1:])]
+    return ["", f"If you roll back in mid-update, {found.back}.", *_listed(found.left[1:])]
 
 
 def whole_leftover(key: WorkloadKey, question: Question) -> list[str]:
@@ -50,7 +50,10 @@ def whole_leftover(key: WorkloadKey, question: Question) -> list[str]:
     if not left:
         return []
     stays = question.state.offered or question.state.stable
-    why = f"Nobody deletes the rest: {left[0]}. List it, and delete the generation that does not run {stays}:"
+    why = (
+        f"You must delete the leftovers: {left[0]}. List them, and delete the generation that does not run "
+        f"{stays}:"
+    )
     return ["", why, *_listed(left[1:]), ""]
 
 

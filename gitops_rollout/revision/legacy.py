@@ -73,11 +73,11 @@ def _fault(key: WorkloadKey, value: Json, restored: Object | None) -> tuple[str,
     version = mapping(at(value, "metadata", "annotations")).get(_VERSION)
     whose = f"{text(owner.get('kind'))} {text(owner.get('name'))}"
     rows = (
-        (not owner, "HISTORY_FOREIGN", "nothing owns it as its controller"),
+        (not owner, "HISTORY_FOREIGN", "it has no controller owner"),
         (whose != f"{key.kind} {key.name}", "HISTORY_FOREIGN", f"it belongs to {whose}"),
         (not text(owner.get("uid")), "HISTORY_FOREIGN", "its owner has no UID"),
         (version not in _READ, "HISTORY_UNSUPPORTED", f"its data version {version!r} is not known"),
-        (restored is None, "HISTORY_MALFORMED", "its data holds no roles that can be read"),
+        (restored is None, "HISTORY_MALFORMED", "its data holds no readable roles"),
     )
     return next(((code, why) for holds, code, why in rows if holds), None)
 
@@ -87,7 +87,7 @@ def _other_owner(value: Json, uid: str) -> tuple[str, str] | None:
     owned = text((_owner(value) or {}).get("uid"))
     if not uid or owned == uid:
         return None
-    return "HISTORY_FOREIGN", f"its owner has the UID {owned}, and the workload beside it has {uid}"
+    return "HISTORY_FOREIGN", f"its owner has the UID {owned}, but the workload has {uid}"
 
 
 def _owner(value: Json) -> Object | None:

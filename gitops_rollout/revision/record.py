@@ -84,7 +84,7 @@ def read_controller_revision(key: WorkloadKey, value: Json) -> Revision | Proble
     if not isinstance(number, int) or isinstance(number, bool) or not isinstance(data, dict):
         return _unknown("it has no number or no data")
     if _seal(mapping(value)) != annotations.get(f"{OURS}/seal"):
-        return _unknown("it is not what was recorded")
+        return _unknown("it was changed after it was recorded")
     revision = Revision(
         id=text(labels.get(f"{OURS}/revision")),
         digest=text(annotations.get(f"{OURS}/digest")),
@@ -94,7 +94,7 @@ def read_controller_revision(key: WorkloadKey, value: Json) -> Revision | Proble
         commit=text(annotations.get(f"{OURS}/commit")),
     )
     if at(value, "metadata", "name") != revision.name(key):
-        return _unknown("its name is not that of its revision")
+        return _unknown("its name does not match its revision")
     return revision
 
 

@@ -152,7 +152,7 @@ def refusal(scene: Scene, head: Head) -> str:
     if head.damage:
         aborts = scene.order is not None and scene.order.word is Word.ABORT
         safe = aborts and draft.state.offered is not None
-        return "" if safe else "its history is not known: only `abort` and scaling down are possible"
+        return "" if safe else "its history is unknown: only `abort` and scaling down work"
     return orders.impossible(going, read_merges(going, draft))
 
 

@@ -23,4 +23,4 @@ def unless_open(kind: Kind, planned: Plan, gates: Mapping[str, str]) -> Plan:
         return planned
     named = f"/{gate.attempt}-{gate.step}-{gate.effect[:8]}"
     open_ = any(named in ref for ref in gates)
-    return planned if open_ else replace(planned, closed="the source, which cannot be read now")
+    return planned if open_ else replace(planned, closed="the source, which is unreadable now")

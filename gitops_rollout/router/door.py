@@ -43,7 +43,7 @@ class Door:
         if scope["type"] != "http" or self._known(scope):
             await self.app(scope, receive, send)
             return
-        said = {"message": "show the bearer token, or the client certificate, that this router knows"}
+        said = {"message": "send a valid bearer token or client certificate"}
         refusal = JSONResponse(said, 401, {"WWW-Authenticate": "Bearer"})
         await refusal(scope, receive, send)
 

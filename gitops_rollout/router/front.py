@@ -50,8 +50,8 @@ class Front(Collector):
             return PlainTextResponse("ready\n")
         lacks = router.lacking(router.policy)
         rows = (
-            (router.leaving, "it is told to stop"),
-            (router.policy.version == 0, "it is told nothing yet"),
+            (router.leaving, "it is shutting down"),
+            (router.policy.version == 0, "it has no policy yet"),
             (not router.chosen, f"policy {router.policy.version} does not name {router.revision}"),
             (bool(lacks), f"no worker answers for {lacks}"),
         )

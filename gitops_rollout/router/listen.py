@@ -50,7 +50,7 @@ class Certificates:
             if self.clients is not None:
                 context.load_verify_locations(self.clients)
         except (BadSettings, OSError) as error:
-            log.warning("%s; the former ones are shown on", error)
+            log.warning("%s; the previous certificates stay in use", error)
 
 
 class _Server(Server):

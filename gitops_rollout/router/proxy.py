@@ -40,7 +40,7 @@ class Proxy:
         """Answer one request; it ends early when its sender has left."""
         chosen = self.router.chosen
         if not chosen:
-            await refuse(send, UNAVAILABLE, "this router is told of no worker yet")
+            await refuse(send, UNAVAILABLE, "this router has no policy for any worker yet")
             return
         request = Incoming(scope, receive)
         with self.router.workers.needed(set(chosen.values())):

@@ -69,7 +69,7 @@ def alias_conflict(pod_template: Object) -> tuple[Problem, ...]:
     alias, name = text(spec.get("serviceAccount")), text(spec.get("serviceAccountName"))
     if not alias or not name or alias == name:
         return ()
-    message = "differs from serviceAccountName, which counts; remove the deprecated field"
+    message = "differs from serviceAccountName, which wins; remove the deprecated field"
     return (Problem(path="spec.serviceAccount", code="ALIAS_CONFLICT", message=message),)
 
 

@@ -64,7 +64,7 @@ class _Reading:
         if item is not None:
             self.judge(item, schema, path)
         elif schema.default is None and schema.type != ANY:
-            self.tell(path, "TYPE", "null is no value: server-side apply refuses it; remove the field")
+            self.tell(path, "TYPE", "server-side apply refuses null; remove the field")
 
     def of_list(self, value: Json, schema: Schema, path: Path) -> None:
         if not isinstance(value, list):
@@ -84,7 +84,7 @@ class _Reading:
             if not key:
                 continue
             if key in first:
-                message = f"{key} already stands at [{first[key]}]: {_TWICE}; remove one"
+                message = f"{key} already appears at [{first[key]}]: {_TWICE}; remove one"
                 self.tell((path, index), "DUPLICATE_ENTRY", message)
             first.setdefault(key, index)
 
@@ -123,7 +123,7 @@ class _Reading:
             raise WrongType(f'a CRD takes no number with a fraction here; quote it: "{value}"')
         if isinstance(value, str):
             if schema.pattern is not None and not schema.pattern.search(value):
-                self.tell(path, "TYPE", f"{_shown(value)} is no amount such as 500m or 1Gi")
+                self.tell(path, "TYPE", f"{_shown(value)} is not a quantity such as 500m or 1Gi")
         elif isinstance(value, bool) or not isinstance(value, int | float):
             raise wrong("integer or string", value)
 
@@ -166,4 +166,4 @@ _NEWER = "say that your CRD has it (`knownFields` in the settings, --known-field
 def _unknown(name: str, fields: Mapping[str, Schema]) -> str:
     near = get_close_matches(name[:_SHOWN], fields, n=1)
     meant = f"did you mean {near[0]}?" if near else f"remove it, or {_NEWER}"
-    return f"no field of the CRD as we know it; server-side apply refuses the whole object for one; {meant}"
+    return f"unknown field: server-side apply refuses the whole object; {meant}"

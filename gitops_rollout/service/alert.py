@@ -74,7 +74,7 @@ class Alert:
                         if self.stopped.is_set() or not self.waits.is_set():
                             break
             except RolloutError as error:
-                log.debug("%s: nobody listens to %s for a while: %s", self.name, kind, error)
+                log.debug("%s: the watch on %s pauses: %s", self.name, kind, error)
                 self.stopped.wait(PATIENCE)
 
     def _wake(self) -> None:

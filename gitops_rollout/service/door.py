@@ -64,5 +64,5 @@ class Door:
         """Read the secrets of webhooks that count now."""
         place = self.passes.force.settings.webhooks
         if place is None:
-            raise CredentialsRefused("no webhooks are taken here: name their secret under webhooks")
+            raise CredentialsRefused("webhooks are disabled: name their secret under webhooks")
         return secret(place).each()

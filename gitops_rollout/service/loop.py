@@ -98,7 +98,7 @@ def _read_again(file: SettingsFile, rounds: Rounds, door: Door) -> None:
     try:
         settings = file.read(file.path)
         if settings.replicas != before.replicas:
-            raise BadSettings("replicas: sharing the work in another way takes a new process")
+            raise BadSettings("replicas: restart the service to change this setting")
         door.open(settings)
     except BadSettings as error:
         if str(error) != force.refused:

@@ -86,15 +86,15 @@ class Passes:
                     self._show(found, report, time.monotonic() - began)
                 else:
                     self._watch(found)
-                    journal.mended("it can be looked at again")
+                    journal.mended("it is reachable again")
             del self.failures[name]
         except RolloutError as error:
             journal.failed(error)
             self.board.failed(name, f"{error} [{error.reason}]")
             self._count(ours, name, error.reason, time.monotonic() - began)
         except Exception:  # a bug must not end the service, and must be seen
-            log.exception("%s: an error that nobody expected; please report it", name)
-            self.board.failed(name, "an error that nobody expected; the log has it")
+            log.exception("%s: unexpected error; please report it", name)
+            self.board.failed(name, "unexpected error; see the log")
             self._count(ours, name, "Unexpected", time.monotonic() - began)
         finally:
             self.pulse.ended(name)
@@ -163,7 +163,7 @@ class Passes:
         except RolloutError as error:
             journal.failed(error)
         except OSError as error:
-            journal.failed(CloneDamaged(f"what was told cannot be kept: {error.strerror}"))
+            journal.failed(CloneDamaged(f"cannot record the sent notifications: {error.strerror}"))
 
 
 @contextmanager

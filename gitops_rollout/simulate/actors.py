@@ -171,7 +171,7 @@ class Actors:
             return ""
         self._writes = 0
         uid, version, _ = client.waiting[0]
-        return f"tells router {uid} version {version}" if client.put() else f"finds no router {uid}"
+        return f"sends router {uid} version {version}" if client.put() else f"finds no router {uid}"
 
     def program(self) -> str:
         """Let the gateway take over what is live."""

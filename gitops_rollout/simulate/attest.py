@@ -19,6 +19,6 @@ def untrue(world: World, question: Question, seen: Observation) -> str:
     state = head.file.state
     gate = pending.due(world.place.kind.under(state.strategy), head.history, state)
     if gate is None or not gate.same(question.approval):
-        return "it is not what is asked now"
+        return "it is not the current gate"
     lacking = seen.missing(needs(state, gate))
     return ", ".join(f"not seen: {fact}" for fact in lacking)

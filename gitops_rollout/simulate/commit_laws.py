@@ -235,7 +235,7 @@ def nothing_unknown_is_shown(change: Change) -> str:
     known = {old.stable, new.stable, old.candidate, *map(change.names, change.before.workloads)}
     known |= change.ledger.let_in
     coming = sorted({change.names(one) for one in change.after.workloads} - {one for one in known if one})
-    return f"{coming[0]} is published, and nobody has let it in" if coming else ""
+    return f"{coming[0]} is published without an approval" if coming else ""
 
 
 def seq_grows(change: Change) -> str:
@@ -297,4 +297,4 @@ def a_way_back_takes_requests_first(change: Change) -> str:
     back = new is not None and new.candidate is not None and new.offered is None
     waits = new is not None and new.since.drain is not None
     stuck = back and not waits and new is not None and new.published.traffic
-    return "a way back leaves the requests where they are" if stuck else ""
+    return "a rollback leaves the requests where they are" if stuck else ""

@@ -17,8 +17,8 @@ def _fault(rate: float, what: str, *, some: bool = False) -> float:
 class Faults:
     """The rates of all faults, 0 for those that are left out. Rates are per turn of who suffers them."""
 
-    lag: float = _fault(0.5, "whoever applies the output comes late, commit by commit", some=True)
-    skip: float = _fault(0.5, "a late consumer passes over commits", some=True)
+    lag: float = _fault(0.5, "Argo CD or Flux syncs late, commit by commit", some=True)
+    skip: float = _fault(0.5, "a late sync skips commits", some=True)
     reorder: float = _fault(0.5, "objects of one sync are applied in any order", some=True)
     retry_old: float = _fault(0.1, "a sync of an older commit is tried again (argo-cd #11494)")
     partial: float = _fault(0.3, "a sync applies some of its objects and stops", some=True)
@@ -27,38 +27,34 @@ class Faults:
     clock_jumps: float = _fault(0.02, "the clock is set, by up to three days in either direction")
     late_people: float = _fault(0.4, "people merge days later, looking once more before", some=True)
     careless: float = _fault(0.2, "people merge by habit, whatever is true")
-    stale_merges: float = _fault(0.1, "any gate that was ever asked is forced in, over conflicts")
+    stale_merges: float = _fault(0.1, "an old gate is merged by force, over conflicts")
     orders: float = _fault(0.1, "people abort, decline and retry", some=True)
     changes: float = _fault(0.1, "the source changes again: back, or to a third revision", some=True)
     scaling: float = _fault(0.1, "the source changes replicas", some=True)
     reverts: float = _fault(0.1, "a merged gate is reverted")
     edits: float = _fault(0.1, "the output is edited by hand")
     force_push: float = _fault(0.03, "the output branch is set back by force")
-    refuse_push: float = _fault(0.2, "the server takes no push", some=True)
+    refuse_push: float = _fault(0.2, "the server refuses every push", some=True)
     scaler: float = _fault(0.1, "an autoscaler changes replicas, where the policy lets it", some=True)
     unknown_facts: float = _fault(
         0.3, "some kinds of facts, drawn once, are never known (proof: Cluster)", some=True
     )
-    stale_facts: float = _fault(
-        0.3, "services are told how things stood a while ago (proof: Cluster)", some=True
-    )
+    stale_facts: float = _fault(0.3, "the service sees stale cluster state (proof: Cluster)", some=True)
     flapping: float = _fault(
         0.1, "facts are denied or unknown for one look, whatever is true (proof: Cluster)"
     )
     bad_answers: float = _fault(
         0.3, "a candidate answers badly, so that its checks fail (proof: Cluster)", some=True
     )
-    router_restarts: float = _fault(
-        0.1, "routers restart and forget what they were told (ManagementAPI)", some=True
-    )
+    router_restarts: float = _fault(0.1, "routers restart and lose their policy (ManagementAPI)", some=True)
     paused_puts: float = _fault(
-        0.5, "who tells routers sleeps between reading and each of them (ManagementAPI)", some=True
+        0.5, "the service stalls while it sends a router policy (ManagementAPI)", some=True
     )
     pruned_field: float = _fault(
         0.5, "the live CRD prunes spec.rollout until the faults are over (strategy: InPlace)", some=True
     )
     controller_upgrade: float = _fault(
-        0.05, "Kthena is upgraded, and names everything otherwise (every version but the proposal)"
+        0.05, "Kthena is upgraded and hashes every revision differently (every version but the proposal)"
     )
     pod_deaths: float = _fault(0.1, "pods die by themselves", some=True)
 
@@ -84,7 +80,7 @@ class Faults:
         ]
         unknown = [word for word in wanted if word not in known]
         if unknown:
-            raise ValueError(f"{unknown[0]!r} is no fault; there are none, some, all, {', '.join(known)}")
+            raise ValueError(f"{unknown[0]!r} is not a fault; choose none, some, all, {', '.join(known)}")
         return cls(**{known[name].name: known[name].metadata["rate"] for name in wanted})
 
 

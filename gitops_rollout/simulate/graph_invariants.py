@@ -40,21 +40,21 @@ GRAPHS = (
     ),
     Invariant(
         "G2.13 8.15 P2",
-        "whoever is sent requests has one of each component that answers",
+        "a graph with traffic has a serving replica of each component",
         moment=graphs.every_component_answers,
         truthful=True,
         of=parallel,
     ),
     Invariant(
         "G2.15 R14 P2",
-        "of each component there is as much as its share of the requests",
+        "each component has replicas for its share of the requests",
         moment=graphs.each_share_is_carried,
         truthful=True,
         of=parallel,
     ),
     Invariant(
         "G2.9 P1",
-        "stable keeps what people protect of each component",
+        "stable keeps the protected replicas of each component",
         moment=graphs.components_keep_their_floor,
         truthful=True,
         of=parallel,
@@ -85,7 +85,7 @@ GRAPHS = (
     ),
     Invariant(
         "G2.15 R24",
-        "where requests follow replicas, as many answer as are wanted",
+        "without a route, the desired number of replicas serves",
         moment=parallel_laws.as_many_answer_as_are_wanted,
         truthful=True,
         of=parallel,
@@ -94,12 +94,10 @@ GRAPHS = (
 """Those about revisions beside each other."""
 
 ROUTERS = (
-    Invariant(
-        "R5 R19", "what routers are told changes in a commit of its own", routers.routers_are_told_alone
-    ),
-    Invariant("R19", "versions of what routers are told only grow", routers.told_versions_grow),
-    Invariant("G2.12", "what routers are told to choose goes together", routers.told_is_coherent),
-    Invariant("R18", "who serves a request was told", moment=routers.who_answers_was_told),
+    Invariant("R5 R19", "the router policy changes in a commit of its own", routers.routers_are_told_alone),
+    Invariant("R19", "router policy versions only grow", routers.told_versions_grow),
+    Invariant("G2.12", "a router policy binds only compatible workers", routers.told_is_coherent),
+    Invariant("R18", "a serving router has acknowledged its policy", moment=routers.who_answers_was_told),
     Invariant("R19", "accepted versions grow, each with one body", moment=routers.accepted_versions_grow),
     Invariant(
         "G2.12 P3", "a router finds the workers that it chooses", moment=routers.chosen_workers_are_found

@@ -26,7 +26,7 @@ INVARIANTS = (
     Invariant("G2.7", "a route sends requests to two revisions at most", commits.at_most_two_answer),
     Invariant(
         "R15 R27",
-        "a share of requests rises as far as a step says that was let in",
+        "traffic rises only as far as an approved step allows",
         commits.share_rises_by_merge,
     ),
     Invariant(
@@ -41,7 +41,7 @@ INVARIANTS = (
         commits.scaling_adds_to_stable,
         of=by_ordinals,
     ),
-    Invariant("R3 R15", "no revision is published that nobody let in", commits.nothing_unknown_is_shown),
+    Invariant("R3 R15", "no revision is published without an approval", commits.nothing_unknown_is_shown),
     Invariant("R1", "seq grows and is never used again", commits.seq_grows),
     Invariant("G2.4", "the data of a recorded revision never changes", commits.recorded_data_stays),
     Invariant("R12", "the lowest partition shown never rises in a rollout", commits.lowest_never_rises),
@@ -56,9 +56,9 @@ INVARIANTS = (
         truthful=True,
     ),
     Invariant(
-        "R13 P5", "a way back takes the requests first, at once", commits.a_way_back_takes_requests_first
+        "R13 P5", "a rollback moves the requests first, at once", commits.a_way_back_takes_requests_first
     ),
-    Invariant("R3 R9", "nothing runs that nobody let in", moment=world.nothing_runs_before_its_gate),
+    Invariant("R3 R9", "nothing runs without an approval", moment=world.nothing_runs_before_its_gate),
     Invariant(
         "G2.10 R12",
         "what the partition protects runs stable",
@@ -78,7 +78,7 @@ INVARIANTS = (
     ),
     Invariant(
         "G2.7 R13",
-        "what is given up never grows",
+        "an abandoned revision never grows",
         moment=world.what_is_given_up_only_shrinks,
         truthful=True,
     ),
@@ -117,7 +117,7 @@ INVARIANTS = (
     Invariant("R26", "the API server takes what is published", moment=world.what_is_published_is_taken),
     Invariant(
         "R7 R24",
-        "an update leaves as many replicas as may never be missing",
+        "an update respects maxUnavailable",
         moment=world.enough_is_left,
         truthful=True,
     ),
@@ -136,10 +136,10 @@ SETTLES = Invariant("G2.25 R28", "passes that nobody disturbs come to rest and t
 NO_FORCE = Invariant("R3", "the service never sets the branch back")
 SOAKS = Invariant("R16", "no gate opens before its step has soaked")
 ENDS = Invariant("G2.25", "once faults stop and people merge, every rollout ends")
-GOES_BACK = Invariant("R13 G2.21", "a way back is without requests when its deadlines have passed")
+GOES_BACK = Invariant("R13 G2.21", "a rolled-back candidate has no traffic after its deadlines")
 KEEPS_TO_STEP = Invariant("R7 R15", "no gate moves more replicas than its step allows")
-PROVEN = Invariant("R20", "nothing is asked before what it stands on is seen, as it was published before")
-CHECKED = Invariant("R20", "no step goes up while a check of the one before has not passed")
+PROVEN = Invariant("R20", "no gate opens before the previous commit is proven")
+CHECKED = Invariant("R20", "no step advances before the checks of the previous step pass")
 OTHERS = (SETTLES, NO_FORCE, SOAKS, KEEPS_TO_STEP, PROVEN, CHECKED, ENDS, GOES_BACK)
 """Those that are checked where they happen: they are about a whole pass, or a whole run."""
 

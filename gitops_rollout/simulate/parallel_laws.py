@@ -23,4 +23,4 @@ def as_many_answer_as_are_wanted(_before: Moment, after: Moment) -> str:
     for pod in after.pods:
         ready[pod.component] = ready.get(pod.component, 0) + pod.ready
     few = [name for name, many in sorted(ready.items()) if many < least]
-    return f"{ready[few[0]]} of {few[0]} answer, and {least} are to" if few else ""
+    return f"{ready[few[0]]} of {few[0]} serve, but {least} must" if few else ""

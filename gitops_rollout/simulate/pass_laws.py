@@ -23,9 +23,9 @@ def asked_when_proven(service: Service) -> str:
         return ""
     stands_on = needs(plan.state, plan.asked)
     if stands_on and any(one.ref == MAIN for one in service.hand.waiting):
-        return f"{plan.asked.step} is asked by the pass that publishes what it stands on"
+        return f"{plan.asked.step} opens in the pass that publishes its precondition"
     lacking = service.seen.missing(stands_on)
-    return f"{plan.asked.step} is asked, and not seen: {lacking[0]}" if lacking else ""
+    return f"{plan.asked.step} is open without proof of: {lacking[0]}" if lacking else ""
 
 
 def checks_have_passed(service: Service) -> str:
@@ -60,7 +60,7 @@ def soaked(service: Service) -> str:
     if own or proven is None or plan.state.candidate != plan.state.offered:
         return ""
     early = parsed(proven) + timedelta(seconds=step.soak) > service.at
-    return f"{plan.gate.step} is asked, and {step.name} soaks since {proven}" if early else ""
+    return f"{plan.gate.step} is open, but {step.name} soaks since {proven}" if early else ""
 
 
 def kept_to_step(service: Service) -> str:

@@ -51,7 +51,7 @@ class Play:
         faults, world.faults = world.faults, CALM
         yield from self._calm()
         world.wish = world.wishes.wish(AFTER)
-        yield world.step("source", "changes to what is to come")
+        yield world.step("source", "changes to the new spec")
         if faults:
             world.faults = faults
             yield from self._chaos()

@@ -20,9 +20,9 @@ def routers_are_told_alone(change: Change) -> str:
     if not change.before.intact or change.ledger.rewound or _body(change.before) == _body(change.after):
         return ""
     if change.before.specs != change.after.specs:
-        return "one commit changes the workload and what routers are told"
+        return "one commit changes the workload and the router policy"
     routes = [at(one.route.value, "spec") if one.route else None for one in (change.before, change.after)]
-    return "one commit changes the route and what routers are told" if routes[0] != routes[1] else ""
+    return "one commit changes the route and the router policy" if routes[0] != routes[1] else ""
 
 
 def _body(shown: Shown) -> Json:
@@ -40,7 +40,7 @@ def told_versions_grow(change: Change) -> str:
     old, new = (state.routerPolicy for state in change.states)
     if old is None or new is None or new.version > old.version or new == old:
         return ""
-    return f"routers are told version {new.version} after {old.version}, with another body"
+    return f"routers get version {new.version} after {old.version}, with another body"
 
 
 def told_is_coherent(change: Change) -> str:

@@ -53,7 +53,7 @@ def prepared(wishes: Wishes, faults: Faults, seed: int = 0, chaos: int = 400) ->
     """Set up a run; raises NotPlayable for a workload that cannot be played."""
     why = next((why for name in (BEFORE, AFTER) if (why := _not_yet(wishes, name))), "")
     if why:
-        raise NotPlayable(Problem(code="NOT_YET", message=f"{why} cannot be played yet"))
+        raise NotPlayable(Problem(code="NOT_YET", message=f"{why} cannot be simulated yet"))
     controller = _CONTROLLERS[wishes.kind.kind](wishes)
     return Play(World(wishes, controller, seed, faults), chaos)
 

@@ -101,7 +101,7 @@ class Wishes:
         kinds = {kind.kind: kind for kind in known_kinds(self.kthena, self.dynamo, self.fields).values()}
         kind = kinds.get(found[0].kind) if len(found) == 1 else None
         if kind is None:
-            many = f"{self.names[BEFORE]} holds {len(found)} workloads; one is played at a time"
+            many = f"{self.names[BEFORE]} holds {len(found)} workloads; simulate one at a time"
             raise NotPlayable(_problem("NOT_ONE_WORKLOAD", many))
         return found[0], kind
 

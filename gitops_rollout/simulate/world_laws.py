@@ -12,7 +12,7 @@ from gitops_rollout.simulate.moments import Moment
 
 def nothing_runs_before_its_gate(_before: Moment, after: Moment) -> str:
     early = [pod for pod in after.pods if not after.revisions(pod) & after.ledger.let_in]
-    return f"{after.revision(early[0])} runs, and nobody has let it in" if early else ""
+    return f"{after.revision(early[0])} runs without an approval" if early else ""
 
 
 def protected_ordinals_stay(_before: Moment, after: Moment) -> str:

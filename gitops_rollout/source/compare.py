@@ -126,7 +126,7 @@ def _unique(items: Iterable[Item], key: Callable[[Item], _Key]) -> dict[_Key, li
     for name, same in groups.items():
         if len(same) > 1:
             places = ", ".join(sorted(item.place for item in same))
-            message = f"{same[0].kind} {same[0].name} stands in {len(same)} places: {places}; keep one"
+            message = f"{same[0].kind} {same[0].name} appears in {len(same)} places: {places}; keep one"
             groups[name] = _refuse(same, Problem(path="metadata.name", code="DUPLICATE", message=message))
     return groups
 

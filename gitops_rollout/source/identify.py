@@ -81,7 +81,7 @@ def identify(document: Document, file: str, terms: Terms) -> tuple[Item, bytes]:
     value = document.value
     if is_json(file) and not (isinstance(value, dict) and {"apiVersion", "kind"} & value.keys()):
         # A dashboard or a package.json beside manifests is nobody's object; a manifest has one of both.
-        said = "it holds no apiVersion and no kind, so it is no Kubernetes object and is left out"
+        said = "it has no apiVersion and no kind, so it is skipped"
         return _warned(replace(found, sort=Sort.NOTHING), "JSON_SKIPPED", said), b""
     if not isinstance(value, dict):
         return found.refused(
@@ -150,11 +150,11 @@ _KUSTOMIZES = (
     "internal.config.kubernetes.io/",
 )
 _LOCAL_CONFIG = (
-    f"{_LOCAL} says that it is for tools alone, and kustomize leaves it out: it is not published; "
-    "take the annotation away if the cluster is to have it"
+    f"{_LOCAL} marks it as local, so kustomize drops it and it is not published. Remove the annotation if "
+    "the cluster needs the object"
 )
-_KEY_LOST = "kustomize drops a key that is called <<, so that the cluster would not have it; rename it"
-_ANNOTATION_LOST = "kustomize writes and drops this itself, so that the cluster does not have it"
+_KEY_LOST = "kustomize drops a key named <<, so the cluster would not get it; rename it"
+_ANNOTATION_LOST = "kustomize reserves and drops this, so the cluster does not get it"
 
 
 def _workload(item: Item, value: Object, kind: Kind, terms: Terms) -> tuple[Item, bytes]:
@@ -175,7 +175,7 @@ def _workload(item: Item, value: Object, kind: Kind, terms: Terms) -> tuple[Item
     kept = [spec.text, spec.controls]
     body = json.dumps(kept, ensure_ascii=False, separators=(",", ":"), allow_nan=False).encode()
     if len(body) > _LARGEST:
-        message = f"{len(body)} bytes, and the API server's store takes {_LARGEST} of an object; shorten it"
+        message = f"{len(body)} bytes, but the API server stores at most {_LARGEST} per object; shorten it"
         return item.refused(Problem(path="spec", code="RANGE", message=message)), b""
     return item, body
 
@@ -212,7 +212,7 @@ def _shape_fault(value: Object) -> Problem | None:
     """Find why a mapping is no object that could be named, or None; names become paths."""
     for name in ("apiVersion", "kind"):
         if not text(value.get(name)):
-            message = f"{name} is missing or no text; only Kubernetes objects stand here"
+            message = f"{name} is missing or not a string; only Kubernetes objects belong here"
             return _not_an_object(name, _unquoted(name, value.get(name)) or message)
     if isinstance(value.get("items"), list) and text(value["kind"]).endswith("List"):
         return Problem(
@@ -224,7 +224,9 @@ def _shape_fault(value: Object) -> Problem | None:
             "metadata.generateName", "an object without a fixed name cannot be followed; name it"
         )
     if not text(metadata.get("name")):
-        message = _unquoted("metadata.name", metadata.get("name")) or "metadata.name is missing or no text"
+        message = (
+            _unquoted("metadata.name", metadata.get("name")) or "metadata.name is missing or not a string"
+        )
         return _not_an_object("metadata.name", message)
     return _name_fault(value, metadata)
 
@@ -235,7 +237,7 @@ def _name_fault(value: Object, metadata: Object) -> Problem | None:
     name_form = _RBAC_NAME if group == _RBAC else _SUBDOMAIN
     rules = (
         ("apiVersion", version, _VERSION, "write group/version, such as apps/v1"),
-        ("apiVersion", group or "core", _SUBDOMAIN, "the group is no DNS name"),
+        ("apiVersion", group or "core", _SUBDOMAIN, "the group is not a DNS name"),
         ("kind", value["kind"], _KIND, "a kind is letters and digits, the first a capital"),
         ("metadata.name", metadata["name"], name_form, "at most 253 of a-z, 0-9, inner dashes and dots"),
         ("metadata.namespace", namespace, _LABEL, "at most 63 of a-z, 0-9 and inner dashes"),
@@ -251,7 +253,7 @@ def _unquoted(path: str, given: object) -> str:
     """Say what YAML makes of a word or number that was meant as text; a name is never secret."""
     if given is None or isinstance(given, str | dict | list):
         return ""
-    return f"{path} is read as {json.dumps(given)}, which is no text; quote it"
+    return f"{path} is read as {json.dumps(given)}, which is not a string; quote it"
 
 
 def _unfilled(given: object) -> str:

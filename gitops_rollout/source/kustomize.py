@@ -25,8 +25,8 @@ from gitops_rollout.source.links import REGULAR
 _ORIGIN = "config.kubernetes.io/origin"
 _PATCHES = {"patches", "patchesstrategicmerge"}
 _REPLACED = (
-    "a patch is built in here, and kustomize replaces a list of a custom kind as a whole: "
-    "if it lists only what differs, make it a JSON patch (op, path, value), or list all"
+    "this build uses a patch, and kustomize replaces whole lists of custom kinds. List every entry in the "
+    "patch, or use a JSON patch (op, path, value)"
 )
 _MOST_EXPORTED = 64 * 2**20
 
@@ -172,7 +172,7 @@ def _reached(read: Mapping[str, Kustomization], starts: Iterable[str]) -> set[st
 
 
 def _circle(entry: Entry) -> Problem:
-    message = "kustomizations that take objects from each other in a circle are not built"
+    message = "these kustomizations include each other in a cycle; break it"
     return Problem(file=entry.path, code="KUSTOMIZE_FAILED", message=message)
 
 

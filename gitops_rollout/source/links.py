@@ -30,7 +30,7 @@ def resolve(repository: Trees, commit: str, link: Entry) -> Entry:
         if found.mode != SYMLINK:
             raise OutOfBounds("the link does not lead to a file")
         entry = found
-    raise OutOfBounds(f"more than {MOST_LINKS} links in a row, or a circle of them")
+    raise OutOfBounds(f"more than {MOST_LINKS} links in a row, or a cycle")
 
 
 def _target(repository: Trees, link: Entry) -> str:

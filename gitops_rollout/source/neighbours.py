@@ -81,8 +81,8 @@ def _warned(item: Item, others: Sequence[WorkloadKey]) -> Item:
     more = ["…"] if len(others) > _SHOWN else []
     names = ", ".join([*(other.name for other in others[:_SHOWN]), *more])
     message = (
-        f"routers find workers by the beginning of a name, so those of {item.name} find the workers of "
-        f"{names}, too; rename so that no name begins with another one"
+        f"routers find workers by name prefix, so those of {item.name} find the workers of {names}, too; "
+        "rename one, so that neither name is a prefix of the other"
     )
     warning = Problem(item.file, item.document, "metadata.name", "PREFIX_SHARED", message)
     return replace(item, warnings=(*item.warnings, warning))

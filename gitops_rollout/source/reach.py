@@ -7,7 +7,7 @@ from gitops_rollout.api.problems import Problem
 
 NO_CLUSTER = "this pipeline observes no cluster: name one under `cluster:` in its settings, or write Manual"
 NOT_TOLD = (
-    "this pipeline has nothing to show routers: name `routerCredentials` under `cluster:` in its settings"
+    "this pipeline has no credentials for routers: name `routerCredentials` under `cluster:` in its settings"
 )
 
 

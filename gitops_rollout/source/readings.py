@@ -67,7 +67,7 @@ class Readings:
         try:
             documents = load(kustomizations.build(folder, builder), self.limits)
         except Unreadable as error:
-            raise NotBuilt(error.problem.code, f"what was built cannot be read: {error.problem}") from None
+            raise NotBuilt(error.problem.code, f"the build output cannot be read: {error.problem}") from None
         reading, bodies = self._identified(built(document, folder) for document in documents)
         via = folder.path or "."
         items = (caused(item, folder) for item in reading.items)

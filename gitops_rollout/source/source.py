@@ -259,7 +259,7 @@ class Source:
         path, sharing = "spec.route" if named else "spec.gateway", self.policies.sharing.get(key, ())
         if sharing:
             names = ", ".join(f"{one.workload.name} ({one.file})" for one in sharing)
-            message = f"{names} asks for the same requests; only one of two routes would ever answer"
+            message = f"{names} matches the same requests; only one of the two routes would get them"
             return Problem(own.file, own.document, path, "ROUTE_NOT_OWNED", message)
         if named and not self.publishes:
             message = "others: Ignore leaves that route to somebody else; write its terms under gateway"

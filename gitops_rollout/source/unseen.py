@@ -13,10 +13,7 @@ def unseen(why: str, kinds: Mapping[str, Kind]) -> Source:
     Whoever goes on with it knows no freeze and no policy but those that are recorded: nothing new that
     goes upward may be asked.
     """
-    message = (
-        f"{why}. Nothing of it is followed and nothing new is asked; merged gates, orders and ways down "
-        "work from the output alone"
-    )
+    message = f"{why}. No new gate opens. Merged gates, commands and rollbacks still work"
     return Source(
         commit="",
         specs=Specs({}, _nothing),

@@ -72,7 +72,7 @@ def pool_of(kind: Kind, key: WorkloadKey, revision: Revision, gateway: Gateway, 
     component = gateway.component
     endpoint = kind.endpoint(revision.text, name or key.name, component)
     if endpoint is None:
-        raise NoPool(f"revision {revision.id} has no {component} that could answer requests")
+        raise NoPool(f"revision {revision.id} has no {component} that could serve requests")
     if endpoint.pool:
         return _made_by_controller(revision, gateway, endpoint)
     written = endpoint.written
@@ -106,7 +106,7 @@ def _label(revision: Revision, gateway: Gateway, endpoint: Endpoint) -> Mapping[
         return ours
     if gateway.adopt is None:
         raise NoPool(
-            f"the pods of {revision.id} ran before and carry no label of their revision: name one under "
+            f"the existing pods of {revision.id} have no revision label: name one under "
             "adopt.revisionLabel, or do one rollout without route and gateway first"
         )
     key, value = gateway.adopt

@@ -24,7 +24,11 @@ def faults(asked: Asked, profile: Profile, steps: Sequence[Step]) -> Iterator[Pr
     backend = documents.backend(written.backend)
     both = [name for name in ("parent_refs", "hostnames", "matches") if getattr(written, name) is not None]
     rows = (
-        (bool(routing.route and both), f"gateway.{_camel(both)}", "route says it already; keep one of both"),
+        (
+            bool(routing.route and both),
+            f"gateway.{_camel(both)}",
+            "route already sets it; keep one of the two",
+        ),
         (
             not routing.route and written.parent_refs is None,
             "gateway.parentRefs",
@@ -65,7 +69,7 @@ def _component_faults(asked: Asked) -> Iterator[Problem]:
     names = list(asked.kind.components(asked.text))
     component = asked.component
     if not component:
-        yield problem("gateway.component", f"name the one that answers requests: {', '.join(names)}")
+        yield problem("gateway.component", f"name the one that serves requests: {', '.join(names)}")
     if component and component not in names:
         yield problem("gateway.component", f"there is no {component}; there are {', '.join(names)}")
 

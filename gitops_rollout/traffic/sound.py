@@ -64,7 +64,9 @@ def _rule_faults(gateway: Gateway) -> Iterator[Problem]:
     if not gateway.parents:
         yield Problem(path="parentRefs", code="REQUIRED", message="it names no Gateway")
     if all(map(redirects, gateway.rules)):
-        yield Problem(path="rules", code="REQUIRED", message="every rule redirects: no request is answered")
+        yield Problem(
+            path="rules", code="REQUIRED", message="every rule redirects, so no request reaches a pod"
+        )
     if gateway.picker is not None:
         name = gateway.picker.name.replace("{revision}", _ANY_REVISION)
         if (why := bad_dns_1035(name)) or len(name) > LABEL_LENGTH:
@@ -89,7 +91,7 @@ def _misread(key: WorkloadKey, gateway: Gateway, stable: Pool, candidate: Pool) 
         plain, canary = _backends(marked, request), _backends(marked, _with(request, gateway))
         # Where another request is redirected, so is a marked one.
         if canary != ({candidate.name} if plain else set()) or candidate.name in plain:
-            message = f"with the canary header, {request.path} would not surely reach the candidate"
+            message = f"with the canary header, {request.path} might not reach the candidate"
             yield Problem(path="matches", code="CONFLICT", message=message)
 
 

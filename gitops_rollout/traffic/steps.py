@@ -50,7 +50,7 @@ def traffic_faults(steps: Sequence[Step], backend: Backend, profile: Profile) ->
             (
                 step.replicas.percent and weight > step.replicas.number,
                 "weight",
-                f"{weight} % of the requests for {step.replicas} of the replicas; at most as many",
+                f"{weight} % of the requests for {step.replicas} of the replicas; lower it to that share",
             ),
             (
                 traffic.weight is not None and weight < highest,

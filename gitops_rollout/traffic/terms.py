@@ -64,7 +64,7 @@ def _profile(routing: Routing) -> tuple[Profile, str, tuple[Problem, ...]]:
     if name in PROFILES:
         return PROFILES[name], name, ()
     known = ", ".join(sorted(PROFILES))
-    message = f"{name[:40]!r} is not known; known are {known}; or write what it can do, as a mapping"
+    message = f"{name[:40]!r} is unknown; write one of {known}, or a mapping of its capabilities"
     return UNKNOWN, name, (problem(_IMPLEMENTATION, message),)
 
 

@@ -12,7 +12,7 @@ from gitops_rollout.web.rows import Row
 
 _PARTS = ("pipeline", "namespace", "kind", "name")
 _COMPARED = {
-    "description": "A revision to compare; without both, what may follow stable is compared with it",
+    "description": "A revision to compare; by default the offered revision is compared with stable",
     "schema": {"type": "string"},
 }
 
@@ -47,7 +47,7 @@ def openapi() -> dict[str, Any]:
         "openapi": "3.1.0",
         "info": {"title": "gitops-rollout", "version": __version__, "license": {"name": "Apache-2.0"}},
         "paths": {
-            "/api/v1/rollouts": {"get": _get("Every rollout, what is blocked first", "Rollouts")},
+            "/api/v1/rollouts": {"get": _get("Every rollout, blocked ones first", "Rollouts")},
             "/api/v1/rollouts/{pipeline}/{namespace}/{kind}/{name}": {
                 "get": _get("One rollout: its steps, revisions, and what happened", "Detail"),
                 "parameters": [

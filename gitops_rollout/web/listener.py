@@ -41,7 +41,7 @@ def _bound(place: tuple[str, int]) -> socket.socket:
     try:
         return socket.create_server(place, family=family)
     except OSError as error:
-        raise BadSettings(f"listen: {place[0]}:{place[1]} cannot be had: {error.strerror}") from None
+        raise BadSettings(f"listen: cannot bind {place[0]}:{place[1]}: {error.strerror}") from None
 
 
 def _named(host: str) -> str:

@@ -11,18 +11,18 @@ from gitops_rollout.rollout.phases.spelling import Spelling
 from gitops_rollout.web.reading import WORKLOAD, Reading, reading_of
 
 COUNTERS: Mapping[str, tuple[str, tuple[str, ...]]] = {
-    "rollout_passes": ("Passes, by what came of them: wrote, rested or failed.", ("pipeline", "result")),
-    "rollout_pass_seconds": ("Time that passes took together.", ("pipeline",)),
+    "rollout_passes": ("Passes by result: wrote, rested or failed.", ("pipeline", "result")),
+    "rollout_pass_seconds": ("Total time spent in passes.", ("pipeline",)),
     "rollout_commits": ("Commits that passes published.", ("pipeline",)),
     "rollout_completions": ("Rollouts that ended with another stable revision.", WORKLOAD),
-    "rollout_given_up": ("Revisions that were given up: declined, aborted or failed.", (*WORKLOAD, "why")),
-    "rollout_restarts_avoided": ("Pods that the controller would have restarted for nothing.", WORKLOAD),
+    "rollout_given_up": ("Rejected revisions: declined, aborted or failed.", (*WORKLOAD, "why")),
+    "rollout_restarts_avoided": ("Pods that the controller would have restarted needlessly.", WORKLOAD),
     "rollout_gpu_restarts_avoided": ("GPUs of those pods.", WORKLOAD),
-    "rollout_gpu_minutes_avoided": ("Minutes that those GPUs would have answered nobody.", WORKLOAD),
+    "rollout_gpu_minutes_avoided": ("Minutes that those GPUs would have been out of service.", WORKLOAD),
 }
 """Name without `_total` → what it counts, and its labels."""
 PIPELINES: Mapping[str, tuple[str, tuple[str, ...]]] = {
-    "rollout_last_pass_timestamp_seconds": ("When a pass ended well last.", ("pipeline",)),
+    "rollout_last_pass_timestamp_seconds": ("Time of the last successful pass.", ("pipeline",)),
     "rollout_pipeline_failing": ("The error that passes end with, while it lasts.", ("pipeline", "reason")),
 }
 

@@ -35,7 +35,7 @@ class News:
         waiting = self.row.waiting
         if waiting is None:
             return ()
-        back = [f"to take it back: {waiting.back}"] if waiting.back else []
+        back = [f"to abort: {waiting.back}"] if waiting.back else []
         return str(waiting), *back
 
 

@@ -17,24 +17,24 @@ GAUGES: Mapping[str, tuple[str, tuple[str, ...]]] = {
         "Which revisions serve, and as what: stable or candidate.",
         ("revision", "role"),
     ),
-    "rollout_state": ("Where a workload stands: the reason that `status` shows.", ("state",)),
-    "rollout_blocked": ("What blocks a workload, or what of its spec is refused.", ("reason",)),
+    "rollout_state": ("State of a workload: the reason that `status` shows.", ("state",)),
+    "rollout_blocked": ("Codes that block a workload or refuse its spec.", ("reason",)),
     "rollout_traffic_share": (
         "Share of the requests that is published for a revision, 0 to 1.",
         ("revision",),
     ),
-    "rollout_policy_version": ("Version of what routers are told.", ()),
-    "rollout_check_passed": ("What metrics say of a check of the step in force: 1 good, 0 bad.", ("check",)),
+    "rollout_policy_version": ("Version of the router policy.", ()),
+    "rollout_check_passed": ("Result of a check of the current step: 1 good, 0 bad.", ("check",)),
     "rollout_route_gate": ("Whether a condition of the route holds, where it is observed.", ("condition",)),
     "rollout_routable_replicas": (
-        "Replicas that answer, where a cluster is observed.",
+        "Serving replicas, if a cluster is observed.",
         ("revision", "component"),
     ),
     "rollout_inflight_requests": (
-        "Requests that a revision still answers that gets none any more.",
+        "In-flight requests of a draining revision.",
         ("revision",),
     ),
-    "rollout_gate_age_seconds": ("For how long a question to people stands open.", ("step",)),
+    "rollout_gate_age_seconds": ("How long the gate has been open.", ("step",)),
 }
 """Name → what it says, and its labels besides those of `WORKLOAD`."""
 

@@ -74,18 +74,18 @@ class Webhooks:
         except CredentialsRefused as error:
             raise HTTPException(503, str(error)) from None
         if not proof.claimed:
-            raise HTTPException(401, "this has no signature, or no token that is ours")
+            raise HTTPException(401, "the signature or token is missing or wrong")
         length, digest = 0, hashlib.sha256()
         try:
             async with asyncio.timeout(_SECONDS):
                 async for part in request.stream():
                     length += len(part)
                     if length > MOST_BYTES:
-                        raise HTTPException(413, "this is longer than any forge sends")
+                        raise HTTPException(413, "the request body is too large")
                     proof.add(part)
                     digest.update(part)
         except (TimeoutError, ClientDisconnect):
-            raise HTTPException(408, "this did not come in time") from None
+            raise HTTPException(408, "the request body timed out") from None
         if not proof.holds:
-            raise HTTPException(401, "the signature is not made with a secret of ours")
+            raise HTTPException(401, "the signature matches no configured secret")
         return digest.digest()

@@ -28,19 +28,19 @@ spec:
             description: A time in which no step upward is asked.
             properties:
               from:
-                description: First instant of the freeze; at once when it is not written.
+                description: Start of the freeze; immediately by default.
                 format: date-time
                 type: string
               namespaces:
-                description: Whose workloads are frozen; all when it is not written.
+                description: Namespaces to freeze; all by default.
                 items:
                   type: string
                 type: array
               reason:
-                description: Why, in the words that people read where a step waits.
+                description: The reason, shown wherever a step waits.
                 type: string
               until:
-                description: First instant after the freeze; until the file is removed when it is not written.
+                description: End of the freeze, exclusive; by default it lasts until you remove the file.
                 format: date-time
                 type: string
             type: object

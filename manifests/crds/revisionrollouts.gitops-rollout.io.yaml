@@ -98,7 +98,7 @@ spec:
                     x-kubernetes-int-or-string: true
                 type: object
               checks:
-                description: 'What is asked of metrics at steps without their own: errors, ttft, itl, or {name, query, max, min}. People who merge are shown the queries.'
+                description: 'Default metric checks of the steps: errors, ttft, itl, or {name, query, max, min}. Gates show the queries.'
                 items:
                   description: A preset by its name, or the long form.
                   x-kubernetes-preserve-unknown-fields: true
@@ -109,7 +109,7 @@ spec:
                   description: What both ends of an edge keep to, whatever their revisions.
                   properties:
                     contract:
-                      description: A name for what both keep to, such as nixl/0.7+fp8.
+                      description: Name of the contract between both ends, such as nixl/0.7+fp8.
                       maxLength: 253
                       minLength: 1
                       type: string
@@ -166,7 +166,7 @@ spec:
                     - value
                     type: object
                   component:
-                    description: The role or component whose pods answer requests; may be left out where only one can.
+                    description: The role or component that serves requests; optional if only one can.
                     maxLength: 253
                     minLength: 1
                     type: string
@@ -195,7 +195,7 @@ spec:
                     description: 'The gateway''s name, such as istio, or what it can do: {weightedPools: true}.'
                     x-kubernetes-preserve-unknown-fields: true
                   matches:
-                    description: Which requests this workload answers, as in an HTTPRoute; all by default.
+                    description: Which requests this workload serves, as in an HTTPRoute; all by default.
                     items:
                       x-kubernetes-preserve-unknown-fields: true
                     minItems: 1
@@ -207,7 +207,7 @@ spec:
                     minItems: 1
                     type: array
                   targetPort:
-                    description: The pods' port; each revision's own, from its containers, where it is not written.
+                    description: The pods' port; by default the container port of each revision.
                     maximum: 65535
                     minimum: 1
                     type: integer
@@ -264,22 +264,22 @@ spec:
                 - Accepted
                 type: string
               renamesGraph:
-                description: The same, said of graphs.
+                description: The same as renames, for graphs.
                 enum:
                 - Accepted
                 type: string
               replicasFrom:
-                description: 'Cluster: an autoscaler owns the count; a gate lets it go, and steps are percentages.'
+                description: 'Cluster: an autoscaler owns the count. A gate hands it over, and steps are percentages.'
                 enum:
                 - Source
                 - Cluster
                 type: string
               retireDelay:
-                description: 'Parallel: how long an object stays warm that serves nothing more; 0 by default.'
+                description: 'Parallel: how long a drained object stays warm; 0 by default.'
                 pattern: ^([0-9]+d)?([0-9]+h)?([0-9]+m)?([0-9]+s)?$|^0$
                 type: string
               revisionHistoryLimit:
-                description: How many revisions that nothing uses are kept; 10 by default.
+                description: How many unused revisions to keep; 10 by default.
                 minimum: 0
                 type: integer
               rollbackWindow:
@@ -287,7 +287,7 @@ spec:
                 minimum: 0
                 type: integer
               route:
-                description: An HTTPRoute of the source, in this namespace, whose place the owned one takes.
+                description: The HTTPRoute of the source that the owned route replaces; in this namespace.
                 maxLength: 253
                 minLength: 1
                 type: string
@@ -314,7 +314,7 @@ spec:
                         type: string
                     type: object
                   mode:
-                    description: 'Isolation: a router finds the workers of its revision only. ManagementAPI: it is told.'
+                    description: 'Isolation: a router finds only workers of its revision. ManagementAPI: it gets a router policy.'
                     enum:
                     - Isolation
                     - ManagementAPI
@@ -338,7 +338,7 @@ spec:
                         pattern: ^[A-Za-z0-9_]([-A-Za-z0-9._]*[A-Za-z0-9_])?$
                         type: string
                       serverName:
-                        description: The name in the router's certificate, for pods are called by their address.
+                        description: The name in the router's certificate; the service calls pods by IP address.
                         maxLength: 253
                         minLength: 1
                         type: string
@@ -357,7 +357,7 @@ spec:
                   x-kubernetes-preserve-unknown-fields: true
                 type: array
               strategy:
-                description: 'InPlace, the default of a ModelServing: a part of it moves. Whole, the default of a DynamoGraphDeployment: it moves at once. Parallel: every revision is an object of its own beside the other (NewGraph: the same, of graphs).'
+                description: 'InPlace (default of a ModelServing): a partition moves. Whole (default of a DynamoGraphDeployment): all moves at once. Parallel: blue/green, with one object per revision. NewGraph: Parallel, for graphs.'
                 enum:
                 - Whole
                 - Parallel
@@ -371,15 +371,15 @@ spec:
                 description: How long something is waited for; a way down then goes on without a proof.
                 properties:
                   drain:
-                    description: From taking the requests away to taking the pods.
+                    description: Longest wait between removing traffic and removing pods.
                     pattern: ^([0-9]+d)?([0-9]+h)?([0-9]+m)?([0-9]+s)?$|^0$
                     type: string
                   progress:
-                    description: How long a way up may stand still; 1h by default.
+                    description: How long a rollout may make no progress; 1h by default.
                     pattern: ^([0-9]+d)?([0-9]+h)?([0-9]+m)?([0-9]+s)?$|^0$
                     type: string
                   rollback:
-                    description: From giving stable its pods back to its requests.
+                    description: Longest wait between restoring stable's pods and returning its traffic.
                     pattern: ^([0-9]+d)?([0-9]+h)?([0-9]+m)?([0-9]+s)?$|^0$
                     type: string
                   settle:
@@ -388,7 +388,7 @@ spec:
                     type: string
                 type: object
               windows:
-                description: When steps upward may be asked; always, where there are none. Ways down never wait.
+                description: When rollouts may advance; always by default. Rollbacks never wait.
                 items:
                   description: 'One window: when it opens and for how long.'
                   properties:
@@ -452,7 +452,7 @@ spec:
               observedGeneration:
                 type: integer
               phase:
-                description: Where the rollout stands, such as Stable or WaitingForGate.
+                description: State of the rollout, such as Stable or WaitingForGate.
                 type: string
               published:
                 description: How many replicas the output branch gives the candidate.

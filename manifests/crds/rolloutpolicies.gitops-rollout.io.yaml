@@ -38,7 +38,7 @@ spec:
                     x-kubernetes-int-or-string: true
                 type: object
               checks:
-                description: 'What is asked of metrics at steps without their own: errors, ttft, itl, or {name, query, max, min}. People who merge are shown the queries.'
+                description: 'Default metric checks of the steps: errors, ttft, itl, or {name, query, max, min}. Gates show the queries.'
                 items:
                   description: A preset by its name, or the long form.
                   x-kubernetes-preserve-unknown-fields: true
@@ -77,22 +77,22 @@ spec:
                 - Accepted
                 type: string
               renamesGraph:
-                description: The same, said of graphs.
+                description: The same as renames, for graphs.
                 enum:
                 - Accepted
                 type: string
               replicasFrom:
-                description: 'Cluster: an autoscaler owns the count; a gate lets it go, and steps are percentages.'
+                description: 'Cluster: an autoscaler owns the count. A gate hands it over, and steps are percentages.'
                 enum:
                 - Source
                 - Cluster
                 type: string
               retireDelay:
-                description: 'Parallel: how long an object stays warm that serves nothing more; 0 by default.'
+                description: 'Parallel: how long a drained object stays warm; 0 by default.'
                 pattern: ^([0-9]+d)?([0-9]+h)?([0-9]+m)?([0-9]+s)?$|^0$
                 type: string
               revisionHistoryLimit:
-                description: How many revisions that nothing uses are kept; 10 by default.
+                description: How many unused revisions to keep; 10 by default.
                 minimum: 0
                 type: integer
               rollbackWindow:
@@ -110,7 +110,7 @@ spec:
                   x-kubernetes-preserve-unknown-fields: true
                 type: array
               strategy:
-                description: 'InPlace, the default of a ModelServing: a part of it moves. Whole, the default of a DynamoGraphDeployment: it moves at once. Parallel: every revision is an object of its own beside the other (NewGraph: the same, of graphs).'
+                description: 'InPlace (default of a ModelServing): a partition moves. Whole (default of a DynamoGraphDeployment): all moves at once. Parallel: blue/green, with one object per revision. NewGraph: Parallel, for graphs.'
                 enum:
                 - Whole
                 - Parallel
@@ -124,15 +124,15 @@ spec:
                 description: How long something is waited for; a way down then goes on without a proof.
                 properties:
                   drain:
-                    description: From taking the requests away to taking the pods.
+                    description: Longest wait between removing traffic and removing pods.
                     pattern: ^([0-9]+d)?([0-9]+h)?([0-9]+m)?([0-9]+s)?$|^0$
                     type: string
                   progress:
-                    description: How long a way up may stand still; 1h by default.
+                    description: How long a rollout may make no progress; 1h by default.
                     pattern: ^([0-9]+d)?([0-9]+h)?([0-9]+m)?([0-9]+s)?$|^0$
                     type: string
                   rollback:
-                    description: From giving stable its pods back to its requests.
+                    description: Longest wait between restoring stable's pods and returning its traffic.
                     pattern: ^([0-9]+d)?([0-9]+h)?([0-9]+m)?([0-9]+s)?$|^0$
                     type: string
                   settle:
@@ -141,7 +141,7 @@ spec:
                     type: string
                 type: object
               windows:
-                description: When steps upward may be asked; always, where there are none. Ways down never wait.
+                description: When rollouts may advance; always by default. Rollbacks never wait.
                 items:
                   description: 'One window: when it opens and for how long.'
                   properties:

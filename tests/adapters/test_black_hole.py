@@ -173,7 +173,7 @@ def test_a_program_that_signs_us_in_and_hangs_is_given_up_and_never_doubled(
     told["users"][0]["user"] = {"exec": {"apiVersion": version, "command": "sh", "args": script}}
     Path(place.kubeconfig or "").write_text(json.dumps(told), encoding="utf-8")
     for _ in range(2):
-        with pytest.raises(ClusterUnavailable, match="signs us in"):
+        with pytest.raises(ClusterUnavailable, match="credential plugin timed out"):
             api_server.configuration(place)
     assert started.read_text(encoding="utf-8") == "on\n"
 

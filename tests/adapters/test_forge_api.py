@@ -140,7 +140,7 @@ def test_a_proxy_is_used_where_the_environment_names_one(
 def test_a_pass_asks_no_more_than_its_budget(forge: AnswerServer, api: ForgeApi) -> None:
     frugal = replace(api, most=1)
     frugal.ask("GET", "/")
-    with pytest.raises(ForgeUnavailable, match="next one goes on"):
+    with pytest.raises(ForgeUnavailable, match="next one continues"):
         frugal.ask("GET", "/")
     assert len(forge.asked) == 1
 

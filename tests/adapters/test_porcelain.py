@@ -45,7 +45,7 @@ def test_the_gravest_reason_speaks_for_the_push() -> None:
     )
     error = refusal(output, "not today")
     assert isinstance(error, BranchProtected)
-    assert str(error) == "refs/heads/main takes no push of ours: not today"
+    assert str(error) == "refs/heads/main refuses our push: not today"
 
 
 def test_a_deleted_ref_is_refused_like_any_other() -> None:

@@ -153,7 +153,7 @@ def test_what_lies_at_the_ends_of_the_calendar_is_closed(now: datetime) -> None:
         ("60 9 * * *", HOUR, "UTC", "bad minute"),
         ("0 9 * * 8", HOUR, "UTC", "bad day-of-week"),
         ("0 9 * * 1#2/3", HOUR, "UTC", "bad day-of-week"),
-        ("*/0 9 * * *", HOUR, "UTC", "no cron line"),
+        ("*/0 9 * * *", HOUR, "UTC", "not a cron expression"),
         ("0 0 30 2 *", HOUR, "UTC", "bad day-of-month"),
         ("0 0 */29 2 SUN#5", HOUR, "UTC", "never comes"),
         ("0 9 * * *", 0, "UTC", "more than 0"),

@@ -140,8 +140,8 @@ def test_what_gives_numbers_is_a_query(query: str) -> None:
 @pytest.mark.parametrize(
     ("query", "message"),
     [
-        ("", "write a query"),
-        (" \n", "write a query"),
+        ("", "write a PromQL query"),
+        (" \n", "write a PromQL query"),
         ("1+" * 1_000 + "1", "at most 2000"),
         ("up[5m]", "range"),
         ("up[{window}:1m]", "range"),
@@ -151,8 +151,8 @@ def test_what_gives_numbers_is_a_query(query: str) -> None:
         ("rate(up)", "expected type"),
         ("up{a=~'('}", "regex"),
         ('up{a="{pods}"}', "PromQL"),
-        ("{workload}_total", "stand in quotes"),
-        ("up{a={namespace}}", "stand in quotes"),
+        ("{workload}_total", "revision in quotes"),
+        ("up{a={namespace}}", "revision in quotes"),
         ("up offset 1e400", "PromQL"),
         ("up[0x7fffffffffffffff]", "PromQL"),
         ("up \ud800", "PromQL"),

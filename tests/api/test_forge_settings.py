@@ -65,7 +65,7 @@ def test_the_address_of_an_api_is_that_of_its_server() -> None:
 @pytest.mark.parametrize(
     ("terms", "output", "password", "said"),
     [
-        ({"githubApp": {"id": "1", "keyFile": "/k"}}, WEB, None, "for GitHub alone"),
+        ({"githubApp": {"id": "1", "keyFile": "/k"}}, WEB, None, "only with GitHub"),
         ({"githubApp": {"id": "1", "keyFile": "/k"}, "tokenEnv": "B"}, WEB, None, "or from a githubApp"),
         ({"type": "bitbucket"}, WEB, "/secrets/token", "type"),
         ({}, "git@git.example.com:platform/rollouts.git", None, "name url and repository"),

@@ -28,13 +28,13 @@ def test_secrets_are_places() -> None:
     [
         ("{url: 'ssh://m'}", "http"),
         ("{url: /prometheus}", "http"),
-        ("{url: 'https://me:secret@m'}", "credentials do not stand in a URL"),
+        ("{url: 'https://me:secret@m'}", "credentials do not belong in a URL"),
         ("{url: 'https://m?token=a'}", "http"),
         ("{url: 'https://m', tokenFile: a, tokenEnv: b}", "not from both"),
         ("{url: 'https://m', usernameFile: a}", "a user name and a password"),
         ("{url: 'https://m', tokenFile: a, usernameFile: b, passwordFile: c}", "a token, or"),
         ("{url: 'https://m', headers: {Authorization: Bearer a}}", "holds a secret"),
-        ('{url: "https://m", headers: {X-A: "a\\nb"}}', "no header"),
+        ('{url: "https://m", headers: {X-A: "a\\nb"}}', "not a valid header"),
     ],
 )
 def test_what_cannot_be_meant_is_refused_with_its_path(written: str, said: str) -> None:

@@ -140,7 +140,7 @@ def test_what_is_designed_and_not_built_is_refused_as_such() -> None:
 def test_applying_needs_a_cluster() -> None:
     (one,) = settings(pipeline(", apply: true, cluster: {inCluster: true}")).pipelines
     assert (one.apply, one.cluster and one.cluster.namespace) == (True, "gitops-rollout")
-    with pytest.raises(BadSettings, match="name the cluster"):
+    with pytest.raises(BadSettings, match="apply needs a cluster"):
         settings(pipeline(", apply: true"))
 
 

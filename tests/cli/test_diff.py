@@ -233,4 +233,4 @@ def test_a_line_of_replicas_that_goes_scales_nothing_and_says_so(tmp_path: Path)
     ran = run("diff", old, new)
     first, warning = ran.out.splitlines()
     assert first == "ms/chat -n serving: NO_CHANGE"
-    assert "the source writes no count any more: replicas 4 stays written" in warning
+    assert "the source no longer sets a count: replicas 4 stays published" in warning

@@ -82,5 +82,5 @@ def test_what_comes_after_itself_or_nothing_is_refused(after: str) -> None:
         "source": {"url": "/a"},
         "output": {"url": "/b"},
     }
-    with pytest.raises(BadSettings, match="has to come before itself, or is no pipeline"):
+    with pytest.raises(BadSettings, match="forms a cycle, or is not a pipeline"):
         read_settings({"pipelines": [pipeline]})

@@ -26,7 +26,7 @@ def test_a_code_is_explained_as_it_is_shown(team: Team) -> None:
     said = run("explain", code).out
     assert said.startswith("UNREADABLE\n  meaning     no valid YAML")
     assert "\n  pods        nothing changes" in said
-    assert "\n  what to do  mend the line" in said
+    assert "\n  what to do  fix the line" in said
 
 
 def test_a_code_that_nobody_gives_is_no_code() -> None:

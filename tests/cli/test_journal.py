@@ -37,7 +37,7 @@ def test_an_error_is_said_when_it_begins_and_when_it_ends(caplog: pytest.LogCapt
         journal.passed(IDLE)
     assert [one.getMessage() for one in caplog.records] == [
         "RemoteUnavailable: no route",
-        "RemoteUnavailable has ended: passes go on",
+        "RemoteUnavailable has ended: passes work again",
     ]
 
 

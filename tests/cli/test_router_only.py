@@ -34,7 +34,7 @@ def side(folder: Path, router: str, policy: str, workers: str = "engine:1.0.0") 
 @pytest.mark.parametrize(
     ("policy", "workers", "said"),
     [
-        (ONE, "engine:1.0.0", ["a rollout of it is Frontend alone: the workers of stable serve both"]),
+        (ONE, "engine:1.0.0", ["a rollout of it holds only Frontend: the workers of stable serve both"]),
         (TWO, "engine:1.0.0", ["a rollout of it is a whole graph, although only routers changed"]),
         (ONE, OTHERS, []),
     ],
@@ -58,7 +58,7 @@ def test_plan_and_history_say_whose_workers_serve(team: Team) -> None:
     team("once")
     team.commit({"chat.yaml": emit(graph(NEW))})
     planned = team("plan")
-    assert "Frontend alone: the workers of chat serve both" in planned.err
+    assert "holds only Frontend: the workers of chat serve both" in planned.err
     team("once")
     names = [one["revision"] for one in team.json("history", *CHAT)["revisions"]]
     compared = team.json("history", *CHAT, "--diff", names[1], names[0])

@@ -70,7 +70,7 @@ def test_a_key_that_does_not_sign_is_one_error_and_nothing_is_pushed(
     (tmp_path / "key").write_text("no key", encoding="utf-8")
     ran = on(team, {"signing": signing}, "once")
     assert (ran.code, ran.out) == (1, "")
-    assert f"{tmp_path / 'key'} signs no commit, and nothing is pushed" in ran.err
+    assert f"{tmp_path / 'key'} cannot sign, so nothing is pushed" in ran.err
     assert PHRASE not in ran.err
     assert gitrepo.branches(team.output) == {}
     assert on(team, {"signing": signing}, "plan").code == 0  # who publishes nothing needs no key

@@ -97,7 +97,7 @@ def test_a_suspended_policy_is_named_as_what_holds(stable: Team) -> None:
     offer(stable)
     stable("once")
     assert stands(stable) == ("Suspended", "")
-    assert "set suspend: false; to take it back: gitops-rollout abort" in stable("status").last
+    assert "set suspend: false; to abort: gitops-rollout abort" in stable("status").last
 
 
 def test_the_partition_of_the_source_is_named_as_what_holds(stable: Team) -> None:
@@ -194,7 +194,7 @@ def test_every_message_of_a_rollout_says_how_far_it_is_and_what_takes_it_back(st
     assert all("; it is published for 1 of 4 groups" in one for one in said)
     table = stable("status").out
     assert "  1 of 4 groups  gate 50pct" in table
-    assert all("to take it back: gitops-rollout abort ms/chat -n serving" in one for one in (*said, table))
+    assert all("to abort: gitops-rollout abort ms/chat -n serving" in one for one in (*said, table))
 
 
 def test_what_has_moved_is_told_when_people_scale(stable: Team) -> None:

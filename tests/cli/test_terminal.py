@@ -92,7 +92,7 @@ def test_what_needs_somebody_stands_last_next_to_the_closing_line(asked: Team) -
 
 def test_a_status_names_the_way_back_of_what_waits_for_nobody(asked: Team) -> None:
     (line,) = (one for one in asked("status").out.splitlines() if "the soak of step 1 since" in one)
-    assert "to take it back: gitops-rollout abort ms/a-rather-long-name -n serving" in line
+    assert "to abort: gitops-rollout abort ms/a-rather-long-name -n serving" in line
 
 
 def test_a_terminal_gets_an_extract_of_very_many_and_a_pipe_all(team: Team) -> None:

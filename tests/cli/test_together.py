@@ -25,4 +25,4 @@ def test_a_group_is_listed_approved_and_declined_at_once(team: Team) -> None:
     assert [gate.rpartition("/")[2][:7] for gate in team.gates()] == ["1-50pct", "1-50pct"]
     assert on(team, "gate", "decline", *A, "--together").code == 0
     assert team.gates() == []
-    assert "is asked in no group" in on(team, "gate", "decline", *A, "--together").err
+    assert "is in no gate group" in on(team, "gate", "decline", *A, "--together").err

@@ -177,7 +177,7 @@ def test_without_the_source_a_pass_puts_merges_in_force_and_fails(blind: Team) -
 
 
 def test_without_the_source_nothing_is_promoted_but_with_a_reason(blind: Team) -> None:
-    assert "a freeze may stand there" in blind("promote", *CHAT, "--to", "100pct").err
+    assert "may hold a freeze" in blind("promote", *CHAT, "--to", "100pct").err
     assert blind("promote", *CHAT, "--to", "100pct", "--override", "--reason", "INC-1").code == 0
 
 

@@ -44,7 +44,7 @@ def test_what_differs_is_named_with_its_field(team: Applied) -> None:
 def test_nothing_is_taken_over_before_it_is_published(team: Applied) -> None:
     team.commit({"chat.yaml": serving()})
     ran = team("adopt", "--take")
-    assert (ran.code, "not all of it is published yet" in ran.err) == (1, True)
+    assert (ran.code, "some changes are not published yet" in ran.err) == (1, True)
 
 
 def test_what_flux_applied_is_taken_over_by_one_command(team: Applied, tmp_path: Path) -> None:

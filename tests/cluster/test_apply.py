@@ -73,7 +73,7 @@ def test_an_edit_by_hand_is_named_with_its_owner_and_the_way_back(team: Applied)
     ran = team("once", "-o", "json")
     (error,) = ran.json["applied"]["errors"]
     assert (ran.code, error["code"], error["path"]) == (3, "FIELD_OWNED", "spec.replicas")
-    assert "kubectl-edit wrote this field" in error["message"]
+    assert "kubectl-edit owns this field" in error["message"]
     assert team.get("ModelServing", "chat").body["spec"]["replicas"] == 2
     assert team.get("ConfigMap", "notes").body["data"] == {"a": "two"}
 
@@ -81,7 +81,7 @@ def test_an_edit_by_hand_is_named_with_its_owner_and_the_way_back(team: Applied)
 def test_the_command_of_a_conflict_takes_the_field_back(team: Applied, program: Path) -> None:
     team.edit("ModelServing", "chat", {"spec": {"replicas": 2}})
     (error,) = team.once()["errors"]
-    team.type(error["message"].partition("To take it back: ")[2], program)
+    team.type(error["message"].partition("To take the field back: ")[2], program)
     assert team.get("ModelServing", "chat").body["spec"]["replicas"] == 4
     assert team.once()["errors"] == []
 

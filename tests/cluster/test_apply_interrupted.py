@@ -127,6 +127,6 @@ def test_a_branch_that_was_rewound_takes_nothing_away(team: Applied) -> None:
         apply(team, cluster)
         gitrepo.git(team.team.output, "update-ref", "refs/heads/main", before)
         (told,) = apply(team, cluster).problems
-        assert (told.code, "does not follow" in told.message) == ("LEFT_BEHIND", True)
+        assert (told.code, "does not descend" in told.message) == ("LEFT_BEHIND", True)
         assert apply(team, cluster).problems == (told,)
     assert team.get("ConfigMap", "notes").status == 200

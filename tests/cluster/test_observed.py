@@ -122,7 +122,7 @@ def test_what_a_cluster_does_not_tell_is_unknown(seen: Observed) -> None:
     seen.sync()
     assert seen.applied("wrong")[::2] == (
         "Unknown",
-        "the cluster does not tell: it refuses our credentials",
+        "cannot read the cluster: it refuses our credentials",
     )
     status, _, message = seen.applied(STRANGER)
     assert (status, "our account may not get" in message) == ("Unknown", True)

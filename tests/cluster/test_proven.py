@@ -30,7 +30,7 @@ def test_a_candidate_that_does_not_start_is_asked_no_further(groups: Stage) -> N
     groups.change("0.10.1", "0.10.2")
     report = groups.until("WaitingForProof", merges=1)
     said = status_of(report)
-    assert "0 of 1 replicas of decode answer" in said.message
+    assert "0 of 1 replicas of decode are serving" in said.message
     assert groups.gates() == []
     assert "CrashLoopBackOff" in said.message
     assert said.waiting is not None

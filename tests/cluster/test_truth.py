@@ -29,7 +29,7 @@ def test_an_object_that_was_made_again_is_not_taken_for_the_one_before(groups: S
     groups.player.tick()
     groups.sync_all()
     said = status_of(groups.until("WaitingForProof", merges=0)).message
-    assert "its object was made again" in groups.said
+    assert "its object was re-created" in groups.said
     # Nothing is kept of stable any more: all of it was made of the candidate, of which one was let in.
     assert ("would come back on the candidate" in said, groups.images()) == (True, {NEW: 4})
     groups.order("abort")

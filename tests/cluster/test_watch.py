@@ -72,7 +72,7 @@ def test_a_watch_goes_on_from_what_was_forgotten_and_ends_when_nobody_speaks(
     assert told.get(timeout=60) == "changed"  # what was forgotten may be anything
     pod(server)
     assert told.get(timeout=60) == "changed"
-    assert told.get(timeout=60) == "it has not said anything for too long"
+    assert told.get(timeout=60) == "it has been silent for too long"
 
 
 def test_a_pipeline_is_woken_only_while_it_waits_for_the_cluster(server: ApiServer, tmp_path: Path) -> None:

@@ -21,7 +21,7 @@ def refusal(text: str | bytes, limits: Limits | None = None) -> Problem:
 @pytest.mark.parametrize(
     ("text", "code", "words"),
     [
-        ("a: 1\nb: 2\na: 3\n", "DUPLICATE_KEY", "key `a` stands twice, on lines 1 and 3"),
+        ("a: 1\nb: 2\na: 3\n", "DUPLICATE_KEY", "key `a` appears twice, on lines 1 and 3"),
         ("x:\n  labels: {a: 1, a: 2}\n", "DUPLICATE_KEY", "lines 2 and 2"),
         ("b: &b {x: 1}\na:\n  <<: *b\n  k: 1\n  k: 2\n", "DUPLICATE_KEY", "lines 4 and 5"),
         ("1: a\n'1': b\n", "DUPLICATE_KEY", "key `1`"),

@@ -22,7 +22,7 @@ def test_a_rollout_is_as_many_merges_as_it_has_gates(asked: Team) -> None:
         asked.settle()
     assert (image(asked), partition(asked), asked.requests()) == ("vllm:2", None, [])
     first, *later = reversed(asked.requests(None))
-    assert "What comes next is #2" in first.says.body
+    assert "The next gate is #2" in first.says.body
     assert "Before this: #1" in later[0].says.body
 
 

@@ -69,7 +69,7 @@ def test_a_pull_request_is_told_what_restarts_and_how_it_would_go(team: Specs) -
     number = team.asked(team.want("engine:2"))
     told = team.notice(number)
     assert "**Merging this restarts 4 pods.**" in told
-    assert "under Kthena main 4 merges (`1`, `50pct`, `100pct`, `complete`); never fewer than 3 of 4" in told
+    assert "under Kthena main 4 merges (`1`, `50pct`, `100pct`, `complete`); at least 3 of 4" in told
     assert "line [4, 3, 3, 2, 2, 1, 0, 0]\n    line [0, 0, 1, 1, 2, 2, 3, 4]" in told
     assert "engine:1 → engine:2" in told
     assert team.status(number) == ("success", "restarts 4 pods")

@@ -24,7 +24,7 @@ def test_without_administering_it_everything_works_but_orders_in_comments(
     ground.comment(MEL, request.number, "/rollout abort")
     made.settle()
     (answer,) = [one for one in ground.forge.comments(request) if one.ours]
-    assert "our account is not allowed to ask who may write here" in answer.body
+    assert "our account may not check your permissions" in answer.body
     ground.merge(MEL, request.number)
     made.settle()
     assert (image(made), len(made.requests())) == ("vllm:2", 1)

@@ -42,8 +42,8 @@ def test_nobody_but_us_can_say_what_was_heard() -> None:
 
 def test_an_answer_repeats_nothing_that_could_do_harm() -> None:
     (heard,) = commands([Comment(1, "mel", "/rollout `@all<img>")])
-    assert "@" not in answer([(heard, "that is no order")])
-    assert "<img" not in answer([(heard, "that is no order")])
+    assert "@" not in answer([(heard, "unknown command")])
+    assert "<img" not in answer([(heard, "unknown command")])
 
 
 @pytest.mark.parametrize(("reads", "known"), [((7.0, 7.2, 7.4), False), ((7.0, 9.0), True)])

@@ -116,7 +116,7 @@ def test_a_question_that_is_too_long_is_cut_and_still_known() -> None:
     long = asked.message.replace("- something moves\n", "- `something` moves\n" * 10_000)
     says = wording(replace(asked, message=long), 0)
     assert len(says.body) < 65_536  # GitHub's limit; the others take more
-    assert "the rest stands in the message of the commit" in says.body
+    assert "the commit message has the rest" in says.body
     assert named(says.body) == asked.gate
 
 

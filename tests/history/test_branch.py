@@ -185,7 +185,7 @@ def test_r3_a_branch_that_is_set_back_by_a_step_shows_no_more_than_it_did(world:
     gitrepo.point(world.output, "main", back)
     report = world.poll()
     (said,) = [one.message for one in report.warnings if one.code == "HISTORY_REWRITTEN"]
-    assert "seen before go on" in said
+    assert "continue from their newest known records" in said
     assert "it is followed" not in said
     world.settle()
     assert (image(world), "50pct" in world.gate() or "100pct" in world.gate()) == ("engine:2", True)

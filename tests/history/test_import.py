@@ -121,10 +121,10 @@ def test_another_content_under_a_known_name_is_refused() -> None:
 
 
 REFUSED: dict[str, tuple[Object, str]] = {
-    "ownerless": (changed(legacy(), "metadata", "ownerReferences", to=[]), "nothing owns it"),
+    "ownerless": (changed(legacy(), "metadata", "ownerReferences", to=[]), "no controller owner"),
     "owned, not controlled": (
         changed(legacy(), "metadata", "ownerReferences", to=[{**owner(), "controller": False}]),
-        "nothing owns it",
+        "no controller owner",
     ),
     "another kind": (
         changed(legacy(), "metadata", "ownerReferences", to=[owner(kind="StatefulSet")]),
@@ -132,10 +132,10 @@ REFUSED: dict[str, tuple[Object, str]] = {
     ),
     "another name": (changed(legacy(), "metadata", "ownerReferences", to=[owner(name="other")]), "other"),
     "no uid": (changed(legacy(), "metadata", "ownerReferences", to=[owner(uid="")]), "UID"),
-    "no roles": (legacy({"data": []}), "no roles"),
-    "no data": (legacy({}), "no roles"),
-    "a role without a template": (legacy({"data": [{"name": "decode"}]}), "no roles"),
-    "one role twice": (legacy({"data": [legacy_role(), legacy_role()]}), "no roles"),
+    "no roles": (legacy({"data": []}), "no readable roles"),
+    "no data": (legacy({}), "no readable roles"),
+    "a role without a template": (legacy({"data": [{"name": "decode"}]}), "no readable roles"),
+    "one role twice": (legacy({"data": [legacy_role(), legacy_role()]}), "no readable roles"),
     "a later version": (
         changed(
             legacy(), "metadata", "annotations", to={"modelserving.volcano.sh/revision-data-version": "v9"}
@@ -221,7 +221,7 @@ def test_what_belongs_to_another_object_is_refused_where_the_workload_stands_bes
         "metadata": {"name": "chat", "namespace": "serving", "uid": "u-ms"},
     }
     stage = published(plugged())
-    assert "u-1, and the workload beside it has u-ms" in stage.refusal(importing(beside, legacy()))
+    assert "u-1, but the workload has u-ms" in stage.refusal(importing(beside, legacy()))
     assert not stage.refusal(importing(beside, legacy(uid="u-ms")))
 
 

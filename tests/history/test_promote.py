@@ -91,5 +91,5 @@ def test_its_gates_of_before_approve_nothing_more() -> None:
 
 def test_back_through_the_window_there_is_one_step() -> None:
     stage = to(stable_after(A, B, under=policy(1)), A)
-    assert "ahead are all" in stage.refusal(promote("100pct"))
+    assert "choose one of all" in stage.refusal(promote("100pct"))
     assert stage.order(promote("all")).partition == 0

@@ -56,7 +56,7 @@ def test_who_merges_sees_how_many_requests_are_left(measured: Measured, stage: R
     assert stage.gate is not None
     question = Question(stage.state, None, "", typed(KEY), stage.kind, stage.last.plan.kept, seen=seen)
     said = "\n".join(asked(KEY, question, stage.gate))
-    assert "was answering have ended (metrics: no request is in flight in 1 replica, since 2026" in said
+    assert "have finished (metrics: no request is in flight in 1 replica, since 2026" in said
 
 
 @pytest.mark.parametrize(

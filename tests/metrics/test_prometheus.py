@@ -94,15 +94,19 @@ def test_nobody_else_learns_a_secret(tmp_path: Path, monkeypatch: pytest.MonkeyP
 @pytest.mark.parametrize(
     ("body", "kind", "said"),
     [
-        ({**NOTHING, "warnings": ["store a did not answer"]}, NoAnswer, "in part: store a did not answer"),
+        (
+            {**NOTHING, "warnings": ["store a did not answer"]},
+            NoAnswer,
+            "partial result: store a did not answer",
+        ),
         ({"status": "error", "errorType": "timeout", "error": "too slow"}, NoAnswer, "too slow"),
         (
             {"status": "error", "errorType": "internal", "error": "a\n\x1b[31mb"},
             MetricsUnavailable,
             "a [31mb",
         ),
-        ({"status": "success", "data": {"resultType": "vector"}}, MetricsUnavailable, "not one of"),
-        ({"status": "success"}, MetricsUnavailable, "not one of"),
+        ({"status": "success", "data": {"resultType": "vector"}}, MetricsUnavailable, "not from Prometheus"),
+        ({"status": "success"}, MetricsUnavailable, "not from Prometheus"),
         ([], MetricsUnavailable, "answers with 200"),
     ],
 )
@@ -114,7 +118,7 @@ def test_what_is_no_whole_answer_is_none(body: object, kind: type[Exception], sa
 @pytest.mark.parametrize("values", [[[1, "x"]], [[1]], [["a", "1"]], [[2, "1"], [1, "1"]], [7]])
 def test_samples_that_are_none_are_no_answer(values: object) -> None:
     result = [{"metric": {}, "values": values}]
-    assert "its answer is not one of" in str(
+    assert "its response is not from" in str(
         refusal({"status": "success", "data": {"resultType": "matrix", "result": result}})
     )
 

@@ -43,12 +43,12 @@ def test_a_route_that_its_gateway_accepts_as_it_is_now_is_in_force() -> None:
 @pytest.mark.parametrize(
     ("status", "word"),
     [
-        ([], "has not said anything"),
-        ([said(*BOTH, controller="example.com/policies")], "has not said anything"),
-        ([said(*BOTH, sectionName="other")], "has not said anything"),
+        ([], "has reported no status"),
+        ([said(*BOTH, controller="example.com/policies")], "has reported no status"),
+        ([said(*BOTH, sectionName="other")], "has reported no status"),
         ([said(condition("Accepted"))], "ResolvedRefs is not said"),
         ([said(condition("Accepted"), condition("ResolvedRefs", "False"))], "ResolvedRefs is False"),
-        ([said(condition("Accepted", generation=2), condition("ResolvedRefs"))], "of an older state"),
+        ([said(condition("Accepted", generation=2), condition("ResolvedRefs"))], "an older generation"),
         ([said(*BOTH, condition("PartiallyInvalid"))], "PartiallyInvalid"),
     ],
 )

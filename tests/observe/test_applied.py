@@ -76,7 +76,7 @@ def behind() -> Any:
         (numbered(None), "NotOurs", "was not applied from the output"),
         (live(replicas=2), "Drifted", "ModelServing/chat: spec.replicas is 2 and not 4"),
         (live(roles=[]), "Drifted", "ModelServing/chat: spec.roles is something else"),
-        (behind(), "NotTakenUp", "has not taken up its newest spec"),
+        (behind(), "NotTakenUp", "has not observed its newest spec"),
     ],
 )
 def test_each_way_in_which_a_cluster_may_hold_something_else(found: Any, reason: str, said: str) -> None:

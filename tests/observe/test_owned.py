@@ -27,6 +27,6 @@ def test_a_count_is_let_go_only_when_another_one_owns_it() -> None:
     alone, scaled = owned(live(), [WHOLE]), owned(live("keda-operator"), [WHOLE])
     assert (alone.answer, alone.what) == (
         Answer.NO,
-        "nobody but flux owns spec.replicas: without it the default 1 would come in",
+        "only flux owns spec.replicas: without it the count falls back to the default, 1",
     )
     assert (scaled.answer, scaled.what) == (Answer.YES, "keda-operator owns spec.replicas")

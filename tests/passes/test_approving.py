@@ -60,7 +60,7 @@ def test_files_of_people_stay_when_a_gate_is_approved(asked: World) -> None:
 
 def test_a_gate_with_a_person_s_commit_is_not_approved_by_command(asked: World) -> None:
     gitrepo.commit_files(asked.output, asked.gate(), {"NOTES.md": "looked at it"})
-    with pytest.raises(Refused, match="holds commits of people"):
+    with pytest.raises(Refused, match="holds manual commits"):
         approved(asked)
 
 

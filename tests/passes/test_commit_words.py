@@ -47,7 +47,7 @@ def test_a_reverted_merge_is_not_called_a_change_by_hand(world: World) -> None:
     world.merge()
     put_back(world, 1)
     world.settle()
-    assert world.log()[0] == "serving/chat: a merge or an edit was taken back"
+    assert world.log()[0] == "serving/chat: a merge or an edit was reverted"
 
 
 def test_a_record_that_was_rewound_is_said_to_be_restored(world: World) -> None:

@@ -61,7 +61,7 @@ def test_a_full_disk_is_told_and_the_first_pass_with_room_is_good(disk: Disk, fr
     assert disk.tick() == ""
     disk.team.commit({"chat.yaml": serving(replicas=5), "other.yaml": serving("other")})
     disk.leave(free)
-    assert "nobody expected" not in disk.tick()
+    assert "unexpected error" not in disk.tick()
     (disk.place / "ballast").unlink()
     assert disk.tick() == ""
     assert "replicas: 5" in disk.team.published()

@@ -60,7 +60,7 @@ def test_a_whole_graph_takes_every_name_away(world: World) -> None:
 def test_routers_alone_take_only_their_own_names(world: World) -> None:
     started(world).commit({"specs/chat.yaml": emit(graph(NEW))})
     said = renamed(world)
-    assert "chat-frontend answers nothing any more, and ConfigMap/for-chat-frontend names it" in said
+    assert "chat-frontend no longer serves, but ConfigMap/for-chat-frontend names it" in said
 
 
 def test_the_names_of_the_workers_go_with_them(world: World) -> None:

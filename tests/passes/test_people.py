@@ -73,7 +73,7 @@ def test_a_hand_edit_is_put_back_by_a_commit_that_says_so(
     rewritten = {one for one in before if after[one] != before[one]}
     assert rewritten <= {f"{FOLDER}/rollout.yaml", f"{FOLDER}/capacity/modelserving.yaml"}
     assert image(published) == "engine:1"
-    assert published.log()[0] == "serving/chat: put back what was changed by hand"
+    assert published.log()[0] == "serving/chat: revert a manual edit"
 
 
 @pytest.mark.parametrize(
@@ -86,7 +86,7 @@ def test_a_damaged_aggregate_is_put_back_by_a_commit_that_says_so(published: Wor
         published.edit({f"rollouts/{path}": damaged})
         published.settle()
         assert published.tree() == before
-        assert "put back" in published.log()[0]
+        assert "regenerate" in published.log()[0]
 
 
 def test_an_edited_gitattributes_of_ours_is_put_back_and_one_of_theirs_is_kept(published: World) -> None:

@@ -1,4 +1,4 @@
-"""A server that takes no push of ours: one clear word, no loop, no gate opened, no hand work after (R21)."""
+"""A server that refuses our push: one clear word, no loop, no gate opened, no hand work after (R21)."""
 
 from collections.abc import Callable
 
@@ -41,9 +41,7 @@ def test_a_protected_branch_opens_no_gate_and_heals_by_itself(world: World, scen
     gitrepo.install_hook(world.output, "update", NO_MAIN)
     for _ in range(3):
         pushes = Pushes()
-        with pytest.raises(
-            BranchProtected, match="refs/heads/main takes no push of ours: changes need a review"
-        ):
+        with pytest.raises(BranchProtected, match="refs/heads/main refuses our push: changes need a review"):
             world.poll(around=pushes)
         assert pushes.pushes == 2
         assert world.refs() == before

@@ -87,7 +87,7 @@ def test_a_hand_edit_of_our_route_is_put_back_by_a_commit_that_names_it(
     halfway.edit({ROUTE: before.replace(old, new, 1) if old else new})
     halfway.settle()
     assert without_number(halfway.read(ROUTE)) == without_number(before)
-    assert halfway.log()[0] == "serving/chat: put back what was changed by hand"
+    assert halfway.log()[0] == "serving/chat: revert a manual edit"
     assert step_of(halfway) == "all"
 
 

@@ -44,8 +44,7 @@ def test_the_others_wait_and_say_for_whom(fleet: World) -> None:
     assert asked(fleet) == "ab"
     waits = status_of(next(one for one in report.workloads if one.key == key("d"))).message
     assert (
-        "waits: ms/a -n serving or ms/b -n serving has to be complete first: no more than 2 go up at once"
-        in waits
+        "waits: ms/a -n serving or ms/b -n serving has to complete first: at most 2 roll out at once" in waits
     )
     merge(fleet, "a")
     assert asked(fleet) == "ab"  # one that is on its way keeps its turn

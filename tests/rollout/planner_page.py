@@ -63,9 +63,9 @@ Under Manual proof every row is a gate. A step with `gate: Automatic` follows, t
 when their step was approved: those of a step that moves no replicas are asked for. Where one graph holds both
 revisions, whatever gives the candidate more stands on RolloutFieldKept besides.
 """
-SAID = """\
-What does not come up under a kind of proof has nothing in its column: routers are told under Cluster.
-"""
+SAID = (
+    "What does not come up under a kind of proof has nothing in its column: router policies need Cluster.\n"
+)
 CONDITIONS = """\
 Of a rollout that is on, beside Ready, Progressing and Stalled.
 """
@@ -216,9 +216,9 @@ def walks() -> dict[str, Walk]:
         "A ModelServing with a route": routed_serving().all(),
         "Graphs beside each other": graphs_beside().all(),
         "A graph whose routers change alone": routers_alone().all(),
-        "Graphs whose routers are told": routers_told().all(),
+        "Graphs with a router policy": routers_told().all(),
         "A graph in place": graph_in_place().all(),
-        "A graph in place whose routers are told": in_place_routed().all(),
+        "A graph in place with a router policy": in_place_routed().all(),
         "The route": the_route().all(),
         "Replicas that the cluster owns": owned_replicas().all(),
     }

@@ -110,7 +110,7 @@ def test_r13_no_way_down_waits_for_a_check(answer: Answer) -> None:
 def test_promote_passes_over_a_check_for_a_reason_alone() -> None:
     stage = soaking(steps(), NO)
     order = Order(Word.PROMOTE, step="all")
-    assert stage.refusal(order) == f"ttft has not passed: {SLOW}; --skip-soak with --reason passes over it"
+    assert stage.refusal(order) == f"ttft has not passed: {SLOW}; to skip that, add --skip-soak and --reason"
     stage.order(replace(order, skip_soak=True, reason="a drill"))
     assert stage.run().sizes == {NEW: SIZES}
 

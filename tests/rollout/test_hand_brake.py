@@ -64,7 +64,7 @@ def test_what_never_was_stable_is_put_back_and_told() -> None:
     stage.look()
     (note,) = stage.notes
     assert (stage.image, note.code) == (B, "EDIT_PUT_BACK")
-    assert "capacity/modelserving.yaml (spec/template/roles) was changed by hand" in note.message
+    assert "capacity/modelserving.yaml (spec/template/roles) was edited" in note.message
 
 
 def test_replicas_by_hand_are_put_back_and_named() -> None:

@@ -41,7 +41,7 @@ def test_a_part_of_a_group_is_refused_with_what_to_do(changed: tuple[str, ...]) 
     assert stage.last is not None
     (problem,) = stage.last.plan.problems
     assert (problem.code, problem.path.startswith("spec.components[")) == ("MIXED_REVISIONS", True)
-    assert "change both, or declare a contract of the edge [" in problem.message
+    assert "Change both, or first commit a contract for the edge [" in problem.message
     assert (stage.gate, stage.state.offered) == (None, None)
 
 

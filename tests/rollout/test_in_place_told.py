@@ -64,7 +64,7 @@ def test_a_gate_of_a_third_revision_says_what_it_takes_over() -> None:
     stage = going("1", "50pct").source(graph(NEXT)).settle()
     text = question(stage)
     assert f"- Decode: 0 → 2 of 4 replicas to {stage.revision_of(NEXT)}" in text
-    assert f"- {stage.revision_of(NEW)} is given up: what it holds restarts" in text
+    assert f"- {stage.revision_of(NEW)} is abandoned: its pods restart" in text
 
 
 def test_a_gate_counts_no_worker_that_is_only_kept() -> None:

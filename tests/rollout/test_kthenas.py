@@ -67,9 +67,9 @@ def test_a_release_that_moves_ordinals_gets_one_gate_and_no_partition_above_0() 
 
 def test_that_gate_says_why_how_many_and_how_to_name_another_kthena() -> None:
     said = text(on(Released(groups("engine:a"), STEPS)))
-    assert "4 pods restart, at most 1 group away at once (maxUnavailable)" in said
-    assert "- every group that may move goes to" in said
-    assert "Nobody said which Kthena runs" in said
+    assert "4 pods restart, at most 1 group unavailable at once (maxUnavailable)" in said
+    assert "- every unprotected group moves to" in said
+    assert "No Kthena version is set" in said
     assert "--kthena" in said
 
 
@@ -140,7 +140,10 @@ def test_the_next_way_back_has_another_order_again_and_a_new_stable_its_own() ->
 
 def test_an_abort_given_once_more_changes_the_order_once_more() -> None:
     stage = role_by_role().order(Order.ABORT)
-    assert (order(stage), "once more takes it back" in text(stage)) == (["decode", "prefill"], True)
+    assert (order(stage), "Kthena's controller has restarted: run `gitops-rollout abort" in text(stage)) == (
+        ["decode", "prefill"],
+        True,
+    )
     assert order(stage.order(Order.ABORT)) == ["prefill", "decode"]
 
 
@@ -204,7 +207,7 @@ def test_a_parked_workload_is_let_go_by_its_first_gate_and_parked_again_at_the_e
     stage = Stage(groups("engine:a"), PARKED).settle()
     assert stage.partition == "100%"
     stage.source(groups("engine:b")).settle()
-    assert "the partition of 100% that parks it goes" in text(stage)
+    assert "the parking partition of 100% is lifted" in text(stage)
     assert stage.through("1").partition == 3
     assert stage.through("50pct", "100pct", "complete").partition == "100%"
 

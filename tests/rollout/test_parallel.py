@@ -87,7 +87,7 @@ def test_a_gate_says_what_stable_keeps_and_that_requests_follow() -> None:
     said = rolling("1").said
     assert "- groups: 1 → 2 of 4 replicas\n- chat" in said
     assert "- chat then keeps 3 of its 4 replicas" in said
-    assert "- Then: requests follow its replicas" in said
+    assert "- Then: traffic follows the replicas" in said
     assert "- Restarts: nothing; it adds 1 pod" in said
     assert "route" not in said
 

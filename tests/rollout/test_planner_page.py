@@ -84,9 +84,9 @@ WALKS = {
     "A ModelServing with a route": walks.routed_serving,
     "Graphs beside each other": walks.graphs_beside,
     "A graph whose routers change alone": walks.routers_alone,
-    "Graphs whose routers are told": walks.routers_told,
+    "Graphs with a router policy": walks.routers_told,
     "A graph in place": walks.graph_in_place,
-    "A graph in place whose routers are told": walks.in_place_routed,
+    "A graph in place with a router policy": walks.in_place_routed,
     "The route": walks.the_route,
     "Replicas that the cluster owns": walks.owned_replicas,
 }

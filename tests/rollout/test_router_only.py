@@ -65,7 +65,7 @@ def test_requests_follow_the_routers() -> None:
 
 def test_it_is_said_that_workers_serve_both() -> None:
     notes = {note.code: note.message for note in going().last.plan.notes}  # type: ignore[union-attr]
-    assert "Frontend alone: the workers of chat serve both" in notes["ROUTERS_ONLY"]
+    assert "holds only Frontend: the workers of chat serve both" in notes["ROUTERS_ONLY"]
 
 
 def test_the_graph_with_the_workers_stays_ours_and_protected() -> None:

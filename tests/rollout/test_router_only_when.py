@@ -76,7 +76,7 @@ def test_a_contract_is_of_components_or_of_kinds_of_them(contracts: list[Contrac
 
 def test_a_contract_with_some_of_the_workers_is_not_enough() -> None:
     stage = attached(under(Contract.between("router", "decode", "one"))).source(graph(NEW)).settle()
-    assert "Frontend and Prefill keep to nothing in stable and to nothing in it" in why(stage)
+    assert "Frontend and Prefill use no contract in stable and no contract in the candidate" in why(stage)
     assert canary(stage).sizes == WHOLE
 
 
@@ -92,7 +92,7 @@ def test_a_graph_that_breaks_its_own_contract_is_whole() -> None:
     ]
     stage = attached(graphs.policy(), graph(OLD, rollout=blocks[0]))
     stage.source(graph(NEW, rollout=blocks[1])).settle()
-    assert "keep to one in stable and to two in it" in why(stage)
+    assert "use one in stable and two in the candidate" in why(stage)
     assert canary(stage).sizes == WHOLE
 
 
@@ -100,7 +100,7 @@ def test_a_contract_that_comes_with_the_revision_says_nothing_about_stable() -> 
     stage = attached(graphs.policy())
     stage.policy = policy()
     stage.source(graph(NEW)).settle()
-    assert "keep to nothing in stable" in why(stage)
+    assert "use no contract in stable" in why(stage)
     assert canary(stage).sizes == WHOLE
 
 
@@ -181,7 +181,7 @@ def frontend(**more: Json) -> Object:
 )
 def test_a_router_that_says_itself_where_its_workers_are_cannot_be_bound(fields: Object) -> None:
     stage = attached().source(frontend(**fields)).settle()
-    assert "Frontend says itself where its workers are" in why(stage)
+    assert "Frontend sets the location of its workers itself" in why(stage)
 
 
 def test_what_else_a_router_is_told_stays_beside_its_place() -> None:
@@ -217,7 +217,7 @@ def test_a_router_that_is_not_asked_by_the_route_is_a_whole_graph() -> None:
         also(graph(OLD), "Local", type="frontend", **image(name)) for name in ("local:1", "local:2")
     )
     stage = attached(wanted=before).source(after).settle()
-    assert "Frontend, which requests are sent to, is as it was" in why(stage)
+    assert "Frontend, which receives the requests, is unchanged" in why(stage)
 
 
 def test_a_planner_that_did_not_change_keeps_routers_and_workers_together() -> None:
@@ -225,7 +225,7 @@ def test_a_planner_that_did_not_change_keeps_routers_and_workers_together() -> N
         also(graph(name), "Planner", type="planner", **image("planner:1")) for name in (OLD, NEW)
     )
     stage = attached(wanted=before).source(after).settle()
-    assert "Planner scales its workers by what the routers of its own graph measure" in why(stage)
+    assert "Planner scales its workers by metrics from the routers of its own graph" in why(stage)
 
 
 class Crowded(GraphStage):
@@ -247,7 +247,7 @@ def test_workers_that_are_not_told_from_those_of_others_serve_nobody_else() -> N
 def test_a_standalone_router_is_a_whole_graph() -> None:
     before, after = (also(graph(name), "Local", **image(name)) for name in (OLD, NEW))
     stage = attached(wanted=before).source(after).settle()
-    assert "Local is no frontend" in why(stage)
+    assert "Local is not a frontend" in why(stage)
 
 
 def test_component_groups_would_name_what_a_graph_of_routers_has_not() -> None:

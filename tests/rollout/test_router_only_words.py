@@ -26,13 +26,13 @@ def name_of(stage: GraphStage, router: str) -> str:
 
 def test_the_first_gate_says_whose_workers_serve() -> None:
     said = words(going())
-    assert "- it is routers only: the workers of chat serve both" in said
+    assert "- it has routers only: the workers of chat serve both" in said
     assert "- Frontend: 0 → 1 of 2 replicas" in said
     assert "Decode" not in said
 
 
 def test_a_later_gate_says_it_again() -> None:
-    assert "- it is routers only: the workers of chat serve both" in words(going(*UP[:4]))
+    assert "- it has routers only: the workers of chat serve both" in words(going(*UP[:4]))
 
 
 def test_a_whole_graph_is_not_called_so() -> None:
@@ -47,12 +47,12 @@ def test_routers_that_go_leave_their_workers() -> None:
 def test_the_last_gate_asks_for_the_routers_alone() -> None:
     stage = going(*UP[:7])
     assert "- none of the pods of Frontend is left in chat;" in words(stage)
-    assert f"Then {stage.revision_of(NEW)} serves alone, by the workers of chat, which stay." in words(stage)
+    assert f"Then {stage.revision_of(NEW)} serves alone. It keeps using the workers of chat." in words(stage)
 
 
 def test_second_routers_leave_with_their_graph() -> None:
     stage = promoted().source(graph(NEWER)).settle().through(*UP[:6])
-    assert f"Then {name_of(stage, NEW)} is scaled to nothing" in words(stage)
+    assert f"Then {name_of(stage, NEW)} is scaled to zero" in words(stage)
     stage.merge()
     assert f"- {name_of(stage, NEW)} without prune protection has been applied;" in words(stage)
 
@@ -60,12 +60,12 @@ def test_second_routers_leave_with_their_graph() -> None:
 def test_routers_that_come_back_grow_in_their_old_graph() -> None:
     stage = promoted().source(graph(OLD)).settle()
     assert "chat grows:" in words(stage)
-    assert "- it is routers only: the workers of chat serve both" in words(stage)
+    assert "- it has routers only: the workers of chat serve both" in words(stage)
 
 
 def test_a_whole_revision_names_both_graphs_that_go() -> None:
     stage = promoted().source(graph(NEWER, OTHERS)).settle().through(*ALL_GATES[:7])
-    assert f"Then {name_of(stage, NEW)} and chat are scaled to nothing" in words(stage)
+    assert f"Then {name_of(stage, NEW)} and chat are scaled to zero" in words(stage)
     stage.through("drained", "drained")
     both = {name_of(stage, NEW), "chat"}
     assert any(f"{one} without prune protection have been applied;" in words(stage) for one in orders(both))
@@ -78,12 +78,14 @@ def orders(names: set[str]) -> list[str]:
 
 def test_a_share_of_stable_is_named_where_it_is() -> None:
     stage = promoted().source(graph(NEWER, OTHERS)).settle().through(*ALL_GATES[:4])
-    assert f"Then chat and {name_of(stage, NEW)} keep what its requests need" in words(stage)
+    assert f"Then chat and {name_of(stage, NEW)} keep only the replicas that its traffic needs" in words(
+        stage
+    )
 
 
 def test_whole_graphs_are_asked_about_as_before() -> None:
     stage = going_whole(*ALL_GATES[:7])
-    assert "Then chat is scaled to nothing: what others need until the end last." in words(stage)
+    assert "Then chat is scaled to zero; components that others depend on stop last." in words(stage)
     stage.through("drained", "drained")
     assert "- chat without prune protection has been applied;" in words(stage)
     assert "- none of its pods is left;" in words(stage)
@@ -107,14 +109,14 @@ def test_a_first_step_asks_whether_stable_answers() -> None:
     stage = going_whole()
     stable = stage.revision_of("engine:1.0.0")
     said = words(stage)
-    assert f"- what is published is applied, and every replica of {stable} runs and answers." in said
+    assert f"- the output is synced, and every replica of {stable} is ready and serving." in said
     assert "Accepted" not in said
 
 
 def test_a_later_step_asks_whether_both_answer() -> None:
     stage = going_whole(*ALL_GATES[:2])
     said = words(stage)
-    assert f"- every replica that {stage.revision_of('engine:2.0.0')} was given runs and answers;" in said
+    assert f"- every current replica of {stage.revision_of('engine:2.0.0')} is ready and serving;" in said
     assert "Accepted and ResolvedRefs" in said
 
 
@@ -123,4 +125,4 @@ def test_the_end_asks_whether_the_new_graph_is_whole_and_the_old_one_gone() -> N
     said, graph = words(stage), stage.state.graph(stage.revision_of("engine:2.0.0"))
     assert graph is not None
     assert "- none of its pods is left;" in said
-    assert f"- every replica of {graph.name} runs, is updated and answers." in said
+    assert f"- every replica of {graph.name} is updated, ready and serving." in said

@@ -208,7 +208,7 @@ def test_a_condition_says_whether_routers_have_acknowledged() -> None:
     plan = stage.look().plan
     report = WorkloadReport(stage.key, state=plan.state, gate=plan.gate, unproven=plan.unproven)
     told = {one.type: (one.status, one.message) for one in specific(report)}
-    assert told["PolicyAcknowledged"] == ("False", "Acknowledged 2: nobody has seen it yet")
+    assert told["PolicyAcknowledged"] == ("False", "Acknowledged 2: not observed yet")
     assert status_of(report).reason == "WaitingForProof"
 
 

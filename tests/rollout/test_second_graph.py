@@ -26,17 +26,17 @@ def added(stage: GraphStage) -> str:
 
 def test_without_a_contract_a_change_of_routers_makes_all_of_it_beside() -> None:
     stage = going(terms=undeclared(), wanted=graph(NEW))
-    beside = "(made beside the old ones, which then go)"
+    beside = "(started in parallel; the old ones stop later)"
     assert lines(stage) == [
         f"Decode: RESTART, 4 pods {beside}",
         f"Frontend: RESTART, 2 pods {beside}",
         f"Prefill: RESTART, 4 pods {beside}",
     ]
-    assert "all of it is made beside what serves: up to 10 pods and 0 GPUs are ADDED" in added(stage)
+    assert "all of it starts in parallel to stable: up to 10 pods and 0 GPUs are ADDED" in added(stage)
 
 
 def test_with_one_routers_alone_are_made_and_workers_stay() -> None:
     stage = going()
     assert lines(stage)[0] == "Decode: NO_CHANGE"
     assert lines(stage)[2] == "Prefill: NO_CHANGE"
-    assert "Frontend is made beside what serves: up to 2 pods" in added(stage)
+    assert "Frontend starts in parallel to stable: up to 2 pods" in added(stage)

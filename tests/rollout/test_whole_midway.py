@@ -51,7 +51,7 @@ def note(stage: GraphStage) -> str:
 def test_gates_say_what_going_back_takes_before_anybody_does(gates: tuple[str, ...]) -> None:
     said = text(offered(graph(A), graph(B), *gates))
     assert "deletes the new workers at once and starts the old ones without surge" in said
-    assert "merge `complete` first and roll back then; if they do not, go back now" in said
+    assert "merge `complete` first and then roll back. If they do not, roll back now" in said
 
 
 def test_abort_says_it_once() -> None:
@@ -81,7 +81,7 @@ def test_before_its_gate_is_merged_and_after_its_end_nothing_is_said() -> None:
 
 
 def test_grove_goes_back_as_it_went() -> None:
-    assert "Going back" not in text(offered(graph(A), graph(B)), Dynamo.GROVE)
+    assert "If you roll back" not in text(offered(graph(A), graph(B)), Dynamo.GROVE)
 
 
 def test_without_grove_several_nodes_are_a_second_generation_that_nobody_deletes() -> None:
@@ -89,7 +89,7 @@ def test_without_grove_several_nodes_are_a_second_generation_that_nobody_deletes
     assert "GPUs are ADDED" in said
     assert "kubectl delete dcd -n serving -l nvidia.com/dynamo-graph-deployment-name=chat," in said
     said = text(offered(several(A), several(B), "all"), Dynamo.LWS)
-    assert "Nobody deletes the rest" in said
+    assert "You must delete the leftovers" in said
     assert "nvidia.com/dynamo-worker-hash=HASH" in said
 
 
@@ -100,7 +100,7 @@ def test_the_way_back_names_what_stays_of_the_candidate() -> None:
 
 
 def test_where_nobody_says_who_runs_it_the_worse_is_told() -> None:
-    assert "if no Grove runs it" in text(offered(several(A), several(B)))
+    assert "unless Grove runs it" in text(offered(several(A), several(B)))
     assert "GPUs are ADDED" not in text(offered(several(A), several(B)), Dynamo.GROVE)
 
 
@@ -109,7 +109,7 @@ def test_77_the_next_revision_names_the_unconfirmed_one_and_compares_with_it() -
     runs = stage.state.candidate
     stage.source(graph(C)).settle()
     said = text(stage)
-    assert f"- the update to {runs} has ended, or it does not and is to be interrupted:" in said
+    assert f"- the update to {runs} has ended, or you want to interrupt it:" in said
     assert f"What changes from {runs}, which is published now:" in said
     assert f"{B} → {C}" in said
     assert f"What changes from {stage.state.stable}, which is stable:" in said

@@ -107,10 +107,10 @@ def answering(status: int = 200, text: str = "", **headers: str) -> Answer:
 @pytest.mark.parametrize(
     ("answer", "why"),
     [
-        (answering(text="<html>"), "its answer is not one of"),
-        (answering(text='{"policyVersion": 4}'), "its answer is not one of"),
-        (answering(text='{"policyVersion": "1", "revisions": {"r": {"inFlight": -1}}}'), "its answer"),
-        (answering(text="[" * 100_000), "its answer is not one of"),
+        (answering(text="<html>"), "its response is not from"),
+        (answering(text='{"policyVersion": 4}'), "its response is not from"),
+        (answering(text='{"policyVersion": "1", "revisions": {"r": {"inFlight": -1}}}'), "its response"),
+        (answering(text="[" * 100_000), "its response is not from"),
         (answering(text=" " * (LARGEST + 1)), "its answer is too long"),
         (answering(401), "it refuses our credentials"),
         (answering(500), "it answers with 500"),

@@ -43,7 +43,7 @@ async def test_a_router_says_where_it_stands(stage: Stage) -> None:
 
 async def test_readiness_follows_policy_and_workers(stage: Stage) -> None:
     ready = f"{stage.requests}/readyz"
-    assert await text(ready) == (503, "it is told nothing yet\n")
+    assert await text(ready) == (503, "it has no policy yet\n")
     async with listening() as engine:
         name = await registered(stage, engine)
         assert (await text(ready))[0] == 503

@@ -88,8 +88,8 @@ def _heard(process: "subprocess.Popen[str]", words: str) -> None:
 @pytest.mark.parametrize(
     ("options", "said"),
     [
-        ((), "the API is never open"),
-        (("--client-ca", "ca.pem"), "the API is never open"),
+        ((), "the API needs authentication"),
+        (("--client-ca", "ca.pem"), "the API needs authentication"),
         (("--client-ca", "ca.pem", "--client-name", "service"), "TLS needs --certificate and --key"),
         (("--token-file", "t", "--certificate", "c.pem"), "TLS needs --certificate and --key"),
         (

@@ -111,7 +111,7 @@ async def told(desk: Desk, routers: Callable[..., Stage]) -> AsyncIterator[Desk]
 
 
 async def test_all_routers_that_a_pool_selects_are_told(told: Desk) -> None:
-    assert await told.acknowledged() == (Answer.YES, "all 2 routers hold version 1")
+    assert await told.acknowledged() == (Answer.YES, "all 2 routers acknowledged version 1")
 
 
 async def test_what_stands_at_the_head_is_put_and_nothing_older(told: Desk) -> None:
@@ -125,14 +125,18 @@ async def test_what_stands_at_the_head_is_put_and_nothing_older(told: Desk) -> N
         told.graph.run(times=3)
 
     told.meanwhile = another_service_is_faster
-    assert await told.acknowledged() == (Answer.YES, "all 2 routers hold version 2")
+    assert await told.acknowledged() == (Answer.YES, "all 2 routers acknowledged version 2")
 
 
 @pytest.mark.parametrize(
     ("status", "answer", "why"),
     [
-        ({"podIP": ""}, Answer.UNKNOWN, "third does not hold version 1: it has no address yet"),
-        ({"podIP": "127.0.0.3"}, Answer.UNKNOWN, "third does not hold version 1: it cannot be asked"),
+        ({"podIP": ""}, Answer.UNKNOWN, "third has not acknowledged version 1: it has no address yet"),
+        (
+            {"podIP": "127.0.0.3"},
+            Answer.UNKNOWN,
+            "third has not acknowledged version 1: it cannot be reached",
+        ),
         ({"phase": "Failed"}, Answer.YES, "all 2 routers"),
     ],
 )
@@ -154,7 +158,7 @@ async def test_a_router_that_started_meanwhile_has_acknowledged_nothing(told: De
     told.meanwhile = restarts
     assert await told.acknowledged() == (
         Answer.UNKNOWN,
-        "one does not hold version 1: it has just started",
+        "one has not acknowledged version 1: it has just started",
     )
 
 
@@ -162,7 +166,7 @@ async def test_a_router_without_workers_refuses_and_says_why(
     desk: Desk, routers: Callable[..., Stage]
 ) -> None:
     routers("alone", "127.0.0.1")
-    why = f"alone does not hold version 1: no worker answers for worker of {desk.state.stable}"
+    why = f"alone has not acknowledged version 1: no worker answers for worker of {desk.state.stable}"
     assert await desk.acknowledged() == (Answer.NO, why)
 
 

@@ -125,7 +125,7 @@ def test_every_invariant_has_a_name_and_a_number_of_its_own() -> None:
 
 @pytest.mark.parametrize("words", ["lag,typo", "", "none,lag,x"])
 def test_a_fault_that_there_is_not_is_refused_by_name(words: str) -> None:
-    with pytest.raises(ValueError, match="is no fault"):
+    with pytest.raises(ValueError, match="is not a fault"):
         Faults.named(words)
 
 

@@ -101,7 +101,7 @@ MUTATIONS = {
         merges,
         "_step_taken",
         _weight_with_capacity,
-        "a share of requests rises as far as a step says that was let in",
+        "traffic rises only as far as an approved step allows",
     ),
     "lowest is raised": Mutation(
         ordinal_force, "hold", _lowest_is_forgotten, "the lowest partition shown never rises in a rollout"
@@ -120,7 +120,7 @@ MUTATIONS = {
         draining,
         "leave",
         lambda _real: lambda _scene, draft: draft,
-        "a way back takes the requests first, at once",
+        "a rollback moves the requests first, at once",
         policy="routed",
         seed=9,
     ),
@@ -128,7 +128,7 @@ MUTATIONS = {
         workload,
         "_rendered",
         lambda real: lambda kind, state: state.offered or real(kind, state),
-        "no revision is published that nobody let in",
+        "no revision is published without an approval",
     ),
     "a number is used again": Mutation(
         drafts,
@@ -140,7 +140,7 @@ MUTATIONS = {
         marks, "controller_revision", _data_is_rewritten, "the data of a recorded revision never changes"
     ),
     "the template of stable is touched": Mutation(
-        workload, "_workload", _touched, "no revision is published that nobody let in"
+        workload, "_workload", _touched, "no revision is published without an approval"
     ),
     "nothing soaks": Mutation(
         timing,
@@ -166,7 +166,7 @@ MUTATIONS = {
         checks,
         "not_passed",
         lambda _real: lambda _scene, _draft: (),
-        "no step goes up while a check of the one before has not passed",
+        "no step advances before the checks of the previous step pass",
         policy="checked",
         faults="unknown-facts",
     ),

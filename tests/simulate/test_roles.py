@@ -168,5 +168,5 @@ def test_no_fault_of_one_group_breaks_an_invariant_by_role(group: str, name: str
 def test_a_source_that_changes_how_it_rolls_is_refused() -> None:
     manifests = {BEFORE: workload(PAIR, {}), AFTER: workload(PAIR, {}, by_role=False)}
     wishes = Wishes(manifests, {BEFORE: "before.yaml", AFTER: "after.yaml"}, kthena=Kthena.PROPOSAL)
-    with pytest.raises(NotPlayable, match="a change of how it rolls cannot be played yet"):
+    with pytest.raises(NotPlayable, match="a change of how it rolls cannot be simulated yet"):
         prepared(wishes, Faults())

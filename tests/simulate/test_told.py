@@ -40,7 +40,7 @@ def fleet(*versions: int) -> Routers:
 
 def test_a_rollout_whose_routers_are_told_comes_to_its_end() -> None:
     run = played(graph_wishes("told"), Faults())
-    told = [row.did for row in run.timeline.rows if row.actor == "router client" and "tells" in row.did]
+    told = [row.did for row in run.timeline.rows if row.actor == "router client" and "sends" in row.did]
     assert run.findings == ()
     assert {line.rpartition(" ")[2] for line in told} == {"1", "2", "3"}
 

@@ -16,7 +16,7 @@ from tests.simulate.runs import found, wishes
 
 STEPS = ["1", "50pct", "100pct", "complete"]
 REFUSED = "the API server takes what is published"
-TOO_FEW = "an update leaves as many replicas as may never be missing"
+TOO_FEW = "an update respects maxUnavailable"
 
 
 def asked(wishes: Wishes) -> list[str]:

@@ -50,7 +50,7 @@ spec: {template: {roles: [{name: decode, replicas: 3}]}}
     overlay = "resources: [../base]\npatches: [{path: roles.yaml}]\n"
     desk.write(BASE | {"specs/kustomization.yaml": overlay, "specs/roles.yaml": patch})
     found = {one.path: one.message for one in built(desk).problems}
-    assert "replaces a list of a custom kind" in found["spec.template.roles[0].workerReplicas"]
+    assert "replaces whole lists of custom kinds" in found["spec.template.roles[0].workerReplicas"]
 
 
 def test_what_lacks_without_a_patch_is_told_alone(desk: Desk) -> None:

@@ -74,7 +74,7 @@ def test_another_role_is_another_selector() -> None:
 
 
 def test_a_revision_without_the_role_has_no_pool() -> None:
-    with pytest.raises(NoPool, match="no server that could answer"):
+    with pytest.raises(NoPool, match="no server that could serve"):
         made(born(serving()), replace(TERMS, component="server"))
 
 

@@ -35,7 +35,7 @@ def is_refused(problems: list[Problem], path: str, code: str, word: str) -> None
 TERMS = [
     ("gateway: {targetPort: 8000}", "gateway.parentRefs", "POLICY_INVALID", "needs a Gateway"),
     ("route: gone", "route", "ROUTE_UNKNOWN", "no HTTPRoute gone in namespace serving"),
-    (on("istoi"), "gateway.implementation", "POLICY_INVALID", "'istoi' is not known"),
+    (on("istoi"), "gateway.implementation", "POLICY_INVALID", "'istoi' is unknown"),
     (f"gateway: {{{EDGE}, component: ghost}}", "gateway.component", "POLICY_INVALID", "there are decode"),
     (on("traefik"), "gateway.backend", "POLICY_INVALID", "no InferencePools"),
     (on("kthena-router", "Service"), "gateway.backend", "POLICY_INVALID", "no Service backends"),
@@ -115,7 +115,7 @@ def test_without_weighted_pools_a_header_and_all_or_nothing_are_taken() -> None:
 )
 def test_what_the_route_says_is_not_said_again(more: str, field: str) -> None:
     spec = f"route: chat\ngateway: {{{more}}}"
-    is_refused(found(spec, http_route({})), f"gateway.{field}", "POLICY_INVALID", "route says it already")
+    is_refused(found(spec, http_route({})), f"gateway.{field}", "POLICY_INVALID", "route already sets it")
 
 
 def test_of_several_roles_the_one_that_answers_is_named() -> None:
@@ -268,4 +268,4 @@ def test_names_that_cannot_be_used_are_refused(gateway: str) -> None:
 def test_a_route_of_redirects_alone_answers_nobody() -> None:
     away: Json = {"type": "RequestRedirect", "requestRedirect": {"scheme": "https"}}
     (problem,) = explained("route: chat", http_route({"filters": [away]})).problems
-    assert "no request is answered" in problem.message
+    assert "no request reaches a pod" in problem.message

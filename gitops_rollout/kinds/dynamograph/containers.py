@@ -130,7 +130,9 @@ def amounts(graph: Graph) -> Iterator[Problem]:
             path = f"{component.path}.resources.{field}"
             for name, amount in {**named, **_custom(item)}.items():
                 if isinstance(amount, str) and amount and not _is_amount(amount):
-                    yield problem(f"{path}.{name}", "TYPE", f'"{amount}" is no amount such as 500m or 1Gi')
+                    yield problem(
+                        f"{path}.{name}", "TYPE", f'"{amount}" is not a quantity such as 500m or 1Gi'
+                    )
 
 
 def _custom(item: Object) -> Object:
@@ -162,7 +164,7 @@ def aliases(graph: Graph) -> Iterator[Problem]:
         if not graph.alpha:
             yield from pods.aliases([_template(component)])
         elif alias_conflict(_as_template(component.written.get("extraPodSpec"))):
-            message = "differs from serviceAccountName, which counts; remove the deprecated field"
+            message = "differs from serviceAccountName, which wins; remove the deprecated field"
             yield problem(f"{component.path}.extraPodSpec.serviceAccount", "ALIAS_CONFLICT", message)
 
 

@@ -32,9 +32,9 @@ def gpu_memory(graph: Graph) -> Iterator[Problem]:
             yield problem(path, "REQUIRED", f'the container "main" needs a limit of {DEFAULT_GPU}')
         yield from _mode(graph, component, _GMS)
         if service.get("mode") == INTER_POD and graph.spec.get("backendFramework") != "vllm":
-            yield problem(f"{path}.mode", "STRATEGY", "the layout over several pods is for vllm alone")
+            yield problem(f"{path}.mode", "STRATEGY", "only vllm supports the inter-pod layout")
         if service.get("extraClientPods"):
-            yield problem(f"{path}.extraClientPods", "STRATEGY", "reserved: no operator can do it yet")
+            yield problem(f"{path}.extraClientPods", "STRATEGY", "reserved: no operator supports it yet")
         yield from _clients(component, service, path)
 
 
@@ -83,7 +83,7 @@ def failover(graph: Graph) -> Iterator[Problem]:
             yield problem(f"{path}.mode", "STRATEGY", message)
         shadows, several = count(found.get("numShadows"), 1), graph.alpha and _mode_of(found) == INTER_POD
         if shadows < 1 or (shadows > 1 and not several):
-            yield problem(f"{path}.numShadows", "RANGE", f"{shadows}: one shadow is all that there is")
+            yield problem(f"{path}.numShadows", "RANGE", f"{shadows}: only one shadow is supported")
 
 
 def _mode_of(feature: Object) -> str:
@@ -97,7 +97,7 @@ def checkpoint(graph: Graph) -> Iterator[Problem]:
         if found is None:
             continue
         if found.get("job") is not None and text(found.get("checkpointRef")):
-            yield problem(f"{path}.job", "STRATEGY", "a checkpoint that is referred to needs no job")
+            yield problem(f"{path}.job", "STRATEGY", "a referenced checkpoint needs no job")
         if not graph.alpha and found.get("enabled") is None:
             yield problem(f"{path}.enabled", "REQUIRED", "write true or false")
         target = text(found.get("targetContainerName"))

@@ -152,7 +152,7 @@ def _watts(path: str, found: Object, component: Component) -> Iterator[Problem]:
     if not isinstance(watts, str):
         return
     if not natural(watts):
-        yield problem(f"{path}[{POWER_LIMIT}]", "RANGE", f'"{watts}" is no whole number of watts above 0')
+        yield problem(f"{path}[{POWER_LIMIT}]", "RANGE", f'"{watts}" is not a whole number of watts above 0')
     if component.feature("gpuMemoryService") is not None:
         message = "a power limit cannot be counted for GPUs that are claimed; remove one of the two"
         yield problem(f"{path}[{POWER_LIMIT}]", "STRATEGY", message)

@@ -64,7 +64,7 @@ def _name(graph: Graph, component: Component) -> Iterator[Problem]:
         strange = foreign(name)
         rule = f'use at most {LABEL_LENGTH} letters, digits and "-", with a letter or digit at both ends'
         yield problem(
-            path, "NAME", f'"{name}" is no component name: {strange + "; " if strange else ""}{rule}'
+            path, "NAME", f'"{name}" is not a component name: {strange + "; " if strange else ""}{rule}'
         )
 
 

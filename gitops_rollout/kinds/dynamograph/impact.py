@@ -143,14 +143,14 @@ def _warnings(old: Spec, new: Spec, found: Edits, restart: tuple[ComponentImpact
         yield problem(RESTART_ID, "RESTART_REQUESTED", message)
     drawn = sorted(name for name in moving if name not in changed and name not in asked)
     if drawn:
-        message = f"{', '.join(drawn)}: restarts, too, for the operator has one hash for all workers"
+        message = f"{', '.join(drawn)}: restarts, too, because the operator has one hash for all workers"
         yield problem("", "WORKERS_ROLL_TOGETHER", message)
     for name, component in graph.by_name().items():
         if name in moving:
             yield from _how(graph, component, moving[name])
     strategy = at(new.controls, "metadata", "annotations", GROVE_STRATEGY)
     if moving and strategy == ON_DELETE:
-        message = "where Grove runs the graph, pods follow only when somebody deletes them"
+        message = "under Grove, pods change only when you delete them"
         yield problem(f"metadata/annotations[{GROVE_STRATEGY}]", "NOT_APPLIED_TO_RUNNING_PODS", message)
     if found.revision and not restart:
         message = "this is a revision of its own, but no running pod sees it"
@@ -165,7 +165,7 @@ def _how(graph: Graph, component: Component, found: ComponentImpact) -> Iterator
         message = "it has no replicas: nothing restarts, and pods that come later follow"
         yield problem(name, "NOT_APPLIED_TO_RUNNING_PODS", message)
     elif graph.recreates(component):
-        message = f"all {found.pods} pods go before new ones come: it does not serve meanwhile"
+        message = f"all {found.pods} pods stop before new ones start: it does not serve meanwhile"
         yield problem(name, "RECREATES", message)
 
 
@@ -181,15 +181,15 @@ def _several(new: Spec, restart: tuple[ComponentImpact, ...], runs: Dynamo | Non
     names = ", ".join(one.name for one in several)
     if ways[0].retires or not kept:
         how = "are replaced together" if ways[0].surges else "Grove replaces them one after the other"
-        message = f"{names}: replicas take several nodes; {how}"
+        message = f"{names}: replicas span several nodes; {how}"
         yield problem("", "MOVES_AS_A_WHOLE", message)
         return
     pods, gpus_ = sum(one.pods for one in kept), sum(one.gpus for one in kept)
-    unsure = "if no Grove runs it (`dynamo:` or --dynamo says), " if len(ways) > 1 else ""
+    unsure = "without Grove (set `dynamo:` or --dynamo), " if len(ways) > 1 else ""
     message = (
-        f"{names}: replicas take several nodes; {unsure}the operator makes a second generation of "
-        f"{', '.join(one.name for one in kept)} beside the first and deletes nothing: {pods} pods and "
-        f"{gpus_} GPUs are ADDED, and both answer requests, until somebody deletes the first"
+        f"{names}: replicas span several nodes; {unsure}the operator starts a second generation of "
+        f"{', '.join(one.name for one in kept)} and deletes nothing: {pods} pods and {gpus_} GPUs are "
+        "ADDED. Both generations serve until you delete the first"
     )
     yield problem("", "MOVES_AS_A_WHOLE", message)
 

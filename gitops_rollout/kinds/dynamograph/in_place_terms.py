@@ -26,9 +26,9 @@ def _unrouted(policy: Policy) -> Iterator[Problem]:
     """
     if policy.gateway is not None and not policy.router_policy.managed:
         message = (
-            "routers of both revisions of an InPlace graph see all of its workers, and mode Isolation tells "
-            "them nothing: write routerPolicy: {mode: ManagementAPI, port: ...}, remove the route, or write "
-            "strategy: NewGraph"
+            "in an InPlace graph every router sees the workers of both revisions, and mode Isolation sends "
+            "no router policy. Write routerPolicy: {mode: ManagementAPI, port: ...}, remove the route, or "
+            "write strategy: NewGraph"
         )
         yield problem("route" if policy.gateway.replaces else "gateway", "POLICY_INVALID", message)
 
@@ -38,9 +38,9 @@ def _unkept(spec: Spec, policy: Policy) -> Iterator[Problem]:
     if policy.router_policy.managed:
         return
     message = (
-        "revisionAffinity: required cannot be kept: routers of both revisions of an InPlace graph see all of "
-        "its workers, and nobody tells them whom to choose. Write a route and routerPolicy: "
-        "{mode: ManagementAPI, port: ...}, or strategy: NewGraph, or take revisionAffinity out"
+        "revisionAffinity: required needs a router policy: in an InPlace graph every router sees the "
+        "workers of both revisions. Write a route and routerPolicy: {mode: ManagementAPI, port: ...}, or "
+        "strategy: NewGraph, or remove revisionAffinity"
     )
     for index, group in enumerate(policy.release_groups):
         if group.affine:
@@ -53,13 +53,12 @@ def _unkept(spec: Spec, policy: Policy) -> Iterator[Problem]:
 def _uncounted(spec: Spec, policy: Policy) -> Iterator[Problem]:
     """What is kept is a number of replicas: of more than that number all others are the candidate's (R8)."""
     if policy.replicas_from is ReplicasFrom.CLUSTER:
-        message = "a partition of an InPlace graph counts replicas, which the source has to say; write Source"
+        message = "per-component partitions need replica counts from the source; write Source"
         yield problem("replicasFrom", "NOT_YET", message)
     foreign = sorted(apart.foreign(spec.text, spec.controls))
     if foreign and len(policy.steps) > 1:
         message = (
-            f"replicas of {', '.join(foreign)} are scaled in the cluster, and a partition keeps a number of "
-            "them: all that is added would be the candidate's; write one step, or leave the scaling to the "
-            "source"
+            f"the cluster scales {', '.join(foreign)}, but a partition protects a fixed number: every added "
+            "replica would run the candidate. Write one step, or leave the scaling to the source"
         )
         yield problem("steps", "POLICY_INVALID", message)

@@ -39,12 +39,12 @@ def _commands(key: WorkloadKey) -> tuple[str, ...]:
 
 
 _AT_ONCE = (
-    "the operator deletes the new workers at once and starts the old ones without surge: only what is left "
-    "of the old ones serves until the model is loaded. If the new pods answer, merge `complete` first and "
-    "roll back then; if they do not, go back now"
+    "the operator deletes the new workers at once and starts the old ones without surge. Only the remaining "
+    "old workers serve until the model loads. If the new pods serve, merge `complete` first and then roll "
+    "back. If they do not, roll back now"
 )
 _STAYS = (
-    "the operator makes another generation of workers beside the one that runs and deletes neither: both "
-    "hold their GPUs and both answer requests, until somebody deletes one"
+    "the operator starts another generation of workers and deletes neither. Both hold their GPUs and serve "
+    "requests until you delete one"
 )
-_UNSURE = "if no Grove runs it (nobody said; `dynamo:` in the settings or --dynamo does)"
+_UNSURE = "unless Grove runs it (unknown; set `dynamo:` in the settings or --dynamo)"

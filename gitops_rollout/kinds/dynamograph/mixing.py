@@ -111,8 +111,8 @@ def _word(component: Component) -> str:
 
 def _refusal(group: str, moving: Component, staying: Component) -> Problem:
     message = (
-        f"release group {group} is served in one revision, and {moving.name} changes while {staying.name} "
-        f"stays: change both, or declare a contract of the edge {_edge(moving, staying)} under "
-        "compatibility, in a commit before this one, so that both revisions keep to it"
+        f"release group {group} must serve in one revision, but {moving.name} changes while {staying.name} "
+        f"stays. Change both, or first commit a contract for the edge {_edge(moving, staying)} under "
+        "compatibility, so that both revisions have it"
     )
     return problem(moving.path, "MIXED_REVISIONS", message)

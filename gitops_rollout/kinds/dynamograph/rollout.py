@@ -51,7 +51,7 @@ def _partition(path: str, partition: Json, graph: Graph, component: Component) -
         message = f"{kept} is not between 0 and the {component.replicas} replicas of {component.name}"
         yield problem(path, "RANGE", message)
     if graph.recreates(component):
-        message = "Recreate takes all pods away first, so no replica can be kept; remove one of the two"
+        message = "Recreate stops all pods first, so no replica can be kept; remove one of the two"
         yield problem(path, "STRATEGY", message)
     if component.multinode:
         yield problem(path, "STRATEGY", "a component of several nodes moves as a whole; remove the partition")
@@ -122,7 +122,7 @@ def contracts(graph: Graph) -> Iterator[Problem]:
                 message = f"{_none(end, known)}; or write one of {', '.join(_EDGE_WORDS)}"
                 yield problem(f"{path}.edge[{index}]", "UNKNOWN_COMPONENT", message)
         if not text(entry.get("contract")):
-            message = "say what both ends keep to, such as nixl/0.7+fp8"
+            message = "name the contract of both ends, such as nixl/0.7+fp8"
             yield problem(f"{path}.contract", "REQUIRED", message)
 
 
@@ -134,8 +134,8 @@ def without_effect(graph: Graph) -> Iterator[Problem]:
         for field in ("partition", "paused"):
             if entry.get(field):
                 message = (
-                    "with strategy Whole, the default, the graph moves as a whole, so all of it is held: no "
-                    "gate is asked until this is gone. With strategy NewGraph this component alone is held"
+                    "under strategy Whole, the default, this holds the whole graph: no gate opens until you "
+                    "remove it. Strategy NewGraph holds only this component"
                 )
                 yield problem(f"{path}.{field}", "HOLDS_WHOLE_GRAPH", message)
 
@@ -145,8 +145,8 @@ def affinity(graph: Graph) -> Iterator[Problem]:
     for path, group in _entries(graph, "releaseGroups"):
         if group.get("revisionAffinity") == "required":
             message = (
-                "with strategy Whole, the default, the operator updates the graph by itself, and requests "
-                "meet pods of both revisions meanwhile: nothing keeps them on one. Write strategy: NewGraph"
+                "under strategy Whole, the default, the operator updates the graph itself, and one request "
+                "may reach pods of both revisions. Write strategy: NewGraph"
             )
             yield problem(f"{path}.revisionAffinity", "AFFINITY_NOT_KEPT", message)
 
@@ -169,4 +169,4 @@ def unknown(graph: Graph) -> Iterator[Problem]:
                 yield problem(f"{path}.{name}", "UNKNOWN_FIELD", _UNKNOWN.format(", ".join(known)))
 
 
-_UNKNOWN = "nobody would keep to it; write one of {}"
+_UNKNOWN = "this would have no effect; write one of {}"

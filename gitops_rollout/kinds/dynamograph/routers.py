@@ -45,7 +45,7 @@ def routers_alone(old: Kept, new: Kept, controls: Object, answers: str) -> Route
         return RoutersAlone()
     why = _unequal(*kept) or next(_unbindable(after, routers, controls), "")
     if not why and answers not in changed:
-        why = f"{answers}, which requests are sent to, is as it was"
+        why = f"{answers}, which receives the requests, is unchanged"
     return RoutersAlone(why_not=why) if why else RoutersAlone(frozenset(changed))
 
 
@@ -122,8 +122,8 @@ def _unequal(before: _Words, after: _Words) -> str:
     for pair, words in after.items():
         if words and words == before[pair]:
             continue
-        old, new = (" and ".join(sorted(one)) or "nothing" for one in (before[pair], words))
-        return f"{' and '.join(pair)} keep to {old} in stable and to {new} in it"
+        old, new = (" and ".join(sorted(one)) or "no contract" for one in (before[pair], words))
+        return f"{' and '.join(pair)} use {old} in stable and {new} in the candidate"
     return ""
 
 
@@ -131,9 +131,9 @@ def _unbindable(graph: Graph, routers: Collection[Component], controls: Object) 
     """Say of each router why it cannot be pointed at the workers of another graph."""
     adapted = foreign(graph.value, controls)
     if at(graph.spec, "experimental", "componentGroups"):
-        yield "its component groups name components that a graph of routers has not"
+        yield "its component groups name components that a routers-only graph lacks"
     for planner in (one.name for one in graph.components() if one.type in _PLANNERS):
-        yield f"{planner} scales its workers by what the routers of its own graph measure"
+        yield f"{planner} scales its workers by metrics from the routers of its own graph"
     for router in routers:
         for holds, why in _REASONS:
             if holds(graph, router):
@@ -155,7 +155,7 @@ _REASONS: tuple[tuple[Callable[[Graph, Component], bool], str], ...] = (
     ),
     (
         lambda _, one: one.type not in ("frontend", "epp"),
-        "is no frontend: its arguments, and no variable, say where its workers are",
+        "is not a frontend: it finds its workers by arguments, not by a variable",
     ),
-    (_places_itself, f"says itself where its workers are ({_FLAG}, {' or '.join(_PLACES)})"),
+    (_places_itself, f"sets the location of its workers itself ({_FLAG}, {' or '.join(_PLACES)})"),
 )

@@ -54,8 +54,8 @@ def runtime_version(graph: Graph) -> Iterator[Problem]:
         return
     names = ", ".join(one.name for one in found)
     message = (
-        f"{names}: the image's tag is no version such as 1.4.0: newer operators refuse it when it is new or "
-        "changed; set runtimeVersionOverride"
+        f"{names}: the image tag is not a version such as 1.4.0. Newer operators refuse to create or change "
+        "it; set runtimeVersionOverride"
     )
     yield problem(f"{found[0].path}.runtimeVersionOverride", "RUNTIME_VERSION", message)
 

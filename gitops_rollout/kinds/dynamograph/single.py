@@ -79,7 +79,7 @@ def references(graph: Graph) -> Iterator[Problem]:
         if isinstance(cache, dict) and not graph.alpha and not text(cache.get("pvcName")):
             yield problem(f"{path}.compilationCache.pvcName", "REQUIRED", "name the claim")
         if isinstance(cache, dict) and component.type in _NO_ENGINE and not text(cache.get("mountPath")):
-            message = f"a {component.type} has no engine that knows where its cache is; write mountPath"
+            message = f"a {component.type} has no engine with a default cache path; write mountPath"
             yield problem(f"{path}.compilationCache.mountPath", "REQUIRED", message)
         yield from _sidecar(graph, component)
         if (version := text(value.get("runtimeVersionOverride"))) and not _VERSION.fullmatch(version):
@@ -98,7 +98,7 @@ def _sidecar(graph: Graph, component: Component) -> Iterator[Problem]:
     )
     names = [text(at(container, "name")) for container in sequence(own)]
     if graph.alpha and name is not None and SIDECAR in names:
-        message = f'a container "{SIDECAR}" stands in extraPodSpec already; remove one of the two'
+        message = f'extraPodSpec already has a container "{SIDECAR}"; remove one of the two'
         yield problem(path, "DUPLICATE_NAME", message)
     if isinstance(name, str) and name not in names:
         yield problem(path, "REQUIRED", f'"{name}" is none of the containers {", ".join(names)}')
@@ -109,7 +109,7 @@ def provider(path: str, override: Json) -> Iterator[Problem]:
     if not isinstance(override, dict):
         return
     if not text(override.get("apiVersion")):
-        yield problem(f"{path}.apiVersion", "REQUIRED", "say in which version the override speaks")
+        yield problem(f"{path}.apiVersion", "REQUIRED", "name the API version of the override")
     if override.get("value") is None:
         yield problem(f"{path}.value", "REQUIRED", "an override needs a value")
 

@@ -86,7 +86,7 @@ def _at_once(asked: _Asked) -> Iterator[Problem]:
     """A graph that moves at once shares nothing out, neither requests nor replicas."""
     gateway = asked.policy.gateway
     if gateway is not None:
-        message = "a graph that moves as a whole shares out no requests; write strategy: NewGraph"
+        message = "a graph that moves as a whole cannot split traffic; write strategy: NewGraph"
         yield _invalid("route" if gateway.replaces else "gateway", message)
     # Without a strategy the steps may be a fleet's: all of them are then the one gate of the graph.
     if asked.policy.strategy is not None and len(asked.policy.steps) > 1:
@@ -103,19 +103,15 @@ def _router_policy_faults(asked: _Asked) -> Iterator[Problem]:
     if not asked.policy.router_policy.managed:
         return
     if gateway is None:
-        yield _invalid(
-            "routerPolicy", "routers are told by what the route sends them; write route or gateway"
-        )
+        yield _invalid("routerPolicy", "a router policy needs a route; write route or gateway")
     elif roles.roles(asked.spec.text).get(gateway.component, ROUTER) != ROUTER:
-        message = f"{gateway.component} is no router; send requests to a frontend or an endpoint picker"
+        message = f"{gateway.component} is not a router; send requests to a frontend or an endpoint picker"
         yield _invalid("routerPolicy", f"{message}, or write mode: Isolation")
 
 
 def _routed(asked: _Asked) -> Iterator[Problem]:
     if asked.policy.gateway is None:
-        message = (
-            "NewGraph needs a route, which shares out requests between two graphs; write route or gateway"
-        )
+        message = "NewGraph needs a route to split traffic between two graphs; write route or gateway"
         yield _invalid("strategy", f"{message}, or strategy: Whole")
 
 
@@ -131,7 +127,7 @@ def _renamed(asked: _Asked) -> Iterator[Problem]:
 
 def _replicas_from_faults(asked: _Asked) -> Iterator[Problem]:
     if asked.policy.replicas_from is ReplicasFrom.CLUSTER:
-        message = "replicas of several graphs that the cluster owns are not built yet; write Source"
+        message = "parallel graphs do not support cluster-owned replicas yet; write Source"
         yield problem("replicasFrom", "NOT_YET", message)
 
 
@@ -139,8 +135,8 @@ def _observed(asked: _Asked) -> Iterator[Problem]:
     """InPlace stands on a field that today's CRD prunes (research/dynamo.md 6)."""
     if asked.policy.proof is Proof.MANUAL:
         message = (
-            "no cluster is observed: nobody can tell whether the live CRD keeps spec.rollout, which InPlace "
-            "stands on; write Whole, or NewGraph with a route"
+            "InPlace needs an observed cluster, to check that the live CRD keeps spec.rollout; write Whole, "
+            "or NewGraph with a route"
         )
         yield _invalid("strategy", message)
 
@@ -161,7 +157,7 @@ def _parts(asked: _Asked) -> Iterator[Problem]:
 
 def _whole_only(graph: Graph, component: Component) -> Iterator[tuple[bool, str]]:
     yield component.multinode, "runs on several nodes, and moves as a whole"
-    yield graph.recreates(component), "has the strategy Recreate, which takes all pods away first"
+    yield graph.recreates(component), "has the strategy Recreate, which stops all pods first"
     yield (
         component.value.get("globalDynamoNamespace") is True,
         "is in the global Dynamo namespace, where routers of one revision would see workers of the other",
@@ -184,9 +180,9 @@ def _named(asked: _Asked) -> Iterator[Problem]:
         name = generated(f"{REVISION_PREFIX}{asked.spec.key.name}", component)
         if len(name) > LABEL_LENGTH:
             message = (
-                f"a graph of one revision has {len(REVISION_PREFIX)} characters more in its name, and the "
-                f'generated name "{name}" has {len(name)}, where at most {LABEL_LENGTH} fit into a label; '
-                "shorten metadata.name or the component's name, or write strategy: Whole"
+                f"a parallel graph adds {len(REVISION_PREFIX)} characters to the name. The generated name "
+                f'"{name}" has {len(name)}, but at most {LABEL_LENGTH} fit into a label; shorten '
+                "metadata.name or the component's name, or write strategy: Whole"
             )
             yield _invalid("strategy", message)
 
@@ -205,7 +201,7 @@ def _groups(asked: _Asked) -> Iterator[Problem]:
 
 def _twice(asked: _Asked) -> Iterator[Problem]:
     if asked.policy.release_groups and asked.declared not in ({}, asked.groups):
-        message = "spec.rollout.releaseGroups of the graph says otherwise; keep one of both"
+        message = "spec.rollout.releaseGroups of the graph differs; keep one of the two"
         yield _invalid("releaseGroups", message)
 
 
@@ -215,7 +211,7 @@ def _ungrouped(asked: _Asked) -> Iterator[Problem]:
     if gateway is None or not groups or any(gateway.component in members for members in groups.values()):
         return
     message = (
-        f"no release group holds {gateway.component}, which requests are sent to; add it to one of "
+        f"no release group holds {gateway.component}, which receives the requests; add it to one of "
         f"{', '.join(sorted(groups))}"
     )
     yield _invalid("gateway.component", message)

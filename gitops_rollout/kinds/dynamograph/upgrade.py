@@ -22,7 +22,7 @@ def dynamo_upgrade(way: Dynamo | None, version: str, kind: Kind, value: Object) 
         return Upgrade("no", whole, "it has no pods")
     rows = (
         (not all(one.retires for one in ways), "old workers keep their GPUs until you delete them"),
-        (not all(one.surges for one in ways), "they go one at a time, before their successors come"),
+        (not all(one.surges for one in ways), "they stop one at a time, before their replacements start"),
         (True, "new ones start first and need spare GPUs"),
     )
     how = next(words for holds, words in rows if holds)

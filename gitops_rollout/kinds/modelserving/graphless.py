@@ -8,8 +8,8 @@ from gitops_rollout.api.problems import Problem
 from gitops_rollout.kinds.written import problem
 
 _MOVES = "a ModelServing is InPlace, where its partition moves, or Parallel; write one, or leave strategy out"
-_NOTHING = "it is of Dynamo graphs and says nothing about a ModelServing; remove it"
-_BESIDE = "it is of objects beside each other; write strategy: Parallel, or remove it"
+_NOTHING = "it applies only to Dynamo graphs; remove it"
+_BESIDE = "it applies only to parallel objects; write strategy: Parallel, or remove it"
 
 
 def strategy_faults(policy: Policy) -> Iterator[Problem]:

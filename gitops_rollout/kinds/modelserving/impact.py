@@ -80,7 +80,7 @@ def _warnings(old: Spec, new: Spec, found: Edits, controller: Controller) -> Ite
     yield from _raised(old.controls, new.controls, controller)
     for change in found.controls:
         if change.path.startswith(_TOPOLOGY):
-            message = "pods that run stay where they are; only groups made from now on follow it"
+            message = "running pods stay where they are; only new groups follow it"
             yield problem(change.path, "NOT_APPLIED_TO_RUNNING_PODS", message)
     yield from unfollowed(old, found, controller)
     for change in found.inactive:
@@ -92,8 +92,8 @@ def _drawn_along(restart: Collection[ComponentImpact], changed: Collection[str])
     drawn = sorted(one.name for one in restart if one.name not in changed)
     if drawn:
         message = (
-            f"{', '.join(drawn)}: restarts, too, for a group is replaced as a whole "
-            "(rolloutStrategy ServingGroupRollingUpdate)"
+            f"{', '.join(drawn)}: restarts, too, because a group is replaced as a whole (rolloutStrategy "
+            "ServingGroupRollingUpdate)"
         )
         yield problem("", "GROUPS_ROLL_TOGETHER", message)
 

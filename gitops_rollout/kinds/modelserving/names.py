@@ -32,7 +32,9 @@ def roles(manifest: Manifest) -> Iterator[Problem]:
         yield from _role_name(f"{path}.name", role.get("name"))
         name = role_name(role)
         if name and name in first:
-            message = f'role "{name}" stands at roles[{first[name]}] and roles[{index}]; names must be unique'
+            message = (
+                f'role "{name}" appears at roles[{first[name]}] and roles[{index}]; names must be unique'
+            )
             yield problem(f"{path}.name", "DUPLICATE_NAME", message)
         first.setdefault(name, index)
 

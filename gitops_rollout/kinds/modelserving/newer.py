@@ -36,8 +36,8 @@ def _unknown(manifest: Manifest, version: Kthena) -> Iterator[Problem]:
         if version not in _KNOWN[field]:
             known = " or ".join(f"--kthena {one.value}" for one in Kthena if one in _KNOWN[field])
             message = (
-                f"the CRD of Kthena {version.value} has no {field}: server-side apply refuses the whole "
-                f"object for it; remove it, or say that another one runs ({known})"
+                f"the CRD of Kthena {version.value} has no {field}, so server-side apply refuses the whole "
+                f"object. Remove it, or set your Kthena version ({known})"
             )
             yield problem(path, "UNKNOWN_FIELD", message)
 

@@ -111,15 +111,15 @@ def faults(spec: Spec, policy: Policy) -> Iterator[Problem]:
     if not policy.renames_graph:
         message = (
             f"with Parallel every revision is a ModelServing of its own, named r<10 hex>-{name}: after the "
-            f"first rollout nothing is called {name} any more; write renames: Accepted, and let what "
-            "names it (ModelServers, autoscalers) select labels of its pods"
+            f"first rollout nothing is called {name} any more. Write renames: Accepted, and let "
+            "ModelServers and autoscalers select its pods by label"
         )
         yield problem("strategy", "POLICY_INVALID", message)
     if policy.replicas_from is ReplicasFrom.CLUSTER:
-        message = "replicas of two objects that the cluster owns are not built yet; write Source"
+        message = "parallel objects do not support cluster-owned replicas yet; write Source"
         yield problem("replicasFrom", "NOT_YET", message)
     longer: Object = {**spec.text, "metadata": {"name": f"{REVISION_PREFIX}{name}"}}
     for found in budget(Manifest(longer)):
         more = len(REVISION_PREFIX)
-        message = f"an object of one revision has {more} characters more in its name: {found.message}"
+        message = f"a parallel object adds {more} characters to the name: {found.message}"
         yield problem("strategy", "POLICY_INVALID", message)

@@ -42,7 +42,7 @@ def _unparked(controller: Controller, *, by_role: bool, assumed: bool) -> str:
     rows = (
         (
             by_role,
-            "under RoleRollingUpdate nobody has seen a partition hold through an upgrade; leave it out",
+            "under RoleRollingUpdate no partition is known to hold through an upgrade; leave it out",
         ),
         (not controller.ordinals_stay, _MOVES.format(controller.version, named(controller, assumed=assumed))),
     )
@@ -56,38 +56,39 @@ def lost(controls: Object, controller: Controller) -> str:
     policy = text(controls.get("recoveryPolicy")) or DEFAULT_RECOVERY
     if policy == "ServingGroupRecreate":
         return "until its group is re-created"
-    return f"until its group is lost as a whole: a pod alone comes back on it (recoveryPolicy {policy})"
+    return (
+        "until its whole group is re-created: a single pod restarts on the same revision (recoveryPolicy "
+        f"{policy})"
+    )
 
 
 def named(controller: Controller, *, assumed: bool) -> str:
     """Say which Kthena this holds for, and how to name another."""
     other = "name it under `kthena:` in the settings, or by --kthena"
     if assumed:
-        return (
-            f"Nobody said which Kthena runs, so the newest release, {controller.version}, is taken: {other}"
-        )
+        return f"No Kthena version is set, so the newest release, {controller.version}, is assumed: {other}"
     return f"If another Kthena runs, {other}"
 
 
 _MOVES = (
-    "Kthena {} makes replaced groups past the last ordinal, so that a partition at rest restarts groups "
-    "itself: leave it out. {}"
+    "Kthena {} gives replaced groups new, higher ordinals, so a partition at rest restarts groups: leave it "
+    "out. {}"
 )
 _PARALLEL = "`strategy: Parallel` takes steps on every Kthena: each revision is then an object of its own."
 PARKED = "100%"
 LABELS = "modelserving.volcano.sh/"
 _NO_PARTITIONS = (
-    "{} has no roles[].partition in its CRD, so that no role can be held back: the revision comes in one "
-    "step. Nobody has seen it take a role back in the middle of that"
+    "{} has no roles[].partition in its CRD, so no role can be held back: the revision comes in one step. A "
+    "rollback during that step is untested"
 )
 _ORDINALS_MOVE = (
-    "{} makes a replaced group past the last ordinal, and a partition above 0 then restarts groups of "
-    "stable, too (seen: all of them): the revision comes in one step"
+    "{} gives a replaced group a new, higher ordinal. A partition above 0 then restarts groups of stable, "
+    "too (observed: all of them), so the revision comes in one step"
 )
-_STAYS = "nobody has seen {} take a role back in mid-rollout: the revision comes in one step"
+_STAYS = "rolling a role back in mid-rollout is untested on {}: the revision comes in one step"
 _ONE_ROLE = (
-    "with a single role, {} takes nothing back before the rollout has ended: the revision comes in one "
-    "step, and a way back in the middle of it needs a restart of what was replaced"
+    "with a single role, {} rolls nothing back before the rollout ends: the revision comes in one step. A "
+    "rollback during that step needs a restart of the replaced pods"
 )
 
 

@@ -163,8 +163,8 @@ def unregistered(manifest: Manifest) -> Iterator[Problem]:
         if name and name not in BUILT_IN_PLUGINS:
             known = " and ".join(sorted(BUILT_IN_PLUGINS))
             message = (
-                f"no release of Kthena has a plugin {name} (all have {known}): where a controller lacks it, "
-                "no pod of a new group is made. See that yours registers it before you merge"
+                f"no Kthena release has a plugin {name} (all have {known}). A controller without it creates "
+                "no pods for new groups. Check that yours registers it before you merge"
             )
             yield problem(f"spec.plugins[{index}].name", "UNKNOWN_PLUGIN", message)
 

@@ -28,12 +28,12 @@ def _of_plugins(change: Change) -> bool:
 
 
 _PLUGINS = (
-    "Kthena {} compares roles alone, not plugins: pods restart by the revision label that comes with them. "
-    "Until the rollout has ended, a group of stable that is lost comes back with the new plugins"
+    "Kthena {} compares roles, not plugins: our revision label restarts the pods. Until the rollout ends, a "
+    "re-created group of stable gets the new plugins"
 )
 _NO_GROUPS = (
-    "Kthena {} cannot rewrite what it recorded of these roles: from now on it makes no group of this "
-    "revision: a lost one stays away and a scale-up does nothing (observedGeneration stays behind). A change "
-    "of the template ends that; so does, at rest, `kubectl delete controllerrevisions -n {} -l "
+    "Kthena {} cannot update its record of these roles, so it creates no more groups of this revision. A "
+    "lost group stays missing, and a scale-up does nothing (observedGeneration stays behind). Change the "
+    "template, or run this at rest: `kubectl delete controllerrevisions -n {} -l "
     "modelserving.volcano.sh/name={}`"
 )

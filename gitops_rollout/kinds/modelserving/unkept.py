@@ -41,9 +41,9 @@ def routes(policy: Policy, controller: Controller, *, assumed: bool) -> Iterator
     if policy.gateway is None or controller.ordinals_stay:
         return
     message = (
-        f"while requests move, a partition keeps an ordinal of stable to answer them, and under Kthena "
-        f"{controller.version} a partition restarts groups instead; write strategy: Parallel, or leave the "
-        f"route out. {named(controller, assumed=assumed)}"
+        "a route needs a partition to keep one group of stable serving, but under Kthena "
+        f"{controller.version} a partition restarts groups. Write strategy: Parallel, or leave the route "
+        f"out. {named(controller, assumed=assumed)}"
     )
     yield problem("route" if policy.gateway.replaces else "gateway", "POLICY_INVALID", message)
 
@@ -54,8 +54,8 @@ def _role_partitions(manifest: Manifest, controller: Controller, *, assumed: boo
     for path, role in manifest.roles():
         if role.get("partition") is not None:
             message = (
-                f"Kthena {controller.version} has no roles[].partition: server-side apply refuses it, and "
-                f"where it is dropped all instances of the role restart; remove it. "
+                f"Kthena {controller.version} has no roles[].partition. Server-side apply refuses it; if it "
+                "is dropped instead, all instances of the role restart. Remove it. "
                 f"{named(controller, assumed=assumed)}"
             )
             yield problem(f"{path}.partition", "STRATEGY", message)
@@ -68,8 +68,8 @@ def _restarting(manifest: Manifest, controller: Controller, *, assumed: bool) ->
     floor = floors(controls_of(manifest.value)).get(WHOLE, 0)
     if floor:
         message = (
-            f"Kthena {controller.version} makes the groups of a rollout past the last ordinal: after one it "
-            f"fills the ordinals below {floor} anew and takes groups off elsewhere, so that this "
-            f"partition restarts groups (seen: 4 of 4). {named(controller, assumed=assumed)}"
+            f"Kthena {controller.version} gives replaced groups new, higher ordinals. After a rollout it "
+            f"re-creates the ordinals below {floor} and deletes other groups, so this partition restarts "
+            f"groups (observed: 4 of 4). {named(controller, assumed=assumed)}"
         )
         yield problem(f"{CONFIG}.partition", "PARTITION_RESTARTS", message)

@@ -25,7 +25,11 @@ def kthena_upgrade(old: Kthena, new: Kthena, kind: Kind, value: Object) -> Upgra
     if why := next((why for holds, why in stays if holds), ""):
         return Upgrade("no", Size(), why)
     rows = (
-        (not kind.observed.serves_whole(value), whole, f"role by role nothing is known to park: {_QUIET}"),
+        (
+            not kind.observed.serves_whole(value),
+            whole,
+            f"parking is untested under RoleRollingUpdate: {_QUIET}",
+        ),
         (not after.ordinals_stay, whole, f"no partition is known to hold under Kthena {new}: {_QUIET}"),
         (not exposed.pods, exposed, "it is parked: its partition protects every group"),
         (kind.parallel is not None, exposed, f"strategy Parallel does not park: {_QUIET}"),

@@ -42,7 +42,7 @@ class Sight:
             try:
                 self._kinds[version, kind] = self.cluster.seen(version, kind)
             except NotReadable as error:
-                message = f"nobody checks whether {kind} objects stand as they were applied: {error}"
+                message = f"{kind} objects are not checked for drift: {error}"
                 self.problems.append(Problem(code="DRIFT_UNSEEN", message=message))
                 self._kinds[version, kind] = None
         return self._kinds[version, kind]

@@ -17,8 +17,8 @@ from gitops_rollout.reconcile.applying.folder import Done, Folder
 from gitops_rollout.reconcile.applying.single import Draft, applied, tried
 
 _STAYS = {
-    Fate.PROTECTED: "nobody took its protection off, so it was lost there and not deleted",
-    Fate.KEPT: "what its kind holds cannot be had back",
+    Fate.PROTECTED: "it still has prune protection, so its removal looks like an accident",
+    Fate.KEPT: "its kind holds data that cannot be restored",
 }
 _ENDED = (Fate.GONE, Fate.DELETE, Fate.KEPT)
 
@@ -29,7 +29,7 @@ def remove(done: Done, cluster: Applier) -> Done:
     if record is None or not done.gone:
         return done
     if not folder.follows(record):
-        why = f"the branch does not follow from {record.head[:10]}, which was applied last"
+        why = f"the branch does not descend from {record.head[:10]}, the last applied commit"
         left = (words.left(folder.told(one.name, one.file), why) for one in done.gone)
         return replace(done, problems=(*done.problems, *left))
     ends = {one.name: _removed(folder, one, cluster) for one in sorted(done.gone, key=_last_first)}

@@ -44,11 +44,12 @@ def first(scene: Scene, spec: Spec) -> First:
 
 _UNSEEN = Problem(
     code="ADOPTED_UNSEEN",
-    message="published without a look at the cluster: if it runs already, make sure that it runs this spec",
+    message="published without checking the cluster: if it already runs, make sure that it runs this spec",
 )
 _OTHER = Problem(
     code="ADOPTED_OTHER",
-    message="what runs differs from the source: it stays as it is, and the source's spec is offered next",
+    message="the running workload differs from the source: its pods stay, and a gate offers the source's "
+    "spec next",
 )
 
 

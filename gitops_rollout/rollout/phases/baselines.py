@@ -54,4 +54,4 @@ def conflict(scene: Scene, draft: Draft, found: Sequence[Legacy]) -> str:
             if not _same(scene, draft.history[one.revision], legacy):
                 return f"{legacy.name} was imported with other content; its baseline {one.revision} stays"
     uids = {one.uid for one in draft.state.baselines} | {legacy.uid for legacy in found}
-    return "these belong to more than one object: the workload was created anew" if len(uids) > 1 else ""
+    return "these belong to more than one object: the workload was re-created" if len(uids) > 1 else ""

@@ -31,8 +31,12 @@ def follow_edits(scene: HeadScene, draft: Draft) -> Draft:
     edited = ", ".join(_edited(head)) if draft.state == head.file.state else ""
     if not edited:
         return draft
-    said = f"{edited} was changed by hand on the output branch and is put back: change it in the source"
-    return draft.note("EDIT_PUT_BACK", f"{said}. A former version comes back by `gitops-rollout rollback`")
+    said = (
+        f"{edited} was edited on the output branch, and this pass reverts the edit: change it in the source"
+    )
+    return draft.note(
+        "EDIT_PUT_BACK", f"{said}. To return to an earlier revision, run `gitops-rollout rollback`"
+    )
 
 
 def _former(scene: Scene, head: Head, draft: Draft) -> str:
@@ -57,8 +61,8 @@ def _rolled_back(scene: Scene, draft: Draft, revision: str) -> Draft:
     for gate in pending.all_ahead(scene.kind, draft.history, draft.state)[-1:]:
         draft = taken(scene, draft, gate, gate.approval(""))
     said = (
-        f"{revision} was put back by hand: it is kept as a rollback, until the source wants another revision "
-        f"or `gitops-rollout resume {typed(scene.key)}`"
+        f"{revision} was restored by hand. This counts as a rollback until the source changes or you run "
+        f"`gitops-rollout resume {typed(scene.key)}`"
     )
     return draft.note("ROLLED_BACK_BY_HAND", said)
 

@@ -17,10 +17,10 @@ def stop(gone: Collection[Item], published: Collection[Item]) -> str:
     if not gone:
         return ""
     if len(gone) >= len(published):
-        return "everything that is published would go"
+        return "every published workload would be deleted"
     most = max(1, len(published) // 5)
     if len(gone) > most:
-        return f"{len(gone)} of {len(published)} would go at once, more than {most}"
+        return f"{len(gone)} of {len(published)} would be deleted at once, more than {most}"
     before, after = Counter(one for one, _ in published), Counter(one for one, _ in gone)
     emptied = sorted(name for name, count in after.items() if count >= before[name])
-    return f"everything in namespace {emptied[0]} would go" if emptied else ""
+    return f"everything in namespace {emptied[0]} would be deleted" if emptied else ""

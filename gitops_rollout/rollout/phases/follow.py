@@ -25,7 +25,7 @@ def follow_presence(scene: Scene, draft: Draft) -> Draft:
     if presence in (Presence.PRESENT, Presence.REFUSED):
         return draft.with_state(withdraw=None) if withdraw else draft
     if presence is Presence.HELD:
-        said = "its spec is not seen in the source, or a file cannot be read: nothing is deleted"
+        said = "its spec is missing from the source, or a file is unreadable: nothing is deleted"
         return draft.note("DELETION_HELD", said)
     if draft.policy.deletion is Deletion.KEEP:
         return draft.note("KEPT", "its spec is gone; it is kept as its policy says (deletion: Keep)")
@@ -59,17 +59,16 @@ def follow_controls(scene: Scene, draft: Draft, spec: Spec) -> Draft:
     draft, waits = strategy.requests_first(scene, draft, new)
     if waits:
         draft = replace(draft, makes_room=True)
-        return draft.note("CONTROLS_HELD", "scaling waits: requests leave before replicas do")
+        return draft.note("CONTROLS_HELD", "scaling waits until traffic has left the replicas")
     return strategy.scaled(scene, draft, new)
 
 
 _HELD = (
-    "waits for the end of the rollout, for it loosens protection, orders a restart, or makes pods that "
-    "nobody has approved"
+    "waits until the rollout ends, because it loosens protection, requests a restart, or adds unapproved pods"
 )
 _HELD_BY_ABORT = (
-    "waits, for it came with the revision that was aborted, and would restart what went back; it follows "
-    "with another revision, or after `gitops-rollout gate retry`"
+    "came with the aborted revision and would restart pods of stable. It waits for another revision, or for "
+    "`gitops-rollout gate retry`"
 )
 _NAMED = 3
 
@@ -92,7 +91,7 @@ def _restarting(scene: Scene, draft: Draft, new: Object) -> Draft:
     if not any(one.pods for one in moves):
         return draft
     counts = ", ".join(f"{one.name} ({one.pods} pods, {one.gpus} GPUs)" for one in moves)
-    said = f"{counts} restart as soon as this is published: their spec orders it, and no gate asks"
+    said = f"{counts} restart at the next sync, without a gate: their spec requests it"
     return draft.note("RESTART_REQUESTED", said)
 
 
@@ -190,12 +189,10 @@ def _towards(scene: Scene, draft: Draft, wanted: Revision) -> Draft:
     if draft.state.rejected is not None or wanted.id == state.offered:
         return draft
     if draft.rolling_back:
-        return draft.note("WAITING_FOR_ROLLBACK", "the rollback that is on ends first")
+        return draft.note("WAITING_FOR_ROLLBACK", "the current rollback must end first")
     waits, apart = _has_to_wait(scene, draft, state, wanted), not strategy_of(scene.kind).one_object
     if apart and state.candidate and not waits:
-        said = (
-            "the source wants another revision: the candidate leaves first, and then the new one is offered"
-        )
+        said = "the source wants another revision: the candidate drains first, then a gate offers the new one"
         return left(draft).note("DRAINS_FIRST", said)
     if waits:
         return draft.note("WAITING_FOR_ROLLOUT", "the new revision is offered when this rollout has ended")

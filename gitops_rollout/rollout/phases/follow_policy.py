@@ -23,7 +23,10 @@ def follow_policy(scene: Scene, draft: Draft) -> Draft:
             draft = draft.note("POLICY_FROZEN", message)
         new = stays
     elif new.strategy != old.strategy and sides.binds(draft.state):
-        said = "the routers of stable use the workers of another graph: the strategy stays until that is over"
+        said = (
+            "the routers of stable use the workers of another graph: the strategy cannot change until that "
+            "ends"
+        )
         new, draft = _frozen(old, new, frozenset()), draft.note("POLICY_FROZEN", said)
     accepted = replace(draft.state.accepted, policy=new.to_json())
     return unmanaged(draft.with_state(accepted=accepted))

@@ -51,7 +51,8 @@ def read_merges(scene: HeadScene, draft: Draft) -> Draft:
         case Merge.VOID:
             draft = draft.note(
                 "GATE_STALE",
-                "the gate that was merged had been closed or replaced; the merge approves nothing",
+                "the merged gate was already closed or replaced, so it approves nothing; see "
+                "`gitops-rollout gate list`",
             )
         case _:
             pass

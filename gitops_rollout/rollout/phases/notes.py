@@ -15,8 +15,8 @@ from gitops_rollout.rollout.traffic import routing
 NOT_KEPT = "its steps become one gate, `all`: {}"
 
 MIXED = (
-    "with strategy Whole, the default, the operator updates the graph by itself, and requests meet pods of "
-    "both revisions meanwhile: nothing keeps them on one. Write strategy: NewGraph"
+    "under strategy Whole, the default, the operator updates the graph itself, and one request may reach "
+    "pods of both revisions. Write strategy: NewGraph"
 )
 
 
@@ -58,8 +58,8 @@ def _turned_back(scene: Scene, draft: Draft) -> Draft:
 _BACK = "if the update to {} has not ended, {}"
 
 _UNSERVED = (
-    "the route sends {} % of the requests to {}, of which no replica is left: merge the gate that moves "
-    "them, or abort the rollout"
+    "the route sends {} % of the requests to {}, which has no replica left: merge the gate that moves them, "
+    "or abort the rollout"
 )
 
 
@@ -86,5 +86,5 @@ def none_ready(reaches: Mapping[str, Reach], before: Thresholds | None, gate: Ga
 _NO_GROUP = "no group is ready until the new one is: all {} restart at once (maxUnavailable allows it)"
 _NO_INSTANCE = (
     "no instance of {0} is ready in any group until the new ones are: {1} in each of {2} groups restart at "
-    "once (maxUnavailable is of each group and role); more replicas of the role, or whole groups, avoid it"
+    "once (maxUnavailable applies per group and role). Add replicas to the role, or roll whole groups"
 )

@@ -78,7 +78,7 @@ def _source_wants(scene: Scene, draft: Draft) -> str:
 
 def _imported(scene: Scene, draft: Draft, order: Order) -> Draft:
     if order.undo:
-        said = "its baselines are revisions like all others"
+        said = "its baselines are now ordinary revisions"
         return draft.with_state(baselines=()).note("BASELINES_UNPINNED", said)
     return pinned(scene, draft, _legacy(scene, draft))
 
@@ -91,7 +91,7 @@ def _nothing_to_abort(scene: Scene, draft: Draft, _order: Order) -> str:
     if draft.rolling_back:
         return "there is nothing to abort: it is rolling back already"
     before = next(iter(draft.state.stables), "")
-    back = f"; what was stable before comes back by: gitops-rollout rollback {typed(scene.key)} --to {before}"
+    back = f"; to return to the previous stable: gitops-rollout rollback {typed(scene.key)} --to {before}"
     return f"there is nothing to abort: no revision is offered{back if before else ''}"
 
 
@@ -102,9 +102,7 @@ def _nothing_to_retry(_scene: Scene, draft: Draft, _order: Order) -> str:
 
 
 def _nothing_to_resume(_scene: Scene, draft: Draft, _order: Order) -> str:
-    return (
-        "" if draft.state.held is not None else "there is nothing to resume: the source is followed already"
-    )
+    return "" if draft.state.held is not None else "there is nothing to resume: it already follows the source"
 
 
 def _nothing_to_decline(scene: Scene, draft: Draft, _order: Order) -> str:
@@ -112,7 +110,7 @@ def _nothing_to_decline(scene: Scene, draft: Draft, _order: Order) -> str:
     open_ = state.offered is not None and state.withdraw is None
     gate = pending.due(scene.kind, draft.history, state)
     if gate is not None and gate.route:
-        return "the open gate is about the route: change its terms in the source instead"
+        return "the open gate is about the route: change the route in the source instead"
     if gate is not None and gate.step == gates.REPLICAS:
         return "the open gate asks who owns the replicas: leave it open, or write replicasFrom: Source"
     if open_ and gate is not None:
@@ -125,7 +123,7 @@ def _nowhere(scene: Scene, draft: Draft, order: Order) -> str:
         return "its spec is gone from the source: put it back, then roll back"
     known = ", ".join(one.id for one in reversed(draft.history.revisions))
     if draft.history.get(order.revision) is None:
-        return f"{order.revision} is not recorded; known are {known}"
+        return f"{order.revision} is not recorded; the revisions are {known}"
     if order.revision == draft.state.stable and draft.state.offered is None:
         return f"{order.revision} is stable, and nothing else is offered"
     return _no_update(scene, draft, order) or strategy_of(scene.kind).mixes(scene, draft, order.revision)
@@ -136,7 +134,7 @@ def _no_update(scene: Scene, draft: Draft, order: Order) -> str:
     state = draft.state
     wanted = Spec(scene.key, draft.history[order.revision].text, state.accepted.controls)
     refused = scene.kind.check_update(draft.history[state.stable].text, state.accepted.controls, wanted)
-    return "; ".join(f"{order.revision} cannot come back here: {one.path}: {one.message}" for one in refused)
+    return "; ".join(f"cannot roll back to {order.revision}: {one.path}: {one.message}" for one in refused)
 
 
 def _no_promotion(scene: Scene, draft: Draft, order: Order) -> str:
@@ -148,11 +146,13 @@ def _no_promotion(scene: Scene, draft: Draft, order: Order) -> str:
     if gate is None or not names:
         return "there is nothing to promote: no step is ahead"
     if pending.ahead(scene.kind, draft.history, state, order.step) is None:
-        return f"{order.step} is no step ahead; ahead are {names}"
+        return f"{order.step} is not a remaining step; choose one of {names}"
     if order.skip_soak:
         return _shut(scene, draft, order, gate) if order.reason else "--skip-soak needs a --reason"
     soaks = _soaks(scene, draft)
-    return f"{soaks}; --skip-soak with --reason passes over it" if soaks else _shut(scene, draft, order, gate)
+    return (
+        f"{soaks}; to skip that, add --skip-soak and --reason" if soaks else _shut(scene, draft, order, gate)
+    )
 
 
 def _soaks(scene: Scene, draft: Draft) -> str:
@@ -173,9 +173,9 @@ def _shut(scene: Scene, draft: Draft, order: Order, gate: gates.Gate) -> str:
     """Say what holds a step upward now; empty where nothing does, or where a reason passes over it."""
     closed = timing.opening(scene, draft, gate).closed
     if scene.desired.presence is Presence.UNSEEN and not gates.comes_back(scene.kind, draft.state, gate):
-        closed = closed or "the source, which cannot be read now: a freeze may stand there"
+        closed = closed or "the source, which is unreadable now and may hold a freeze"
     if closed and not order.override:
-        return f"it waits for {closed}; --override with --reason passes over it, and the reason is recorded"
+        return f"it waits for {closed}; to promote anyway, add --override and --reason"
     return "--override needs a --reason" if order.override and not order.reason else ""
 
 

@@ -26,9 +26,7 @@ def retire_orphans(scene: HeadScene, draft: Draft) -> Draft:
         value = _unmarked(head.protected[name])
         orphans[name] = value if head.rerouted else strategy.emptied(scene.kind, value)
         pods = "keeps its pods" if orphans[name] == value else "is scaled to zero"
-        said = (
-            f"the output branch showed {name}, which nothing approves: it {pods}, and goes with the next gate"
-        )
+        said = f"the output branch held {name} without an approval: it {pods}, and the next gate removes it"
         draft = draft.note("ORPHAN_RETIRED", said)
     return draft if orphans == draft.state.orphans else draft.with_state(orphans=orphans)
 

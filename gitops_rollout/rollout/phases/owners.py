@@ -48,8 +48,8 @@ def kept(kind: Kind, policy: Policy, controls: Object, before: Object) -> str:
     if policy.replicas_from is ReplicasFrom.CLUSTER or not stays:
         return ""
     return (
-        f"the source writes no count any more: {_listed(stays)} stays written. To scale to the default write "
-        f"{DEFAULT}; if an autoscaler owns it, write `replicasFrom: Cluster` into its policy"
+        f"the source no longer sets a count: {_listed(stays)} stays published. To scale to the default "
+        f"write {DEFAULT}; if an autoscaler owns it, write `replicasFrom: Cluster` into its policy"
     )
 
 
@@ -71,8 +71,8 @@ def warn_of_unknown_count(kind: Kind, policy: Policy, controls: Object, impact: 
         return impact
     which = "" if alone else f" of {', '.join(names)}"
     message = (
-        f"the cluster owns the replicas{which}, and their number is not known here: pods and GPUs are "
-        "counted for the default, 1, and are as many times more as there are replicas"
+        f"the cluster owns the replicas{which}, and their number is unknown here. Pods and GPUs are counted "
+        "for 1 replica: multiply them by the number that runs"
     )
     return replace(impact, warnings=(*impact.warnings, Problem(code="COUNT_UNKNOWN", message=message)))
 
@@ -80,7 +80,7 @@ def warn_of_unknown_count(kind: Kind, policy: Policy, controls: Object, impact: 
 def asked_about(counts: Thresholds) -> str:
     """Say which counts stay written, and what asks about them."""
     falling = ", ".join(f"{path(name)} {falls(count)}" for name, count in sorted(counts.items()))
-    return f"nothing moves by that: the gate `{REPLICAS}` asks who owns it first ({falling})"
+    return f"no pod moves yet: the gate `{REPLICAS}` first confirms the new owner ({falling})"
 
 
 def pending(kind: Kind, state: State) -> dict[str, int]:
@@ -177,7 +177,7 @@ def _left(kind: Kind, draft: Draft) -> Draft:
     counts = pending(kind, draft.state)
     written = _listed(counts)
     stays = (
-        f"{written} stays written until the gate `{REPLICAS}` is merged, which asks who else owns it"
+        f"{written} stays published until you confirm its new owner in the gate `{REPLICAS}`"
         if counts
         else f"no count is written: without an autoscaler the API server's default is {DEFAULT}"
     )
@@ -186,7 +186,10 @@ def _left(kind: Kind, draft: Draft) -> Draft:
     fixed = {name: count for name, count in roles.items() if count != DEFAULT}
     if not fixed:
         return draft
-    said = f"{_listed(fixed)}: the replicas of roles stay Git's, and whoever else scales a role is set back"
+    said = (
+        f"{_listed(fixed)}: Git still owns the replicas of roles, so a sync reverts any other scaling of a "
+        "role"
+    )
     return draft.note("ROLE_REPLICAS_WRITTEN", said)
 
 
@@ -194,7 +197,7 @@ def _taken_back(kind: Kind, draft: Draft) -> Draft:
     counts = kind.written_counts(draft.state.accepted.controls)
     if not counts:
         return draft
-    said = f"its policy says Source again: {_listed(counts)} is written, whatever an autoscaler has set"
+    said = f"its policy says Source again: {_listed(counts)} replaces the count of any autoscaler"
     return draft.note("REPLICAS_WRITTEN", said)
 
 
@@ -213,7 +216,7 @@ def _defaulted(kind: Kind, draft: Draft, stood: State) -> Draft:
     falls_to = ", ".join(f"{path(name)} {count} → {DEFAULT}" for name, count in sorted(gone.items()))
     owned = gone.keys() & kind.written_counts(stood.accepted.controls).keys()
     hint = ". If an autoscaler owns it, write `replicasFrom: Cluster` into its policy" if owned else ""
-    said = f"the source writes no count any more: {falls_to} (the default){hint}"
+    said = f"the source no longer sets a count: {falls_to} (the default){hint}"
     return draft.note("REPLICAS_DEFAULTED", said)
 
 

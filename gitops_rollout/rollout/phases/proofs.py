@@ -55,7 +55,7 @@ def _made_again(scene: Scene, draft: Draft) -> Draft | None:
     if not known or not seen or known == seen:
         return None
     draft = _not_proven(draft.with_state(workload=replace(draft.state.workload, uid=seen)))
-    return draft.note("MADE_AGAIN", "it was deleted in the cluster and made again: its soak begins anew")
+    return draft.note("MADE_AGAIN", "it was deleted and re-created in the cluster: its soak restarts")
 
 
 def _next(scene: Scene, draft: Draft) -> Draft:
@@ -85,7 +85,7 @@ def _lowered(scene: Scene, draft: Draft) -> Draft | None:
     most = min(shares, default=weight)
     if most >= weight:
         return None
-    said = f"fewer of its replicas answer: {weight} % of the requests become {most} %"
+    said = f"fewer of its replicas are ready: its traffic falls from {weight} % to {most} %"
     return draft.with_published(weight=most or None).note("SHARE_LOWERED", said)
 
 
@@ -135,11 +135,11 @@ def _attaches(scene: Scene, draft: Draft, found: Transition) -> bool:
 def _taken(scene: Scene, draft: Draft, gate: Gate) -> Draft:
     if router_policy.is_change(gate):
         draft = _not_proven(router_follow.changed(scene, draft, gate.step))
-        return draft.note("PROVEN", f"{gate.step} follows from what is observed")
+        return draft.note("PROVEN", f"{gate.step} is proven by the cluster")
     base = draft.approved.base if draft.approved else ""
     draft = taken(scene, pools.attested(scene, draft), gate, gate.approval(base))
     draft = draft if gate.stable is not None else _not_proven(draft)
-    return draft.note("PROVEN", f"{gate.step} follows from what is observed")
+    return draft.note("PROVEN", f"{gate.step} is proven by the cluster")
 
 
 def _not_proven(draft: Draft) -> Draft:
@@ -171,7 +171,7 @@ def _failed(scene: Scene, draft: Draft) -> Draft | None:
         return None
     revision = draft.history[state.candidate]
     rejected = Rejected(revision.id, revision.digest, state.attempt, state.published.step, "failed")
-    said = f"{revision.id} does not answer, and its progress deadline has passed: back to {state.stable}"
+    said = f"{revision.id} is not serving at its progress deadline: rolling back to {state.stable}"
     return left(draft.with_state(rejected=rejected)).note("PROGRESS_DEADLINE", said)
 
 

@@ -43,7 +43,7 @@ def overtaken(scene: Scene, draft: Draft) -> Draft | None:
     ahead = (seen.policy_version or 0) > policy.version
     if not (ahead or seen.policy_refused) or not timing.dwelt(scene, draft):
         return None
-    said = f"routers hold another policy than version {policy.version}: they are told again"
+    said = f"routers hold a policy other than version {policy.version}: they get a newer version"
     return _with_next_policy(scene, draft, force).note("POLICY_OVERTAKEN", said)
 
 

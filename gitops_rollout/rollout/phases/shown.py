@@ -73,7 +73,7 @@ def _aborted(draft: Draft, what: str) -> Draft:
     revision = draft.history[state.offered or ""]
     rejected = Rejected(revision.id, revision.digest, state.attempt, state.published.step, "aborted")
     held = None if state.held is not None and state.held.revision == state.offered else state.held
-    said = f"{what} by hand: it is kept, and the rollout of {revision.id} counts as aborted"
+    said = f"{what} by hand: the edit stays, and the rollout of {revision.id} counts as aborted"
     return left(draft.with_state(rejected=rejected, held=held)).note("ABORTED_BY_HAND", said)
 
 
@@ -113,8 +113,8 @@ def _skipped(scene: Scene, draft: Draft, partition: Thresholds) -> Draft:
     draft = draft.with_published(step=step_reached(scene.kind, state, land, gate))
     draft = draft.with_state(since=replace(state.since, proven=instant(scene.now)))
     one = strategy_of(scene.kind).one_object
-    did = "the partition was lowered" if one else "the candidate was made larger"
-    said = f"{did} by hand: {found.step.name} is approved, as far as that goes"
+    did = "the partition was lowered" if one else "the candidate was scaled up"
+    said = f"{did} by hand: this approves {found.step.name}, up to that size"
     return draft.note("STEP_SKIPPED", said)
 
 

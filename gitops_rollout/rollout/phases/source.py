@@ -20,7 +20,9 @@ def follow_source(scene: HeadScene, draft: Draft) -> Draft:
     found = _followed(scene, draft, scales=True)
     if _moves_both(before, found.state):
         found = _followed(scene, draft, scales=False)
-        found = found.note("CONTROLS_HELD", "controls wait for the next commit: this one moves requests")
+        found = found.note(
+            "CONTROLS_HELD", "this commit moves traffic, so replicas and other controls wait for the next one"
+        )
     if _requests(before) != _requests(found.state):
         scene = under_policy(scene, found)
         return strategy_of(scene.kind).keeps_shown(scene, scene.head, found)

@@ -65,7 +65,7 @@ def _never_read(scene: Scene, draft: Draft) -> str:
     unknown = scene.desired.policy is None and bool(scene.desired.problems)
     if scene.desired.presence is not Presence.PRESENT or not unknown or draft.policy != BUILT_IN:
         return ""
-    return "its policy, which is named and could never be read: mend it, or take its name away"
+    return "its policy, which has never been readable: fix it, or remove the reference to it"
 
 
 def absent_twice(scene: Scene, draft: Draft) -> bool:

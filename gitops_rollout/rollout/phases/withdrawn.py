@@ -67,7 +67,7 @@ def fallen_back(scene: Scene, draft: Draft, approval: Approval | None) -> Draft:
     draft = _requests_still_approved(scene, draft, approval)
     step = draft.state.published.step if routing.restoring(draft.state) else step
     stayed = strategy_of(scene.kind).taken_back(scene.kind, draft.state.accepted.controls)
-    said = f"an approval was taken back: {stayed}; the way back is `gitops-rollout abort`"
+    said = f"an approval was reverted: {stayed}; to roll back, run `gitops-rollout abort`"
     return draft.with_published(step=step).note("PARTITION_RAISED", said)
 
 
@@ -80,7 +80,7 @@ def _taken_back(scene: Scene, draft: Draft, approval: Approval | None, step: str
     draft = _requests_still_approved(scene, draft, approval)
     if draft.state.published != had:
         draft = draining.waiting(scene, draft)
-    said = "an approval was taken back: requests leave first, and then the replicas that they leave idle"
+    said = "an approval was reverted: traffic leaves first, then the idle replicas stop"
     step = draft.state.published.step if routing.restoring(draft.state) else step
     return draft.with_published(step=step).note("APPROVAL_WITHDRAWN", said)
 

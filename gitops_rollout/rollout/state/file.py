@@ -103,7 +103,7 @@ def read(key: WorkloadKey, files: Mapping[str, bytes]) -> RolloutFile:
         raise BadRolloutFile("there is no rollout.yaml")
     value = _document(files[NAME])
     if (at(value, "metadata", "name"), at(value, "metadata", "namespace")) != (key.name, key.namespace):
-        raise BadRolloutFile("it is of another workload")
+        raise BadRolloutFile("it belongs to another workload")
     for name, ours in (("format", FORMAT), ("renderer", RENDERER)):
         theirs = at(value, "state", name)
         if isinstance(theirs, int) and theirs > ours:
@@ -120,7 +120,7 @@ def read(key: WorkloadKey, files: Mapping[str, bytes]) -> RolloutFile:
         raise BadRolloutFile(f"it cannot be read: {_first_line(error)}") from error
     sealed = seal(state)
     if text(value.get("seal")) != sealed or state.workload.kind != key.kind:
-        raise BadRolloutFile("its seal does not fit what stands under state")
+        raise BadRolloutFile("its seal does not match its state")
     return RolloutFile(key, fence, _approval(value.get("approved")), state, sealed, files)
 
 

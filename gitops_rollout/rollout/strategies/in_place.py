@@ -22,10 +22,10 @@ from gitops_rollout.rollout.strategies import parallel
 from gitops_rollout.rollout.transitions import UPWARD, transition
 
 _RAISED = "the partition was raised in the source: stable keeps {}, and the candidate gives them back"
-_PAUSED = "paused in the source: nothing of the same release group moves on until that ends"
+_PAUSED = "paused in the source: its whole release group waits until you end the pause"
 NOT_KEPT = (
-    "the live CRD is not seen to keep spec.rollout, and its status to answer it: without that the operator "
-    "would update everything at once, so that nothing of {} is let in"
+    "the live CRD and status do not confirm spec.rollout. Without it the operator updates all pods at once, "
+    "so {} gets no replicas"
 )
 
 

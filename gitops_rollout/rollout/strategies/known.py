@@ -88,7 +88,7 @@ class Ordinals:
         return ""
 
     def taken_back(self, kind: Kind, controls: Object) -> str:
-        return f"what has moved stays on the candidate {kind.promises(controls).lost}"
+        return f"updated replicas stay on the candidate {kind.promises(controls).lost}"
 
     def mixed(self, _kind: Kind, _draft: Draft, _new: Spec, _after: Policy | None) -> Iterator[Problem]:
         return iter(())

@@ -94,7 +94,7 @@ def moved(kind: Kind, draft: Draft, before: Ground, after: Ground) -> Draft:
         if scaled != partition:
             draft = draft.note(
                 "CANDIDATE_UNPINNED",
-                f"scaled up in mid-rollout: new replicas are born on stable; what has moved stays {lost}",
+                f"scaled up in mid-rollout: new replicas start on stable; updated replicas stay {lost}",
             )
         partition = scaled
     # A candidate that waits for its successor stays where it stands: what it holds, the successor takes.
@@ -103,7 +103,7 @@ def moved(kind: Kind, draft: Draft, before: Ground, after: Ground) -> Draft:
         if raised != partition:
             draft = draft.note(
                 "PARTITION_RAISED",
-                f"the partition was raised in the source: what has moved stays {lost}; the way back is "
+                f"the partition was raised in the source: updated replicas stay {lost}; to roll back, run "
                 "`gitops-rollout abort`",
             )
         partition = raised
@@ -115,5 +115,5 @@ def _not_raised(draft: Draft, before: Ground, after: Ground) -> Draft:
     partition = draft.state.partition or {}
     if under_floor(partition, before.floors, after.floors) == partition:
         return draft
-    said = "the partition in the source waits: raised in mid-rollout, this Kthena restarts groups of stable"
-    return draft.note("PARTITION_RAISED", f"{said}; the way back is `gitops-rollout abort`")
+    said = "the source's partition waits: this Kthena restarts groups of stable if it rises in mid-rollout"
+    return draft.note("PARTITION_RAISED", f"{said}; to roll back, run `gitops-rollout abort`")

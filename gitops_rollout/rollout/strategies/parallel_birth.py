@@ -86,7 +86,7 @@ def _bound(scene: Scene, draft: Draft, offered: Revision, graph: Graph) -> tuple
 def note_routers_only(found: RoutersAlone, what: str, workers: str) -> tuple[Problem, ...]:
     """Say whether `what` is routers alone, or all of it although people declared that less would do."""
     if found.components:
-        said = f"{what} is {', '.join(sorted(found.components))} alone: the workers of {workers} serve both"
+        said = f"{what} holds only {', '.join(sorted(found.components))}: the workers of {workers} serve both"
         return (Problem(code="ROUTERS_ONLY", message=said),)
     if found.why_not:
         said = f"{what} is a whole graph, although only routers changed: {found.why_not}"
@@ -112,10 +112,10 @@ def made_anew(kind: Kind, old: Spec, new: Spec, impact: Impact, holds: Collectio
     return replace(impact, verdict=Verdict.RESTART, components=made, warnings=tuple(warnings))
 
 
-_STAYS, _BESIDE = Verdict.NO_CHANGE, "made beside the old ones, which then go"
+_STAYS, _BESIDE = Verdict.NO_CHANGE, "started in parallel; the old ones stop later"
 _ADDED = (
-    "{} is made beside what serves: up to {} pods and {} GPUs are ADDED until requests have moved, and then "
-    "the old ones go"
+    "{} starts in parallel to stable: up to {} pods and {} GPUs are ADDED until traffic has moved. Then the "
+    "old ones stop"
 )
 _OF_ONE_GRAPH = ("WORKERS_ROLL_TOGETHER", "NO_POD_RESTARTS", "MOVES_AS_A_WHOLE")
 """Warnings of an update in place, which a graph of its own does not have."""
@@ -143,6 +143,6 @@ def _routers_alone(
     place = kind.scope(scene.key.namespace, sides[-1].name)
     longer = sorted(one for one in scene.desired.scopes if one != place and one.startswith(place))
     if found.components and longer:
-        said = f"{longer[0]} begins with {place}, so that its routers would find workers of both"
+        said = f"{longer[0]} begins with {place}, so its routers would find workers of both"
         return RoutersAlone(why_not=said)
     return found

@@ -96,12 +96,13 @@ def _overdue(scene: Scene, draft: Draft) -> Draft:
         return seen or draft
     if back:
         said = (
-            "the rollback deadline has passed: stable gets its requests, although nobody saw its pods answer"
+            "the rollback deadline has passed: traffic returns to stable without proof that its pods are "
+            "ready"
         )
         return without_traffic(scene, draft).note("ROLLBACK_DEADLINE", said)
     if router_policy.releases(draft.state):
         return draft  # first its binding leaves, in a commit of its own
-    said = "the drain deadline has passed: the pods go, although nobody saw their requests end"
+    said = "the drain deadline has passed: the pods stop without proof that their requests have finished"
     return drained(draft).note("DRAIN_DEADLINE", said)
 
 
@@ -115,7 +116,7 @@ def _seen(scene: Scene, draft: Draft) -> Draft | None:
         )
     unnamed = router_policy.left_out(state)  # its routers are told in this pass: nobody answers before
     if seen.of(Fact(About.ROUTABLE, state.candidate or "")) is Answer.NO and not unnamed:
-        said = "the candidate does not answer: its requests go to stable at once"
+        said = "the candidate is not serving: its requests go to stable at once"
         return without_traffic(scene, draft).note("CANDIDATE_UNROUTABLE", said)
     return None
 
@@ -131,8 +132,8 @@ def _stable_is_whole(scene: Scene, draft: Draft) -> Draft:
 
 
 _NO_ROOM = (
-    "`capacity` leaves no room for both: the pods of {} go at once, and stable answers with what it has "
-    "until its others have started"
+    "`capacity` leaves no room for both: the pods of {} stop at once. Stable serves with fewer replicas "
+    "until the rest have started"
 )
 
 

@@ -251,7 +251,7 @@ _OTHERS = (
     "under RoleRollingUpdate requests can follow only a change of {} alone: change one role at a time, "
     "use ServingGroupRollingUpdate, or detach the route first"
 )
-_OVERLAP = "the pods of {} and {} carry the same labels, so that requests cannot be told apart"
+_OVERLAP = "the pods of {} and {} carry the same labels, so no pool can separate them"
 _ALONE = "one replica cannot be split: scale it to 2 for the rollout, or detach the route first"
 _ALONE_OF = (
     "one replica of {} cannot serve both revisions: scale it to 2 for the rollout, or detach the route first"
@@ -261,8 +261,7 @@ _INCOHERENT = (
     "`compatibility`, or change those workers, too"
 )
 _SAME = (
-    "{} is the same in both revisions, so that their requests cannot be told apart: change it, too, or "
-    "detach the route first"
+    "{} is the same in both revisions, so traffic cannot be split: change it, too, or detach the route first"
 )
 
 

@@ -153,7 +153,7 @@ class Bench:
         """Bind the router to a revision, and wait until its requests go there; raises NotTested."""
         said = await self.put(self.policy(chosen))
         if not said.taken:
-            raise NotTested(f"it takes no policy that binds it to {chosen}: {said}")
+            raise NotTested(f"it refuses a policy that binds it to {chosen}: {said}")
 
         async def arrives() -> bool:
             request = self.request()
@@ -187,9 +187,9 @@ class Bench:
     async def opened(self, request: Request) -> AsyncIterator[ClientResponse]:
         """Send a request, and give its answer as far as it has come; who leaves the block hangs up."""
         if self.target.requests is None:
-            raise NotTested("say where it takes requests: --requests URL")
+            raise NotTested("this check sends requests: add --requests URL")
         if not self.workers:
-            raise NotTested("its workers are not played: say --register COMMAND, not --known")
+            raise NotTested("this check needs test workers: use --register COMMAND, not --known")
         body = {"model": "conformance", "prompt": request.name, "stream": True}
         async with self.client.post(f"{self.target.requests}/v1/completions", json=body) as answer:
             yield answer

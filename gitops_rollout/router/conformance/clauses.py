@@ -22,11 +22,11 @@ class Clause(Enum):
     RETRY = (_API, "requests in flight keep their revision when they are tried again")
     AFFINITY = (_AFFINITY, "a router chooses workers as its revision is bound")
     PAIRED = (_AFFINITY, "prefill and decode are one decision")
-    CLOSED = (_INVARIANTS, "invariant 2, no target before it is told of its revision")
-    DRAINING = (_INVARIANTS, "invariant 4, what requests in flight need is known")
+    CLOSED = (_INVARIANTS, "invariant 2, not routable before its policy names its revision")
+    DRAINING = (_INVARIANTS, "invariant 4, in-flight requests are reported by revision")
     GROWING = (OURS, "versions only grow (R19)")
-    FORGETTING = (OURS, "a router that restarts is told anew (R18)")
-    STREAMING = (OURS, "answers are passed on as they come")
+    FORGETTING = (OURS, "a restarted router gets its policy again (R18)")
+    STREAMING = (OURS, "responses are streamed")
 
     def __str__(self) -> str:
         return f"{self.section}: {self.asks}"

@@ -18,33 +18,33 @@ def expect(holds: bool, why: str) -> None:
 async def refuses_strangers(bench: Bench) -> None:
     """Who shows nothing, or a token that nobody gave out, reads nothing and changes nothing."""
     policy = json.dumps(bench.policy(bench.one)).encode()
-    for token, who in (("", "shows nothing"), ("conformance-of-nobody", "shows a token of nobody")):
+    for token, who in (("", "shows nothing"), ("conformance-of-nobody", "shows an unknown token")):
         for method, body in (("GET", None), ("PUT", policy)):
             try:
                 said = await bench.said(method, bench.target.control, body, token, known=False)
             except ClientError:
                 continue  # TLS has refused who has no certificate
-            expect(said.status in (401, 403), f"{method} by who {who}: {said}")
+            expect(said.status in (401, 403), f"{method} by a client that {who}: {said}")
 
 
 async def is_not_public(bench: Bench) -> None:
     """The port of requests takes no policy, whoever puts it."""
     if bench.target.requests is None:
-        raise NotTested("say where it takes requests: --requests URL")
+        raise NotTested("this check sends requests: add --requests URL")
     before = await bench.held()
     body = json.dumps(bench.policy(bench.one)).encode()
     await bench.said("PUT", bench.target.requests + PATH, body)
     held = await bench.held()
-    expect(_version(held) == _version(before), f"it takes a policy at the port of requests: {held}")
+    expect(_version(held) == _version(before), f"it accepts a policy on the request port: {held}")
 
 
 async def tells_the_version(bench: Bench) -> None:
     """The answer to a policy that is taken has its version, and so has a GET afterwards."""
     said = await bench.put(bench.policy(bench.one))
     if not said.taken:
-        raise NotTested(f"it takes no policy that names registered workers: {said}")
+        raise NotTested(f"it refuses a policy that names registered workers: {said}")
     expect(said.reported is not None, "its answer has no policyVersion")
-    expect(_version(said) == bench.last, f"version {bench.last} is taken: {said}")
+    expect(_version(said) == bench.last, f"version {bench.last} is accepted: {said}")
     held = await bench.held()
     expect(_version(held) == bench.last, f"version {bench.last} was taken; asked what it holds {held}")
 
@@ -103,7 +103,7 @@ async def reads_all_of_it(bench: Bench) -> None:
 async def _taken(bench: Bench, policy: Object) -> None:
     said = await bench.put(policy)
     if not said.taken:
-        raise NotTested(f"it takes no policy that names registered workers: {said}")
+        raise NotTested(f"it refuses a policy that names registered workers: {said}")
 
 
 async def _refused(bench: Bench, policy: Object, what: str) -> None:

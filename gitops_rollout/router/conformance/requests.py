@@ -16,7 +16,7 @@ async def goes_where_it_is_bound(bench: Bench) -> None:
     for chosen in (bench.one, bench.other):
         said = await bench.put(bench.policy(chosen))
         if not said.taken:
-            raise NotTested(f"it takes no policy that names registered workers: {said}")
+            raise NotTested(f"it refuses a policy that names registered workers: {said}")
         found = [await _asked(bench) for _ in range(3)]
         # How soon it does is another clause.
         expect(found[-1] == {chosen}, f"bound to {chosen}, its requests go to {_names(found[-1])}")
@@ -31,7 +31,7 @@ async def changes_at_once(bench: Bench) -> None:
         said = await bench.put(bench.policy(chosen))
         after = await asyncio.gather(*(_asked(bench) for _ in range(AT_ONCE)))
         during = await asyncio.gather(*around)
-        expect(said.taken, f"a policy that names registered workers is not taken: {said}")
+        expect(said.taken, f"a policy that names registered workers is refused: {said}")
         astray = [one for one in during if len(one) != 1]
         expect(not astray, f"while it changes, a request goes to {_names(*astray[:1])}")
         late = [one for one in after if one != {chosen}]
@@ -47,10 +47,10 @@ async def completes(bench: Bench) -> None:
     await bench.put(bench.policy(bench.other))
     request.goes_on.set()
     ended = await _ended(answer)
-    expect(ended.whole, "an answer that had begun breaks off when the policy changes")
+    expect(ended.whole, "a running response breaks off when the policy changes")
     expect(
         request.revisions == {bench.one},
-        f"an answer that had begun is begun anew at {_names(request.revisions)}",
+        f"a running response restarts at {_names(request.revisions)}",
     )
 
 
@@ -62,9 +62,7 @@ async def cancels(bench: Bench) -> None:
     await _begun(bench, request.begun)
     await bench.put(bench.policy(bench.other))
     answer.cancel()
-    expect(
-        await bench.happens(request.left), "its sender has hung up, and the worker goes on with the answer"
-    )
+    expect(await bench.happens(request.left), "the client has disconnected, but the worker continues")
     expect(request.revisions == {bench.one}, f"after that it goes to {_names(request.revisions)}")
 
 
@@ -88,14 +86,14 @@ async def is_closed(bench: Bench) -> None:
     await bench.bound(bench.one)
     said = await bench.put(bench.policy(None))
     if not said.taken:
-        raise NotTested(f"it takes no policy that does not name its own revision: {said}")
+        raise NotTested(f"it refuses a policy that omits its own revision: {said}")
     await _answers_nobody(bench)
 
 
 async def forgets(bench: Bench) -> None:
     """A router that restarts holds nothing, and answers nobody until it is told."""
     if bench.restart is None:
-        raise NotTested("say how it is started anew: --restart COMMAND")
+        raise NotTested("this check restarts the router: add --restart COMMAND")
     await bench.bound(bench.one)
     before = await bench.held()
     await bench.restart()
@@ -117,14 +115,14 @@ async def streams(bench: Bench) -> None:
         first = b""
     finally:
         request.goes_on.set()
-    expect(bool(first), "nothing of an answer arrives before all of it is there")
+    expect(bool(first), "it buffers the whole response")
 
 
 async def tells_what_is_in_flight(bench: Bench) -> None:
     """It counts the requests that need a revision, from their beginning to their end."""
     await bench.bound(bench.one)
     if await _flying(bench) is None:
-        raise NotTested("it does not tell inFlight: when a revision may go is found out by other means")
+        raise NotTested("it does not report inFlight: drains need other proof")
     request = bench.request()
     answer = asyncio.create_task(bench.sent(request))
     await _begun(bench, request.begun)
@@ -133,18 +131,18 @@ async def tells_what_is_in_flight(bench: Bench) -> None:
     request.goes_on.set()
     if not (await _ended(answer)).whole:
         raise NotTested("its answers break off when the policy changes")
-    expect(bool(during), f"an answer of {bench.one} is under way, and it tells {during} in flight")
+    expect(bool(during), f"a request of {bench.one} is running, but it reports {during} in flight")
 
     async def over() -> bool:
         return await _flying(bench) == 0
 
-    expect(await bench.until(over), f"no answer of {bench.one} is under way, and it tells some in flight")
+    expect(await bench.until(over), f"no request of {bench.one} is running, but it reports some in flight")
 
 
 async def pairs(bench: Bench) -> None:
     """Prefill and decode of one request are of one revision."""
     if not bench.target.disaggregated:
-        raise NotTested("its requests take one worker: say --disaggregated where they take two")
+        raise NotTested("this check needs prefill and decode workers: add --disaggregated")
     for chosen in (bench.one, bench.other):
         await bench.bound(chosen)
         request = bench.request()
@@ -158,15 +156,11 @@ async def _answers_nobody(bench: Bench) -> None:
     request = bench.request()
     request.goes_on.set()
     ended = await bench.sent(request)
-    expect(
-        not request.served, f"it is told nothing of {bench.revision}, and asks {_names(request.revisions)}"
-    )
-    expect(
-        ended.status == 503, f"it is told nothing of {bench.revision}, and answers {ended.status}, not 503"
-    )
+    expect(not request.served, f"its policy omits {bench.revision}, but it calls {_names(request.revisions)}")
+    expect(ended.status == 503, f"its policy omits {bench.revision}, but it answers {ended.status}, not 503")
     if bench.target.ready is not None:
         async with bench.client.get(bench.target.ready) as answer:
-            expect(answer.status >= 400, f"it is told nothing of {bench.revision}, and says that it is ready")
+            expect(answer.status >= 400, f"its policy omits {bench.revision}, but it reports ready")
 
 
 async def _asked(bench: Bench) -> set[str]:
@@ -179,7 +173,7 @@ async def _asked(bench: Bench) -> set[str]:
 
 async def _begun(bench: Bench, event: asyncio.Event) -> None:
     if not await bench.happens(event):
-        raise NotTested("no worker is asked in time")
+        raise NotTested("no worker gets the request in time")
 
 
 async def _ended(answer: "asyncio.Task[Answered]") -> Answered:

@@ -45,12 +45,12 @@ async def bench_for(target: Target, ways: Ways) -> AsyncIterator[Bench]:
         reported = await _reported(bench)
         if reported.version and not ways.disturb:
             raise Refused(
-                f"this router holds policy {reported.version}, and may serve people: try one that is told "
-                "nothing yet, or say --disturb"
+                f"this router holds policy {reported.version} and may serve users: test one without a "
+                "policy, or add --disturb"
             )
         bench.last, bench.revision = reported.version, target.revision or reported.revision
         if not bench.revision:
-            raise Refused("the router does not tell its own revision: say --revision")
+            raise Refused("the router does not report its revision: add --revision")
         if ways.restart:
             bench.restart = partial(_restarted, bench, ways.restart)
         if ways.known:
@@ -66,7 +66,7 @@ async def _reported(bench: Bench) -> RouterStatus:
     except (ClientError, TimeoutError, OSError) as error:
         raise Refused(f"the management API cannot be reached ({type(error).__name__})") from None
     if held.status in (401, 403):
-        raise Refused("the management API does not take these credentials")
+        raise Refused("the management API refuses these credentials")
     if held.reported is None:
         raise Refused(f"it answers {held.status}, and no policyVersion, to a GET of its management API")
     return held.reported

@@ -108,7 +108,7 @@ ROUTE = Gateway(parents=(), rules=(), component="router", name="chat")
 def test_requests_in_place_need_routers_that_are_told(gateway: Gateway, path: str) -> None:
     (problem,) = found(replace(PLAIN, gateway=gateway), graph())
     assert (problem.path, problem.code) == (path, "POLICY_INVALID")
-    assert "write routerPolicy: {mode: ManagementAPI" in problem.message
+    assert "Write routerPolicy: {mode: ManagementAPI" in problem.message
 
 
 def test_a_route_is_shared_out_where_routers_are_told() -> None:

@@ -63,13 +63,13 @@ AT_WORKERS = replace(ROUTE, component="decode")
 NEEDS = [
     (replace(WHOLE, router_policy=TOLD), "routerPolicy", "one revision to choose"),
     (replace(IN_PLACE, router_policy=TOLD), "routerPolicy", "write route or gateway"),
-    (replace(NEW, gateway=AT_WORKERS, router_policy=TOLD), "routerPolicy", "decode is no router"),
+    (replace(NEW, gateway=AT_WORKERS, router_policy=TOLD), "routerPolicy", "decode is not a router"),
     (replace(NEW, gateway=None), "strategy", "NewGraph needs a route"),
     (replace(NEW, renames_graph=False), "strategy", "write renamesGraph: Accepted"),
     (replace(NEW, strategy=None, steps=(ALL,)), "gateway", "write strategy: NewGraph"),
     (replace(WHOLE, gateway=replace(ROUTE, replaces="chat")), "route", "write strategy: NewGraph"),
     (replace(WHOLE, steps=STEPS), "steps", "cannot be split"),
-    (replace(IN_PLACE, proof=Proof.MANUAL), "strategy", "no cluster is observed"),
+    (replace(IN_PLACE, proof=Proof.MANUAL), "strategy", "needs an observed cluster"),
 ]
 
 
@@ -128,9 +128,9 @@ def test_p3_an_affinity_that_nothing_keeps_is_refused(
 ) -> None:
     (problem,) = found(replace(IN_PLACE, release_groups=groups), value)
     assert (problem.path, problem.code) == (path, "POLICY_INVALID")
-    assert "cannot be kept" in problem.message
+    assert "needs a router policy" in problem.message
     told = replace(IN_PLACE, release_groups=groups, gateway=ROUTE, router_policy=TOLD)
-    assert "cannot be kept" not in str(found(told, value))
+    assert "needs a router policy" not in str(found(told, value))
 
 
 def grouped(*groups: tuple[str, ...], contracts: tuple[Contract, ...] = ()) -> Policy:
