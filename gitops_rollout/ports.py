@@ -291,7 +291,7 @@ class Forge(Protocol):
 class Routers(Protocol):
     """The management APIs of routers (docs/router.md)."""
 
-    def tell(self, calls: Sequence[RouterCall]) -> tuple[Heard, ...]:
+    def send(self, calls: Sequence[RouterCall]) -> tuple[Heard, ...]:
         """Say all of it at once, and give an answer for each call, in their order.
 
         It never raises, and never takes longer than the patience for one router: one that does not answer

@@ -1,6 +1,6 @@
 """From settings to what reads a source."""
 
-from gitops_rollout.adapters.kept import KeptCache
+from gitops_rollout.adapters.sqlite_cache import SqliteCache
 from gitops_rollout.api.settings import Others, Pipeline, Settings
 from gitops_rollout.documents.load import Limits
 from gitops_rollout.kinds.registry import kinds_of
@@ -16,7 +16,7 @@ def observes(pipeline: Pipeline) -> bool:
     return pipeline.cluster is not None and pipeline.cluster.observe
 
 
-def make_reader(settings: Settings, pipeline: Pipeline, source: Repository, cache: KeptCache) -> Reader:
+def make_reader(settings: Settings, pipeline: Pipeline, source: Repository, cache: SqliteCache) -> Reader:
     """Give the reader of a pipeline's source."""
     binary = find_binary(settings.kustomize)
     limits = settings.limits
@@ -32,5 +32,12 @@ def make_reader(settings: Settings, pipeline: Pipeline, source: Repository, cach
         Builder(binary, settings.timeout, limits.file_bytes) if binary else None,
     )
     publishes, seen = pipeline.others is Others.PUBLISH, observes(pipeline)
-    tells = pipeline.cluster is not None and pipeline.cluster.router_credentials is not None
-    return Reader(readings, pipeline.source.paths, publishes, observes=seen, proves=seen, tells=tells)
+    reaches_routers = pipeline.cluster is not None and pipeline.cluster.router_credentials is not None
+    return Reader(
+        readings,
+        pipeline.source.paths,
+        publishes,
+        observes=seen,
+        proves=seen,
+        reaches_routers=reaches_routers,
+    )

@@ -19,8 +19,8 @@ from gitops_rollout.adapters.configured import (
     open_source,
     resolved,
 )
-from gitops_rollout.adapters.kept import KeptCache
 from gitops_rollout.adapters.preview import Merged, Preview
+from gitops_rollout.adapters.sqlite_cache import SqliteCache
 from gitops_rollout.api.places import same_repository
 from gitops_rollout.api.policy_merge import Origin
 from gitops_rollout.api.settings import Pipeline, Settings
@@ -35,19 +35,19 @@ from gitops_rollout.ports import Metrics, Repository, Routers, Source
 from gitops_rollout.readers import make_reader, observes
 from gitops_rollout.reconcile.applying.head import applied
 from gitops_rollout.reconcile.controllers import Controllers
-from gitops_rollout.reconcile.earlier import Earlier, Environment
+from gitops_rollout.reconcile.environments import EarlierEnvironments, Environment
+from gitops_rollout.reconcile.forge_cache import ForgeCache
+from gitops_rollout.reconcile.forge_orders import ForgeOrders
 from gitops_rollout.reconcile.grouping import Grouping
-from gitops_rollout.reconcile.heard import Heard
-from gitops_rollout.reconcile.measured import Measured
 from gitops_rollout.reconcile.memory import Memory, read_memory, settings_print, write_memory
+from gitops_rollout.reconcile.metrics import MetricsObserver
 from gitops_rollout.reconcile.mirror import Mirror
-from gitops_rollout.reconcile.obeying import Obeying
-from gitops_rollout.reconcile.observed import Look, Shown
+from gitops_rollout.reconcile.observed import ClusterObserver, Shown
 from gitops_rollout.reconcile.one_pass import Reconciler
+from gitops_rollout.reconcile.policy_sender import PolicySender
 from gitops_rollout.reconcile.publish import GATES
 from gitops_rollout.reconcile.report import Report
 from gitops_rollout.reconcile.reviews import Reviews
-from gitops_rollout.reconcile.telling import Telling
 from gitops_rollout.reconcile.voice import only_asked
 from gitops_rollout.rollout.state.draft import Order
 from gitops_rollout.source.kustomization import NotBuilt
@@ -68,14 +68,14 @@ class Opened:
     kinds: Mapping[str, Kind]
     memory: Path
     metrics: Metrics | None = None
-    look: Look | None = None
+    look: ClusterObserver | None = None
     routers: Routers | None = None
 
     def once(self, now: datetime, orders: Orders | None = None) -> Report:
         """Tell routers what holds, do one pass, and see to pull requests: of its gates, and of the source."""
         if self.look is not None and self.routers is not None:
-            telling = Telling(self.output, self.pipeline.output, self.look.pods, self.routers)
-            self.look.routers = telling.told()
+            sender = PolicySender(self.output, self.pipeline.output, self.look.pods, self.routers)
+            self.look.routers = sender.acknowledgements()
         return self._previewed(now, self._mirrored(now, self._reviewed(now, orders or {})))
 
     def _mirrored(self, now: datetime, report: Report) -> Report:
@@ -109,12 +109,14 @@ class Opened:
         if terms is None:
             return report
         with closing(forge_at(terms, self.pipeline.output.branch, self.settings.timeout)) as forge:
-            obeying = Obeying(forge, self.output, self.pipeline.output.root, partial(self._pass, now), report)
-            return Reviews(forge, terms, self.output, self._writer, obeying, self._heard).follow(now)
+            forge_orders = ForgeOrders(
+                forge, self.output, self.pipeline.output.root, partial(self._pass, now), report
+            )
+            return Reviews(forge, terms, self.output, self._writer, forge_orders, self._heard).follow(now)
 
     @property
-    def _heard(self) -> Heard:
-        return Heard.read(self.memory.with_name("forge.json"))
+    def _heard(self) -> ForgeCache:
+        return ForgeCache.read(self.memory.with_name("forge.json"))
 
     def _pass(self, now: datetime, orders: Orders) -> Report:
         """Do one pass, and bring the cluster to what is published then, where that is ours to do."""
@@ -144,32 +146,32 @@ class Opened:
 
     def _passed(self, now: datetime, orders: Orders) -> Report:
         """Do one pass, and remember it when there was nothing left to do."""
-        told = settings_print(self.settings, self.pipeline, self._builder)
-        kept = read_memory(self.memory, told)
+        fingerprint = settings_print(self.settings, self.pipeline, self._builder)
+        kept = read_memory(self.memory, fingerprint)
         overtaken = self.look is not None and any(one.overtaken for one in self.look.routers.values())
         report = self._reconciler(self.output, orders, kept.awake if overtaken else kept).reconcile(now)
         if self.pipeline.gate_group and not report.idle:
             report = replace(report, asked=report.asked + self.grouping.follow())
         if not report.idle:
-            self._remember(told, report, kept, now)
+            self._remember(fingerprint, report, kept, now)
         return report
 
-    def _remember(self, told: str, report: Report, before: Memory, now: datetime) -> None:
+    def _remember(self, fingerprint: str, report: Report, before: Memory, now: datetime) -> None:
         # The heads that were read, and no later ones: what came meanwhile nobody has looked at.
         heads = report.heads if report.lasting else ""
         # Of a source that could not be read, what was processed last is still what counts.
         at = report.source or before.source, report.output or ""
         kept = Memory(heads, now, report.wake, report.refused, source=at[0], output=at[1])
-        write_memory(self.memory, told, kept, report.quiet)
+        write_memory(self.memory, fingerprint, kept, report.quiet)
 
     def watched(self, now: datetime) -> Report:
         """Look as a pass does, at the same cost, and leave everything to whoever does the passes."""
-        told = settings_print(self.settings, self.pipeline, self._builder)
-        kept = read_memory(self.memory, told)
+        fingerprint = settings_print(self.settings, self.pipeline, self._builder)
+        kept = read_memory(self.memory, fingerprint)
         report = self._reconciler(Preview(self.output), {}, kept).reconcile(now)
         # What nobody has written yet is looked at again: its commits are nowhere but here.
         if report.settled and not report.idle:
-            self._remember(told, report, kept, now)
+            self._remember(fingerprint, report, kept, now)
         return report if report.idle else self._with_open_gates(report)
 
     def preview(self, now: datetime, orders: Orders | None = None) -> Report:
@@ -251,8 +253,8 @@ class Opened:
             self.us,
             orders,
             memory,
-            Measured(self.metrics),
-            Earlier(self.pipeline.after, partial(_environment, self.settings)),
+            MetricsObserver(self.metrics),
+            EarlierEnvironments(self.pipeline.after, partial(_environment, self.settings)),
             self.look if observes(self.pipeline) else None,
         )
 
@@ -274,12 +276,16 @@ def opened(settings: Settings, pipeline: Pipeline) -> Iterator[Opened]:
     with ExitStack() as stack:
         source = stack.enter_context(closing(open_source(settings, pipeline, folder / "source.git")))
         output = stack.enter_context(closing(open_output(settings, pipeline, folder / "output.git")))
-        cache = stack.enter_context(closing(KeptCache(folder / "read.sqlite")))
+        cache = stack.enter_context(closing(SqliteCache(folder / "read.sqlite")))
         kinds = {kind.kind: kind for kind in kinds_of(pipeline).values()}
         reader = make_reader(settings, pipeline, source, cache)
         metrics = stack.enter_context(open_metrics(pipeline.metrics, settings.timeout))
         connect = partial(open_cluster, pipeline.cluster, folder / "cluster", settings.timeout)
-        look = Look(connect, partial(controllers.other, pipeline)) if pipeline.cluster is not None else None
+        look = (
+            ClusterObserver(connect, partial(controllers.other, pipeline))
+            if pipeline.cluster is not None
+            else None
+        )
         stack.callback(look.close) if look is not None else None
         routers, memory = open_routers(pipeline.cluster), folder / "memory.json"
         yield Opened(settings, pipeline, source, output, reader, kinds, memory, metrics, look, routers)

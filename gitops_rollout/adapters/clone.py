@@ -38,7 +38,7 @@ class Clone:
         self.path = path.absolute()
         try:
             self.path.parent.mkdir(parents=True, exist_ok=True)
-            self._lock = os.open(self.beside("lock"), os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
+            self._lock = os.open(self.sibling("lock"), os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
         except OSError as error:
             raise CloneDamaged(f"{self.path} cannot be used: {error.strerror}") from error
         try:
@@ -48,7 +48,7 @@ class Clone:
             self.close()
             raise
 
-    def beside(self, suffix: str) -> Path:
+    def sibling(self, suffix: str) -> Path:
         """Give the path of a file that belongs to the clone and lies beside it."""
         return self.path.with_name(f"{self.path.name}.{suffix}")
 

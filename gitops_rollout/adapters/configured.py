@@ -7,13 +7,13 @@ from contextlib import closing, contextmanager
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from gitops_rollout.adapters.batched import BatchedCluster
+from gitops_rollout.adapters.credentials import reached
 from gitops_rollout.adapters.fast_import import Identity
-from gitops_rollout.adapters.gathered import GatheredCluster
 from gitops_rollout.adapters.git import open_repository
 from gitops_rollout.adapters.remote import Remote
 from gitops_rollout.adapters.signed import Signed
 from gitops_rollout.adapters.trusted import Trusted
-from gitops_rollout.adapters.ways_in import reached
 from gitops_rollout.api.settings import ClusterSettings, ForgeSettings, MetricsSettings, Pipeline, Settings
 from gitops_rollout.errors import BadSettings
 from gitops_rollout.ports import Cluster, Forge, Metrics, Repository, Routers, Source
@@ -38,8 +38,8 @@ def resolved(url: str) -> str:
 
 def folder_of(settings: Settings, pipeline: Pipeline) -> Path:
     """Give a pipeline's own folder; two installations with other repositories never share one."""
-    told = f"{pipeline.source.url}\n{pipeline.output.url}\n{pipeline.output.branch}"
-    return cache_folder(settings) / f"{pipeline.name}-{hashlib.sha256(told.encode()).hexdigest()[:10]}"
+    identity = f"{pipeline.source.url}\n{pipeline.output.url}\n{pipeline.output.branch}"
+    return cache_folder(settings) / f"{pipeline.name}-{hashlib.sha256(identity.encode()).hexdigest()[:10]}"
 
 
 def identity(settings: Settings) -> Identity:
@@ -110,7 +110,7 @@ def open_cluster(place: ClusterSettings | None, folder: Path, seconds: int) -> C
     # Who asks a cluster nothing does not wait for what asks one.
     from gitops_rollout.adapters.cluster import KubernetesCluster  # noqa: PLC0415
 
-    return GatheredCluster(KubernetesCluster(place, folder, min(seconds, PATIENCE)))
+    return BatchedCluster(KubernetesCluster(place, folder, min(seconds, PATIENCE)))
 
 
 _FORGE_PATIENCE = 15

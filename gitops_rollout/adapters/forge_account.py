@@ -91,10 +91,10 @@ class Account:
 
     def heard(self, path: str, headers: Mapping[str, str], wait: float | None) -> None:
         """Take note of what an answer tells of budgets; `wait` is how many seconds we are to be silent."""
-        told = [_number(headers, name) for name in ("Limit", "Remaining", "Reset")]
+        limits = [_number(headers, name) for name in ("Limit", "Remaining", "Reset")]
         with self._lock:
-            if None not in told:
-                whole, left, until = (number or 0 for number in told)
+            if None not in limits:
+                whole, left, until = (number or 0 for number in limits)
                 self.budgets[_resource(path)] = Budget(whole, left, until)
             if wait is not None:
                 self._silent_until = max(self._silent_until, self.clock() + wait)
@@ -135,5 +135,5 @@ def _later(why: str, seconds: float) -> ForgeUnavailable:
 
 def _number(headers: Mapping[str, str], name: str) -> int | None:
     """Read a rate limit header as GitHub and Gitea (`X-RateLimit-`) or GitLab (`RateLimit-`) write it."""
-    told = headers.get(f"X-RateLimit-{name}") or headers.get(f"RateLimit-{name}") or ""
-    return natural(told)
+    header = headers.get(f"X-RateLimit-{name}") or headers.get(f"RateLimit-{name}") or ""
+    return natural(header)

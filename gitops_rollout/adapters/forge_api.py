@@ -110,9 +110,9 @@ class ForgeApi:
         self.session.close()
 
     def _sent(self, method: str, url: str, body: Body, known: str | None) -> Answered:
-        told = {**_JSON, **self.sign(self.token.read()), **({"If-None-Match": known} if known else {})}
+        sent = {**_JSON, **self.sign(self.token.read()), **({"If-None-Match": known} if known else {})}
         raw = None if body is None else json.dumps(body).encode()
-        return ask(self.session, Question(method, url, raw, signed=told, ca_file=self.ca_file), self.seconds)
+        return ask(self.session, Question(method, url, raw, signed=sent, ca_file=self.ca_file), self.seconds)
 
     def clean(self, words: Json) -> str:
         """Make a server's words fit for a message: one short line without our secret."""
@@ -150,8 +150,8 @@ def _wait(answer: Answer) -> float | None:
     seconds = retry_after(answer.headers)
     if seconds is None:
         # GitHub says only in words that somebody was too fast, and wants a minute of silence then.
-        told = mapping(answer.value)
-        fast = _TOO_FAST.search(f"{text(told.get('message'))} {text(told.get('documentation_url'))}")
+        error = mapping(answer.value)
+        fast = _TOO_FAST.search(f"{text(error.get('message'))} {text(error.get('documentation_url'))}")
         return _MINUTE if fast else None
     return seconds
 
@@ -177,12 +177,12 @@ def _refusal(answer: Answer, wait: float | None, said: str) -> Exception:
 
 def retry_after(headers: Mapping[str, str]) -> float | None:
     """Give how many seconds a forge asks us to wait; None: it does not say."""
-    told = headers.get("Retry-After", "")
-    if (seconds := natural(told)) is not None:
+    header = headers.get("Retry-After", "")
+    if (seconds := natural(header)) is not None:
         return float(seconds)
-    if told:
+    if header:
         try:
-            return max(0.0, (parsedate_to_datetime(told) - datetime.now(UTC)).total_seconds())
+            return max(0.0, (parsedate_to_datetime(header) - datetime.now(UTC)).total_seconds())
         except (ValueError, TypeError):
             return None
     reset = natural(headers.get("X-RateLimit-Reset", ""))

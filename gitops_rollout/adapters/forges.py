@@ -4,9 +4,9 @@ from collections.abc import Callable, Mapping
 from functools import cache
 
 from gitops_rollout.adapters import gitea, github, gitlab
+from gitops_rollout.adapters.credentials import Hosted, token
 from gitops_rollout.adapters.forge_account import Account
 from gitops_rollout.adapters.forge_api import ForgeApi, Sign
-from gitops_rollout.adapters.ways_in import Hosted, token
 from gitops_rollout.api.settings import ForgeKind, ForgeSettings, GitHubApp, Secret
 from gitops_rollout.ports import Forge
 

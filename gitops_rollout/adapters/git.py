@@ -43,7 +43,7 @@ def open_repository(remote: Remote, clone: Path, identity: Identity) -> "GitRepo
     """
     folder = Clone(clone, remote.timeout_seconds)
     try:
-        install_askpass(folder.beside("askpass"))
+        install_askpass(folder.sibling("askpass"))
     except OSError as error:
         folder.close()
         raise CloneDamaged(f"nothing can be written beside {clone}: {error.strerror}") from error
@@ -55,7 +55,7 @@ class GitRepository:
 
     def __init__(self, remote: Remote, clone: Clone, identity: Identity) -> None:
         self._clone = clone
-        self._transport = Transport(remote, str(clone.path), clone.beside("askpass"))
+        self._transport = Transport(remote, str(clone.path), clone.sibling("askpass"))
         self._local = GitCommand(str(clone.path), _LOCAL_SECONDS)
         self._objects = Objects(self._local)
         self._importer = Importer(self._local, identity)
@@ -91,7 +91,7 @@ class GitRepository:
         refusal ends it. A hook that refuses because it lost a race looks like one that protects the
         branch: it raises BranchProtected, and a caller may read again and try a few times.
         """
-        self._mended(self._clone.check)
+        self._with_repair(self._clone.check)
         for update in updates:
             self._check(update)
         try:
@@ -109,29 +109,29 @@ class GitRepository:
     # The clone.
 
     def info(self, commit: str) -> CommitInfo:
-        return self._mended(lambda: self._objects.commit(checked_oid(commit)))
+        return self._with_repair(lambda: self._objects.commit(checked_oid(commit)))
 
     def tree(self, commit: str, path: str = "") -> str | None:
-        found = self._mended(lambda: self._objects.entry(checked_oid(commit), path))
+        found = self._with_repair(lambda: self._objects.entry(checked_oid(commit), path))
         return found.oid if found else None
 
     def folder(self, commit: str, path: str = "") -> tuple[Entry, ...]:
-        return self._mended(lambda: self._objects.folder(checked_oid(commit), path))
+        return self._with_repair(lambda: self._objects.folder(checked_oid(commit), path))
 
     def walk(self, commit: str, path: str = "") -> Iterator[Entry]:
-        return self._mended(lambda: self._objects.walk(checked_oid(commit), path))
+        return self._with_repair(lambda: self._objects.walk(checked_oid(commit), path))
 
     def blob(self, oid: str) -> bytes:
-        return self._mended(lambda: self._objects.blob(checked_oid(oid)))
+        return self._with_repair(lambda: self._objects.blob(checked_oid(oid)))
 
     def read(self, commit: str, path: str) -> bytes | None:
-        return self._mended(lambda: self._objects.read(checked_oid(commit), path))
+        return self._with_repair(lambda: self._objects.read(checked_oid(commit), path))
 
     def changed_on_first_parent(self, head: str, path: str, most: int) -> tuple[str, ...]:
-        return self._mended(lambda: history.changed(self._run, checked_oid(head), path, most))
+        return self._with_repair(lambda: history.changed(self._run, checked_oid(head), path, most))
 
     def removed_on_first_parent(self, head: str, path: str, name: str) -> Mapping[str, str]:
-        return self._mended(lambda: history.removed(self._run, checked_oid(head), path, name))
+        return self._with_repair(lambda: history.removed(self._run, checked_oid(head), path, name))
 
     def has(self, commit: str) -> bool:
         return self._objects.has(checked_oid(commit))
@@ -140,7 +140,7 @@ class GitRepository:
         if checked_oid(old) == checked_oid(new) or old in self.info(new).parents:
             return True
         arguments = ("merge-base", "--is-ancestor", old, new)
-        return self._mended(lambda: self._finish(*arguments, fine=(0, 1)).status == 0)
+        return self._with_repair(lambda: self._finish(*arguments, fine=(0, 1)).status == 0)
 
     def merged(self, ours: str, theirs: str) -> str | None:
         sides = checked_oid(ours), checked_oid(theirs)
@@ -182,13 +182,13 @@ class GitRepository:
             return self._importer.finish(commits)
 
         try:
-            return self._mended(written) if commits else ()
+            return self._with_repair(written) if commits else ()
         finally:
             self._importer.close()
 
     # How it is done.
 
-    def _mended(self, action: Callable[[], T]) -> T:
+    def _with_repair(self, action: Callable[[], T]) -> T:
         """Do `action` on the clone; if the clone is damaged, make it again and do it once more."""
         try:
             return action()

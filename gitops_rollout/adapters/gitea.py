@@ -106,8 +106,8 @@ class Gitea:
         issue_comments.write(self._api, self._at, request, body, instead)
 
     def set_status(self, commit: str, name: str, outcome: Outcome, words: str) -> None:
-        told = {"context": name, "state": str(outcome), "description": words}
-        self._api.ask("POST", f"{self._at}/statuses/{commit}", told)
+        payload = {"context": name, "state": str(outcome), "description": words}
+        self._api.ask("POST", f"{self._at}/statuses/{commit}", payload)
 
     def merge(self, request: PullRequest) -> str:
         asked = {"Do": "merge", "head_commit_id": request.commit}

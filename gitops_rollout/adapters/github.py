@@ -8,7 +8,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from functools import cached_property
 from urllib.parse import quote, urlsplit
 
-from gitops_rollout.adapters import github_words as words
+from gitops_rollout.adapters import github_graphql as words
 from gitops_rollout.adapters import issue_comments
 from gitops_rollout.adapters.forge_api import PAGE, ForgeApi, Query
 from gitops_rollout.adapters.issue_comments import login, number
@@ -81,14 +81,14 @@ class GitHub:
         return max(found, key=lambda one: (one.state is RequestState.OPEN, one.number), default=None)
 
     def propose(self, branch: str, says: Wording) -> PullRequest:
-        told = {
+        payload = {
             "base": self._base,
             "head": branch,
             "title": says.title,
             "body": says.body,
             "draft": says.draft,
         }
-        answer = self._api.ask("POST", f"{self._at}/pulls", told, fine=(422,))
+        answer = self._api.ask("POST", f"{self._at}/pulls", payload, fine=(422,))
         if answer.status != 422:
             return self.revise(self._read(mapping(answer.value)), says)
         there = self.find(branch)
@@ -132,8 +132,8 @@ class GitHub:
         issue_comments.write(self._api, self._at, request, body, instead)
 
     def set_status(self, commit: str, name: str, outcome: Outcome, words: str) -> None:
-        told = {"context": name, "state": str(outcome), "description": words[:_STATUS_LETTERS]}
-        self._api.ask("POST", f"{self._at}/statuses/{commit}", told)
+        payload = {"context": name, "state": str(outcome), "description": words[:_STATUS_LETTERS]}
+        self._api.ask("POST", f"{self._at}/statuses/{commit}", payload)
 
     def merge(self, request: PullRequest) -> str:
         place = {"owner": self._owner, "name": self._name}
@@ -145,8 +145,8 @@ class GitHub:
             return self._enqueue(request, one)
         if waits := _waits(one):
             return waits
-        told = {"sha": request.commit, "merge_method": _method(mapping(terms))}
-        answer = self._api.ask("PUT", f"{self._at}/pulls/{request.number}/merge", told, fine=(405,))
+        payload = {"sha": request.commit, "merge_method": _method(mapping(terms))}
+        answer = self._api.ask("PUT", f"{self._at}/pulls/{request.number}/merge", payload, fine=(405,))
         return self._complaint(answer.value) if answer.status == 405 else ""
 
     def ref(self, request: PullRequest) -> str:

@@ -88,9 +88,9 @@ class _Claim:
         import jwt  # noqa: PLC0415
 
         now = int(self.clock())
-        told = {"iat": now - 60, "exp": now + 540, "iss": self.app.id}  # clocks differ a little
+        claims = {"iat": now - 60, "exp": now + 540, "iss": self.app.id}  # clocks differ a little
         try:
-            return jwt.encode(told, Path(self.app.key_file).read_bytes(), algorithm="RS256")
+            return jwt.encode(claims, Path(self.app.key_file).read_bytes(), algorithm="RS256")
         except (OSError, ValueError, jwt.PyJWTError):
             raise CredentialsRefused(f"{self.app.key_file} holds no private key of an App (PEM)") from None
 

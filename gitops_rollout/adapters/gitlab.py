@@ -70,8 +70,8 @@ class GitLab:
         return max(found, key=lambda one: (one.state is RequestState.OPEN, one.number), default=None)
 
     def propose(self, branch: str, says: Wording) -> PullRequest:
-        told = {"source_branch": branch, "target_branch": self._base, **_request_fields(says)}
-        answer = self._api.ask("POST", self._requests, told, fine=(409,))
+        payload = {"source_branch": branch, "target_branch": self._base, **_request_fields(says)}
+        answer = self._api.ask("POST", self._requests, payload, fine=(409,))
         if answer.status != 409:
             return self.revise(_read(mapping(answer.value)), says)
         there = self.find(branch)
@@ -119,16 +119,16 @@ class GitLab:
         )
 
     def comment(self, request: PullRequest, body: str, instead: Comment | None = None) -> None:
-        place, told = f"{self._requests}/{request.number}/notes", {"body": _harmless(body)}
+        place, payload = f"{self._requests}/{request.number}/notes", {"body": _harmless(body)}
         if instead is None:
-            self._api.ask("POST", place, told)
+            self._api.ask("POST", place, payload)
         else:
-            self._api.ask("PUT", f"{place}/{instead.number}", told)
+            self._api.ask("PUT", f"{place}/{instead.number}", payload)
 
     def set_status(self, commit: str, name: str, outcome: Outcome, words: str) -> None:
-        told = {"name": name, "state": _OUTCOMES[outcome], "description": words[:_STATUS_LETTERS]}
-        answer = self._api.ask("POST", f"{self._at}/statuses/{commit}", told, fine=(400,))
-        if answer.status == 400 and self._status(commit, name) != told["state"]:
+        payload = {"name": name, "state": _OUTCOMES[outcome], "description": words[:_STATUS_LETTERS]}
+        answer = self._api.ask("POST", f"{self._at}/statuses/{commit}", payload, fine=(400,))
+        if answer.status == 400 and self._status(commit, name) != payload["state"]:
             raise ForgeRefused(f"it refuses a status for {commit[:10]}: {self._complaint(answer.value)}")
 
     def merge(self, request: PullRequest) -> str:
@@ -186,8 +186,8 @@ class GitLab:
     def _status(self, commit: str, name: str) -> str:
         """Say what a status is at: GitLab refuses to set one to what it is."""
         place = f"{self._at}/repository/commits/{commit}/statuses"
-        told = sequence(self._api.ask("GET", place, query={"name": name}).value)
-        return text(at(told[0], "status")) if told else ""
+        statuses = sequence(self._api.ask("GET", place, query={"name": name}).value)
+        return text(at(statuses[0], "status")) if statuses else ""
 
     def _complaint(self, value: Json) -> str:
         said = at(value, "message") or at(value, "error")

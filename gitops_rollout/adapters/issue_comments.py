@@ -9,9 +9,9 @@ from gitops_rollout.api.values import Json, Object, at, mapping, text
 
 def read(found: Iterable[Json], us: str) -> Sequence[Comment]:
     """Read comments; `us` is our own login."""
-    told = map(mapping, found)
+    comments = map(mapping, found)
     return tuple(
-        Comment(number(one, "id"), login(one), text(one.get("body")), login(one) == us) for one in told
+        Comment(number(one, "id"), login(one), text(one.get("body")), login(one) == us) for one in comments
     )
 
 

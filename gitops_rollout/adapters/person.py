@@ -11,8 +11,8 @@ from git.exc import GitCommandError, GitCommandNotFound
 def person() -> str:
     """Give `Name <mail>` as this person's git writes it; where it knows nobody, the user of this machine."""
     with suppress(GitCommandError, GitCommandNotFound, OSError):
-        told = str(Git().execute(["git", "var", "GIT_AUTHOR_IDENT"]))
-        name, _, _ = told.rpartition(">")
+        ident = str(Git().execute(["git", "var", "GIT_AUTHOR_IDENT"]))
+        name, _, _ = ident.rpartition(">")
         if name:
             return _one_line(f"{name}>")
     try:

@@ -2,12 +2,12 @@
 
 from collections.abc import Mapping, Sequence
 
+from gitops_rollout.adapters.delegating import Delegating
 from gitops_rollout.adapters.signed import Signed
-from gitops_rollout.adapters.through import Through
 from gitops_rollout.ports import RefUpdate, Repository
 
 
-class Preview(Through):
+class Preview(Delegating):
     """Reads like the repository behind it; a push moves nothing, and what nobody gets needs no signature."""
 
     def __init__(self, repository: Repository) -> None:

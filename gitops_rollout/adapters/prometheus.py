@@ -48,13 +48,13 @@ class Prometheus:
 
     def _ask(self, what: str, asked: Mapping[str, str]) -> tuple[Series, ...]:
         # Its own deadline comes first: what it gives up is one query, and not all of them.
-        told = {
+        parameters = {
             **asked,
             "timeout": f"{int(900 * self._seconds)}ms",
         }  # it knows no parts of a second as `4.5s`
         url = f"{self._place.url}/api/v1/{what}"
         try:
-            question = Question("POST", url, told, signed=self._signed(), ca_file=self._place.ca_file)
+            question = Question("POST", url, parameters, signed=self._signed(), ca_file=self._place.ca_file)
             answer = ask(self._session, question, self._seconds)
             value = mapping(json.loads(answer.body))
         except TooMuch as error:
@@ -72,13 +72,13 @@ class Prometheus:
 
     def _signed(self) -> dict[str, str]:
         """Give the headers that say who asks, and about which tenant."""
-        place, told = self._place, {"Accept": "application/json", **dict(self._place.headers)}
+        place, headers = self._place, {"Accept": "application/json", **dict(self._place.headers)}
         if place.token is not None:
-            told["Authorization"] = f"Bearer {_secret(place.token)}"
+            headers["Authorization"] = f"Bearer {_secret(place.token)}"
         elif place.username is not None and place.password is not None:
             pair = f"{_secret(place.username)}:{_secret(place.password)}".encode()
-            told["Authorization"] = f"Basic {base64.b64encode(pair).decode()}"
-        return told
+            headers["Authorization"] = f"Basic {base64.b64encode(pair).decode()}"
+        return headers
 
     def _clean(self, words: Json) -> str:
         places = (self._place.token, self._place.password)
@@ -97,7 +97,7 @@ def _read(value: Object) -> tuple[Series, ...]:
 def _series(value: Object) -> Series:
     if "histograms" in value:
         raise NoAnswer("it answers with histograms: write a query that gives numbers")
-    labels = {name: text(told) for name, told in mapping(value.get("metric")).items()}
+    labels = {name: text(label) for name, label in mapping(value.get("metric")).items()}
     samples = tuple(_sample(one) for one in sequence(value.get("values")))
     times = [when for when, _ in samples]
     if times != sorted(set(times)):

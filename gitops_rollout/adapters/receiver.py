@@ -49,8 +49,8 @@ class Receiver:
             return {}
         at = str(int(now.timestamp()))
         signed = hmac.new(self._key(), f"{name}.{at}.".encode() + raw, hashlib.sha256).digest()
-        told = {"webhook-id": name, "webhook-timestamp": at}
-        return {**told, "webhook-signature": f"v1,{base64.b64encode(signed).decode()}"}
+        headers = {"webhook-id": name, "webhook-timestamp": at}
+        return {**headers, "webhook-signature": f"v1,{base64.b64encode(signed).decode()}"}
 
     def _key(self) -> bytes:
         secret = Secret(Path(self._place.secret_file or "")).read()

@@ -41,10 +41,10 @@ class HttpRouters:
     folder: Path | None
     seconds: float = 5
 
-    def tell(self, calls: Sequence[RouterCall]) -> tuple[Heard, ...]:
-        return asyncio.run(self._tell(calls)) if calls else ()
+    def send(self, calls: Sequence[RouterCall]) -> tuple[Heard, ...]:
+        return asyncio.run(self._send(calls)) if calls else ()
 
-    async def _tell(self, calls: Sequence[RouterCall]) -> tuple[Heard, ...]:
+    async def _send(self, calls: Sequence[RouterCall]) -> tuple[Heard, ...]:
         async with ClientSession(
             connector=TCPConnector(limit=0, force_close=True),
             timeout=ClientTimeout(total=self.seconds),

@@ -6,9 +6,9 @@ from pathlib import Path
 from typing import TypeAlias
 
 from gitops_rollout.adapters.command import GitCommand
+from gitops_rollout.adapters.delegating import Delegating
 from gitops_rollout.adapters.keyring import Keyring, keyring
 from gitops_rollout.adapters.objects import on_clone
-from gitops_rollout.adapters.through import Through
 from gitops_rollout.api.settings import Signing
 from gitops_rollout.errors import NotSigned
 from gitops_rollout.ports import NewCommit, Repository
@@ -19,7 +19,7 @@ _US = b'gitops-rollout namespaces="git" '
 Sign: TypeAlias = Callable[[bytes], bytes]
 
 
-class Signed(Through):
+class Signed(Delegating):
     """Writes commits that carry a signature; `clone` is the folder of the repository behind it.
 
     The key is read at each use. Raises NotSigned where it is missing, or does not sign: a commit that is not
@@ -49,10 +49,10 @@ class Signed(Through):
         return signed
 
     def _with_signature(self, commit: str, sign: Sign) -> str:
-        told = on_clone(self._local, "cat-file", "commit", commit).output
-        head, gap, message = told.partition(b"\n\n")
+        unsigned = on_clone(self._local, "cat-file", "commit", commit).output
+        head, gap, message = unsigned.partition(b"\n\n")
         # As git writes it: the last line of the head, what follows it each after a space.
-        signature = sign(told).rstrip(b"\n").replace(b"\n", b"\n ")
+        signature = sign(unsigned).rstrip(b"\n").replace(b"\n", b"\n ")
         whole = head + b"\ngpgsig " + signature + gap + message
         arguments = ("hash-object", "-t", "commit", "-w", "--stdin")
         return on_clone(self._local, *arguments, stdin=whole).output.decode("ascii").strip()
@@ -66,10 +66,12 @@ def _signing(key: Signing) -> Iterator[tuple[Keyring, Sign]]:
             keys.let_gpg(Path(key.file))
             secret = ("--passphrase-file", key.passphrase_file) if key.passphrase_file else ()
             options = ("--batch", "--no-tty", "--quiet", "--pinentry-mode", "loopback", *secret)
-            yield keys, lambda told: keys.run("gpg", *options, "--armor", "--detach-sign", stdin=told)
+            yield keys, lambda payload: keys.run("gpg", *options, "--armor", "--detach-sign", stdin=payload)
         else:
             keys.let_ssh(_US + keys.run("ssh-keygen", "-y", "-P", "", "-f", key.file))
             yield (
                 keys,
-                lambda told: keys.run("ssh-keygen", "-Y", "sign", "-n", "git", "-f", key.file, stdin=told),
+                lambda payload: keys.run(
+                    "ssh-keygen", "-Y", "sign", "-n", "git", "-f", key.file, stdin=payload
+                ),
             )

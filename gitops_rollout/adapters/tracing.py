@@ -54,11 +54,11 @@ def span(name: str, **about: str) -> Iterator[None]:
     if not _ON:
         yield
         return
-    told = {f"rollout.{key}": value for key, value in about.items()}
+    attributes = {f"rollout.{key}": value for key, value in about.items()}
     from opentelemetry.trace import StatusCode  # noqa: PLC0415
 
     quiet = {"record_exception": False, "set_status_on_exception": False}
-    with _ON[0].start_as_current_span(name, attributes=told, **quiet) as one:
+    with _ON[0].start_as_current_span(name, attributes=attributes, **quiet) as one:
         try:
             yield
         except Exception as error:

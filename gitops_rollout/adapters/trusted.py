@@ -3,14 +3,14 @@
 from collections.abc import Mapping
 from pathlib import Path
 
+from gitops_rollout.adapters.delegating import Delegating
 from gitops_rollout.adapters.keyring import keyring
-from gitops_rollout.adapters.through import Through
 from gitops_rollout.api.settings import Signers
 from gitops_rollout.errors import NotSigned, RepositoryUnfit
 from gitops_rollout.ports import Source
 
 
-class Trusted(Through):
+class Trusted(Delegating):
     """Tells where `ref` is only when the commit there is signed by somebody who is known; else raises
     RepositoryUnfit, as for a source that cannot be read. `clone` is the folder of the repository behind it.
     """

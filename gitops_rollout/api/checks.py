@@ -272,12 +272,12 @@ def filled(query: str, subject: Subject, window_seconds: int) -> str:
         "workload": _escaped(subject.workload),
         "revision": revision,
         "window": written(max(1, window_seconds)),
-        "pods": f'namespace="{namespace}",{_telling(subject, revision)}',
+        "pods": f'namespace="{namespace}",{_revision_matchers(subject, revision)}',
     }
     return _PLACEHOLDER.sub(lambda found: filling[found[1]], query)
 
 
-def _telling(subject: Subject, revision: str) -> str:
+def _revision_matchers(subject: Subject, revision: str) -> str:
     roles = "|".join(map(_escaped, subject.roles))
     return f'{ROLE_LABEL}=~"{roles}"' if roles else f'{REVISION_LABEL}="{revision}"'
 

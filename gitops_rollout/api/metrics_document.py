@@ -22,8 +22,8 @@ def _server(value: str) -> str:
 
 
 def _headers(value: dict[str, str]) -> dict[str, str]:
-    for name, told in value.items():
-        if not _HEADER.fullmatch(name) or not told.isprintable() or not told.isascii():
+    for name, content in value.items():
+        if not _HEADER.fullmatch(name) or not content.isprintable() or not content.isascii():
             raise ValueError(
                 f"{name[:40]!r} is not a valid header: name and value take one line of plain letters each"
             )

@@ -146,12 +146,12 @@ def _decided(levels: Sequence[Level], problems: tuple[Problem, ...]) -> Explaine
 def _contradictions(steps: Sequence[Step], values: Mapping[str, object]) -> Iterator[Problem]:
     """Find what documents say together that could not know of each other."""
     unobserved, routers = values["proof"] is Proof.MANUAL, values["router_policy"]
-    told = isinstance(routers, RouterTerms) and routers.managed
-    counted = values["replicas_from"] is ReplicasFrom.CLUSTER
+    managed = isinstance(routers, RouterTerms) and routers.managed
+    autoscaled = values["replicas_from"] is ReplicasFrom.CLUSTER
     rows = (
-        (counted and not all(one.replicas.percent for one in steps), "steps", COUNTS_NEED_REPLICAS),
+        (autoscaled and not all(one.replicas.percent for one in steps), "steps", COUNTS_NEED_REPLICAS),
         (unobserved and values["deletion"] is Deletion.AUTOMATIC, "deletion", NO_AUTOMATIC),
-        (unobserved and told, "routerPolicy", _NOBODY_SEES),
+        (unobserved and managed, "routerPolicy", _NOBODY_SEES),
         *(
             (unobserved and one.gate is Gate.AUTOMATIC, f"steps[{index}].gate", NO_AUTOMATIC)
             for index, one in enumerate(steps)

@@ -44,7 +44,7 @@ class RouterStatus:
 
     def to_json(self) -> Object:
         """Give the body of an answer."""
-        told: Object = {
+        body: Object = {
             "policyVersion": str(self.version),
             "bootId": self.boot,
             "routerRevision": self.revision,
@@ -52,25 +52,25 @@ class RouterStatus:
             "message": self.message,
         }
         if self.revisions is not None:
-            told["revisions"] = {name: _known(one) for name, one in sorted(self.revisions.items())}
-        return {name: one for name, one in told.items() if one not in (None, "")}
+            body["revisions"] = {name: _known(one) for name, one in sorted(self.revisions.items())}
+        return {name: one for name, one in body.items() if one not in (None, "")}
 
     @classmethod
     def from_json(cls, value: Json) -> "RouterStatus":
         """Read an answer of any router; ValueError where it does not tell the version that it holds."""
-        told = mapping(value)
-        version = told.get("policyVersion")
+        body = mapping(value)
+        version = body.get("policyVersion")
         if not isinstance(version, str) or not re.fullmatch(r"[0-9]{1,18}", version):
             raise ValueError("policyVersion is not a decimal number in a string")
-        ready, revisions = told.get("ready"), told.get("revisions")
+        ready, revisions = body.get("ready"), body.get("revisions")
         known = {name: _read_known(one) for name, one in mapping(revisions).items()}
         return cls(
             int(version),
-            text(told.get("bootId")),
-            text(told.get("routerRevision")),
+            text(body.get("bootId")),
+            text(body.get("routerRevision")),
             ready if isinstance(ready, bool) else None,
             known if isinstance(revisions, dict) else None,
-            text(told.get("message")),
+            text(body.get("message")),
         )
 
 

@@ -278,6 +278,6 @@ def _previews(model: PipelineModel) -> ForgeSettings | None:
 
 
 def _of_repository(
-    told: ForgeModel, model: PipelineModel, url: str, known: Credentials | None
+    forge: ForgeModel, model: PipelineModel, url: str, known: Credentials | None
 ) -> ForgeSettings:
-    return forge_settings(told, model.source.url, url, known.password if known is not None else None)
+    return forge_settings(forge, model.source.url, url, known.password if known is not None else None)

@@ -81,8 +81,8 @@ def seen_of(live: Object) -> Seen:
     writers = [
         one for one in sequence(at(live, "metadata", "managedFields")) if at(one, "subresource") != "status"
     ]
-    told = json.dumps(writers, sort_keys=True).encode()
-    return Seen(text(at(live, "metadata", "uid")), hashlib.sha256(told).hexdigest()[:16])
+    encoded = json.dumps(writers, sort_keys=True).encode()
+    return Seen(text(at(live, "metadata", "uid")), hashlib.sha256(encoded).hexdigest()[:16])
 
 
 def is_ours(live: Object) -> bool:

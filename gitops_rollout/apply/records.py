@@ -68,11 +68,11 @@ def _written(item: Item) -> Object:
     }
 
 
-def _read(told: Json) -> Item:
+def _read(entry: Json) -> Item:
     """Read an object's line; ValueError where it names none, or more than one segment of an address."""
-    name = name_of({**mapping(told), "metadata": told}, "")
+    name = name_of({**mapping(entry), "metadata": entry}, "")
     if not name.kind or not _SEGMENT.fullmatch(name.name):
         raise ValueError("this is no object")
-    uid = text(at(told, "uid"))
-    seen = Seen(uid, text(at(told, "writes"))) if uid else None
-    return Item(name, text(at(told, "apiVersion")), text(at(told, "file")), text(at(told, "oid")), seen)
+    uid = text(at(entry, "uid"))
+    seen = Seen(uid, text(at(entry, "writes"))) if uid else None
+    return Item(name, text(at(entry, "apiVersion")), text(at(entry, "file")), text(at(entry, "oid")), seen)

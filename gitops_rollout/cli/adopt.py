@@ -18,7 +18,7 @@ from gitops_rollout.cli.table import show_rows
 from gitops_rollout.errors import Refused
 from gitops_rollout.kinds.registry import typed
 from gitops_rollout.output.listing import read_output
-from gitops_rollout.reconcile.applying.adopting import Adoption, Meeting, adoptions, folder_of
+from gitops_rollout.reconcile.applying.adopting import Adoption, Match, adoptions, folder_of
 from gitops_rollout.reconcile.as_json import problems_json
 from gitops_rollout.reconcile.report import WorkloadReport
 from gitops_rollout.rollout.strategies.holding import holding
@@ -48,7 +48,7 @@ def adopt(
             found = adoptions(output, cluster, take=take)
         rows = [_row(one, found.get(folder_of(one.key)), pipeline) for one in report.workloads]
     problems = tuple(problem for one in found.values() for problem in one.problems)
-    touched = any(one.meeting in (Meeting.CHANGES, Meeting.REFUSED) for one in found.values())
+    touched = any(one.match in (Match.CHANGES, Match.REFUSED) for one in found.values())
     if form is Form.JSON:
         screen.show_json({"workloads": [dict(row) for row in rows], "errors": problems_json(problems)})
     else:
@@ -64,7 +64,7 @@ _NOTHING = "Nothing that runs would change, and nothing would be removed."
 def _row(report: WorkloadReport, met: Adoption | None, pipeline: Opened) -> dict[str, str]:
     return {
         "WORKLOAD": typed(report.key),
-        "CLUSTER": met.meeting.value if met is not None else "not published",
+        "CLUSTER": met.match.value if met is not None else "not published",
         "REVISION": report.state.stable if report.state is not None else "",
         "STRATEGY": escape(_strategy(report, pipeline)),
         "CONTROLLER": _controller(report, pipeline.pipeline),

@@ -165,8 +165,8 @@ _BY_NAME = {command.name: command for command in COMMANDS}
 class Commands(TyperGroup):
     """The group of all commands: what is listed is not imported, what runs or says its own help is."""
 
-    def __init__(self, **told: Any) -> None:
-        super().__init__(**{**told, "commands": [command.listed for command in COMMANDS]})
+    def __init__(self, **options: Any) -> None:
+        super().__init__(**{**options, "commands": [command.listed for command in COMMANDS]})
 
     def resolve_command(self, ctx: Any, args: list[str]) -> Any:
         """Give the command that runs; a name that is none is told with those that are near."""

@@ -52,14 +52,14 @@ class DiffOptions:
     known_field: KnownFields = None
 
 
-def diff(**told: object) -> None:
+def diff(**options: object) -> None:
     """Show what really changes between A and B: what restarts, how many pods and GPUs, and what does not.
 
     A deleted workload counts as a restart: its pods stop.
 
     Exit codes: 0 fine, 2 bad usage, 3 some input was refused, 4 (with --exit-code) something restarts.
     """
-    asked = DiffOptions(**told)  # type: ignore[arg-type]
+    asked = DiffOptions(**options)  # type: ignore[arg-type]
     known = known_kinds(
         kthena_named(asked.kthena), dynamo_named(asked.dynamo), fields_named(asked.known_field)
     )
@@ -130,8 +130,8 @@ def patch(old: Spec, new: Spec) -> list[Object]:
 
 
 def _text(compared: list[Compared], errors: tuple[Problem, ...]) -> None:
-    told, unchanged = _folded(compared)
-    for one in told:
+    listed, unchanged = _folded(compared)
+    for one in listed:
         screen.out.print(f"[bold]{typed(one.key)}[/]: {screen.verdict_words(one.impact.verdict)}")
         screen.show_impact(one.impact)
     if unchanged:
@@ -164,8 +164,8 @@ def _jsonpatch(compared: list[Compared], errors: tuple[Problem, ...]) -> None:
 
 
 def _markdown(compared: list[Compared], errors: tuple[Problem, ...]) -> None:
-    told, unchanged = _folded(compared)
-    for one in told:
+    listed, unchanged = _folded(compared)
+    for one in listed:
         title = f"### {typed(one.key)}: {one.impact.verdict}"
         lines = impact_lines(one.impact)
         typer.echo(f"{title}\n\n{joined(lines)}" if lines else f"{title}\n")

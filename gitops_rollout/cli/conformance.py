@@ -104,7 +104,7 @@ class Tried:
     form: Output = Form.TEXT
 
 
-def conformance(**told: object) -> None:
+def conformance(**options: object) -> None:
     """Test a router against the management API. Every check names its clause of the proposal.
 
     It starts test workers of two revisions, binds the router to each in turn, and checks where requests go.
@@ -112,7 +112,7 @@ def conformance(**told: object) -> None:
 
     Exit codes: 0 no check failed, 1 the test cannot run, 2 bad usage, 3 a check failed.
     """
-    asked = Tried(**told)  # type: ignore[arg-type]
+    asked = Tried(**options)  # type: ignore[arg-type]
     # No other command needs what this imports.
     from gitops_rollout.router.conformance.setting import Ways  # noqa: PLC0415
     from gitops_rollout.router.conformance.suite import CHECKS, Result, conforms  # noqa: PLC0415
@@ -184,8 +184,8 @@ def _show(found: Sequence["Found"]) -> None:
         why = f"\n{escape(one.why)}" if one.why else ""
         table.add_row(f"[{_COLOURS[result]}]{result}[/]", one.check.name, f"{one.check.clause}{why}")
     screen.out.print(table)
-    counted = {result: sum(one.result.value == result for one in found) for result in _COLOURS}
-    screen.out.print(", ".join(f"{many} {result}" for result, many in counted.items() if many) + ".")
+    totals = {result: sum(one.result.value == result for one in found) for result in _COLOURS}
+    screen.out.print(", ".join(f"{many} {result}" for result, many in totals.items() if many) + ".")
 
 
 def _found_json(one: "Found") -> Object:

@@ -46,8 +46,8 @@ def history(
         return
     rows = as_json.history_json(head)
     if form is Form.JSON:
-        told = [one.to_json() for one in happened]
-        screen.show_json({**as_json.key_json(aim.key), "revisions": [*rows], "events": [*told]})
+        entries = [one.to_json() for one in happened]
+        screen.show_json({**as_json.key_json(aim.key), "revisions": [*rows], "events": [*entries]})
         return
     for row in rows:
         role = f"  [green]{row['role']}[/]" if row["role"] else ""

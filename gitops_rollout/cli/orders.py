@@ -18,7 +18,7 @@ from gitops_rollout.reconcile.approve import Approver, OpenGate
 from gitops_rollout.reconcile.approve import approve as merge
 from gitops_rollout.reconcile.status import Tense
 from gitops_rollout.reconcile.voice import Voice
-from gitops_rollout.rollout.state.draft import Order, Word
+from gitops_rollout.rollout.state.draft import Order, OrderKind
 from gitops_rollout.wiring import opened
 
 gate = typer.Typer(help="List, approve, decline or retry gates.", no_args_is_help=True)
@@ -32,7 +32,7 @@ def listed(where: Where, form: Output = Form.TEXT) -> None:
         report = pipeline.status(datetime.now(UTC))
         groups = pipeline.grouping.mergeable() if where.pipeline.gate_group else ()
     asked = [one for one in report.workloads if one.gate is not None and one.branch]
-    speak = Voice(Tense.STANDS, where.options)
+    speak = Voice(Tense.IS, where.options)
     if form is Form.JSON:
         screen.show_json([as_json.workload_json(one, speak) for one in asked])
         return
@@ -64,7 +64,7 @@ def approved(
         found = find(pipeline.status(datetime.now(UTC)), aim)
         name, gate = typed(found.key), found.gate
         if gate is None or found.gate_from is not None or found.closed:
-            waits = Voice(Tense.STANDS, where.options)(found).waiting
+            waits = Voice(Tense.IS, where.options)(found).waiting
             raise Refused(f"{name} has no open gate" + (f": it {waits}" if waits else ""))
         if not found.branch:
             changes = "the next pass replaces its gate"
@@ -82,17 +82,17 @@ def approved(
 @aimed
 def declined(aim: Aim, reason: Reason = "", together: Together = False, form: Output = Form.TEXT) -> None:
     """Decline the open step: stay here. The revision gets no new gate until `retry`."""
-    ordered(aim, Order(Word.DECLINE, reason=reason), form, together=together)
+    ordered(aim, Order(OrderKind.DECLINE, reason=reason), form, together=together)
 
 
 @gate.command("retry")
 @aimed
 def retried(aim: Aim, reason: Reason = "", form: Output = Form.TEXT) -> None:
     """Offer a declined or aborted revision again."""
-    ordered(aim, Order(Word.RETRY, reason=reason), form)
+    ordered(aim, Order(OrderKind.RETRY, reason=reason), form)
 
 
 @aimed
 def aborted(aim: Aim, reason: Reason = "", form: Output = Form.TEXT) -> None:
     """Roll back to stable. The revision stays rejected until the source changes or you run `gate retry`."""
-    ordered(aim, Order(Word.ABORT, reason=reason), form)
+    ordered(aim, Order(OrderKind.ABORT, reason=reason), form)

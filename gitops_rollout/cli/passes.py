@@ -49,8 +49,10 @@ def plan(
         origins = pipeline.explained() if explain_policy else {}
     speak = Voice(Tense.WOULD, where.options)
     if form is Form.JSON:
-        told = as_json.report_json(report, speak)
-        screen.show_json({**told, "policies": as_json.policies_json(origins)} if explain_policy else told)
+        document = as_json.report_json(report, speak)
+        screen.show_json(
+            {**document, "policies": as_json.policies_json(origins)} if explain_policy else document
+        )
     else:
         rollouts.show_pass(report, speak)
         rollouts.show_policies(origins)

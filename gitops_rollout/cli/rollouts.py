@@ -47,16 +47,16 @@ def show_pass(report: Report, voice: Voice) -> None:
             err.print(f"[red]refused[/] some input is still refused; to see it: {escape(again)}")
         _show_applied(report.application)
         return
-    told = [one for one in report.workloads if _tells(one, voice(one))]
-    most = _MOST if out.is_terminal else len(told)
-    for one in told[:most]:
+    notable = [one for one in report.workloads if _is_notable(one, voice(one))]
+    most = _MOST if out.is_terminal else len(notable)
+    for one in notable[:most]:
         show_workload(one, voice, long=voice.tense is Tense.WOULD or bool(one.words))
-    if told[most:]:
+    if notable[most:]:
         more = f"gitops-rollout status{voice.options}"
-        out.print(f"… and {len(told) - most} more workloads; all of them: {escape(more)}")
-    _show_rest(len(report.workloads) - len(told))
-    show_notes(told)
-    show_problems(report.problems, report.warnings, shown=_problems(told[:most]), fold=True)
+        out.print(f"… and {len(notable) - most} more workloads; all of them: {escape(more)}")
+    _show_rest(len(report.workloads) - len(notable))
+    show_notes(notable)
+    show_problems(report.problems, report.warnings, shown=_problems(notable[:most]), fold=True)
     _show_written(report, voice)
     _show_applied(report.application)
 
@@ -67,16 +67,16 @@ def _show_applied(application: Application | None) -> None:
         return
     for done, names in (("Applied", application.written), ("Removed", application.removed)):
         if names:
-            told = [str(one) for one in names[:_FEW]]
+            first = [str(one) for one in names[:_FEW]]
             more = f" and {len(names) - _FEW} more" if len(names) > _FEW else ""
-            out.print(escape(f"{done} {', '.join(told)}{more}."))
+            out.print(escape(f"{done} {', '.join(first)}{more}."))
     for problem in application.problems:
         err.print(f"[red]refused[/] {escape(str(problem))}")
     if application.unreached:
         err.print(f"[red]not applied[/] {escape(application.unreached)}: the next pass tries again")
 
 
-def _tells(report: WorkloadReport, status: WorkloadStatus) -> bool:
+def _is_notable(report: WorkloadReport, status: WorkloadStatus) -> bool:
     """Say whether there is anything to tell about a workload but that nothing happens to it."""
     return bool(report.words or report.notes or report.problems or status.reason not in {"Stable", "Kept"})
 
@@ -94,8 +94,8 @@ def _show_written(report: Report, voice: Voice) -> None:
             f"Committed {commits}." if commits else "Gates brought up to date." if report.asked else _IDLE
         )
         return
-    counted = [(len(report.commits), "commit"), (report.asked, "gate")]
-    many = " and ".join(f"{count} {word}{'s' * (count > 1)}" for count, word in counted if count)
+    totals = [(len(report.commits), "commit"), (report.asked, "gate")]
+    many = " and ".join(f"{count} {word}{'s' * (count > 1)}" for count, word in totals if count)
     if many:
         out.print(f"The next pass writes {many}: {escape(f'gitops-rollout once{voice.options}')}")
     else:
@@ -119,9 +119,9 @@ def show_workload(report: WorkloadReport, voice: Voice, *, long: bool = False) -
         out.print(f"  requests: {escape(answered)}")
     if report.applied is not None:
         out.print(f"  cluster: {escape(report.applied.message)}")
-    for name, told in report.checks.items():
-        found = f"[{_ANSWERS[told.answer]}]{FOUND[told.answer]}[/]"
-        out.print(f"  check {name}: {found}, {escape(str(told))}")
+    for name, finding in report.checks.items():
+        found = f"[{_ANSWERS[finding.answer]}]{FOUND[finding.answer]}[/]"
+        out.print(f"  check {name}: {found}, {escape(str(finding))}")
     for problem in report.problems:
         err.print(f"  [red]refused[/] {escape(str(problem))}")
     for problem in report.blocked:

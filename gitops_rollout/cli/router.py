@@ -80,13 +80,13 @@ class RouterOptions:
     ] = Form.TEXT
 
 
-def serve(**told: object) -> None:
+def serve(**options: object) -> None:
     """Run the reference router: a proxy whose requests stay with workers of one revision.
 
     It serves no request until it gets a router policy that names its revision. It answers /livez, /readyz
     and /metrics itself, and sends everything else to workers. After SIGTERM it drains, then exits.
     """
-    asked = RouterOptions(**told)  # type: ignore[arg-type]
+    asked = RouterOptions(**options)  # type: ignore[arg-type]
     handler = logging.StreamHandler(sys.stderr)
     handler.setFormatter(JsonLines() if asked.log_format is Form.JSON else Lines())
     logging.basicConfig(handlers=[handler], level=logging.INFO)
@@ -98,7 +98,7 @@ def serve(**told: object) -> None:
         _listening("--requests", asked.requests) as requests,
         _listening("--control", asked.control) as control,
     ):
-        asyncio.run(_until_told(terms, Ports(requests, control, asked.linger)))
+        asyncio.run(_serve_until_signal(terms, Ports(requests, control, asked.linger)))
 
 
 # Typer reads what a command takes from its signature.
@@ -153,7 +153,7 @@ def _listening(option: str, address: str) -> socket:
         raise BadSettings(f"{option} {address}: {error.strerror or error}") from None
 
 
-async def _until_told(terms: "Terms", ports: "Ports") -> None:
+async def _serve_until_signal(terms: "Terms", ports: "Ports") -> None:
     """Serve until a signal comes; a second one ends it at once."""
     from gitops_rollout.router.serve import serve as served  # noqa: PLC0415
 

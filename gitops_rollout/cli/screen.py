@@ -87,16 +87,16 @@ def show_problems(
 
     `fold`: what files say that rest, at every command, is said of one of them.
     """
-    told, more = _folded(warnings) if fold else (list(dict.fromkeys(warnings)), {})
-    for warning in told:
+    listed, more = _folded(warnings) if fold else (list(dict.fromkeys(warnings)), {})
+    for warning in listed:
         count = more.get(warning.code, 0)
         again = f" (and {count} more; all of them: gitops-rollout validate)" if count else ""
         err.print(f"[yellow]warning[/] {escape(str(warning))}{again}")
     refused = [problem for problem in dict.fromkeys(problems) if problem not in shown]
     for problem in refused:
         err.print(f"[red]refused[/] {escape(str(problem))}")
-    if err.is_terminal and (told or refused):
-        err.print(f"[dim]More about it: gitops-rollout explain {(refused or told)[0].code}[/]")
+    if err.is_terminal and (listed or refused):
+        err.print(f"[dim]More about it: gitops-rollout explain {(refused or listed)[0].code}[/]")
 
 
 _AT_REST = {"RUNTIME_VERSION"}
@@ -105,11 +105,11 @@ _AT_REST = {"RUNTIME_VERSION"}
 
 def _folded(warnings: Iterable[Problem]) -> tuple[list[Problem], dict[str, int]]:
     """Give what is told, and how many more there are of the codes that are told once."""
-    told, more = [], dict[str, int]()
+    listed, more = [], dict[str, int]()
     for one in dict.fromkeys(warnings):
         if one.code in _AT_REST and one.code in more:
             more[one.code] += 1
         else:
-            told.append(one)
+            listed.append(one)
             more.setdefault(one.code, 0)
-    return told, more
+    return listed, more

@@ -97,9 +97,9 @@ def somewhere(command: Callable[..., None]) -> Callable[..., None]:
         shared.pop(one.name, None)
 
     @functools.wraps(command)
-    def run(**told: object) -> None:
-        mine = {name: told.pop(name) for name in shared}
-        command(_meant(PipelineOptions(**mine)), **told)  # type: ignore[arg-type]
+    def run(**arguments: object) -> None:
+        mine = {name: arguments.pop(name) for name in shared}
+        command(_meant(PipelineOptions(**mine)), **arguments)  # type: ignore[arg-type]
 
     parameters = [one.replace(kind=inspect.Parameter.KEYWORD_ONLY) for one in (*own, *shared.values())]
     vars(run)["__signature__"] = inspect.Signature(parameters)
@@ -118,8 +118,8 @@ class Aim:
 def aimed(command: Callable[..., None]) -> Callable[..., None]:
     """Give a command a workload (`ms/chat -n serving`) and the options that name a pipeline: one `Aim`."""
 
-    def at(where: Where, workload: Workload, namespace: Namespace = None, **told: object) -> None:
-        command(Aim(where, workload_key(workload, namespace, where.pipeline)), **told)
+    def at(where: Where, workload: Workload, namespace: Namespace = None, **arguments: object) -> None:
+        command(Aim(where, workload_key(workload, namespace, where.pipeline)), **arguments)
 
     front = list(inspect.signature(at).parameters.values())[:3]
     own = list(inspect.signature(command).parameters.values())[1:]
@@ -135,8 +135,8 @@ def taking(options: type[_Options]) -> Callable[[Callable[[Aim, _Options], None]
 
     def given(command: Callable[[Aim, _Options], None]) -> Callable[..., None]:
         @functools.wraps(command)
-        def run(aim: Aim, **told: object) -> None:
-            command(aim, options(**told))
+        def run(aim: Aim, **arguments: object) -> None:
+            command(aim, options(**arguments))
 
         aim = inspect.Parameter("aim", inspect.Parameter.POSITIONAL_OR_KEYWORD, annotation=Aim)
         fields = inspect.signature(options).parameters.values()
@@ -146,16 +146,16 @@ def taking(options: type[_Options]) -> Callable[[Callable[[Aim, _Options], None]
     return given
 
 
-def _meant(told: PipelineOptions) -> Where:
-    settings = _from_urls(told) or load_settings(told.config)
-    if told.cache is not None:
-        settings = replace(settings, cache=str(told.cache))
-    pipeline = chosen(settings, told.pipeline)
-    if told.kthena is not None:
-        pipeline = replace(pipeline, kthena=kthena_named(told.kthena))
-    if told.dynamo is not None:
-        pipeline = replace(pipeline, dynamo=dynamo_named(told.dynamo))
-    return Where(settings, pipeline, _again(told))
+def _meant(options: PipelineOptions) -> Where:
+    settings = _from_urls(options) or load_settings(options.config)
+    if options.cache is not None:
+        settings = replace(settings, cache=str(options.cache))
+    pipeline = chosen(settings, options.pipeline)
+    if options.kthena is not None:
+        pipeline = replace(pipeline, kthena=kthena_named(options.kthena))
+    if options.dynamo is not None:
+        pipeline = replace(pipeline, dynamo=dynamo_named(options.dynamo))
+    return Where(settings, pipeline, _again(options))
 
 
 def chosen(settings: Settings, name: str | None) -> Pipeline:
@@ -193,35 +193,35 @@ def fields_named(words: Iterable[str] | None) -> tuple[str, ...]:
         raise BadSettings(f"--known-field: {error}") from None
 
 
-def _again(told: PipelineOptions) -> str:
+def _again(options: PipelineOptions) -> str:
     """Give the options with which the same pipeline is named again."""
-    branch, output_branch = told.source_branch, told.output_branch
+    branch, output_branch = options.source_branch, options.output_branch
     given = [
-        ("--config", str(told.config) if told.config else None),
-        ("--pipeline", told.pipeline),
-        ("--source", told.source),
+        ("--config", str(options.config) if options.config else None),
+        ("--pipeline", options.pipeline),
+        ("--source", options.source),
         ("--source-branch", branch if branch != "main" else None),
-        *(("--path", path) for path in told.path or ()),
-        ("--output", told.output),
+        *(("--path", path) for path in options.path or ()),
+        ("--output", options.output),
         ("--output-branch", output_branch if output_branch != "main" else None),
-        ("--kthena", told.kthena),
-        ("--dynamo", told.dynamo),
+        ("--kthena", options.kthena),
+        ("--dynamo", options.dynamo),
     ]
     return "".join(f" {name} {shlex.quote(value)}" for name, value in given if value is not None)
 
 
-def _from_urls(told: PipelineOptions) -> Settings | None:
+def _from_urls(options: PipelineOptions) -> Settings | None:
     """Give the settings that URLs on the command line mean, None when there are none."""
-    if told.source is None and told.output is None:
+    if options.source is None and options.output is None:
         return None
-    if told.source is None or told.output is None:
+    if options.source is None or options.output is None:
         raise BadSettings("--source and --output belong together: give both, or a settings file")
     pipeline: Object = {
         "name": "default",
-        "source": {"branch": told.source_branch, **({"paths": [*told.path]} if told.path else {})},
-        "output": {"branch": told.output_branch},
+        "source": {"branch": options.source_branch, **({"paths": [*options.path]} if options.path else {})},
+        "output": {"branch": options.output_branch},
     }
-    return settings_from_urls(absolute(told.source), absolute(told.output), pipeline)
+    return settings_from_urls(absolute(options.source), absolute(options.output), pipeline)
 
 
 def absolute(url: str) -> str:

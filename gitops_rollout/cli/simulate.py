@@ -20,7 +20,7 @@ from gitops_rollout.cli.settings import dynamo_named, fields_named, kthena_named
 from gitops_rollout.errors import BadSettings
 from gitops_rollout.picture.drawn import picture
 from gitops_rollout.picture.rows import Count, Row, percent, replicas_text, requests_text
-from gitops_rollout.simulate.faults import Faults, told
+from gitops_rollout.simulate.faults import Faults, descriptions
 from gitops_rollout.simulate.invariants import INVARIANTS, OTHERS
 from gitops_rollout.simulate.promises import Finding
 from gitops_rollout.simulate.run import Played, played
@@ -38,7 +38,7 @@ _PLAYS = (
     f"Controller to simulate. ModelServing: {', '.join(Kthena)}. Graph: {', '.join(Dynamo)} [default: "
     "follows --kthena and --dynamo]"
 )
-_FAULTS = "none, some (everyday ones), all, or a comma-separated list: " + ", ".join(told())
+_FAULTS = "none, some (everyday ones), all, or a comma-separated list: " + ", ".join(descriptions())
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -63,7 +63,7 @@ class SimulateOptions:
     controller: Annotated[str | None, typer.Option("--controller", metavar="VERSION", help=_PLAYS)] = None
 
 
-def simulate(**told: object) -> None:
+def simulate(**options: object) -> None:
     """Simulate a whole rollout, and check every safety invariant after each step.
 
     The plan, the commits and the gates are the real ones; the cluster, its controller, the gateway, Argo CD
@@ -74,7 +74,7 @@ def simulate(**told: object) -> None:
 
     Exit codes: 0 fine, 1 an invariant broke or the rollout does not end, 2 bad usage, 3 input was refused.
     """
-    asked = SimulateOptions(**told)  # type: ignore[arg-type]
+    asked = SimulateOptions(**options)  # type: ignore[arg-type]
     faults = _faults(asked.faults)
     try:
         with screen.working("Playing"):
@@ -106,13 +106,13 @@ def _faults(words: str) -> Faults:
 
 def _wishes(asked: SimulateOptions) -> Wishes:
     paths = (asked.before, asked.after, *(asked.policy or ()))
-    told = dict(zip(paths, _relative_names(paths), strict=True))
-    names = {BEFORE: told[asked.before], AFTER: told[asked.after]}
+    short_names = dict(zip(paths, _relative_names(paths), strict=True))
+    names = {BEFORE: short_names[asked.before], AFTER: short_names[asked.after]}
     manifests = {BEFORE: _read(asked.before), AFTER: _read(asked.after)}
-    beside = {told[path]: _read(path) for path in asked.policy or ()}
+    attachments = {short_names[path]: _read(path) for path in asked.policy or ()}
     kthena, dynamo = kthena_named(asked.kthena), dynamo_named(asked.dynamo)
     fields = fields_named(asked.known_field)
-    return Wishes(manifests, names, beside, kthena, asked.controller, dynamo=dynamo, fields=fields)
+    return Wishes(manifests, names, attachments, kthena, asked.controller, dynamo=dynamo, fields=fields)
 
 
 def _relative_names(paths: Sequence[Path]) -> list[str]:

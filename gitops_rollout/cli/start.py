@@ -17,8 +17,8 @@ from gitops_rollout.cli.settings import DEFAULT, absolute, kthena_named, load_se
 from gitops_rollout.documents.emit import emit
 from gitops_rollout.errors import BadSettings
 from gitops_rollout.reconcile.journal import JsonLines, Lines
-from gitops_rollout.service.force import SettingsFile
 from gitops_rollout.service.loop import Service
+from gitops_rollout.service.reload import SettingsFile
 
 LogFormat = Annotated[
     Form, typer.Option("--log-format", metavar="text|json", parser=one_of(Form), help="Log format")

@@ -67,7 +67,7 @@ def _order(report: WorkloadReport, voice: Voice) -> tuple[bool, str, str]:
 def _row(report: WorkloadReport, voice: Voice) -> dict[str, str]:
     status = voice(report)
     colour = COLOURS.get(status.reason, "cyan")
-    state = report.stands if status.reason == "PassDue" else report.state
+    state = report.previous if status.reason == "PassDue" else report.state
     codes = sorted({one.code for one in (*report.problems, *report.blocked)})
     what = [escape(status.waiting.what)] if status.waiting else []
     return {

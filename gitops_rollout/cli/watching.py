@@ -61,7 +61,7 @@ def _only(report: Report, aim: Aim | None) -> Report:
 
 
 def _show(report: Report, where: Where, aim: Aim | None, form: Form) -> None:
-    speak = Voice(Tense.STANDS, where.options)
+    speak = Voice(Tense.IS, where.options)
     if form is Form.JSON:
         screen.show_json(as_json.report_json(report, speak))
     elif aim is None:
@@ -137,7 +137,7 @@ def wait(aim: Aim, goal: Goal = Awaited.STABLE, timeout: Timeout = "1h") -> None
     It ends early if a person must act: a declined, aborted or refused revision never becomes stable.
     Exit codes: 0 reached, 1 not reached, 2 bad settings.
     """
-    speak, waits, said = Voice(Tense.STANDS, aim.where.options), "", ""
+    speak, waits, said = Voice(Tense.IS, aim.where.options), "", ""
     for report in reports(aim.where, time.monotonic() + _seconds(timeout)):
         found = find(report, aim)
         status = speak(found)

@@ -17,7 +17,7 @@ from gitops_rollout.documents.load import Limits, load
 from gitops_rollout.documents.unreadable import Unreadable
 from gitops_rollout.errors import BadSettings
 from gitops_rollout.kinds.registry import kind_named
-from gitops_rollout.rollout.state.draft import Order, Word
+from gitops_rollout.rollout.state.draft import Order, OrderKind
 from gitops_rollout.wiring import opened
 
 
@@ -33,13 +33,13 @@ def rollback(
     A former stable revision waits for no freeze, window, soak or step. It takes one gate within the
     policy's rollbackWindow, and two beyond it.
     """
-    ordered(aim, Order(Word.ROLLBACK, revision=to, reason=reason), form)
+    ordered(aim, Order(OrderKind.ROLLBACK, revision=to, reason=reason), form)
 
 
 @aimed
 def resume(aim: Aim, reason: Reason = "", form: Output = Form.TEXT) -> None:
     """End a held rollback and follow the source again."""
-    ordered(aim, Order(Word.RESUME, reason=reason), form)
+    ordered(aim, Order(OrderKind.RESUME, reason=reason), form)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -63,7 +63,7 @@ def promote(aim: Aim, asked: Promotion) -> None:
     Freezes and closed windows block it, unless it brings back a former stable revision.
     """
     order = Order(
-        Word.PROMOTE,
+        OrderKind.PROMOTE,
         step=asked.to,
         reason=asked.reason,
         skip_soak=asked.skip_soak,
@@ -95,7 +95,7 @@ def import_history(
         raise BadSettings("name files to import, or use --undo to unpin the imported baselines")
     values = tuple(value for file in files or () for value in _objects(file))
     values = tuple(_in_cluster(aim)) if asks else values
-    ordered(aim, Order(Word.IMPORT, legacy=values, undo=undo), form)
+    ordered(aim, Order(OrderKind.IMPORT, legacy=values, undo=undo), form)
 
 
 def _in_cluster(aim: Aim) -> Iterator[Json]:

@@ -18,7 +18,7 @@ from gitops_rollout.kinds.registry import typed
 from gitops_rollout.kinds.written import without
 from gitops_rollout.observe.accepted import Parent, Place
 from gitops_rollout.observe.unseen import Unseen
-from gitops_rollout.reconcile.observed import Look
+from gitops_rollout.reconcile.observed import ClusterObserver
 from gitops_rollout.rollout.state.facts import Answer, Finding
 from gitops_rollout.rollout.state.file import API_VERSION
 from gitops_rollout.traffic.refusals import backend_faults
@@ -41,7 +41,7 @@ def clock(ours: datetime, theirs: datetime) -> Finding:
     )
 
 
-def definitions(look: Look, pipeline: Pipeline, fleet: Fleet, plural: Plural) -> Checks:
+def definitions(look: ClusterObserver, pipeline: Pipeline, fleet: Fleet, plural: Plural) -> Checks:
     """Check that each custom kind is served in the version that is published, with all its fields."""
     written: dict[tuple[str, str], list[Object]] = {(version, kind): [] for version, kind, _ in fleet.kinds()}
     for one in fleet.objects:
@@ -85,7 +85,7 @@ def _unknown(value: Json, schema: Object, path: str) -> Iterator[str]:
             yield f"{path}.{name}"
 
 
-def controllers(look: Look, kinds: Iterable[Kind], pipeline: Pipeline, fleet: Fleet) -> Checks:
+def controllers(look: ClusterObserver, kinds: Iterable[Kind], pipeline: Pipeline, fleet: Fleet) -> Checks:
     """Say which controller runs, where its CRD tells; of the others, whether one works at all."""
     for kind in kinds:
         published = [one for one in fleet.objects if one["kind"] == kind.kind]
@@ -104,13 +104,13 @@ def _version(possible: Sequence[str], planned: str) -> Finding:
     return Finding(Answer.NO, said)
 
 
-def _works(look: Look, published: Sequence[Object]) -> Finding:
+def _works(look: ClusterObserver, published: Sequence[Object]) -> Finding:
     if any(isinstance(one, dict) and one.get("status") for one in map(look.live, published)):
         return Finding(Answer.YES, "it has written a status; its CRD shows no version")
     return Finding(Answer.UNKNOWN, "no workload has a status yet, and its CRD shows no version")
 
 
-def gateways(look: Look, fleet: Fleet) -> Checks:
+def gateways(look: ClusterObserver, fleet: Fleet) -> Checks:
     """Check each policy against the gateway that really runs, whichever one it names."""
     users: dict[Place, list[tuple[WorkloadKey, Policy, Gateway]]] = {}
     for key, policy, gateway in fleet.routed():

@@ -55,9 +55,9 @@ def granted(rights: Iterable[Right], may: Callable[[Right], bool]) -> Finding:
 
 def _observing(fleet: Fleet, plural: Plural) -> Iterator[Right]:
     yield from _each("get", "apiextensions.k8s.io", "customresourcedefinitions", "")
-    beside = (("v1", "Pod"), ("apps/v1", "ControllerRevision"), *FOR_REQUESTS)
+    related = (("v1", "Pod"), ("apps/v1", "ControllerRevision"), *FOR_REQUESTS)
     for version, kind, namespace in (one for one in fleet.kinds() if kind_named(one[1])):
-        for one in ((version, kind), *beside):
+        for one in ((version, kind), *related):
             yield from _each("get list", one[0].rpartition("/")[0], plural(*one), namespace)
     for value in fleet.objects:
         if (known := kind_of(value)) is not None and ROUTER in known.roles(value).values():

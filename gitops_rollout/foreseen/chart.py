@@ -12,8 +12,8 @@ _MOST = 40
 
 def chart(timeline: Timeline, since: int) -> str:
     """Draw how many replicas answer from a tick on: one line for what ran then, one for what comes."""
-    stood = [row for row in timeline.samples if row.tick < since][-1:]
-    samples = [*stood, *(row for row in timeline.samples if row.tick >= since)]
+    baseline = [row for row in timeline.samples if row.tick < since][-1:]
+    samples = [*baseline, *(row for row in timeline.samples if row.tick >= since)]
     before = set(samples[0].replicas) if samples else set()
     points = _thinned(
         [(_ready(row, before, inside=True), _ready(row, before, inside=False)) for row in samples]

@@ -95,24 +95,24 @@ def comment(foreseen: Foreseen) -> str:
     """Give the comment: what is lost first, then what restarts, what is refused and how it would go."""
     if foreseen.conflicts:
         return f"{marker(foreseen.pipeline)}\nThis {foreseen.headline}."
-    told = [one for one in foreseen.compared if not one.silent]
+    notable = [one for one in foreseen.compared if not one.silent]
     parts = [
         *(_abandons(one) for one in foreseen.left),
         f"\n**Merging this {foreseen.headline}.**",
-        *_table(told),
+        *_table(notable),
         *_refused(foreseen.refused),
         *_outcomes(foreseen.outcomes),
-        *_details(told),
+        *_details(notable),
     ]
     return _short("\n".join([marker(foreseen.pipeline), *parts]))
 
 
-def _table(told: Sequence[Compared]) -> Iterator[str]:
-    if told:
+def _table(notable: Sequence[Compared]) -> Iterator[str]:
+    if notable:
         yield from ("", "| workload | what happens | pods |", "|---|---|---|")
-        yield from map(_row, told[:_MANY])
-    if len(told) > _MANY:
-        yield f"\n… and {len(told) - _MANY} more."
+        yield from map(_row, notable[:_MANY])
+    if len(notable) > _MANY:
+        yield f"\n… and {len(notable) - _MANY} more."
 
 
 def _refused(problems: Sequence[Refused]) -> Iterator[str]:
@@ -158,8 +158,8 @@ def _problem(one: Refused) -> str:
     return f"- {where}: {harmless(found.message)} ({found.code})" if where else f"- {harmless(found.message)}"
 
 
-def _details(told: Sequence[Compared]) -> Iterator[str]:
-    changes = [(one, impact_lines(one.impact)) for one in told[:_MANY]]
+def _details(notable: Sequence[Compared]) -> Iterator[str]:
+    changes = [(one, impact_lines(one.impact)) for one in notable[:_MANY]]
     if not any(lines for _, lines in changes):
         return
     yield from ("", "<details><summary>What changes</summary>", "")

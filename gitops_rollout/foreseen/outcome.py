@@ -21,9 +21,9 @@ def outcome(one: Compared, before: Side, after: Side, pipeline: Pipeline) -> Goi
         (name, None): Wish(name, name, Desired(Presence.PRESENT, spec, side.policy(one.key).policy))
         for name, spec, side in ((BEFORE, one.old, before), (AFTER, one.new, after))
     }
-    told = {"kthena": pipeline.kthena, "dynamo": pipeline.dynamo, "fields": pipeline.known_fields}
+    controllers = {"kthena": pipeline.kthena, "dynamo": pipeline.dynamo, "fields": pipeline.known_fields}
     try:
-        run = played(Wishes({}, {BEFORE: BEFORE, AFTER: AFTER}, known=states, **told), CALM)  # type: ignore[arg-type]
+        run = played(Wishes({}, {BEFORE: BEFORE, AFTER: AFTER}, known=states, **controllers), CALM)  # type: ignore[arg-type]
     except (NotPlayable, BadSettings):
         return None
     kthena = f"Kthena {pipeline.kthena or RELEASED}" if one.key.kind == MODEL_SERVING.kind else ""

@@ -80,7 +80,7 @@ class Previews:
         foreseen = Foreseen(self.pipeline.name, conflicts=merged is None)
         if merged is not None and self._touches(merged, report.source):
             foreseen = self._foreseen(merged, report)
-        self._tell(request, foreseen)
+        self._post(request, foreseen)
         root = self.pipeline.output.root
         folders = [f"{root}/{one.key.namespace}/{one.key.name}" for one in foreseen.compared]
         self.seen[str(request.number)] = [self._print(request, report, folders), *folders]
@@ -115,9 +115,9 @@ class Previews:
 
     def _left(self, planned: WorkloadReport | None) -> Left | None:
         """Give the rollout of a workload that the merge would leave; None: there is none, or it goes on."""
-        if planned is None or planned.stands is None or planned.state is None:
+        if planned is None or planned.previous is None or planned.state is None:
             return None
-        was, then = planned.stands, planned.state
+        was, then = planned.previous, planned.state
         if was.offered is None or was.offered == then.offered:
             return None
         names = [step.name for step in steps_of(self.kinds[planned.key.kind].under(was.strategy), was)]
@@ -126,7 +126,7 @@ class Previews:
         called = {one: planned.called.get(one, one) for one in (was.offered, then.offered) if one}
         return Left(planned.key, called[was.offered], place, called.get(then.offered or "", ""))
 
-    def _tell(self, request: PullRequest, foreseen: Foreseen) -> None:
+    def _post(self, request: PullRequest, foreseen: Foreseen) -> None:
         """Write the one comment anew where it says something else, and set the status. Where there is nothing
         to say, nothing is but what takes the place of what was said before.
         """
@@ -152,8 +152,8 @@ class Previews:
     def _print(self, request: PullRequest, report: Report, folders: Sequence[str]) -> str:
         """Give one short text for all that is said of a pull request."""
         specs = [self.source.tree(report.source, path) for path in self.pipeline.source.paths]
-        stands = [self.output.tree(report.output, path) for path in folders] if report.output else []
-        return fingerprint(request.commit, specs, stands)
+        trees = [self.output.tree(report.output, path) for path in folders] if report.output else []
+        return fingerprint(request.commit, specs, trees)
 
     def _kept(self) -> dict[str, list[str]]:
         """Read what was said; what is damaged is nothing, and all is looked at again."""

@@ -20,7 +20,7 @@ from gitops_rollout.kinds.registry import typed
 from gitops_rollout.reconcile.desired import MOVED_FROM
 from gitops_rollout.reconcile.ungated import changed_under
 from gitops_rollout.rollout.phases import owners
-from gitops_rollout.rollout.strategies.parallel_birth import made_anew, note_routers_only
+from gitops_rollout.rollout.strategies.parallel_birth import note_routers_only, parallel_impact
 from gitops_rollout.source.source import Source
 
 
@@ -50,14 +50,14 @@ class Side:
     def policies(self) -> tuple[Problem, ...]:
         """Give what is wrong with the policies of the workloads here, once they are put together."""
         found = [problem for key in sorted(self.source.specs) for problem in self.policy(key).problems]
-        told = (one for one in found if self.whole or one.code != "POLICY_UNKNOWN")
-        return self._placed(_elsewhere(one) if one.code == "POLICY_UNKNOWN" else one for one in told)
+        relevant = (one for one in found if self.whole or one.code != "POLICY_UNKNOWN")
+        return self._placed(_elsewhere(one) if one.code == "POLICY_UNKNOWN" else one for one in relevant)
 
     @property
     def warnings(self) -> tuple[Problem, ...]:
         """Give what is accepted with a word."""
-        told = [warning for key in sorted(self.source.specs) for warning in self.policy(key).warnings]
-        return self._placed((*self.source.warnings, *told))
+        of_policies = [warning for key in sorted(self.source.specs) for warning in self.policy(key).warnings]
+        return self._placed((*self.source.warnings, *of_policies))
 
     def policy(self, key: WorkloadKey) -> Explained:
         """Give the policy of a workload, with the policies that stand elsewhere, and where it comes from."""
@@ -141,14 +141,14 @@ def _updated(kind: Kind, key: WorkloadKey, before: Side, after: Side) -> Impact:
     old, new = _as_left(kind, key, before, after)
     routers = _routers(kind, key, before, after)
     found = owners.warn_of_unknown_count(kind, after.policy(key).policy, new.controls, kind.impact(old, new))
-    impact = made_anew(kind, old, new, found, routers.components)
-    told = (
+    impact = parallel_impact(kind, old, new, found, routers.components)
+    warnings = (
         *impact.warnings,
         *note_routers_only(routers, "a rollout of it", "stable"),
         *_configured(key, before, after),
     )
-    told = (*told, *_unseen(kind, key, before, after))
-    return replace(impact, warnings=told, changes=(*impact.changes, *_terms(key, before, after)))
+    warnings = (*warnings, *_unseen(kind, key, before, after))
+    return replace(impact, warnings=warnings, changes=(*impact.changes, *_terms(key, before, after)))
 
 
 def _as_left(kind: Kind, key: WorkloadKey, before: Side, after: Side) -> tuple[Spec, Spec]:
@@ -229,10 +229,10 @@ def _looks_moved(kind: Kind, new: Spec, before: Side, after: Side) -> Iterator[P
 def _routers(kind: Kind, key: WorkloadKey, before: Side, after: Side) -> RoutersAlone:
     """Say whether a rollout from one side to the other would be of routers alone."""
     declared, policy = before.policy(key).policy.contracts, after.policy(key).policy
-    beside = kind.under(policy.strategy).parallel
-    if beside is None or policy.gateway is None:
+    parallel = kind.under(policy.strategy).parallel
+    if parallel is None or policy.gateway is None:
         return RoutersAlone()
     was, spec = before.source.specs[key].text, after.source.specs[key]
-    old = Kept(was, beside.router_contracts(was, declared))
-    new = Kept(spec.text, beside.router_contracts(spec.text, policy.contracts))
-    return beside.routers_alone(old, new, spec.controls, policy.gateway.component)
+    old = Kept(was, parallel.router_contracts(was, declared))
+    new = Kept(spec.text, parallel.router_contracts(spec.text, policy.contracts))
+    return parallel.routers_alone(old, new, spec.controls, policy.gateway.component)

@@ -19,15 +19,15 @@ class Endpoint:
     written: Mapping[str, str]
     ports: Mapping[int, bool]
     prefix: str
-    telling: frozenset[str]
+    revision_labels: frozenset[str]
     apart: bool = False
     pool: str = ""
 
     def unfit(self, label: str) -> str:
         """Say why a label tells no revision from another, whatever its value; empty when it may."""
-        if label in self.telling or not label.startswith(self.prefix):
+        if label in self.revision_labels or not label.startswith(self.prefix):
             return ""
-        known = " and ".join(sorted(self.telling))
+        known = " and ".join(sorted(self.revision_labels))
         return (
             f"the controller sets {label} to the same value in every revision; only its labels {known} differ"
         )

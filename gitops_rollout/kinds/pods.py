@@ -112,9 +112,9 @@ def _targets(path: str, container: Object) -> Iterator[tuple[str, Json]]:
     """Give path and value of every port that a probe or a hook of the container asks."""
     asked = [(field, container.get(field)) for field in _PROBES]
     asked += [(f"lifecycle.{hook}", at(container, "lifecycle", hook)) for hook in _HOOKS]
-    for field, asking in asked:
+    for field, probe in asked:
         for action in ("httpGet", "tcpSocket", "grpc"):
-            if (port := at(asking, action, "port")) is not None:
+            if (port := at(probe, action, "port")) is not None:
                 yield f"{path}.{field}.{action}.port", port
 
 

@@ -17,7 +17,7 @@ class Promises:
     """A way back takes the candidate's pods back only if stable's components stand in another order."""
     bare: bool = False
     """What is lost below a partition on the way back returns on the candidate: none is written there."""
-    counted: tuple[str, str] | None = None
+    count_labels: tuple[str, str] | None = None
     """Its status may tell a revision that does not run, so that pods are counted: by these labels, of the
     object and of the component. None: its status tells."""
     lost: str = "until it is re-created"

@@ -33,8 +33,11 @@ def known_kinds(
     """
     known = tuple(sorted({without_places(one) for one in fields}))
     serving = ModelServingKind(CONTROLLERS[kthena or RELEASED], kthena is None, known)
-    told: Mapping[str, Kind] = {serving.kind: serving, DYNAMO_GRAPH.kind: DynamoGraphKind(dynamo, known)}
-    return {name: told.get(kind.kind, kind) for name, kind in KINDS.items()}
+    configured: Mapping[str, Kind] = {
+        serving.kind: serving,
+        DYNAMO_GRAPH.kind: DynamoGraphKind(dynamo, known),
+    }
+    return {name: configured.get(kind.kind, kind) for name, kind in KINDS.items()}
 
 
 def kinds_of(pipeline: Pipeline) -> Mapping[tuple[str, str], Kind]:

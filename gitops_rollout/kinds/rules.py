@@ -51,12 +51,12 @@ class Rules(Generic[_Document]):
         problems = [*self._kind(value), *typed.problems]
         problems += sizes(value)
         problems += [found for rule in self.refusals for found in rule(document)]
-        problems += untold(filter(self._unsaid, self.structure(document)), problems)
+        problems += unreported(filter(self._unsaid, self.structure(document)), problems)
         excusable = [found for rule in self.excusable for found in rule(document)]
         unknown = (problem(path, "UNKNOWN_FIELD", _unknown(path)) for path in typed.unknown)
         warnings = [*filter(self._unsaid, unknown)]
         warnings += [found for rule in self.warnings for found in rule(document)]
-        warnings = [*untold(warnings, problems), *dropped(value)]
+        warnings = [*unreported(warnings, problems), *dropped(value)]
         if problems:
             return Checked(None, tuple(dict.fromkeys([*problems, *excusable])), tuple(warnings))
         namespace = text(at(value, "metadata", "namespace")) or default_namespace
@@ -85,7 +85,7 @@ def _unknown(path: str) -> str:
     return "unknown field: it is not published and makes no revision; remove it, or fix its name"
 
 
-def untold(found: Iterable[Problem], told: Iterable[Problem]) -> list[Problem]:
+def unreported(found: Iterable[Problem], reported: Iterable[Problem]) -> list[Problem]:
     """Leave out what is told already, of the same value or of the name that it goes by."""
-    places = {one.path.removesuffix(".name") for one in told}
+    places = {one.path.removesuffix(".name") for one in reported}
     return [one for one in found if one.path.removesuffix(".name") not in places]

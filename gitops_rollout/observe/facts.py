@@ -17,11 +17,11 @@ from gitops_rollout.observe.accepted import Place, accepted
 from gitops_rollout.observe.applied import judged, not_removed, worst
 from gitops_rollout.observe.contested import uncontested
 from gitops_rollout.observe.drained import drained
-from gitops_rollout.observe.given import given
 from gitops_rollout.observe.live_replicas import LiveReplicas, Replica
 from gitops_rollout.observe.owned import owned
-from gitops_rollout.observe.remade import remade
+from gitops_rollout.observe.published_replicas import given
 from gitops_rollout.observe.replicas import Counting
+from gitops_rollout.observe.stable_revision import remade
 from gitops_rollout.observe.unseen import Listed, Live, Unseen
 from gitops_rollout.observe.words import Words
 from gitops_rollout.revision.history import History
@@ -83,27 +83,27 @@ class Facts:
 
     def observation(self) -> Observation:
         """Give everything that is known."""
-        told = {LIVE: self._live(), ACCEPTED: self._accepted()}
+        findings = {LIVE: self._live(), ACCEPTED: self._accepted()}
         wanted = routing.wanted(self.state)
         if wanted is not None and routing.terms(self.state) is None:
-            told[UNCONTESTED] = uncontested(wanted, self.namespace, self.seen.routes)
+            findings[UNCONTESTED] = uncontested(wanted, self.namespace, self.seen.routes)
         if counts := owners.pending(self.kind, self.state):
-            told[OWNED] = owned(self._object, counts)
+            findings[OWNED] = owned(self._object, counts)
         if self.state.strategy is Strategy.IN_PLACE:
-            told[KEPT] = self._kept()
+            findings[KEPT] = self._kept()
         named = {self.state.stable, self.state.candidate, self.state.offered}
         for revision in sorted(one for one in named if one is not None):
             abouts = (one for one in _OF_REPLICAS if one is not About.REGISTERED or managed(self.state))
-            told |= {Fact(about, revision): self._replica_fact(revision, about) for about in abouts}
-            told[Fact(About.DRAINED, revision)] = self._drained()
+            findings |= {Fact(about, revision): self._replica_fact(revision, about) for about in abouts}
+            findings[Fact(About.DRAINED, revision)] = self._drained()
         replicas = self._replicas
         answering = {} if isinstance(replicas, Unseen) else replicas.answering()
         # Of what may answer, and does not tell, nobody says that it is too few.
-        silent = {fact.of for fact, one in told.items() if _is_unknown(fact, one)}
-        counted = {one: parts for one, parts in answering.items() if one not in silent}
-        said = {fact: one for fact, one in told.items() if one.what}
-        answers = {fact: one.answer for fact, one in told.items()}
-        return Observation(answers, counted, told=said, uid=self._uid)
+        silent = {fact.of for fact, one in findings.items() if _is_unknown(fact, one)}
+        known_counts = {one: parts for one, parts in answering.items() if one not in silent}
+        said = {fact: one for fact, one in findings.items() if one.what}
+        answers = {fact: one.answer for fact, one in findings.items()}
+        return Observation(answers, known_counts, findings=said, uid=self._uid)
 
     @property
     def _object(self) -> Live:

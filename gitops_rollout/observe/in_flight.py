@@ -33,17 +33,17 @@ def selector(subject: Subject, since: datetime, now: datetime) -> str:
 
 def ended(answer: Sequence[Series], replicas: int, since: datetime) -> Finding:
     """Say whether nothing is in flight in any of so many replicas, in two scrapes after `since`."""
-    told = [[one for one in series.samples if one[0] > since.timestamp()][-_SCRAPES:] for series in answer]
+    recent = [[one for one in series.samples if one[0] > since.timestamp()][-_SCRAPES:] for series in answer]
     pods = {series.labels.get("pod") or series.labels.get("instance") for series in answer}
     many = f"{len(pods)} replica{'s' * (len(pods) != 1)}"
-    if len(pods) < replicas or any(len(samples) < _SCRAPES for samples in told) or not replicas:
+    if len(pods) < replicas or any(len(samples) < _SCRAPES for samples in recent) or not replicas:
         return Finding(Answer.UNKNOWN, f"{many} of {replicas} report their in-flight requests")
-    flying = sum(samples[-1][1] for samples in told)
+    flying = sum(samples[-1][1] for samples in recent)
     if flying:
         return Finding(Answer.NO, f"{flying:g} requests are in flight in {many}")
-    if any(value for samples in told for _, value in samples):
+    if any(value for samples in recent for _, value in samples):
         return Finding(Answer.UNKNOWN, f"no request is in flight in {many}, seen once")
-    first = instant(datetime.fromtimestamp(min(samples[0][0] for samples in told), UTC))
+    first = instant(datetime.fromtimestamp(min(samples[0][0] for samples in recent), UTC))
     return Finding(Answer.YES, f"no request is in flight in {many}", first)
 
 

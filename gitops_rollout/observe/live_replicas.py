@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from functools import cached_property
 from typing import Protocol
 
-from gitops_rollout.observe.given import Replicas
+from gitops_rollout.observe.published_replicas import Replicas
 from gitops_rollout.picture.rows import Count
 from gitops_rollout.rollout.state.record import State
 
@@ -24,7 +24,7 @@ class Replica:
     ready: bool
     stray: bool = False
     """It was made again of what nobody published for it, for nothing else was kept (R11)."""
-    told: bool = False
+    needs_policy: bool = False
     """It answers nobody before it is told whom to choose (R18)."""
 
 
@@ -52,7 +52,7 @@ class LiveReplicas:
     def registered(self, revision: str) -> bool:
         """Every worker that is published for it answers; its routers may wait for their policy (R18)."""
         runs, given = self.runs(revision), self.given.get(revision, {})
-        doors = {one.component for one in self.replicas if one.told}
+        doors = {one.component for one in self.replicas if one.needs_policy}
         workers = {name: count for name, count in given.items() if name not in doors}
         there = all(runs[name].existing >= count for name, count in given.items())
         return bool(workers) and there and all(runs[name].ready >= count for name, count in workers.items())
@@ -107,10 +107,10 @@ class LiveReplicas:
 
     @cached_property
     def _sides(self) -> Mapping[str, Mapping[str, Count]]:
-        return counted((revision, one) for one in self.replicas for revision in one.serves)
+        return count_replicas((revision, one) for one in self.replicas for revision in one.serves)
 
 
-class Counted(Protocol):
+class Countable(Protocol):
     """What is counted: a replica, or a pod that is one."""
 
     @property
@@ -119,7 +119,7 @@ class Counted(Protocol):
     def ready(self) -> bool: ...
 
 
-def counted(owned: Iterable[tuple[str, Counted]]) -> Mapping[str, Mapping[str, Count]]:
+def count_replicas(owned: Iterable[tuple[str, Countable]]) -> Mapping[str, Mapping[str, Count]]:
     """Count replicas by revision and component."""
     found: dict[str, dict[str, Count]] = {}
     for revision, one in owned:

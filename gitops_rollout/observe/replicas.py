@@ -57,8 +57,8 @@ class Counting:
             }
         for member in sorted(found, key=lambda one: (one.component, one.replica)):
             served = self._served(name, member.component, made[member])
-            told = member.component in self._managed_routers
-            yield Replica(member.component, made[member], served, member in answers, told=told)
+            managed = member.component in self._managed_routers
+            yield Replica(member.component, made[member], served, member in answers, needs_policy=managed)
 
     @cached_property
     def _managed_routers(self) -> frozenset[str]:

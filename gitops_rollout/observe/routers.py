@@ -52,12 +52,12 @@ class RoutersSeen:
 
     def observation(self, policy: RouterPolicy) -> Observation:
         """Give what a plan goes on by."""
-        fact, told = Fact(About.ACKNOWLEDGED, str(policy.version)), self.acknowledged(policy)
+        fact, finding = Fact(About.ACKNOWLEDGED, str(policy.version)), self.acknowledged(policy)
         return Observation(
-            {fact: told.answer},
+            {fact: finding.answer},
             policy_version=fence.reported(self.answers),
             policy_refused=fence.refused(self.answers, policy),
-            told={fact: told},
+            findings={fact: finding},
         )
 
     def acknowledged(self, policy: RouterPolicy) -> Finding:

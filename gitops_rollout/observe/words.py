@@ -75,8 +75,8 @@ def _why(pod: Object) -> str:
 
 
 def _since(pod: Object) -> str:
-    told = (text(one.get("lastTransitionTime")) for one in _conditions(pod) if one.get("type") == "Ready")
-    return next(told, "") or text(at(pod, "metadata", "creationTimestamp"))
+    times = (text(one.get("lastTransitionTime")) for one in _conditions(pod) if one.get("type") == "Ready")
+    return next(times, "") or text(at(pod, "metadata", "creationTimestamp"))
 
 
 def _conditions(pod: Object) -> list[Object]:

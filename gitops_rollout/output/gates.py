@@ -68,7 +68,7 @@ def arrange(
     for ref, commit in sorted(own.items()):
         mine = is_ours(place.repository, commit, us)
         asks = wanted is not None and re.fullmatch(re.escape(wanted.ref) + r"(-\d+)?", ref) is not None
-        if wanted is not None and asks and _stands(place, head, commit, (us, wanted.draft)):
+        if wanted is not None and asks and _is_current(place, head, commit, (us, wanted.draft)):
             notes += [] if mine else [_edited(ref)]
             others = _removable(place.repository, own, ref, us)
             return Branches(others, open=ref, notes=tuple(notes))
@@ -103,7 +103,7 @@ def of_another(repository: Repository, commit: str, writer: Writer) -> bool:
     return question is not None and output_of(question.message) != writer.output
 
 
-def asking_about(repository: Repository, refs: Mapping[str, str], writer: Writer) -> list[str]:
+def gates_of_output(repository: Repository, refs: Mapping[str, str], writer: Writer) -> list[str]:
     """Name the gates, perhaps under commits of people, that ask about this output; the last one last.
 
     They stand on its branch: where it is missing, it is lost and not new.
@@ -168,7 +168,7 @@ def _question(repository: Repository, commit: str, us: str) -> CommitInfo | None
     return None
 
 
-def _stands(place: Place, head: str, commit: str, asked: tuple[str, str]) -> bool:
+def _is_current(place: Place, head: str, commit: str, asked: tuple[str, str]) -> bool:
     """Say whether a gate, perhaps under commits of people, was built on the folder as it is now; a draft has
     to say what it is to say, too.
     """

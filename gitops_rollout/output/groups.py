@@ -71,7 +71,7 @@ def _alike(one: Asked) -> tuple[str, str]:
 
 def _branch(some: Sequence[Asked]) -> str:
     """Name the branch by what its merge approves."""
-    told = "\n".join(sorted(one.branch for one in some))
-    digest = hashlib.sha256(told.encode()).hexdigest()[:8]
+    branches = "\n".join(sorted(one.branch for one in some))
+    digest = hashlib.sha256(branches.encode()).hexdigest()[:8]
     gate = some[0].gate
     return f"{GROUPS.removeprefix('refs/heads/')}/{gate.source[:10]}/{gate.step}-{digest}"

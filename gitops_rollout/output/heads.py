@@ -195,11 +195,11 @@ def _resumed(place: Place, version: Version, later: list[Version], last: tuple[i
     assert file is not None  # noqa: S101  # the callers have looked
     seq, why = last
     file = replace(file, state=replace(file.state, seq=max(seq, file.state.seq)))
-    told = f"{why}; the rollout continues from the record of {version.commit[:10]}"
+    reason = f"{why}; the rollout continues from the record of {version.commit[:10]}"
     # Where the whole folder was gone, everything of it may have been taken away by who applies the branch.
     stale = _other_than(file.files, later) if later else frozenset(file.files)
     now = later[0].shown if later else None
-    head = Head(file, file, History(), _shown(later), restored=told, now=now, stale=stale)
+    head = Head(file, file, History(), _shown(later), restored=reason, now=now, stale=stale)
     head = replace(head, went_back=bool(later) and later[0].sound)
     return _with_history(place, version.commit, with_protected(place, head, [*later, version]))
 
@@ -211,10 +211,10 @@ def caught_up(head: Head, live: int) -> Head:
     if live <= max(rollout_file.seen_seq(head.file.files), head.file.state.seq, head.seen):
         return head
     file = replace(head.file, state=replace(head.file.state, seq=live))
-    told = (
+    reason = (
         f"the cluster holds change {live}, which the branch has lost; the rollout continues from the branch"
     )
-    return replace(head, file=file, restored=told, stale=frozenset(head.file.files))
+    return replace(head, file=file, restored=reason, stale=frozenset(head.file.files))
 
 
 def _with_history(place: Place, commit: str, head: Head) -> Head:

@@ -10,7 +10,7 @@ from gitops_rollout.api.values import at, text
 from gitops_rollout.documents.load import Limits, load
 from gitops_rollout.documents.unreadable import Unreadable
 from gitops_rollout.errors import PushRejected, Refused
-from gitops_rollout.output.gates import Writer, asking_about
+from gitops_rollout.output.gates import Writer, gates_of_output
 from gitops_rollout.output.listing import read_output
 from gitops_rollout.ports import Repository
 from gitops_rollout.rollout.state.file import NAME
@@ -24,8 +24,8 @@ def not_lost(repository: Repository, writer: Writer, gates: Mapping[str, str], p
     `gates` are the gate refs of the repository. Asks the remote for all refs: a beginning is rare.
     """
     branch = writer.output.partition(":")[0]
-    stands = [f"{ref}^" for ref in asking_about(repository, gates, writer)]
-    found = stands or list(_records(repository, writer.output, pipeline))
+    bases = [f"{ref}^" for ref in gates_of_output(repository, gates, writer)]
+    found = bases or list(_records(repository, writer.output, pipeline))
     if found:
         raise Refused(
             f"the output branch {branch} is missing, but {found[-1].removesuffix('^')} proves that it "

@@ -102,8 +102,8 @@ def workload_json(report: WorkloadReport, voice: Voice) -> Object:
             for one in status.conditions
         ],
         "checks": [
-            {"name": name, "answer": told.answer.value, "message": str(told)}
-            for name, told in report.checks.items()
+            {"name": name, "answer": finding.answer.value, "message": str(finding)}
+            for name, finding in report.checks.items()
         ],
         "notes": problems_json(report.notes),
         "errors": problems_json((*report.problems, *report.blocked)),

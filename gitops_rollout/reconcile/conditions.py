@@ -27,13 +27,13 @@ class Condition:
 
 def findings(report: WorkloadReport) -> list[Finding]:
     """Give what was seen instead of the facts that are missing."""
-    return [report.seen.told[fact] for fact in report.unproven if fact in report.seen.told]
+    return [report.seen.findings[fact] for fact in report.unproven if fact in report.seen.findings]
 
 
 def lacking(report: WorkloadReport) -> str:
     """Say which facts are missing, and what was seen instead; empty where none is."""
     # What was seen before this pass's commit says nothing of what is missing after it.
-    known = {} if report.words else report.seen.told
+    known = {} if report.words else report.seen.findings
     seen = ((str(fact), known.get(fact)) for fact in report.unproven)
     return "; ".join(f"{fact} ({one})" if one is not None else fact for fact, one in seen)
 
@@ -103,7 +103,7 @@ def _observed(report: WorkloadReport, state: State, about: About, name: str) -> 
         return Condition(name, "Unknown", "Attested", "merging the next gate confirms it")
     lacks = next((fact for fact in report.unproven if fact.about is about), None)
     if lacks is not None:
-        seen = report.seen.told.get(lacks)
+        seen = report.seen.findings.get(lacks)
         return Condition(name, "False", "NotProven", f"{lacks}: {seen or 'not observed yet'}")
     return Condition(name, "True", "Observed", "")
 

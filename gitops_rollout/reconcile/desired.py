@@ -95,9 +95,9 @@ def want(
 def _scopes(kinds: Mapping[str, Kind], keys: Iterable[WorkloadKey]) -> Iterator[str]:
     for key in keys:
         kind = kinds.get(key.kind)
-        beside = kind.under(Strategy.PARALLEL).parallel if kind is not None else None
-        if beside is not None:
-            yield beside.scope(key.namespace, key.name)
+        parallel = kind.under(Strategy.PARALLEL).parallel if kind is not None else None
+        if parallel is not None:
+            yield parallel.scope(key.namespace, key.name)
 
 
 def _parallel(policy: Policy) -> bool:

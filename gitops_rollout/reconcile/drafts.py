@@ -24,7 +24,7 @@ from gitops_rollout.rollout.state.file import folder_digest, seen_seq
 from gitops_rollout.rollout.state.record import Fence, State
 from gitops_rollout.rollout.strategies.ground import ground
 from gitops_rollout.rollout.strategies.holding import holding
-from gitops_rollout.rollout.strategies.parallel_birth import made_anew
+from gitops_rollout.rollout.strategies.parallel_birth import parallel_impact
 
 Changes = Mapping[str, bytes | None]
 """Files to write, None to remove, by path relative to a workload's folder."""
@@ -42,7 +42,7 @@ class Written:
     cleanup: Changes
     words: str
     folder: Folder
-    stands: State | None = None
+    previous: State | None = None
     """What is published before this part is written: as it was recorded, or as a merge has left it."""
 
     def gate_files(self) -> Changes:
@@ -65,7 +65,7 @@ def written(
         return Written(key, plan, plan.state, before, {}, {}, "", folder)
     if plan.remove:
         gone: Changes = dict.fromkeys(before)
-        return Written(key, plan, plan.state, {}, gone, {}, "remove", folder, _stands(plan, head))
+        return Written(key, plan, plan.state, {}, gone, {}, "remove", folder, _published_before(plan, head))
     first = head is None or changed(plan, head)
     files, words = before, ""
     if first:
@@ -89,10 +89,10 @@ def written(
     if plan.gate is None:
         # Ten thousand folders at once are a lot: what no question is built on is let go.
         final, folder = {}, replace(folder, before={})
-    return Written(key, plan, state, final, publish, cleanup, words, folder, _stands(plan, head))
+    return Written(key, plan, state, final, publish, cleanup, words, folder, _published_before(plan, head))
 
 
-def _stands(plan: Plan, head: Head | None) -> State | None:
+def _published_before(plan: Plan, head: Head | None) -> State | None:
     """Say what is published now: a merge has published already what the next pass only notes."""
     if head is None:
         return None
@@ -129,7 +129,7 @@ def offered_impact(kind: Kind, key: WorkloadKey, plan: Plan) -> Impact | None:
     policy = plan.state.accepted.terms
     found = owners.warn_of_unknown_count(kind, policy, controls, kind.impact(old, new))
     graph = plan.state.graph(offered.id)
-    found = made_anew(kind, old, new, found, graph.holds if graph is not None else ())
+    found = parallel_impact(kind, old, new, found, graph.holds if graph is not None else ())
     if not holding(kind).by_template or not kind.by_component(controls):
         return found
     return _relabelled(found, kind, new, ground(kind, plan.history, plan.state).counts)

@@ -62,12 +62,12 @@ def replaced_routes(world: World, states: States) -> set[str]:
     listed = output.routed() if undecided else frozenset()
     stays = [source.route_key(key) for key in undecided if (key.namespace, key.name) in listed]
     # Nor is one published that bears the name of an owned route that stands already.
-    standing = [
+    existing = [
         named
         for named, asked in world.owned_routes.items()
         if named in source.others and any(output.holds(one.namespace, one.name, ROUTE) for one in asked)
     ]
-    paths = {_path(one.namespace, one.name) for one in [*stays, *standing] if one is not None}
+    paths = {_path(one.namespace, one.name) for one in [*stays, *existing] if one is not None}
     return found | {path for path in paths if not _published(world, path)}
 
 

@@ -65,9 +65,9 @@ class Journal:
             return
         for done, names in (("applied", application.written), ("removed", application.removed)):
             if names:
-                told = ", ".join(str(one) for one in names[:_FEW])
+                first = ", ".join(str(one) for one in names[:_FEW])
                 more = f" and {len(names) - _FEW} more" if len(names) > _FEW else ""
-                self._say(logging.INFO, f"{done} {told}{more}", commit=report.output or "")
+                self._say(logging.INFO, f"{done} {first}{more}", commit=report.output or "")
         untaken = {str(one): logging.ERROR for one in application.problems}
         if application.unreached:
             untaken[f"not applied: {application.unreached}"] = logging.WARNING
@@ -97,7 +97,7 @@ def _lines(report: Report) -> Iterator[tuple[int, str, str]]:
     """Give what stays as it is until somebody acts: level, message, workload."""
     if report.unseen:
         yield logging.WARNING, report.unseen, ""
-    told = {problem for one in report.workloads for problem in one.problems}
+    reported = {problem for one in report.workloads for problem in one.problems}
     for one in report.workloads:
         for problem in (*one.blocked, *one.problems):
             yield logging.ERROR, str(problem), str(one.key)
@@ -106,7 +106,7 @@ def _lines(report: Report) -> Iterator[tuple[int, str, str]]:
         yield logging.WARNING, f"{note}{more}", str(keys[0])
     for warning in report.warnings:
         yield logging.WARNING, str(warning), ""
-    for problem in (one for one in report.problems if one not in told):
+    for problem in (one for one in report.problems if one not in reported):
         yield logging.ERROR, str(problem), ""
 
 
@@ -126,10 +126,10 @@ class Lines(logging.Formatter):
 
     def format(self, record: logging.LogRecord) -> str:
         """Give the line, and a traceback below it where there is one."""
-        told = event(record)
-        where = " ".join(one for one in (told["pipeline"], told["workload"]) if one)
-        commit = f" [{told['commit'][:10]}]" if told["commit"] else ""
-        return f"{told['time']} {told['level']} {where}{': ' if where else ''}{told['message']}{commit}"
+        fields = event(record)
+        where = " ".join(one for one in (fields["pipeline"], fields["workload"]) if one)
+        commit = f" [{fields['commit'][:10]}]" if fields["commit"] else ""
+        return f"{fields['time']} {fields['level']} {where}{': ' if where else ''}{fields['message']}{commit}"
 
 
 class JsonLines(logging.Formatter):

@@ -132,9 +132,9 @@ def write_memory(path: Path, settings: str, memory: Memory, quiet: Quiet) -> Non
 def keep(path: Path, kept: Mapping[str, object]) -> None:
     """Write a file of the cache in one go: whoever dies meanwhile leaves the old one. Raises OSError."""
     path.parent.mkdir(parents=True, exist_ok=True)
-    aside = path.with_suffix(".new")
-    aside.write_text(json.dumps(kept), encoding="utf-8")
-    aside.replace(path)
+    temporary = path.with_suffix(".new")
+    temporary.write_text(json.dumps(kept), encoding="utf-8")
+    temporary.replace(path)
 
 
 def _write(path: Path, kept: Mapping[str, object]) -> None:

@@ -67,8 +67,8 @@ def needed(world: World, after: After, installation: str) -> dict[str, str]:
     found: dict[str, str] = {}
     for key in sorted(world.keys) if leaving else ():
         near = [one for one in leaving if one.folder in (f"{key.namespace}/_others", CLUSTER)]
-        stands = after[key] if key in after else _needs(world, key, installation)
-        for one, why in _named_by(key, near, stands):
+        needs = after[key] if key in after else _needs(world, key, installation)
+        for one, why in _named_by(key, near, needs):
             found.setdefault(f"{one.folder}/{one.file}", why)
     return found
 
@@ -78,16 +78,16 @@ def absent(world: World, after: After) -> Iterator[Problem]:
 
     Only of kinds that this namespace publishes at all: others may come from somewhere else.
     """
-    for key, stands in sorted(after.items()):
-        if stands is None or stands.coming is None:
+    for key, needs in sorted(after.items()):
+        if needs is None or needs.coming is None:
             continue
         there = set(_published(world, f"{key.namespace}/_others"))
         kinds = {kind for kind, _ in there}
-        lacking = sorted(one for one in stands.live[stands.coming] - there if one[0] in kinds)
+        lacking = sorted(one for one in needs.live[needs.coming] - there if one[0] in kinds)
         names = [f"{kind} {name}" for kind, name in lacking if name not in _EVERYWHERE]
         if names:
             message = (
-                f"{typed(key)}: {stands.coming} names {', '.join(names)}, which is not published here. Its "
+                f"{typed(key)}: {needs.coming} names {', '.join(names)}, which is not published here. Its "
                 "pods cannot start without it. Add it to the source, unless another tool applies it"
             )
             yield Problem(code="NAMES_ABSENT", message=message)
@@ -128,14 +128,14 @@ def _needs(world: World, key: WorkloadKey, installation: str) -> Needs | Problem
 
 
 def _named_by(
-    key: WorkloadKey, leaving: list[Leaving], stands: Needs | Problem | None
+    key: WorkloadKey, leaving: list[Leaving], needs: Needs | Problem | None
 ) -> Iterator[tuple[Leaving, str]]:
-    if not leaving or stands is None:
+    if not leaving or needs is None:
         return
-    if isinstance(stands, Problem):
-        yield from ((one, f"the references of {typed(key)} are unknown ({stands.code})") for one in leaving)
+    if isinstance(needs, Problem):
+        yield from ((one, f"the references of {typed(key)} are unknown ({needs.code})") for one in leaving)
         return
-    for revision, names in stands.live.items():
+    for revision, names in needs.live.items():
         for one in leaving:
             if (one.made, one.name) in names:
                 yield one, f"{revision} of {typed(key)} names it, and may still run or come back"

@@ -17,14 +17,14 @@ from gitops_rollout.observe.accepted import parents
 from gitops_rollout.observe.adopted import running
 from gitops_rollout.observe.applied import judged, worst
 from gitops_rollout.observe.facts import POOL, ROUTE, Facts, Seen
-from gitops_rollout.observe.remade import HISTORY
 from gitops_rollout.observe.routers import RoutersSeen
+from gitops_rollout.observe.stable_revision import HISTORY
 from gitops_rollout.observe.starting import quickest
 from gitops_rollout.observe.unseen import Listed, Live, Unseen
 from gitops_rollout.output.versions import Place
 from gitops_rollout.ports import Cluster, Repository
-from gitops_rollout.reconcile.doors import closed
 from gitops_rollout.reconcile.folders import HALVES
+from gitops_rollout.reconcile.probes import closed
 from gitops_rollout.reconcile.report import Report, WorkloadReport
 from gitops_rollout.rollout.state.draft import Desired, Head, Running
 from gitops_rollout.rollout.state.facts import LIVE, NOTHING_SEEN, Answer, Finding, Observation
@@ -37,7 +37,7 @@ FOR_REQUESTS = ((f"{GATEWAY_GROUP}/v1", ROUTE), (f"{INFERENCE_GROUP}/v1", POOL),
 
 
 @dataclass
-class Look:
+class ClusterObserver:
     """One look at a cluster, which is opened by the first question.
 
     One that does not answer is not asked again: everything more is unknown.
@@ -59,7 +59,7 @@ class Look:
         state = head.file.state
         kind = place.kind.under(state.strategy)
         if other := self._other(kind):
-            return Observation(told={LIVE: Finding(Answer.UNKNOWN, other)})
+            return Observation(findings={LIVE: Finding(Answer.UNKNOWN, other)})
         published = tuple((one, self.live(one)) for one in _objects(head.file.files))
         names = [text(at(one, "metadata", "name")) for one, _ in published if one.get("kind") == kind.kind]
         pods = {
@@ -258,7 +258,7 @@ class Shown:
     root: str
     head: str
     kinds: Mapping[str, Kind]
-    look: Look
+    look: ClusterObserver
 
     def observed(self, report: Report) -> Report:
         """Say of each workload whether the cluster runs what is published of it."""

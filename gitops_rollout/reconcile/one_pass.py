@@ -30,20 +30,20 @@ from gitops_rollout.output.lost import not_lost
 from gitops_rollout.output.ours import Ours
 from gitops_rollout.output.versions import Place
 from gitops_rollout.ports import Repository
+from gitops_rollout.reconcile.concurrency import Decision, in_turn
 from gitops_rollout.reconcile.decided import Decided
 from gitops_rollout.reconcile.desired import want
 from gitops_rollout.reconcile.drafts import Written, written
-from gitops_rollout.reconcile.earlier import Earlier
+from gitops_rollout.reconcile.environments import EarlierEnvironments
 from gitops_rollout.reconcile.folders import HALVES, folders_after, in_the_way, replaced_routes
-from gitops_rollout.reconcile.measured import Measured
 from gitops_rollout.reconcile.memory import Memory
+from gitops_rollout.reconcile.metrics import MetricsObserver
 from gitops_rollout.reconcile.needed import absent, needed
-from gitops_rollout.reconcile.observed import Look
+from gitops_rollout.reconcile.observed import ClusterObserver
 from gitops_rollout.reconcile.passthrough import After, leave_passthrough, passthrough_files, read_passthrough
 from gitops_rollout.reconcile.planned import beginning, looked
 from gitops_rollout.reconcile.publish import GATES, Publisher, grouped
 from gitops_rollout.reconcile.report import Report, WorkloadReport
-from gitops_rollout.reconcile.turns import Decision, in_turn
 from gitops_rollout.reconcile.world import Heads, World, keys_of, rewritten
 from gitops_rollout.render.messages import order_lines
 from gitops_rollout.render.root import taken
@@ -71,9 +71,9 @@ class Reconciler:
     us: str
     orders: Mapping[WorkloadKey, Order] = field(default_factory=dict)
     memory: Memory = field(default_factory=Memory)
-    measured: Measured = field(default_factory=Measured)
-    earlier: Earlier = field(default_factory=Earlier)
-    cluster: Look | None = None
+    measured: MetricsObserver = field(default_factory=MetricsObserver)
+    earlier: EarlierEnvironments = field(default_factory=EarlierEnvironments)
+    cluster: ClusterObserver | None = None
 
     def reconcile(self, now: datetime) -> Report:
         """Do one pass; a lost race is read and decided anew, a bounded number of times.
@@ -103,8 +103,8 @@ class Reconciler:
         ref = f"refs/heads/{self.pipeline.source.branch}"
         branch = f"refs/heads/{self.pipeline.output.branch}"
         # Both at once: nothing but waiting for two servers happens here.
-        with ThreadPoolExecutor(1) as beside:
-            asked = beside.submit(self.source.refs, ref)
+        with ThreadPoolExecutor(1) as pool:
+            asked = pool.submit(self.source.refs, ref)
             refs = self.output.refs(branch, GATES)
             try:
                 at = asked.result()
@@ -181,8 +181,8 @@ class Reconciler:
         ours = Ours(self.output, output.root, self.us, heads.head)
         lost = bool(changed) or not self.memory.output
         newest = self.cluster.newest if self.cluster is not None and lost else None
-        told = (wanted, problems, changed, past, newest)
-        return World(source, output, ours, gates, keys, removed, passthrough, *told)
+        inputs = (wanted, problems, changed, past, newest)
+        return World(source, output, ours, gates, keys, removed, passthrough, *inputs)
 
     def _read_source(self, heads: Heads) -> Source:
         self.source.fetch(heads.source)
@@ -291,7 +291,7 @@ class Reconciler:
         after = After(halves, replaced, held, self.pipeline.output.flux, changes, stays)
         files, warnings = passthrough_files(world.passthrough, world.output, after)
         changed = {part.report.key for part in decided.parts if part.words}
-        after_it = {key: stands for key, stands in decided.needs.items() if key in changed}
+        after_it = {key: needs for key, needs in decided.needs.items() if key in changed}
         return files, (*warnings, *absent(world, after_it))
 
 

@@ -6,14 +6,14 @@ from gitops_rollout.api.policy import Proof
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.workload import Spec
 from gitops_rollout.output.versions import Place
-from gitops_rollout.reconcile.measured import Measured
-from gitops_rollout.reconcile.observed import Look
+from gitops_rollout.reconcile.metrics import MetricsObserver
+from gitops_rollout.reconcile.observed import ClusterObserver
 from gitops_rollout.rollout.plan import Plan, begin, plan
 from gitops_rollout.rollout.state.draft import Head, Scene
 
 
 def looked(
-    scene: Scene, head: Head, place: Place, look: Look | None, measured: Measured
+    scene: Scene, head: Head, place: Place, look: ClusterObserver | None, measured: MetricsObserver
 ) -> tuple[Scene, Plan | None]:
     """Give the scene with what metrics and the cluster show; asked only of what is on the move.
 
@@ -37,7 +37,9 @@ def _moves(head: Head) -> bool:
     return bool(state.candidate or state.offered) and state.accepted.terms.proof is Proof.CLUSTER
 
 
-def beginning(scene: Scene, spec: Spec, last_seq: int, place: Place, look: Look | None) -> Plan | Problem:
+def beginning(
+    scene: Scene, spec: Spec, last_seq: int, place: Place, look: ClusterObserver | None
+) -> Plan | Problem:
     """Plan a first publication; a Problem: what runs already does not let it begin (R9)."""
     running = look.running(place, scene.desired) if look is not None else None
     if isinstance(running, Problem):

@@ -104,8 +104,8 @@ class Publisher:
         words = pending.words(place.kind, draft, gate, waits) if waits else ""
         wanted = Wanted(gates.ref_name(draft.key, place.kind.short, gate), words)
         if self.head is not None and not part.changes:
-            stands = arrange(place, self.head, wanted, open_gates.get(part.folder, {}), self._writer)
-            if stands.create is None:
+            arranged = arrange(place, self.head, wanted, open_gates.get(part.folder, {}), self._writer)
+            if arranged.create is None:
                 return replace(part, asks=Ask(wanted))
         if waits:
             return replace(part, asks=Ask(wanted, words, {}))
@@ -257,7 +257,7 @@ def _report(place: Place, draft: Written) -> WorkloadReport:
     return WorkloadReport(
         draft.key,
         state=None if plan.remove else draft.state,
-        stands=draft.stands,
+        previous=draft.previous,
         called=spoken_of(plan.kept, draft.state),
         words=draft.words or ("prune history" if draft.cleanup else ""),
         gate=plan.gate,

@@ -53,7 +53,7 @@ class WorkloadReport:
     problems: tuple[Problem, ...] = ()
     blocked: tuple[Problem, ...] = ()
     removed: bool = False
-    stands: State | None = None
+    previous: State | None = None
     """What is published before this pass; None: nothing, or it is not told."""
     applied: Applied | None = None
     """Whether the cluster runs what is published; None: nobody looked."""
@@ -64,12 +64,14 @@ class WorkloadReport:
     @property
     def checks(self) -> Mapping[str, Finding]:
         """Give what metrics say of each check of the step in force, by its name."""
-        return {fact.of: told for fact, told in self.seen.told.items() if fact.about is About.PASSED}
+        return {
+            fact.of: finding for fact, finding in self.seen.findings.items() if fact.about is About.PASSED
+        }
 
     @property
     def quiet(self) -> bool:
         """Say that nothing is on its way, nothing was written and there is nothing to tell."""
-        told = (
+        relevant = (
             self.observes
             or self.notes
             or self.problems
@@ -81,7 +83,7 @@ class WorkloadReport:
             or self.unproven
         )
         waiting = self.gate is not None and not self.branch
-        if self.state is None or told or waiting:
+        if self.state is None or relevant or waiting:
             return False
         # What leaves may go on by itself at another head of the source (R6).
         return self.state.candidate is None and self.state.withdraw is None

@@ -13,14 +13,14 @@ from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.pull_request import PullRequest, RequestState
 from gitops_rollout.api.settings import ForgeSettings
 from gitops_rollout.errors import ForgeChanged, ForgeRefused, ForgeUnavailable
+from gitops_rollout.output.comments import Command, answer, ours
 from gitops_rollout.output.gates import Writer, outdated, questions
 from gitops_rollout.output.groups import apart
 from gitops_rollout.output.reviews import Act, Merge, Propose, Reopen, Revise, Table, Withdraw
-from gitops_rollout.output.said import Command, answer, ours
 from gitops_rollout.ports import Forge, Repository
-from gitops_rollout.reconcile.heard import Heard
-from gitops_rollout.reconcile.hearing import Board, Said, said
-from gitops_rollout.reconcile.obeying import Obeying, Outcome
+from gitops_rollout.reconcile.forge_cache import ForgeCache
+from gitops_rollout.reconcile.forge_orders import ForgeOrders, Outcome
+from gitops_rollout.reconcile.gate_requests import GateRequests, Said, said
 from gitops_rollout.reconcile.publish import GATES
 from gitops_rollout.reconcile.report import Report
 from gitops_rollout.render.pull_request import Asked, over
@@ -39,8 +39,8 @@ class Reviews:
     terms: ForgeSettings
     output: Repository
     writer: Writer
-    obeying: Obeying
-    heard: Heard
+    forge_orders: ForgeOrders
+    heard: ForgeCache
     problems: list[Problem] = field(default_factory=list)
 
     def follow(self, now: datetime) -> Report:
@@ -49,7 +49,7 @@ class Reviews:
             for _ in range(_ROUNDS):
                 board = self.read()
                 self.heard.pages = board.pages
-                moved = board.head != self.obeying.report.output
+                moved = board.head != self.forge_orders.report.output
                 if moved or not (self.hear(board) or self.bring(board)):
                     break
             if self.terms.remind_after and not moved:
@@ -59,10 +59,10 @@ class Reviews:
         except (ForgeRefused, ForgeChanged) as error:
             self._note("FORGE_REFUSED", error)
         self.heard.write()
-        report = self.heard.linked(self.obeying.report)
+        report = self.heard.linked(self.forge_orders.report)
         return replace(report, warnings=(*report.warnings, *dict.fromkeys(self.problems)))
 
-    def read(self) -> Board:
+    def read(self) -> GateRequests:
         """Read the forge first and git last: what is merged by then is seen in git, and is no question."""
         latest = self.forge.latest()
         shown = {one.branch: one for one in sorted(latest, key=_rank)}
@@ -72,26 +72,26 @@ class Reviews:
                 shown[one.branch] = found
         if any(one.state is not RequestState.OPEN for one in shown.values()):
             refs = self._refs()
-        return Board(self.writer.output, refs.get(self._branch), self._asked(refs), shown, latest)
+        return GateRequests(self.writer.output, refs.get(self._branch), self._asked(refs), shown, latest)
 
-    def hear(self, board: Board) -> bool:
+    def hear(self, board: GateRequests) -> bool:
         """Follow what people said; gives whether there was anything."""
         asked = {one.branch for one in board.asked}
         answers: dict[int, tuple[PullRequest, list[tuple[Command, str]]]] = {}
         heard = list(said(self.forge, board, self.heard))
         for one in heard:
-            outcome = self.obeying.obey(one, asked=one.request.branch in asked)
+            outcome = self.forge_orders.obey(one, asked=one.request.branch in asked)
             if one.command is None:
                 self._answer_closing(one, outcome)
             else:
                 answers.setdefault(one.request.number, (one.request, []))[1].append(
                     (one.command, outcome.words)
                 )
-        for request, told in answers.values():
-            self.forge.comment(request, answer(told), ours(self.forge.comments(request)))
+        for request, replies in answers.values():
+            self.forge.comment(request, answer(replies), ours(self.forge.comments(request)))
         return bool(heard)
 
-    def bring(self, board: Board) -> bool:
+    def bring(self, board: GateRequests) -> bool:
         """Make every pull request say what it is to say; gives whether one was touched."""
         to = frozenset(self.terms.labels), frozenset(self.terms.reviewers), self.terms.specs
         acts = list(Table(board.output, board.asked, board.shown, board.latest, *to).acts())
@@ -105,7 +105,7 @@ class Reviews:
                 )  # one that the forge does not take stops none of the others
         return touched
 
-    def remind(self, board: Board, since: datetime) -> None:
+    def remind(self, board: GateRequests, since: datetime) -> None:
         """Comment once on each forgotten gate; the comment itself says that it was done (case 66)."""
         self.heard.reminded &= {one.number for one in board.latest}
         for request in board.untouched(since):
@@ -123,7 +123,7 @@ class Reviews:
         """Do one thing; gives whether anything came of it."""
         match act:
             case Merge(request):
-                return not self.obeying.merge(request)
+                return not self.forge_orders.merge(request)
             case Propose(branch, says):
                 self.forge.propose(branch, says)
             case Reopen(request, says) if self.forge.reopen(request):

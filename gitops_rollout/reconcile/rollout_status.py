@@ -19,15 +19,15 @@ _NOTE = 1024
 
 def status(report: WorkloadReport) -> Object:
     """Say where a workload stands; what is empty is left out."""
-    stands, state = status_of(report), report.state
+    current, state = status_of(report), report.state
     problems = (str(one) for one in (*report.blocked, *report.problems)[:3])
     fields: Object = {
-        "phase": stands.reason,
-        "message": "; ".join([stands.message, *problems]),
+        "phase": current.reason,
+        "message": "; ".join([current.message, *problems]),
         "gate": report.gate.step if report.gate is not None and report.branch else "",
         "pullRequest": report.request,
-        "next": stands.waiting.whole if stands.waiting is not None else "",
-        "conditions": [asdict(one) for one in stands.conditions],
+        "next": current.waiting.whole if current.waiting is not None else "",
+        "conditions": [asdict(one) for one in current.conditions],
     }
     if state is not None:
         fields |= {

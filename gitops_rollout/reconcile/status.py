@@ -27,7 +27,7 @@ class Tense(StrEnum):
 
     DID = "did"
     WOULD = "would"
-    STANDS = "stands"
+    IS = "is"
 
 
 @dataclass(frozen=True, slots=True)
@@ -95,14 +95,14 @@ def _reason(report: WorkloadReport, tense: Tense) -> tuple[str, str]:
     state = report.state
     if report.blocked:
         return "Blocked", "it gets no commits and no gates"
-    if tense is Tense.STANDS and (report.words or report.removed):
+    if tense is Tense.IS and (report.words or report.removed):
         return "PassDue", f"the next pass: {report.words or 'remove it'}"
     if state is None:
         if report.problems:
             return "Refused", "its spec is refused; nothing of it is published"
         return ("Gone", "it was removed") if report.removed else ("Refused", "it was never accepted")
     reason = _phase(report, state)
-    if tense is Tense.WOULD and reason == "Stable" and report.words and report.stands is None:
+    if tense is Tense.WOULD and reason == "Stable" and report.words and report.previous is None:
         return reason, f"not published yet: all replicas start on {_called(report, state.stable)}"
     return reason, _words(reason, report, state)
 
@@ -110,7 +110,7 @@ def _reason(report: WorkloadReport, tense: Tense) -> tuple[str, str]:
 def _phase(report: WorkloadReport, state: State) -> str:
     """The table of where a rollout stands; the first row that holds counts."""
     rejected, offered = state.rejected, state.offered is not None
-    told = {note.code for note in report.notes}
+    codes = {note.code for note in report.notes}
     rows = (
         (state.withdraw is not None, "Withdrawing"),
         (state.candidate is not None and not offered, "RollingBack"),
@@ -122,7 +122,7 @@ def _phase(report: WorkloadReport, state: State) -> str:
         (report.gate_from is not None, "Soaking"),
         (state.withdraw is None and report.gate is not None and bool(report.gate.route), "Attaching"),
         (offered and state.since.drain is not None, "Draining"),
-        (offered and "TRAFFIC_REFUSED" in told, "TrafficRefused"),
+        (offered and "TRAFFIC_REFUSED" in codes, "TrafficRefused"),
         (bool(report.stuck), "ProgressDeadlineExceeded"),
         (bool(report.unproven), "WaitingForProof"),
         (report.gate is not None and report.gate.step == REPLICAS, "ReplicasKept"),
@@ -131,8 +131,8 @@ def _phase(report: WorkloadReport, state: State) -> str:
         (offered and not _runs(report.key, state), "NothingRuns"),
         (offered, "PausedByPartition"),
         (bool(report.problems), "Refused"),
-        ("DELETION_HELD" in told, "DeletionHeld"),
-        ("KEPT" in told, "Kept"),
+        ("DELETION_HELD" in codes, "DeletionHeld"),
+        ("KEPT" in codes, "Kept"),
         (state.held is not None, "Held"),
     )
     return next((reason for holds, reason in rows if holds), "Stable")

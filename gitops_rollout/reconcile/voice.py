@@ -24,9 +24,9 @@ class Voice:
         return self.tense is not Tense.DID and not report.settled
 
 
-def only_asked(report: Report, standing: frozenset[str]) -> Report:
+def only_asked(report: Report, open_branches: frozenset[str]) -> Report:
     """Name only gates that stand: of a foreseen pass, the others are questions still to be asked."""
-    workloads = [one if one.branch in standing else replace(one, branch="") for one in report.workloads]
+    workloads = [one if one.branch in open_branches else replace(one, branch="") for one in report.workloads]
     return replace(report, workloads=tuple(workloads))
 
 

@@ -8,7 +8,7 @@ from gitops_rollout.errors import Refused
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.revision.record import Revision
 from gitops_rollout.rollout.state.draft import Head
-from gitops_rollout.rollout.strategies.parallel_birth import made_anew, routers_only
+from gitops_rollout.rollout.strategies.parallel_birth import parallel_impact, routers_only
 
 
 def revision_of(head: Head, name: str) -> Revision:
@@ -26,5 +26,5 @@ def between(kind: Kind, head: Head, old: str, new: str) -> Impact:
     before, after = (Spec(key, revision_of(head, name).text, state.accepted.controls) for name in (old, new))
     kind, graph = kind.under(state.strategy), state.graph(new)
     holds = graph.holds if graph is not None else ()
-    impact = made_anew(kind, before, after, kind.impact(before, after), holds)
+    impact = parallel_impact(kind, before, after, kind.impact(before, after), holds)
     return replace(impact, warnings=(*impact.warnings, *routers_only(state, new)))

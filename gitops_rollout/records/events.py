@@ -33,12 +33,12 @@ def events(past: Past, key: WorkloadKey, most: int) -> Iterator[Event]:
     folder = "/".join(part for part in (past.root, key.namespace, key.name) if part)
     for commit in past.output.changed_on_first_parent(past.head, folder, most):
         info = past.output.info(commit)
-        told = dict(_TRAILER.findall(info.message))
+        trailers = dict(_TRAILER.findall(info.message))
         ours = info.author == past.us
-        who = told.get("Ordered-By") or told.get("Approved-By") or ("" if ours else info.author)
+        who = trailers.get("Ordered-By") or trailers.get("Approved-By") or ("" if ours else info.author)
         date = instant(datetime.fromtimestamp(info.committed, UTC))
-        what = told.get("Order") or _of(info.message, key)
-        yield Event(date, commit, who or _source(told), what, told.get("Order-Reason", ""))
+        what = trailers.get("Order") or _of(info.message, key)
+        yield Event(date, commit, who or _source(trailers), what, trailers.get("Order-Reason", ""))
 
 
 def _of(message: str, key: WorkloadKey) -> str:
@@ -48,7 +48,7 @@ def _of(message: str, key: WorkloadKey) -> str:
     return next((one.removeprefix(mine) for one in lines if one.startswith(mine)), lines[0] if lines else "")
 
 
-def _source(told: dict[str, str]) -> str:
+def _source(trailers: dict[str, str]) -> str:
     """Name who changed the source, where a pass only followed it."""
-    author = told.get("Source-Author", "")
+    author = trailers.get("Source-Author", "")
     return f"{author} (source)" if author else "gitops-rollout"

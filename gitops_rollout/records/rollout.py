@@ -26,9 +26,9 @@ def happened(past: Past, key: WorkloadKey) -> Timeline:
     if place is None:
         return Timeline((), ())
     versions = ((one.commit, one.file) for one in place.versions(past.head))
-    told = _last((commit, file) for commit, file in versions if file is not None)
+    records = _last((commit, file) for commit, file in versions if file is not None)
     rows = []
-    for tick, (commit, file) in enumerate(reversed(told)):
+    for tick, (commit, file) in enumerate(reversed(records)):
         now = datetime.fromtimestamp(past.output.info(commit).committed, UTC)
         rows.append(_row(place.kind, tick, now, file))
     # What stands now is drawn up to a moment after it, else nobody would see it.

@@ -10,21 +10,21 @@ from gitops_rollout.revision.record import Revision
 def left_behind(key: WorkloadKey, question: Question) -> list[str]:
     """Give the commands that list what is left of the revision that goes; none: its status tells."""
     state, history = question.state, question.history
-    counted = question.kind.promises(state.accepted.controls).counted
+    count_labels = question.kind.promises(state.accepted.controls).count_labels
     stable, candidate = history.get(state.stable), history.get(state.candidate)
-    if counted is None or stable is None or candidate is None:
+    if count_labels is None or stable is None or candidate is None:
         return []
     back = state.offered is None
     goes, stays = (candidate, stable) if back else (stable, candidate)
-    name, component = counted
+    name, component = count_labels
     lines = []
-    for one, label in _telling(goes, stays):
+    for one, label in _distinct_labels(goes, stays):
         whose = "" if one == WHOLE else f",{component}={one}"
         lines.append(f"`kubectl get pods -n {key.namespace} -l {name}={key.name}{whose},{label}`")
     return lines
 
 
-def _telling(goes: Revision, stays: Revision) -> Iterator[tuple[str, str]]:
+def _distinct_labels(goes: Revision, stays: Revision) -> Iterator[tuple[str, str]]:
     """Give the labels that only what goes carries, or else those that it lacks, by component."""
     before, after = goes.injection.labels, stays.injection.labels
     for name in sorted(before.keys() | after.keys()):

@@ -37,8 +37,8 @@ def commit_message(changes: Sequence[tuple[WorkloadKey, str]], others: int, orig
         lines.append(f"other objects: {others} changed")
     if not lines:
         lines = ["aggregates: regenerate from the workloads"]
-    counted = [(len(changes), "workload"), (others, "other object")]
-    many = " and ".join(f"{count} {word}{'s' * (count > 1)}" for count, word in counted if count)
+    totals = [(len(changes), "workload"), (others, "other object")]
+    many = " and ".join(f"{count} {word}{'s' * (count > 1)}" for count, word in totals if count)
     return _message(lines[0] if len(lines) == 1 else f"Update {many}", lines, origin)
 
 

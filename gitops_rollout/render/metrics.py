@@ -22,14 +22,14 @@ def metrics(key: WorkloadKey, question: Question) -> list[str]:
     if step is None or question.history.get(question.state.candidate) is None or not step.checks:
         return []
     subject = subject_of(key, question.history, question.state)
-    asked = {one.name for one in step.checks} & {fact.of for fact in question.seen.told}
+    asked = {one.name for one in step.checks} & {fact.of for fact in question.seen.findings}
     return ["", *(_answered(subject, step, question.seen) if asked else _unasked(subject, step))]
 
 
 def in_flight_words(question: Question, revision: str | None) -> str:
     """Say how many requests of a revision metrics count that is to lose its pods; empty where nobody does."""
-    told = question.seen.told.get(Fact(About.DRAINED, revision or ""))
-    return f" (metrics: {told})" if told is not None else ""
+    finding = question.seen.findings.get(Fact(About.DRAINED, revision or ""))
+    return f" (metrics: {finding})" if finding is not None else ""
 
 
 def _answered(subject: Subject, step: Step, seen: Observation) -> Iterator[str]:
@@ -39,7 +39,7 @@ def _answered(subject: Subject, step: Step, seen: Observation) -> Iterator[str]:
         yield f"Look before you merge: {' and '.join(bad)} went beyond the limits."
     yield f"Metrics of {subject.revision} at step {step.name}, over the last {written(_soak(step))}:"
     for one, fact in facts.items():
-        yield f"- {FOUND[seen.of(fact)]}: {one.name}: {seen.told.get(fact, '')}"
+        yield f"- {FOUND[seen.of(fact)]}: {one.name}: {seen.findings.get(fact, '')}"
         yield _query(one, subject, looks_back(_soak(step)))
 
 

@@ -68,18 +68,18 @@ class Asked:
 
 def named(text: str) -> GateName | None:
     """Read which gate a commit's message or a pull request's body is about; None: about none of ours."""
-    told = dict(_TRAILER.findall(text))
-    parts = told.get("Rollout-Workload", "").split("/")
-    attempt, follows = told.get("Rollout-Attempt", ""), told.get("Rollout-Follows", "0")
+    trailers = dict(_TRAILER.findall(text))
+    parts = trailers.get("Rollout-Workload", "").split("/")
+    attempt, follows = trailers.get("Rollout-Attempt", ""), trailers.get("Rollout-Follows", "0")
     if len(parts) != 3 or not (attempt.isdecimal() and follows.isdecimal()):
         return None
-    revision, step = told.get("Rollout-Revision", ""), told.get("Rollout-Step", "")
-    output = told.get("Rollout-Output", "")
-    itself = told.get("Rollout-Gate") == "Automatic"
+    revision, step = trailers.get("Rollout-Revision", ""), trailers.get("Rollout-Step", "")
+    output = trailers.get("Rollout-Output", "")
+    itself = trailers.get("Rollout-Gate") == "Automatic"
     gate = GateName(output, WorkloadKey(*parts), revision, int(attempt), step, int(follows), itself)
-    members = tuple(_MEMBER.findall(told.get("Rollout-Members", "")))
+    members = tuple(_MEMBER.findall(trailers.get("Rollout-Members", "")))
     joined = tuple((WorkloadKey(*one[:3]), int(one[3])) for one in members)
-    return replace(gate, source=told.get("Rollout-Source", ""), members=joined)
+    return replace(gate, source=trailers.get("Rollout-Source", ""), members=joined)
 
 
 def gate_of(request: PullRequest) -> GateName | None:
@@ -100,10 +100,10 @@ def wording(asked: Asked, follows: int, source: str = "") -> Wording:
     question = _AFTER_LIST.sub(r"\1\n", question)
     if source:
         question = _COMMIT.sub(rf"commit [\1]({source}/commit/\1)", question, count=1)
-    told = [line for line in trailers.splitlines() if line.startswith("Rollout-")]
+    ours = [line for line in trailers.splitlines() if line.startswith("Rollout-")]
     place = [f"Before this: #{follows}.", ""] if follows else []
-    told += [f"Rollout-Follows: {follows}"] if follows else []
-    return Wording(title[:_TITLE], "\n".join([question, "", *place, "<!--", *told, "-->"]), asked.draft)
+    ours += [f"Rollout-Follows: {follows}"] if follows else []
+    return Wording(title[:_TITLE], "\n".join([question, "", *place, "<!--", *ours, "-->"]), asked.draft)
 
 
 def over(request: PullRequest, words: str) -> Wording:

@@ -115,11 +115,13 @@ def _attach(_key: WorkloadKey, question: Question, gate: Gate) -> list[str]:
         *(["its endpoint picker runs"] if stable is not None and stable.picker is not None else []),
     ]
     follow = f"Then the route {gate.allows.get('route')} is written: all of its requests go to {name}."
-    told = _terms(routing.terms(question.state), wanted)
+    route_lines = _terms(routing.terms(question.state), wanted)
     if wanted is None or not wanted.replaces:
-        return [*seen(*facts, then=follow), *told]
-    beside = f"The source's route {wanted.replaces} is older, so it keeps the traffic until the next gate."
-    return [*seen(*facts, then=follow), beside, *told]
+        return [*seen(*facts, then=follow), *route_lines]
+    older_route = (
+        f"The source's route {wanted.replaces} is older, so it keeps the traffic until the next gate."
+    )
+    return [*seen(*facts, then=follow), older_route, *route_lines]
 
 
 def _pool(question: Question, gate: Gate) -> Pool | None:

@@ -157,8 +157,8 @@ def render_aggregates(
     one that is missing in it cannot be written. `changes`: something else is written anyway.
     """
     joins = {f"_{half}": sorted(f"../{one}/{half}" for one in found) for half, found in halves.items()}
-    standing = [name for name, found in joins.items() if found and f"{name}/kustomization.yaml" in before]
-    top = sorted([*folders, *standing])
+    existing = [name for name, found in joins.items() if found and f"{name}/kustomization.yaml" in before]
+    top = sorted([*folders, *existing])
     files: dict[str, bytes | None] = {}
     warnings: list[Problem] = []
     joined = [(f"{name}/kustomization.yaml", found) for name, found in joins.items()]

@@ -85,12 +85,12 @@ def _moving(
 ) -> Iterator[tuple[tuple[int, int], int, int]]:
     """Give what restarts of each component in all, and how many of how many replicas move with this step."""
     state = question.state
-    stands = {} if takes_over or state.candidate is None else state.partition or {}
+    current = {} if takes_over or state.candidate is None else state.partition or {}
     after = gate.partition or {}
     for one in restarting(question.impact):
         name = one.name if one.name in gate.counts else WHOLE
         count = gate.counts.get(name, 0)
-        moved = min(stands.get(name, count), count) - after.get(name, count)
+        moved = min(current.get(name, count), count) - after.get(name, count)
         if count and moved > 0:
             yield (one.pods, one.gpus), moved, count
 

@@ -93,8 +93,8 @@ def requests_text(state: State) -> str:
     said = [f"{share} % {revision}" for share, revision in shares if share]
     marked = [f"{terms.header.name}: {terms.header.value} {state.candidate}"] if published.header else []
     older = f" (the source's route {terms.replaces} keeps the traffic while it exists)"
-    beside = state.routed is not None and state.routed.stage == "beside"
-    return ", ".join([*said, *marked]) + (older if beside else "")
+    shadowed = state.routed is not None and state.routed.stage == "beside"
+    return ", ".join([*said, *marked]) + (older if shadowed else "")
 
 
 def joined(lines: Iterable[str]) -> str:

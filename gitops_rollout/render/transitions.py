@@ -153,8 +153,8 @@ def _share(state: State) -> str:
 
 
 def _moved(state: State) -> str:
-    beside = state.graph(state.candidate) is not None
-    return f"{state.candidate} {_share(state)}" if beside else f"partition {_at(state)}"
+    parallel = state.graph(state.candidate) is not None
+    return f"{state.candidate} {_share(state)}" if parallel else f"partition {_at(state)}"
 
 
 def _at(state: State) -> str:

@@ -21,7 +21,7 @@ from gitops_rollout.rollout.phases.orphans import retire_orphans
 from gitops_rollout.rollout.phases.settle import hold, under_policy
 from gitops_rollout.rollout.phases.source import follow_source
 from gitops_rollout.rollout.phases.spelling import Spelling, spelling
-from gitops_rollout.rollout.state.draft import Draft, Head, HeadScene, Presence, Scene, Word, instant
+from gitops_rollout.rollout.state.draft import Draft, Head, HeadScene, OrderKind, Presence, Scene, instant
 from gitops_rollout.rollout.state.facts import NOTHING_SEEN, Fact, Observation
 from gitops_rollout.rollout.state.gate import Gate
 from gitops_rollout.rollout.state.record import Accepted, Approval, Identity, Since, State
@@ -134,7 +134,7 @@ def plan(scene: Scene, head: Head) -> Plan:
 
 
 def _read(head: Head) -> Draft:
-    return Draft(head.file.state, head.left.approved, head.history, stood=head.file.state)
+    return Draft(head.file.state, head.left.approved, head.history, previous=head.file.state)
 
 
 def _blocked(scene: HeadScene, draft: Draft) -> Plan:
@@ -147,10 +147,10 @@ def _blocked(scene: HeadScene, draft: Draft) -> Plan:
 
 def refusal(scene: Scene, head: Head) -> str:
     """Say why the order of a person cannot be followed; empty when it can."""
-    draft = replace(_read(head), stood=None)
+    draft = replace(_read(head), previous=None)
     going = under_policy(HeadScene.of(scene, head), draft)
     if head.damage:
-        aborts = scene.order is not None and scene.order.word is Word.ABORT
+        aborts = scene.order is not None and scene.order.word is OrderKind.ABORT
         safe = aborts and draft.state.offered is not None
         return "" if safe else "its history is unknown: only `abort` and scaling down work"
     return orders.impossible(going, read_merges(going, draft))

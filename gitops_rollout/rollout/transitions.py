@@ -42,7 +42,7 @@ class Transition(StrEnum):
     COMPLETE_BACK = "end the rollback"
     DELETE = "delete the workload"
     RELEASE = "hand the replicas over to the cluster"
-    TELL = "publish the router policy of stable"
+    BIND_STABLE = "publish the router policy of stable"
     BIND = "add the candidate to the router policy"
     PROMOTE = "remove stable from the router policy"
     UNBIND = "remove the candidate from the router policy"
@@ -61,7 +61,7 @@ def transition(state: State, gate: Gate) -> Transition:
         gates.REPLICAS: Transition.RELEASE,
         gates.BACK: Transition.BACK,
         gates.COMPLETE: Transition.COMPLETE_BACK if back else Transition.COMPLETE,
-        gates.TELL: Transition.TELL,
+        gates.BIND_STABLE: Transition.BIND_STABLE,
         gates.BIND: Transition.BIND,
         gates.PROMOTE: Transition.PROMOTE,
         gates.UNBIND: Transition.UNBIND,
@@ -79,31 +79,37 @@ def transition(state: State, gate: Gate) -> Transition:
 
 # In place of a revision: the one that is offered, stable, or what goes with this transition.
 _CANDIDATE, _STABLE, _GOING = "candidate", "stable", "what goes"
-_TOLD = Fact(About.ACKNOWLEDGED, "version")
+_ACKNOWLEDGED = Fact(About.ACKNOWLEDGED, "version")
 PROOFS: Mapping[Transition, tuple[Fact, ...]] = {
     Transition.ATTACH: (LIVE, Fact(About.ROUTABLE, _STABLE)),
     Transition.TAKE_OVER: (LIVE, ACCEPTED),
     Transition.DETACH: (),
     Transition.UNPROTECTED: (LIVE,),
-    Transition.FIRST_STEP: (LIVE, _TOLD, Fact(About.ROUTABLE, _STABLE)),
-    Transition.STEP: (LIVE, ACCEPTED, _TOLD, Fact(About.ROUTABLE, _STABLE), Fact(About.ROUTABLE, _CANDIDATE)),
-    Transition.REQUESTS: (LIVE, ACCEPTED, _TOLD, Fact(About.ROUTABLE, _CANDIDATE)),
+    Transition.FIRST_STEP: (LIVE, _ACKNOWLEDGED, Fact(About.ROUTABLE, _STABLE)),
+    Transition.STEP: (
+        LIVE,
+        ACCEPTED,
+        _ACKNOWLEDGED,
+        Fact(About.ROUTABLE, _STABLE),
+        Fact(About.ROUTABLE, _CANDIDATE),
+    ),
+    Transition.REQUESTS: (LIVE, ACCEPTED, _ACKNOWLEDGED, Fact(About.ROUTABLE, _CANDIDATE)),
     Transition.STABLE_SHARE: (
         LIVE,
         ACCEPTED,
-        _TOLD,
+        _ACKNOWLEDGED,
         Fact(About.ROUTABLE, _CANDIDATE),
         Fact(About.DRAINED, _STABLE),
     ),
     Transition.BACK: (Fact(About.ROUTABLE, _STABLE),),
-    Transition.DRAINED: (LIVE, ACCEPTED, _TOLD, Fact(About.DRAINED, _GOING)),
+    Transition.DRAINED: (LIVE, ACCEPTED, _ACKNOWLEDGED, Fact(About.DRAINED, _GOING)),
     Transition.COMPLETE: (LIVE, Fact(About.UPDATED, _CANDIDATE), Fact(About.GONE, _STABLE)),
     Transition.COMPLETE_BACK: (LIVE, Fact(About.UPDATED, _STABLE), Fact(About.GONE, _CANDIDATE)),
     Transition.DELETE: (),
     Transition.RELEASE: (LIVE, OWNED),
-    Transition.TELL: (LIVE, Fact(About.REGISTERED, _STABLE)),
-    Transition.BIND: (LIVE, _TOLD, Fact(About.REGISTERED, _CANDIDATE)),
-    Transition.PROMOTE: (LIVE, ACCEPTED, _TOLD, Fact(About.ROUTABLE, _CANDIDATE)),
+    Transition.BIND_STABLE: (LIVE, Fact(About.REGISTERED, _STABLE)),
+    Transition.BIND: (LIVE, _ACKNOWLEDGED, Fact(About.REGISTERED, _CANDIDATE)),
+    Transition.PROMOTE: (LIVE, ACCEPTED, _ACKNOWLEDGED, Fact(About.ROUTABLE, _CANDIDATE)),
     Transition.UNBIND: (LIVE, ACCEPTED),
     Transition.RESTORE: (),
 }
@@ -140,5 +146,5 @@ def _written(fact: Fact, state: State, gate: Gate) -> Fact:
     candidate = state.candidate or state.offered or gate.revision
     going = candidate if state.offered is None else state.stable
     version = str(state.routerPolicy.version) if state.routerPolicy is not None else ""
-    names = {_CANDIDATE: candidate, _STABLE: state.stable, _GOING: going, _TOLD.of: version}
+    names = {_CANDIDATE: candidate, _STABLE: state.stable, _GOING: going, _ACKNOWLEDGED.of: version}
     return Fact(fact.about, names.get(fact.of, fact.of))

@@ -41,8 +41,8 @@ class Control:
         """Give the application; who may ask it is for the door before it (door.py)."""
         return Starlette(
             routes=[
-                Route(PATH, self.stands, methods=["GET"]),
-                Route(PATH, self.told, methods=["PUT"]),
+                Route(PATH, self.get_policy, methods=["GET"]),
+                Route(PATH, self.put_policy, methods=["PUT"]),
                 Route(WORKERS, self.listed, methods=["GET"]),
                 Route(WORKERS + "/{name}", self.registered, methods=["PUT"]),
                 Route(WORKERS + "/{name}", self.forgotten, methods=["DELETE"]),
@@ -50,11 +50,11 @@ class Control:
             max_body_size=LARGEST,
         )
 
-    async def stands(self, _: Request) -> Response:
+    async def get_policy(self, _: Request) -> Response:
         """Say which policy is held, and where the router stands."""
         return self._answer(200)
 
-    async def told(self, request: Request) -> Response:
+    async def put_policy(self, request: Request) -> Response:
         """Take a policy, whole or not at all."""
         read = read_routing(await request.body())
         if isinstance(read, tuple):

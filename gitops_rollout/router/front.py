@@ -33,12 +33,12 @@ class Front(Collector):
             await own()(scope, receive, send)
             return
 
-        async def counted(message: Message) -> None:
+        async def send_and_count(message: Message) -> None:
             if message["type"] == "http.response.start":
                 self.answered[message["status"]] += 1
             await send(message)
 
-        await self.proxy(scope, receive, counted)
+        await self.proxy(scope, receive, send_and_count)
 
     @staticmethod
     def _lives() -> Response:
@@ -64,7 +64,7 @@ class Front(Collector):
 
     def collect(self) -> Iterator[Metric]:
         """Give the figures, as they are when they are asked for."""
-        router, known = self.router, self.router.workers.told()
+        router, known = self.router, self.router.workers.by_revision()
         yield GaugeMetricFamily(
             f"{_PREFIX}_policy_version", "The policy that is held; 0: none", router.policy.version
         )

@@ -14,7 +14,7 @@ from starlette.types import ASGIApp
 from uvicorn import Config, Server
 
 from gitops_rollout.errors import BadSettings
-from gitops_rollout.router.door import KnowsCaller
+from gitops_rollout.router.authentication import KnowsCaller
 
 IDLE = 3_900
 """Seconds for which an idle connection stays open: whoever is in front closes first (Envoy after an hour)."""
@@ -59,14 +59,14 @@ class _Server(Server):
     def __init__(self, config: Config, listens: socket) -> None:
         super().__init__(config)
         self.listens = listens
-        self.told = asyncio.Event()
+        self.stop_requested = asyncio.Event()
 
     @contextmanager
     def capture_signals(self) -> Iterator[None]:
         yield
 
     async def main_loop(self) -> None:
-        await self.told.wait()
+        await self.stop_requested.wait()
 
 
 @dataclass(frozen=True, slots=True)
@@ -91,15 +91,15 @@ class Ports:
         factory = (lambda *_: context) if context is not None else None
         first = _config(front, http="httptools", timeout_lame_duck=self.linger, timeout_keep_alive=IDLE)
         answers = _Server(first, self.requests)
-        told = _Server(_config(control, http=KnowsCaller, ssl_context_factory=factory), self.control)
+        management = _Server(_config(control, http=KnowsCaller, ssl_context_factory=factory), self.control)
         async with asyncio.TaskGroup() as both:
             answering = both.create_task(answers.serve([answers.listens]))
-            both.create_task(told.serve([told.listens]))
+            both.create_task(management.serve([management.listens]))
             await stopping.wait()
-            answers.told.set()
+            answers.stop_requested.set()
             # Whoever asks how much is in flight is answered until nothing is.
             await answering
-            told.told.set()
+            management.stop_requested.set()
 
 
 def _config(app: ASGIApp, **more: Any) -> Config:

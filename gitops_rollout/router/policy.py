@@ -24,9 +24,9 @@ class Policy:
         """Read a body that was checked."""
         default = model.default.worker_revision
         listed = (Binding(one.router_revision, one.chooses) for one in model.router_revision_bindings)
-        told = {one.router: one for one in listed}
-        first = told.pop(default, Binding(default, {WORKER: default}))
-        return cls(int(model.policy_version), Bindings.of(model.release_group, first, told.values()))
+        by_router = {one.router: one for one in listed}
+        first = by_router.pop(default, Binding(default, {WORKER: default}))
+        return cls(int(model.policy_version), Bindings.of(model.release_group, first, by_router.values()))
 
     def followed_by(self, new: "Policy") -> "Policy":
         """Give what is held when `new` was put: the same again changes nothing; raises Conflict."""

@@ -57,14 +57,14 @@ class Proxy:
 
     async def _answer(self, request: Incoming, chosen: Chosen, send: Send) -> None:
         """Ask one worker after the other until one answers; all are of the revision that was chosen first."""
-        workers, door = self.router.workers, self.router.roles[0]
+        workers, entry = self.router.workers, self.router.roles[0]
         tried: set[Worker] = set()
-        worker = workers.idlest(door, chosen[door]) or workers.last_hope(door, chosen[door])
+        worker = workers.idlest(entry, chosen[entry]) or workers.last_hope(entry, chosen[entry])
         while worker is not None:
             tried.add(worker)
             try:
                 async with self._asked(request, chosen, worker) as answer:
-                    others = request.repeatable and workers.idlest(door, chosen[door], tried)
+                    others = request.repeatable and workers.idlest(entry, chosen[entry], tried)
                     if answer.status != UNAVAILABLE or not others:
                         request.forget()
                         await _passed_on(answer, send)
@@ -74,7 +74,7 @@ class Proxy:
             except (ClientError, OSError):
                 await refuse(send, BAD_GATEWAY, "the worker has ended without an answer")
                 return
-            worker = workers.idlest(door, chosen[door], tried)
+            worker = workers.idlest(entry, chosen[entry], tried)
         await refuse(send, UNAVAILABLE, "no worker answers")
 
     @asynccontextmanager

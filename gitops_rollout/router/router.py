@@ -58,5 +58,5 @@ class Router:
     def status(self, message: str = "") -> RouterStatus:
         """Say where it stands."""
         return RouterStatus(
-            self.policy.version, self.boot, self.revision, self.ready, self.workers.told(), message
+            self.policy.version, self.boot, self.revision, self.ready, self.workers.by_revision(), message
         )

@@ -13,8 +13,8 @@ from uuid import uuid4
 
 from aiohttp import ClientSession, ClientTimeout, DummyCookieJar, TCPConnector
 
+from gitops_rollout.router.authentication import Authentication
 from gitops_rollout.router.control import Control
-from gitops_rollout.router.door import Door
 from gitops_rollout.router.front import Front
 from gitops_rollout.router.listen import Certificates, Ports
 from gitops_rollout.router.probe import HealthProbe
@@ -47,7 +47,7 @@ class Terms:
 async def serve(terms: Terms, ports: Ports, stopping: asyncio.Event) -> None:
     """Be a router until `stopping` is set and the last request has its answer; raises BadSettings."""
     context = terms.certificates.context() if terms.certificates is not None else None
-    async with asking_workers() as client:
+    async with worker_session() as client:
         workers = Workers(asyncio.get_running_loop().time)
         for url in terms.workers:
             workers.register(Worker(url, url, terms.revision, terms.roles[0]))
@@ -66,17 +66,17 @@ async def serve(terms: Terms, ports: Ports, stopping: asyncio.Event) -> None:
             router.leaving = True
             log.info("stopping: %d requests are being answered", workers.flights.total())
 
-        beside = [asyncio.create_task(look()), asyncio.create_task(leave())]
+        background = [asyncio.create_task(look()), asyncio.create_task(leave())]
         try:
-            door = Door(Control(router, probe).app, terms.tokens, terms.names)
-            await ports.serve(Front(router, Proxy(router, client)), door, context, stopping)
+            authentication = Authentication(Control(router, probe).app, terms.tokens, terms.names)
+            await ports.serve(Front(router, Proxy(router, client)), authentication, context, stopping)
         finally:
-            for task in beside:
+            for task in background:
                 task.cancel()
 
 
 @asynccontextmanager
-async def asking_workers() -> AsyncIterator[ClientSession]:
+async def worker_session() -> AsyncIterator[ClientSession]:
     """Give who asks workers: it adds nothing, keeps no cookies, and waits as long as a model thinks.
 
     Each request has a connection of its own: one that a worker closes while we write on it would look like a

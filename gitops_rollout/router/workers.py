@@ -101,7 +101,7 @@ class Workers:
         finally:
             self.flights.subtract(revisions)
 
-    def told(self) -> Mapping[str, Known]:
+    def by_revision(self) -> Mapping[str, Known]:
         """Give what is known of each revision."""
         found: dict[str, dict[str, Crew]] = {name: {} for name, many in self.flights.items() if many}
         for one in self:

@@ -29,7 +29,7 @@ def refused(value: Json, schema: Schema, at: str) -> tuple[Problem, ...]:
 class _Reading:
     problems: list[Problem] = field(default_factory=list)
 
-    def tell(self, path: Path, code: str, message: str) -> None:
+    def report(self, path: Path, code: str, message: str) -> None:
         self.problems.append(Problem(path=written(path), code=code, message=message))
 
     def judge(self, value: Json, schema: Schema, path: Path) -> None:
@@ -40,11 +40,11 @@ class _Reading:
         try:
             check(self, value, schema, path)
         except WrongType as error:
-            self.tell(path, "TYPE", str(error))
+            self.report(path, "TYPE", str(error))
         else:
             if schema.enum and value not in schema.enum:
                 allowed = ", ".join(str(one) or '""' for one in schema.enum)
-                self.tell(path, "ENUM", f"{_shown(value)} is not one of {allowed}")
+                self.report(path, "ENUM", f"{_shown(value)} is not one of {allowed}")
 
     def of_mapping(self, value: Json, schema: Schema, path: Path) -> None:
         if not isinstance(value, dict):
@@ -52,19 +52,19 @@ class _Reading:
         self._count(len(value), schema, path)
         for name in schema.required:
             if name not in value and schema.fields[name].default is None:
-                self.tell((path, name), "REQUIRED", "it is missing; write it")
+                self.report((path, name), "REQUIRED", "it is missing; write it")
         for name, item in value.items():
             below = schema.fields.get(name, schema.values)
             if below is not None:
                 self._member(item, below, (path, name))
             elif not schema.open:
-                self.tell((path, name), "UNKNOWN_FIELD", _unknown(name, schema.fields))
+                self.report((path, name), "UNKNOWN_FIELD", _unknown(name, schema.fields))
 
     def _member(self, item: Json, schema: Schema, path: Path) -> None:
         if item is not None:
             self.judge(item, schema, path)
         elif schema.default is None and schema.type != ANY:
-            self.tell(path, "TYPE", "server-side apply refuses null; remove the field")
+            self.report(path, "TYPE", "server-side apply refuses null; remove the field")
 
     def of_list(self, value: Json, schema: Schema, path: Path) -> None:
         if not isinstance(value, list):
@@ -85,24 +85,24 @@ class _Reading:
                 continue
             if key in first:
                 message = f"{key} already appears at [{first[key]}]: {_TWICE}; remove one"
-                self.tell((path, index), "DUPLICATE_ENTRY", message)
+                self.report((path, index), "DUPLICATE_ENTRY", message)
             first.setdefault(key, index)
 
     def _count(self, count: int, schema: Schema, path: Path) -> None:
         if count < schema.shortest:
-            self.tell(path, "REQUIRED", f"at least {schema.shortest} must be written")
+            self.report(path, "REQUIRED", f"at least {schema.shortest} must be written")
         elif schema.longest is not None and count > schema.longest:
-            self.tell(path, "RANGE", f"{count} entries, at most {schema.longest} are allowed")
+            self.report(path, "RANGE", f"{count} entries, at most {schema.longest} are allowed")
 
     def of_text(self, value: Json, schema: Schema, path: Path) -> None:
         if not isinstance(value, str):
             raise wrong("string", value)
         if len(value) < schema.shortest:
-            self.tell(path, "REQUIRED", "it is empty; write a value")
+            self.report(path, "REQUIRED", "it is empty; write a value")
         elif schema.longest is not None and len(value) > schema.longest:
-            self.tell(path, "RANGE", f"{len(value)} characters, at most {schema.longest} are allowed")
+            self.report(path, "RANGE", f"{len(value)} characters, at most {schema.longest} are allowed")
         elif schema.pattern is not None and not schema.pattern.search(value):
-            self.tell(path, "FORMAT", f"{_shown(value)} does not look like {schema.pattern.pattern}")
+            self.report(path, "FORMAT", f"{_shown(value)} does not look like {schema.pattern.pattern}")
 
     def of_number(self, value: Json, schema: Schema, path: Path) -> None:
         number = whole(value) if isinstance(value, float) else value
@@ -110,9 +110,9 @@ class _Reading:
         if not fits or isinstance(number, bool) or not isinstance(number, int | float):
             raise wrong(schema.type, value)
         if schema.least is not None and number < schema.least:
-            self.tell(path, "RANGE", f"{number} is less than {schema.least:.0f}")
+            self.report(path, "RANGE", f"{number} is less than {schema.least:.0f}")
         elif schema.most is not None and number > schema.most:
-            self.tell(path, "RANGE", f"{number} is more than {schema.most:.0f}")
+            self.report(path, "RANGE", f"{number} is more than {schema.most:.0f}")
 
     def of_flag(self, value: Json, _schema: Schema, _path: Path) -> None:
         if not isinstance(value, bool):
@@ -123,7 +123,7 @@ class _Reading:
             raise WrongType(f'a CRD takes no number with a fraction here; quote it: "{value}"')
         if isinstance(value, str):
             if schema.pattern is not None and not schema.pattern.search(value):
-                self.tell(path, "TYPE", f"{_shown(value)} is not a quantity such as 500m or 1Gi")
+                self.report(path, "TYPE", f"{_shown(value)} is not a quantity such as 500m or 1Gi")
         elif isinstance(value, bool) or not isinstance(value, int | float):
             raise wrong("integer or string", value)
 

@@ -14,11 +14,11 @@ from gitops_rollout.adapters import tracing
 from gitops_rollout.adapters.configured import cache_folder
 from gitops_rollout.api.settings import Settings
 from gitops_rollout.errors import BadSettings, RolloutError
-from gitops_rollout.service.door import Door
-from gitops_rollout.service.force import Force, SettingsFile
+from gitops_rollout.service.endpoints import Endpoints
 from gitops_rollout.service.passes import Passes
+from gitops_rollout.service.reload import ActiveSettings, SettingsFile
 from gitops_rollout.service.replicas import RENEWED, Replicas
-from gitops_rollout.service.rounds import Rounds
+from gitops_rollout.service.schedule import Schedule
 
 log = logging.getLogger("gitops_rollout")
 _LOOKS = 5.0
@@ -41,29 +41,29 @@ class Service:
         """Poll until SIGTERM or SIGINT; the passes that are on are finished first. SIGHUP reads the
         settings again, and so does a change of their file.
         """
-        waits, told = self.stopping
-        told.setblocking(False)
+        waits, requested = self.stopping
+        requested.setblocking(False)
         for number in (signal.SIGTERM, signal.SIGINT, signal.SIGHUP):
             signal.signal(number, lambda *_: None)
-        before = signal.set_wakeup_fd(told.fileno())
+        before = signal.set_wakeup_fd(requested.fileno())
         with ExitStack() as stack:
             for one in self.stopping:
                 stack.enter_context(one)
             stack.callback(signal.set_wakeup_fd, before)
             stack.callback(tracing.begin())
-            passes = Passes(Force(self.settings), stack.enter_context(_replicas(self.settings)))
-            rounds = Rounds(passes)
-            door = stack.enter_context(closing(Door(passes, rounds.wake)))
-            door.open(self.settings)
-            rounds.join()
-            rounds.arrange()
-            rounds.scheduler.start()
-            stack.callback(rounds.close)
-            log.info("polling every %d s: %s", self.settings.interval, ", ".join(passes.force.pipelines))
+            passes = Passes(ActiveSettings(self.settings), stack.enter_context(_replicas(self.settings)))
+            schedule = Schedule(passes)
+            endpoints = stack.enter_context(closing(Endpoints(passes, schedule.wake)))
+            endpoints.open(self.settings)
+            schedule.join()
+            schedule.arrange()
+            schedule.scheduler.start()
+            stack.callback(schedule.close)
+            log.info("polling every %d s: %s", self.settings.interval, ", ".join(passes.active.pipelines))
             waits.settimeout(_LOOKS)
             while (got := _received(waits)) in (b"", _AGAIN):
                 if self.file is not None and (self.file.changed() or got == _AGAIN):
-                    _read_again(self.file, rounds, door)
+                    _read_again(self.file, schedule, endpoints)
         log.info("stopped")
 
 
@@ -91,20 +91,20 @@ def _replicas(settings: Settings) -> Iterator[Replicas]:
             leases.release()
 
 
-def _read_again(file: SettingsFile, rounds: Rounds, door: Door) -> None:
+def _read_again(file: SettingsFile, schedule: Schedule, endpoints: Endpoints) -> None:
     """Put a file's settings in force; what is wrong with them is told once, and the former ones stay."""
-    force = rounds.passes.force
-    before = force.settings
+    active = schedule.passes.active
+    before = active.settings
     try:
         settings = file.read(file.path)
         if settings.replicas != before.replicas:
             raise BadSettings("replicas: restart the service to change this setting")
-        door.open(settings)
+        endpoints.open(settings)
     except BadSettings as error:
-        if str(error) != force.refused:
+        if str(error) != active.refused:
             log.error("new settings are refused, and the former ones stay in force: %s", error)
-        force.refused = str(error)
+        active.refused = str(error)
         return
-    force.take(settings)
-    rounds.arrange(before)
-    log.info("new settings are in force: %s", ", ".join(force.pipelines))
+    active.take(settings)
+    schedule.arrange(before)
+    log.info("new settings are in force: %s", ", ".join(active.pipelines))

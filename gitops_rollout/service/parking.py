@@ -14,7 +14,7 @@ from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.errors import ClusterUnavailable
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.kinds.upgrade import Size, sizes
-from gitops_rollout.reconcile.observed import Look
+from gitops_rollout.reconcile.observed import ClusterObserver
 from gitops_rollout.reconcile.report import Report
 
 EVERY = timedelta(minutes=5)
@@ -36,7 +36,7 @@ class Parked:
                 self.seen.pop(one.key, None)
 
     def spared(
-        self, look: Look, kinds: Mapping[str, Kind], now: datetime
+        self, look: ClusterObserver, kinds: Mapping[str, Kind], now: datetime
     ) -> Iterator[tuple[WorkloadKey, Size]]:
         """Give what an upgrade since the last look has not restarted."""
         if self.looked is not None and abs(now - self.looked) < EVERY:
@@ -46,9 +46,9 @@ class Parked:
             for key in self.seen:
                 kind = kinds[key.kind]
                 live = look.cluster.live(kind.api_versions[0], key.kind, key.namespace, key.name) or {}
-                counted = sizes(kind, live) if self._rehashed(key, kind, live) else None
-                if counted is not None and not counted[1].pods:
-                    yield key, counted[0]
+                footprint = sizes(kind, live) if self._rehashed(key, kind, live) else None
+                if footprint is not None and not footprint[1].pods:
+                    yield key, footprint[0]
 
     def _rehashed(self, key: WorkloadKey, kind: Kind, live: Object) -> bool:
         generation: Json = [at(live, "metadata", "uid"), at(live, "status", "observedGeneration")]

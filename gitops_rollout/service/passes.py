@@ -21,17 +21,17 @@ from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.errors import CloneDamaged, RolloutError
 from gitops_rollout.reconcile.journal import Journals
 from gitops_rollout.reconcile.report import Report
-from gitops_rollout.service.alert import Alerts
-from gitops_rollout.service.force import Force
 from gitops_rollout.service.parking import Parked
+from gitops_rollout.service.reload import ActiveSettings
 from gitops_rollout.service.replicas import RENEWED, Replicas
+from gitops_rollout.service.watches import ClusterWatches
 from gitops_rollout.web.board import Board
+from gitops_rollout.web.liveness import Liveness
 from gitops_rollout.web.meter import Meter
-from gitops_rollout.web.pulse import Pulse
 from gitops_rollout.wiring import Opened, opened
 
 if TYPE_CHECKING:
-    from gitops_rollout.web.telling import Note
+    from gitops_rollout.web.notifier import Note
 
 log = logging.getLogger("gitops_rollout")
 
@@ -45,13 +45,13 @@ def output_of(pipeline: Pipeline) -> str:
 class Passes:
     """Does the ticks of all pipelines, each in a thread of its own, and keeps what they find."""
 
-    force: Force
+    active: ActiveSettings
     replicas: Replicas = field(default_factory=Replicas)
     journals: Journals = field(default_factory=Journals)
     board: Board = field(default_factory=Board)
     meter: Meter = field(default_factory=Meter)
-    pulse: Pulse = field(default_factory=Pulse)
-    alerts: Alerts = field(default_factory=Alerts)
+    liveness: Liveness = field(default_factory=Liveness)
+    watches: ClusterWatches = field(default_factory=ClusterWatches)
     parked: dict[str, Parked] = field(default_factory=dict)
     woken: set[str] = field(default_factory=set)
     """Pipelines that somebody woke us for: their next pass is ours, whoever does the others."""
@@ -61,28 +61,28 @@ class Passes:
 
     def ours(self) -> frozenset[str]:
         """Name the pipelines that this replica looks after."""
-        known = tuple(self.force.pipelines.values())
+        known = tuple(self.active.pipelines.values())
         return frozenset(one.name for one in known if self.replicas.ours(output_of(one)))
 
     def tick(self, name: str) -> None:
         """Do one pass; whatever goes wrong is said once and tried again with the next tick."""
-        pipeline = self.force.pipelines.get(name)
+        pipeline = self.active.pipelines.get(name)
         if pipeline is None:
             return
         journal, began = self.journals.of(name), time.monotonic()
         ours = name in self.woken or self.replicas.ours(output_of(pipeline))
         self.woken.discard(name)
-        self.pulse.began(name, began)
+        self.liveness.began(name, began)
         self.failures[name] += 1
         try:
             with (
                 span("pass" if ours else "look", pipeline=name),
-                opened(self.force.settings, pipeline) as found,
+                opened(self.active.settings, pipeline) as found,
             ):
                 if ours:
                     report = found.once(datetime.now(UTC))
                     journal.passed(report)
-                    self.alerts.passed(self.force.settings, pipeline, report)
+                    self.watches.passed(self.active.settings, pipeline, report)
                     self._show(found, report, time.monotonic() - began)
                 else:
                     self._watch(found)
@@ -97,17 +97,17 @@ class Passes:
             self.board.failed(name, "unexpected error; see the log")
             self._count(ours, name, "Unexpected", time.monotonic() - began)
         finally:
-            self.pulse.ended(name)
-            if name not in self.force.pipelines:
+            self.liveness.ended(name)
+            if name not in self.active.pipelines:
                 self.forget(name)
 
     def forget(self, name: str) -> None:
         """Let go of a pipeline that is no longer there."""
-        self.alerts.forget(name)
+        self.watches.forget(name)
         self.parked.pop(name, None)
         self.board.forget(name)
         self.meter.forget(name)
-        self.pulse.done.discard(name)
+        self.liveness.done.discard(name)
         self.journals.known.pop(name, None)
 
     def _count(self, ours: bool, name: str, reason: str, seconds: float) -> None:
@@ -116,13 +116,13 @@ class Passes:
 
     def _show(self, pipeline: Opened, report: Report, seconds: float) -> None:
         """Put a pass on the page; the first time all workloads, for a pass tells only of those that moved."""
-        settings, now = self.force.settings, datetime.now(UTC)
+        settings, now = self.active.settings, datetime.now(UTC)
         if settings.listen is None and not settings.notify:
             return
         if not (self.board.knows(report.pipeline) and self.meter.knows(report.pipeline)):
             status = pipeline.status(now)
             self.board.passed(status)
-            self.meter.stands(status)
+            self.meter.baseline(status)
             self.parked[report.pipeline] = Parked()
             self.parked[report.pipeline].passed(status)
         self.board.passed(report)
@@ -144,21 +144,21 @@ class Passes:
         self.board.passed(pipeline.watched(now) if self.board.knows(name) else pipeline.status(now))
         self.meter.forget(name)
 
-    def tell(self, name: str) -> None:
+    def notify(self, name: str) -> None:
         """Tell one receiver what has moved, as soon as every pipeline was looked at."""
-        settings, called = self.force.settings, f"notify {name}"
+        settings, called = self.active.settings, f"notify {name}"
         place = next((one for one in settings.notify if one.name == name), None)
-        known = all(self.board.knows(one) for one in tuple(self.force.pipelines))
+        known = all(self.board.knows(one) for one in tuple(self.active.pipelines))
         if place is None or not known or not self.replicas.ours(called):
             return
         # Who tells nobody does not wait for what sends messages.
         from gitops_rollout.adapters.receiver import Receiver  # noqa: PLC0415
-        from gitops_rollout.web.telling import Teller  # noqa: PLC0415
+        from gitops_rollout.web.notifier import Notifier  # noqa: PLC0415
 
         journal = self.journals.of(called)
         try:
             with closing(Receiver(place, settings.timeout)) as receiver, _note(settings, name) as note:
-                Teller(receiver, place.form, note).tell(self.board.listed(), datetime.now(UTC))
+                Notifier(receiver, place.form, note).notify(self.board.listed(), datetime.now(UTC))
             journal.mended("it is told again")
         except RolloutError as error:
             journal.failed(error)
@@ -169,7 +169,7 @@ class Passes:
 @contextmanager
 def _note(settings: Settings, name: str) -> Iterator["Note"]:
     """Open what a receiver was told: in the cache, or where each replica finds it."""
-    from gitops_rollout.web.telling import FileNote  # noqa: PLC0415
+    from gitops_rollout.web.notifier import FileNote  # noqa: PLC0415
 
     if settings.replicas is None:
         yield FileNote(cache_folder(settings) / "told" / f"{name}.json")

@@ -52,11 +52,13 @@ class Replicas:
             return
         group = _digest("\n".join(sorted({*outputs})))
         self.leases.renew(group, LASTS)
-        told = self.leases.listed(group)
+        leases = self.leases.listed(group)
         # Whoever was not looked at for so long may have said anything meanwhile.
         known = self._seen if now - self._asked < LASTS else {}
-        before = {one: known.get(one, ("", now)) for one in told if one != self.me}
-        self._seen = {one: was if was[0] == told[one] else (told[one], now) for one, was in before.items()}
+        before = {one: known.get(one, ("", now)) for one in leases if one != self.me}
+        self._seen = {
+            one: was if was[0] == leases[one] else (leases[one], now) for one, was in before.items()
+        }
         self._asked = now
         self.alive = frozenset(one for one, (_, since) in self._seen.items() if now - since < LASTS)
         self._came = now if self._came is None else self._came

@@ -14,7 +14,7 @@ class Accidents:
 
     def forget(self) -> str:
         """Let a router restart in its pod."""
-        routers = [pod for pod in self.world.pods if pod.uid in self.world.routers.told]
+        routers = [pod for pod in self.world.pods if pod.uid in self.world.routers.policies]
         if not routers:
             return ""
         self.world.routers.restart(self.world.rng.choice(routers))

@@ -6,7 +6,7 @@ from datetime import timedelta
 from typing import TypeAlias
 
 from gitops_rollout.rollout.routers.fence import to_put
-from gitops_rollout.rollout.state.draft import Order, Word
+from gitops_rollout.rollout.state.draft import Order, OrderKind
 from gitops_rollout.simulate.accidents import Accidents
 from gitops_rollout.simulate.attest import untrue
 from gitops_rollout.simulate.branch import MAIN
@@ -52,7 +52,7 @@ class Actors:
             *[(self._called(one), self._syncing(one)) for one in world.consumers],
             ("controller", self.control),
             ("gateway", self.program),
-            *self._telling(self.clients[0], "router client"),
+            *self._policy_senders(self.clients[0], "router client"),
             ("people", self.merge),
         ]
 
@@ -83,7 +83,7 @@ class Actors:
             if rng.random() < rate:
                 return name, act
         second = [("service 2", lambda: self.serve(world.services[1]))]
-        second += self._telling(self.clients[1], "router client 2")
+        second += self._policy_senders(self.clients[1], "router client 2")
         usual = self.in_turn() + (second if rng.random() < faults.two_services else [])
         return rng.choice(usual)
 
@@ -157,10 +157,10 @@ class Actors:
         objects = [one for name, one in sorted(self.world.cluster.live.items()) if name[0] == kind]
         return "moves pods" if self.world.controller.tick(objects) else ""
 
-    def _telling(self, client: Client, name: str) -> list[Actor]:
-        return [(name, lambda: self.tell(client))] if self.world.routers.managed else []
+    def _policy_senders(self, client: Client, name: str) -> list[Actor]:
+        return [(name, lambda: self.send_policy(client))] if self.world.routers.managed else []
 
-    def tell(self, client: Client) -> str:
+    def send_policy(self, client: Client) -> str:
         """Read what routers are told, or put it to the next one."""
         world = self.world
         if not client.waiting:
@@ -224,7 +224,9 @@ class Actors:
 
     def order(self) -> str:
         """Give an order by command."""
-        return self._ordered(Order(self.world.rng.choice((Word.ABORT, Word.DECLINE, Word.RETRY))))
+        return self._ordered(
+            Order(self.world.rng.choice((OrderKind.ABORT, OrderKind.DECLINE, OrderKind.RETRY)))
+        )
 
     def _ordered(self, order: Order) -> str:
         world = self.world

@@ -26,7 +26,7 @@ class Apart:
     _each: dict[str, Controller] = field(default_factory=dict)
     _numbers: dict[str, int] = field(default_factory=dict)
     _gone: list[Death] = field(default_factory=list)
-    _counted: dict[str, int] = field(default_factory=dict)
+    _counters: dict[str, int] = field(default_factory=dict)
     _first: Controller = field(init=False)
 
     def __post_init__(self) -> None:
@@ -55,8 +55,8 @@ class Apart:
     @property
     def deaths(self) -> Sequence[Death]:
         for name, one in self._each.items():
-            new = one.deaths[self._counted.get(name, 0) :]
-            self._counted[name] = len(one.deaths)
+            new = one.deaths[self._counters.get(name, 0) :]
+            self._counters[name] = len(one.deaths)
             self._gone += [replace(death, pod=self._renumbered(name, death.pod)) for death in new]
         return self._gone
 

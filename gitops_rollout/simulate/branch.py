@@ -92,13 +92,13 @@ class Branch(Repository):
         if (commit, path) not in self.trees:
             files = self.commits[commit].files
             if path in files:
-                told = self._oid(files[path])
+                oid = self._oid(files[path])
             else:
                 start = len(path) + 1 if path else 0
                 inside = ((name, raw) for name, raw in files.items() if _is_in(name, path))
                 below = sorted((name[start:], self._oid(raw)) for name, raw in inside)
-                told = hashlib.sha1(repr(below).encode()).hexdigest() if below else ""  # noqa: S324
-            self.trees[commit, path] = told or None
+                oid = hashlib.sha1(repr(below).encode()).hexdigest() if below else ""  # noqa: S324
+            self.trees[commit, path] = oid or None
         return self.trees[commit, path]
 
     def folder(self, commit: str, path: str = "") -> tuple[Entry, ...]:

@@ -77,9 +77,9 @@ class Dynamo:
         """Say why the webhook refuses an object: its restart id changes in the middle of an update."""
         if before is None or self.version.restarts_meanwhile or new.name[1] not in self._rolling():
             return ""
-        told = [at(one.value, "spec", "restart", "id") for one in (before, new)]
-        why = f'"{told[1]}": cannot be changed while a rolling update is InProgress'
-        return f"spec.restart.id: Invalid value: {why}" if told[0] != told[1] else ""
+        restart_ids = [at(one.value, "spec", "restart", "id") for one in (before, new)]
+        why = f'"{restart_ids[1]}": cannot be changed while a rolling update is InProgress'
+        return f"spec.restart.id: Invalid value: {why}" if restart_ids[0] != restart_ids[1] else ""
 
     def tidy(self) -> bool:
         """Have people delete the generations that an update left; says whether there were any."""

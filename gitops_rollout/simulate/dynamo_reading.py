@@ -10,8 +10,8 @@ from dataclasses import dataclass
 from typing import TypeAlias
 
 from gitops_rollout.api.values import Json, Object, at, mapping, sequence, text
-from gitops_rollout.kinds.dynamograph.apart import dynamo_namespace
 from gitops_rollout.kinds.dynamograph.graph import Component, Graph
+from gitops_rollout.kinds.dynamograph.parallel import dynamo_namespace
 from gitops_rollout.kinds.dynamograph.routers import BOUND_BY
 from gitops_rollout.kinds.dynamograph.words import BEHAVIOUR, COMPONENT_CONTROLS, SPEC_CONTROLS
 from gitops_rollout.kinds.modelserving.amounts import resolve_down, resolve_up
@@ -60,14 +60,14 @@ def understood(graph: Graph, scaled: int | None) -> Iterator[Wanted]:
     for name, (component, made) in generations(graph).items():
         adapted = component.value.get("scalingAdapter") is not None
         replicas = scaled if adapted and scaled is not None else component.replicas
-        told = {
+        operator_labels = {
             "dynamo-graph-deployment-name": graph.name,
             "dynamo-component": name,
             "dynamo-component-type": component.type,
             "dynamo-namespace": prefix,
         }
         written = mapping(at(component.template, "metadata", "labels"))
-        labels = {**written, **{f"{_LABELS}/{label}": value for label, value in told.items()}}
+        labels = {**written, **{f"{_LABELS}/{label}": value for label, value in operator_labels.items()}}
         template = Template(replicas, made, *_pace(graph, component, replicas), graph.recreates(component))
         key = (graph.name, name)
         looks, kept, paused = _own_prefix(component) or prefix, *_kept(graph, name)
@@ -85,8 +85,10 @@ def _kept(graph: Graph, component: str) -> tuple[int | None, bool]:
 
 def _own_prefix(component: Component) -> str:
     """Give the prefix that a container is told itself; the last one counts, as everywhere in Kubernetes."""
-    told = [at(one, "value") for one in sequence(component.main.get("env")) if at(one, "name") == BOUND_BY]
-    return text(told[-1]) if told else ""
+    prefixes = [
+        at(one, "value") for one in sequence(component.main.get("env")) if at(one, "name") == BOUND_BY
+    ]
+    return text(prefixes[-1]) if prefixes else ""
 
 
 def _pace(graph: Graph, component: Component, replicas: int) -> tuple[int, int]:

@@ -84,7 +84,7 @@ class Faults:
         return cls(**{known[name].name: known[name].metadata["rate"] for name in wanted})
 
 
-def told() -> Mapping[str, str]:
+def descriptions() -> Mapping[str, str]:
     """Give every fault with what it is, as people type them."""
     return {typed(one.name): one.metadata["what"] for one in fields(Faults)}
 

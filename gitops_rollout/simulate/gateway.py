@@ -45,7 +45,7 @@ class Gateway:
     _seen: Manifest | None = None
     _flying: dict[str, int] = field(default_factory=dict)
     _left: dict[str, int] = field(default_factory=dict)
-    _told: dict[tuple[Manifest, tuple[Manifest, ...]], Answers] = field(default_factory=dict)
+    _answers: dict[tuple[Manifest, tuple[Manifest, ...]], Answers] = field(default_factory=dict)
 
     def tick(self, live: Mapping[Name, Manifest], terms: Terms | None) -> bool:
         """Take over what has been live long enough; says whether anything happened."""
@@ -79,9 +79,9 @@ class Gateway:
             return Answers()
         pools = tuple(one for name, one in live.items() if name[0] in POOLS)
         key = (self.programmed, pools)
-        if key not in self._told:
-            self._told[key] = _answers(self.programmed, pools, terms)
-        return self._told[key]
+        if key not in self._answers:
+            self._answers[key] = _answers(self.programmed, pools, terms)
+        return self._answers[key]
 
 
 def _answers(route: Manifest, pools: tuple[Manifest, ...], terms: Terms | None) -> Answers:

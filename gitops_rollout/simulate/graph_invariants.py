@@ -94,10 +94,12 @@ GRAPHS = (
 """Those about revisions beside each other."""
 
 ROUTERS = (
-    Invariant("R5 R19", "the router policy changes in a commit of its own", routers.routers_are_told_alone),
-    Invariant("R19", "router policy versions only grow", routers.told_versions_grow),
-    Invariant("G2.12", "a router policy binds only compatible workers", routers.told_is_coherent),
-    Invariant("R18", "a serving router has acknowledged its policy", moment=routers.who_answers_was_told),
+    Invariant("R5 R19", "the router policy changes in a commit of its own", routers.policy_changes_alone),
+    Invariant("R19", "router policy versions only grow", routers.policy_versions_grow),
+    Invariant("G2.12", "a router policy binds only compatible workers", routers.policy_is_coherent),
+    Invariant(
+        "R18", "a serving router has acknowledged its policy", moment=routers.serving_routers_acknowledged
+    ),
     Invariant("R19", "accepted versions grow, each with one body", moment=routers.accepted_versions_grow),
     Invariant(
         "G2.12 P3", "a router finds the workers that it chooses", moment=routers.chosen_workers_are_found

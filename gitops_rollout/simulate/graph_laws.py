@@ -10,7 +10,7 @@ from itertools import combinations
 from gitops_rollout.api.workload import Thresholds
 from gitops_rollout.kinds.dynamograph.graph import Graph
 from gitops_rollout.kinds.protocol import Kind
-from gitops_rollout.observe.given import side_of
+from gitops_rollout.observe.published_replicas import side_of
 from gitops_rollout.picture.rows import Count
 from gitops_rollout.rollout.state.gate import step_in_force
 from gitops_rollout.rollout.state.record import State

@@ -17,11 +17,13 @@ def held_at(kind: Kind, report: WorkloadReport | None) -> str:
     state = report.state if report is not None else None
     if report is None or state is None or report.problems:
         return ""
-    told = status_of(report)
-    waits = told.waiting.how if told.waiting is not None else ""
-    if told.reason not in _BY_POLICY and not (told.reason == "PausedByPartition" and _by_source(kind, state)):
+    status = status_of(report)
+    waits = status.waiting.how if status.waiting is not None else ""
+    if status.reason not in _BY_POLICY and not (
+        status.reason == "PausedByPartition" and _by_source(kind, state)
+    ):
         return ""
-    return f"{_place(state)}: {told.message}" + (f" ({waits})" if waits else "")
+    return f"{_place(state)}: {status.message}" + (f" ({waits})" if waits else "")
 
 
 def _by_source(kind: Kind, state: State) -> bool:
@@ -37,6 +39,6 @@ def _by_source(kind: Kind, state: State) -> bool:
 
 def _place(state: State) -> str:
     numbers = sorted((state.partition or {}).items())
-    told = ", ".join(f"{name} {number}" if name != WHOLE else str(number) for name, number in numbers)
+    listed = ", ".join(f"{name} {number}" if name != WHOLE else str(number) for name, number in numbers)
     step = f"step {state.published.step}" if state.published.step is not None else "stable"
-    return f"partition {told}" if any(number for _, number in numbers) else step
+    return f"partition {listed}" if any(number for _, number in numbers) else step

@@ -9,7 +9,7 @@ from gitops_rollout.api.policy import Policy
 from gitops_rollout.api.values import Json
 from gitops_rollout.api.workload import Thresholds
 from gitops_rollout.kinds.protocol import Kind
-from gitops_rollout.observe.live_replicas import counted
+from gitops_rollout.observe.live_replicas import count_replicas
 from gitops_rollout.output.versions import Version
 from gitops_rollout.picture.rows import Count
 from gitops_rollout.rollout.state.file import folder_digest
@@ -155,7 +155,7 @@ class Moment:
     """Graph of routers → graph whose workers they use, as it was ever recorded."""
     prunes: bool = False
     """The live CRD drops the field that holds a candidate back (R26)."""
-    told: Mapping[int, HeldPolicy] = field(default_factory=dict, repr=False)
+    policies: Mapping[int, HeldPolicy] = field(default_factory=dict, repr=False)
     """What each router holds, by the UID of its pod."""
     accepted: tuple[Accepted, ...] = field(default=(), repr=False)
     """All that routers ever accepted, in order."""
@@ -200,14 +200,14 @@ class Moment:
     @cached_property
     def parts(self) -> Mapping[str, Mapping[str, Count]]:
         """Give the replicas of each revision by component; each counts once."""
-        return counted((self.revision(pod), pod) for pod in self.pods)
+        return count_replicas((self.revision(pod), pod) for pod in self.pods)
 
     @cached_property
     def sides(self) -> Mapping[str, Mapping[str, Count]]:
         """Give the replicas that serve each revision, by component: workers that two of them use count for
         both.
         """
-        return counted((one, pod) for pod in self.pods for one in self.served(pod))
+        return count_replicas((one, pod) for pod in self.pods for one in self.served(pod))
 
     def served(self, pod: Pod) -> frozenset[str]:
         """Name the revisions that a pod serves: its own, and those whose routers use workers of its graph."""

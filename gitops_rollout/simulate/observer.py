@@ -44,20 +44,20 @@ class Observer:
             one for one, lot in self._lots.items() if lot < self.world.faults.unknown_facts
         }
         answers = dict(self._reported(seen, hidden))
-        sure = {fact.of for fact, told in answers.items() if fact.about is About.ROUTABLE}
+        sure = {fact.of for fact, answer in answers.items() if fact.about is About.ROUTABLE}
         kept = {
             one for one in sure if answers[Fact(About.ROUTABLE, one)] == seen.of(Fact(About.ROUTABLE, one))
         }
-        counted = {one: seen.routable[one] for one in sorted(kept & seen.routable.keys())}
+        counts = {one: seen.routable[one] for one in sorted(kept & seen.routable.keys())}
         unheard = About.ACKNOWLEDGED in hidden
         version = None if unheard else seen.policy_version
-        return Observation(answers, counted, version, seen.policy_refused and not unheard)
+        return Observation(answers, counts, version, seen.policy_refused and not unheard)
 
     def attested(self) -> Observation:
         """Give what people see who look for themselves."""
         seen = observed(self.world)
         return Observation(
-            {fact: told for fact, told in seen.answers.items() if fact.about not in self.blind}
+            {fact: answer for fact, answer in seen.answers.items() if fact.about not in self.blind}
         )
 
     def _asked(self) -> bool:

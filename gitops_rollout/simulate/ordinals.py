@@ -199,5 +199,5 @@ def roles_in(value: Object) -> list[Object]:
 def entry_labels(name: str, role: Object) -> Mapping[str, Json]:
     """Give the labels that the entry pods of a role carry."""
     written = mapping(at(role, "entryTemplate", "metadata", "labels"))
-    told = {"name": name, "role": text(role.get("name")), "entry": "true"}
-    return {**written, **{f"{_LABELS}/{label}": value for label, value in told.items()}}
+    kthena_labels = {"name": name, "role": text(role.get("name")), "entry": "true"}
+    return {**written, **{f"{_LABELS}/{label}": value for label, value in kthena_labels.items()}}

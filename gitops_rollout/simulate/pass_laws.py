@@ -21,20 +21,20 @@ def asked_when_proven(service: Service) -> str:
     plan = service.last.plan if service.last is not None else None
     if plan is None or plan.asked is None or not observes(plan.state):
         return ""
-    stands_on = needs(plan.state, plan.asked)
-    if stands_on and any(one.ref == MAIN for one in service.hand.waiting):
+    required = needs(plan.state, plan.asked)
+    if required and any(one.ref == MAIN for one in service.hand.waiting):
         return f"{plan.asked.step} opens in the pass that publishes its precondition"
-    lacking = service.seen.missing(stands_on)
+    lacking = service.seen.missing(required)
     return f"{plan.asked.step} is open without proof of: {lacking[0]}" if lacking else ""
 
 
 def checks_have_passed(service: Service) -> str:
     """Under Cluster proof no next step is asked, or taken, while a check of the one in force is not a yes."""
     last = service.last
-    if last is None or last.stands is None or not observes(last.plan.state):
+    if last is None or last.previous is None or not observes(last.plan.state):
         return ""
     taken = "PROVEN" in {note.code for note in last.plan.notes}
-    state = last.stands if taken else last.plan.state
+    state = last.previous if taken else last.plan.state
     step = gates.step_in_force(_kind(service, state), state)
     asked = last.plan.asked
     comes = last.plan.state.published.step if taken else asked.base_step if asked is not None else None
@@ -72,10 +72,10 @@ def kept_to_step(service: Service) -> str:
     step = next(
         (one for one in gates.steps_of(_kind(service, plan.state), plan.state) if one.name == gate.step), None
     )
-    stands = plan.state.lowest or {}
+    current = plan.state.lowest or {}
     for name, number in gate.partition.items():
         moved, count = gate.counts.get(name, number) - number, gate.counts.get(name, number)
-        if step is not None and moved > step.replicas.of(count) and number < stands.get(name, count):
+        if step is not None and moved > step.replicas.of(count) and number < current.get(name, count):
             return f"{gate.step} moves {moved} of {count} replicas"
     return ""
 

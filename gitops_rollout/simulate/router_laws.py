@@ -15,7 +15,7 @@ from gitops_rollout.simulate.routers import HeldPolicy
 _DOORS, _WORKERS = ("router", "frontend", "epp"), ("worker", "prefill", "decode")
 
 
-def routers_are_told_alone(change: Change) -> str:
+def policy_changes_alone(change: Change) -> str:
     """What routers are told, what runs and where requests go never change in one commit (R5, R19)."""
     if not change.before.intact or change.ledger.rewound or _body(change.before) == _body(change.after):
         return ""
@@ -33,7 +33,7 @@ def _body(shown: Shown) -> Json:
         return None
 
 
-def told_versions_grow(change: Change) -> str:
+def policy_versions_grow(change: Change) -> str:
     """A version never falls, and never gets another body (R19)."""
     if change.states is None:
         return ""
@@ -43,7 +43,7 @@ def told_versions_grow(change: Change) -> str:
     return f"routers get version {new.version} after {old.version}, with another body"
 
 
-def told_is_coherent(change: Change) -> str:
+def policy_is_coherent(change: Change) -> str:
     """All that serve one request are of one revision, but across an edge that a contract declares."""
     state, body = change.after.state, mapping(_body(change.after))
     if state is None or not change.after.intact:
@@ -72,21 +72,21 @@ def _joins(edge: set[str], one: str, other: str) -> bool:
     return edge == ends
 
 
-def who_answers_was_told(_before: Moment, after: Moment) -> str:
+def serving_routers_acknowledged(_before: Moment, after: Moment) -> str:
     """No request is served by a start of a router that has not accepted a policy for its revision (R18)."""
     served = after.answers.revisions
-    for pod, told, revision in _routers(after):
-        if pod.ready and revision in served and not told.chooses(revision):
-            return f"{pod.component} {pod.uid} answers for {revision}, and holds version {told.version}"
+    for pod, held, revision in _routers(after):
+        if pod.ready and revision in served and not held.chooses(revision):
+            return f"{pod.component} {pod.uid} answers for {revision}, and holds version {held.version}"
     return ""
 
 
 def _routers(moment: Moment) -> Iterator[tuple[Pod, HeldPolicy, str]]:
     for pod in moment.pods:
-        told = moment.told.get(pod.uid)
-        if told is not None:
+        held = moment.policies.get(pod.uid)
+        if held is not None:
             for revision in sorted(moment.revisions(pod)):
-                yield pod, told, revision
+                yield pod, held, revision
 
 
 def accepted_versions_grow(before: Moment, after: Moment) -> str:
@@ -107,10 +107,10 @@ def chosen_workers_are_found(_before: Moment, after: Moment) -> str:
     """A router that answers finds the workers that it is told to choose; where it finds others besides, in a
     graph that holds both revisions, it sends them nothing.
     """
-    routers = {pod.uid: (told, revision) for pod, told, revision in _routers(after) if pod.ready}
+    routers = {pod.uid: (held, revision) for pod, held, revision in _routers(after) if pod.ready}
     for reach in after.reach:
-        told, revision = routers.get(reach.router.uid, (HeldPolicy(), ""))
-        chosen = set(told.chooses(revision).values())
+        held, revision = routers.get(reach.router.uid, (HeldPolicy(), ""))
+        chosen = set(held.chooses(revision).values())
         if chosen and reach.sets and not any(_fits(found, chosen, after) for found in reach.sets):
             return f"routers of {revision} choose {sorted(chosen)}, and find {reach.sets[0][0]}"
     return ""

@@ -49,7 +49,7 @@ class Routers:
     """All routers by the UID of their pods. `managed`: they need to be told."""
 
     managed: bool = False
-    told: Mapping[int, HeldPolicy] = field(default_factory=dict)
+    policies: Mapping[int, HeldPolicy] = field(default_factory=dict)
     accepted: tuple[Accepted, ...] = ()
     answers: Mapping[tuple[int, int], RouterAnswer] = field(default_factory=dict)
     """The last answer of each start of each router, whoever put to it."""
@@ -59,20 +59,20 @@ class Routers:
     def follow(self, routers: Iterable[Pod]) -> None:
         """Take in which routers there are now."""
         uids = {pod.uid for pod in routers} if self.managed else set()
-        if uids != self.told.keys():
-            self.told = {uid: self.told.get(uid, HeldPolicy()) for uid in sorted(uids)}
+        if uids != self.policies.keys():
+            self.policies = {uid: self.policies.get(uid, HeldPolicy()) for uid in sorted(uids)}
             self.answers = {key: one for key, one in self.answers.items() if key[0] in uids}
 
     def put(self, uid: int, version: int, raw: bytes) -> bool:
         """Put a policy to a router; says whether there was one. What it answers is kept."""
-        held = self.told.get(uid)
+        held = self.policies.get(uid)
         if held is None:
             return False
         sent = mapping(json.loads(raw))
         other = version == held.version and sent != held.body
         if version > held.version:
             held = replace(held, version=version, body=sent)
-            self.told = {**self.told, uid: held}
+            self.policies = {**self.policies, uid: held}
             self.accepted = (*self.accepted, Accepted(uid, held.boot, version, digest(sent)))
         answer = RouterAnswer(str(uid), str(held.boot), held.version, digest(sent), refused=other)
         self.answers = {**self.answers, (uid, held.boot): answer}
@@ -80,19 +80,19 @@ class Routers:
 
     def restart(self, pod: Pod) -> None:
         """Restart a router in its pod: it has forgotten everything."""
-        self.told = {**self.told, pod.uid: HeldPolicy(self.told[pod.uid].boot + 1)}
+        self.policies = {**self.policies, pod.uid: HeldPolicy(self.policies[pod.uid].boot + 1)}
         self.lost(pod)
 
     def lost(self, pod: Pod) -> None:
         """Note that a pod died by itself, or forgot: whoever takes its place has to be told again."""
-        if pod.uid in self.told:
+        if pod.uid in self.policies:
             self.hurt |= {pod.made_from}
 
     def healed(
         self, pods: Iterable[Pod], names: Mapping[str, Collection[str]], dead: Collection[str]
     ) -> frozenset[str]:
         """Give what is still hurt: where pods are missing, or routers wait until they are told again."""
-        waiting = {pod.made_from for pod in pods if pod.uid in self.told and not self._knows(pod, names)}
+        waiting = {pod.made_from for pod in pods if pod.uid in self.policies and not self._knows(pod, names)}
         self.hurt &= {*waiting, *dead}
         return self.hurt
 
@@ -100,19 +100,19 @@ class Routers:
         """Name the routers whose last answer since they started was not to this policy."""
         meant = digest(mapping(json.loads(raw)))
         heard = {key for key, one in self.answers.items() if one.digest == meant}
-        return tuple(uid for uid, one in self.told.items() if (uid, one.boot) not in heard)
+        return tuple(uid for uid, one in self.policies.items() if (uid, one.boot) not in heard)
 
     def answering(self, pods: tuple[Pod, ...], names: Mapping[str, Collection[str]]) -> tuple[Pod, ...]:
         """Give the pods as they answer: a router only when it is told of its own revision."""
         if not self.managed:
             return pods
         return tuple(
-            replace(pod, ready=False) if pod.uid in self.told and not self._knows(pod, names) else pod
+            replace(pod, ready=False) if pod.uid in self.policies and not self._knows(pod, names) else pod
             for pod in pods
         )
 
     def _knows(self, pod: Pod, names: Mapping[str, Collection[str]]) -> bool:
-        return any(self.told[pod.uid].chooses(one) for one in names.get(pod.made_from, ()))
+        return any(self.policies[pod.uid].chooses(one) for one in names.get(pod.made_from, ()))
 
 
 @dataclass

@@ -144,6 +144,6 @@ def _revisions(wishes: Wishes) -> dict[str, str]:
     for name in (BEFORE, AFTER):
         spec = wishes.wish(name).desired.spec
         if spec is not None:
-            told = free_name(History(), digest(wishes.kind.canonical(spec.text)))
-            found.setdefault(told, wishes.names[name])
+            revision_name = free_name(History(), digest(wishes.kind.canonical(spec.text)))
+            found.setdefault(revision_name, wishes.names[name])
     return found

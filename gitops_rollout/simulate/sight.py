@@ -8,8 +8,8 @@ from collections.abc import Mapping
 
 from gitops_rollout.api.graph_terms import Strategy
 from gitops_rollout.kinds.observed import Asked
-from gitops_rollout.observe.given import given
 from gitops_rollout.observe.live_replicas import LiveReplicas, Replica
+from gitops_rollout.observe.published_replicas import given
 from gitops_rollout.rollout.routers import fence
 from gitops_rollout.rollout.state.facts import (
     ACCEPTED,
@@ -51,16 +51,16 @@ def observed(world: World) -> Observation:
         }
     if world.routers.managed:
         answers |= {Fact(About.REGISTERED, one): _answer(live.registered(one)) for one in revisions}
-    counted = live.answering()
+    counts = live.answering()
     if state.strategy is Strategy.IN_PLACE:
         answers[KEPT] = _answer(not world.controller.prunes)
     policy, heard = state.routerPolicy, world.routers.answers.values()
     if policy is None:
-        return Observation(answers, counted, fence.reported(heard))
+        return Observation(answers, counts, fence.reported(heard))
     acknowledged = fence.acknowledged(heard, world.selected(), policy)
     answers[Fact(About.ACKNOWLEDGED, str(policy.version))] = acknowledged
     refused = fence.refused(heard, policy)
-    return Observation(answers, counted, fence.reported(heard), refused)
+    return Observation(answers, counts, fence.reported(heard), refused)
 
 
 def _live(world: World, head: Shown, state: State) -> LiveReplicas:
@@ -73,7 +73,7 @@ def _live(world: World, head: Shown, state: State) -> LiveReplicas:
             moment.served(pod),
             pod.ready,
             pod.uid in moment.strays,
-            pod.uid in moment.told,
+            pod.uid in moment.policies,
         )
         for pod in moment.pods
     )

@@ -5,7 +5,7 @@ from collections.abc import Iterable
 from gitops_rollout.picture.rows import Row, Timeline
 from gitops_rollout.simulate.moments import Moment
 
-_UNTOLD = {"decides", "closes a gate", "is applied", "answers"}
+_MINOR = {"decides", "closes a gate", "is applied", "answers"}
 """What somebody does on the way to what is told."""
 
 
@@ -15,9 +15,9 @@ def recorded(moments: Iterable[Moment]) -> Timeline:
     samples: list[Row] = []
     for moment in moments:
         row = _row(moment)
-        if not samples or _stands(row) != _stands(samples[-1]):
+        if not samples or _state_of(row) != _state_of(samples[-1]):
             samples.append(row)
-        if _tells(moment, row, rows):
+        if _is_notable(moment, row, rows):
             rows.append(row)
     if samples and rows and rows[-1].tick > samples[-1].tick:
         samples.append(rows[-1])
@@ -37,12 +37,12 @@ def _row(moment: Moment) -> Row:
     )
 
 
-def _stands(row: Row) -> tuple[object, ...]:
+def _state_of(row: Row) -> tuple[object, ...]:
     return row.replicas, row.plain, row.marked
 
 
-def _tells(moment: Moment, row: Row, rows: list[Row]) -> bool:
-    if not row.did or row.did in _UNTOLD:
+def _is_notable(moment: Moment, row: Row, rows: list[Row]) -> bool:
+    if not row.did or row.did in _MINOR:
         return False
     if moment.actor != "controller":
         return True

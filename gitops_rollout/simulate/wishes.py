@@ -53,7 +53,7 @@ class Wishes:
     manifests: Mapping[str, bytes]
     names: Mapping[str, str]
     """What the files are called, for messages."""
-    beside: Mapping[str, bytes] = field(default_factory=dict)
+    attachments: Mapping[str, bytes] = field(default_factory=dict)
     """The files beside them, by name: policies and routes."""
     kthena: Kthena | None = None
     """Which Kthena the planner takes for the one that runs; None: nobody said."""
@@ -109,12 +109,12 @@ class Wishes:
         """Read one state as a pass reads the head of a source."""
         tree = Branch()
         file = self.names[AFTER if name == THIRD else name]
-        files: dict[str, bytes | None] = {**self.beside, file: self._manifest(name, replicas)}
+        files: dict[str, bytes | None] = {**self.attachments, file: self._manifest(name, replicas)}
         commit = tree.write(NewCommit((), files, "", 0))
         terms = Terms(known_kinds(self.kthena, self.dynamo, self.fields))
         source = Reader(Readings(tree, terms, MemoryCache()), ("",), observes=True).read(commit)
-        told = name if replicas is None else f"{name}-{replicas}"
-        return replace(source, commit=told)
+        variant = name if replicas is None else f"{name}-{replicas}"
+        return replace(source, commit=variant)
 
     def _manifest(self, name: str, replicas: int | None) -> bytes:
         raw = self.manifests[AFTER if name == THIRD else name]

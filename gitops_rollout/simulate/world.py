@@ -101,9 +101,9 @@ class World:
         """Give the routers that a live pool selects now: boot id by pod UID."""
         pools = self.cluster.of_kind(*POOLS).values()
         return {
-            str(pod.uid): str(self.routers.told[pod.uid].boot)
+            str(pod.uid): str(self.routers.policies[pod.uid].boot)
             for pod in self.pods
-            if pod.uid in self.routers.told
+            if pod.uid in self.routers.policies
             and any(_fits(one.selector, self.controller.labels(pod)) for one in pools)
         }
 
@@ -258,7 +258,7 @@ class World:
             self.gateway.draining,
             self.bound,
             self.controller.prunes,
-            self.routers.told,
+            self.routers.policies,
             self.routers.accepted,
             self.cluster.refused,
             self.controller.wedged,

@@ -198,8 +198,8 @@ def enough_is_left(before: Moment, after: Moment) -> str:
     if after.hurt or before.hurt or after.ledger.scaled:
         return ""
     # A router that waits to be told runs: whether it answers is the law of those that are told (R18).
-    stands = [pod for pod in after.pods if pod.ready or pod.uid in after.told]
-    ready = {name: sum(pod.component == name for pod in stands) for name in took}
+    serving = [pod for pod in after.pods if pod.ready or pod.uid in after.policies]
+    ready = {name: sum(pod.component == name for pod in serving) for name in took}
     few = [name for name in sorted(took) if ready[name] < after.least.get(name, 0)]
     return f"{ready[few[0]]} of {few[0]} answer, of {after.least[few[0]]} at least" if few else ""
 

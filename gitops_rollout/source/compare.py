@@ -200,13 +200,13 @@ def _policy(item: Item) -> RolloutPolicy:
 
 def _sharing(own: Mapping[WorkloadKey, RevisionRollout]) -> dict[WorkloadKey, tuple[RevisionRollout, ...]]:
     """Find the workloads that ask to answer the same requests, as far as it is written."""
-    asking: dict[tuple[str, str], list[RevisionRollout]] = {}
+    by_workload: dict[tuple[str, str], list[RevisionRollout]] = {}
     for key, one in own.items():
         if one.routing is not None:
             terms = one.routing.gateway
             requests = one.routing.route or repr((terms.parent_refs, terms.hostnames, terms.matches))
-            asking.setdefault((key.namespace, requests), []).append(one)
-    groups = [group for group in asking.values() if len(group) > 1]
+            by_workload.setdefault((key.namespace, requests), []).append(one)
+    groups = [group for group in by_workload.values() if len(group) > 1]
     return {
         one.workload: tuple(other for other in group if other is not one) for group in groups for one in group
     }

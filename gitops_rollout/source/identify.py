@@ -62,14 +62,14 @@ class Terms:
     @cached_property
     def key(self) -> str:
         """Give the part of a cache key that stands for these terms."""
-        told = [
+        inputs = [
             __version__,
             FORMAT,
             sorted(map(repr, self.kinds.values())),
             self.default_namespace,
             self.secrets,
         ]
-        return hashlib.sha256(json.dumps(told).encode()).hexdigest()[:16]
+        return hashlib.sha256(json.dumps(inputs).encode()).hexdigest()[:16]
 
 
 def identify(document: Document, file: str, terms: Terms) -> tuple[Item, bytes]:

@@ -29,7 +29,7 @@ def neighbours(
         if parallel is not None:
             keys = [key for key in found if key.kind == kind.kind and found[key][0].sort is Sort.SPEC]
             for first, others in _sharing(keys, parallel):
-                found |= _Pair(parallel, content).told(found, first, others)
+                found |= _Pair(parallel, content).problem(found, first, others)
     return found
 
 
@@ -53,22 +53,22 @@ class _Pair:
     parallel: ParallelObjects
     content: Content
 
-    def told(
+    def problem(
         self,
         found: Mapping[WorkloadKey, Sequence[Item]],
         first: WorkloadKey,
         others: Sequence[WorkloadKey],
     ) -> dict[WorkloadKey, Sequence[Item]]:
         """Give the workload and its neighbours with what is wrong between them."""
-        told = {key: found[key][0] for key in (first, *others)}
-        told[first] = _warned(told[first], others)
+        locations = {key: found[key][0] for key in (first, *others)}
+        locations[first] = _warned(locations[first], others)
         made = self._made(found[first][0])
         for other in others:
             for name in sorted(made & self._made(found[other][0])):
                 message = f'{first.name} and {other.name} both make an object "{name}"; rename one of them'
                 problem = Problem(path="metadata.name", code="DUPLICATE_NAME", message=message)
-                told |= {key: told[key].refused(problem) for key in (first, other)}
-        return {key: [item] for key, item in told.items()}
+                locations |= {key: locations[key].refused(problem) for key in (first, other)}
+        return {key: [item] for key, item in locations.items()}
 
     def _made(self, item: Item) -> frozenset[str]:
         if item.sort is not Sort.SPEC:

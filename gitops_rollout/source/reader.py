@@ -38,7 +38,7 @@ class Reader:
     """Whether policies may have facts proven by a cluster that is observed."""
     proves: bool = False
     """Whether one is observed for sure, so that they do where they do not say."""
-    tells: bool = False
+    reaches_routers: bool = False
     """Whether there is anything to show routers that are told."""
 
     def read(self, commit: str) -> Source:
@@ -59,8 +59,8 @@ class Reader:
         files = {file.path: file for file in found.files}
         content = Bodies(self.readings, kustomizations, files, {folder.path: folder for folder in folders})
         compared = compared.excusing(self.readings.terms, content)
-        beside = neighbours(compared.workloads, self.readings.terms, content)
-        compared = replace(compared, workloads=beside)
+        clashes = neighbours(compared.workloads, self.readings.terms, content)
+        compared = replace(compared, workloads=clashes)
         unseen = [*found.problems, *not_built, *(one.problem for one in readings if one.problem)]
         specs, items = compared.specs, compared.items
         source = Source(
@@ -79,7 +79,7 @@ class Reader:
             kinds={kind.kind: kind for kind in self.readings.terms.kinds.values()},
             observes=self.observes,
             proves=self.proves,
-            tells=self.tells,
+            reaches_routers=self.reaches_routers,
         )
         return source.heeding()
 

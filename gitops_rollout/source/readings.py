@@ -44,8 +44,8 @@ class Readings:
         if self.builder is None:
             return Reading(problem=Problem(file=folder.file, code="KUSTOMIZE_MISSING", message=_MISSING))
         try:
-            told = f"{kustomizations.key(folder)} {self.builder.version} {self.builder.most}"
-            key = f"build-{self._cache_key}-{hashlib.sha256(told.encode()).hexdigest()}"
+            inputs = f"{kustomizations.key(folder)} {self.builder.version} {self.builder.most}"
+            key = f"build-{self._cache_key}-{hashlib.sha256(inputs.encode()).hexdigest()}"
             raw = self.cache.get(key)
             if raw is not None:
                 return decode(raw, [folder.file])[0]
@@ -89,8 +89,8 @@ class Readings:
 
     def _batch(self, batch: Sequence[File]) -> list[Reading]:
         paths = [file.path for file in batch]
-        told = "\n".join(f"{file.oid} {file.path}" for file in batch)
-        key = f"batch-{self._cache_key}-{hashlib.sha256(told.encode()).hexdigest()}"
+        listing = "\n".join(f"{file.oid} {file.path}" for file in batch)
+        key = f"batch-{self._cache_key}-{hashlib.sha256(listing.encode()).hexdigest()}"
         raw = self.cache.get(key)
         if raw is not None:
             return decode(raw, paths)

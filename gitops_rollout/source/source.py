@@ -18,8 +18,8 @@ from gitops_rollout.documents.load import Limits, load
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.kinds.registry import in_force
 from gitops_rollout.source.item import Item
+from gitops_rollout.source.policy_warnings import unkept
 from gitops_rollout.source.reach import out_of_reach
-from gitops_rollout.source.unkept import unkept
 from gitops_rollout.traffic.asked import Asked
 from gitops_rollout.traffic.explicit import GATEWAY_GROUP
 from gitops_rollout.traffic.terms import route_name, routed
@@ -170,7 +170,7 @@ class Source:
     """Whether whoever reads it sees the cluster, so that facts can be proven (`proof: Cluster`)."""
     proves: bool = False
     """Whether they are, where a policy does not say."""
-    tells: bool = False
+    reaches_routers: bool = False
     """Whether there is anything to show routers that are told."""
 
     def heeding(self) -> "Source":
@@ -228,7 +228,9 @@ class Source:
     def _impossible(self, explained: Explained, key: WorkloadKey) -> Iterator[Problem]:
         """Find what of a policy its workload, or a pipeline of this version, cannot do."""
         policy, kind = explained.policy, self.kinds.get(key.kind)
-        yield from out_of_reach(policy, observes=self.observes, proves=self.proves, tells=self.tells)
+        yield from out_of_reach(
+            policy, observes=self.observes, proves=self.proves, reaches_routers=self.reaches_routers
+        )
         under = kind.under(policy.strategy) if kind is not None and policy.parking else None
         if under is not None and (why := under.promises(self.specs[key].controls).unparked):
             yield Problem(path="parking", code="POLICY_INVALID", message=why)

@@ -112,7 +112,7 @@ def _label(revision: Revision, gateway: Gateway, endpoint: Endpoint) -> Mapping[
     key, value = gateway.adopt
     if unfit := endpoint.unfit(key):
         raise NoPool(f"adopt.revisionLabel: {unfit}")
-    if key not in endpoint.telling and endpoint.written.get(key) != value:
+    if key not in endpoint.revision_labels and endpoint.written.get(key) != value:
         raise NoPool(f"adopt.revisionLabel: no pod of {gateway.component} in {revision.id} has {key}={value}")
     return {key: value}
 
@@ -158,7 +158,7 @@ def overlap(one: Pool, other: Pool, other_endpoint: Endpoint | None) -> bool:
     # A label that only one selector names tells the pods apart where the others have another value; what
     # the controller gives each revision is another value by itself.
     return all(
-        other_endpoint.written.get(key) == value and key not in other_endpoint.telling
+        other_endpoint.written.get(key) == value and key not in other_endpoint.revision_labels
         for key, value in only.items()
     )
 

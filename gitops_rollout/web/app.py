@@ -60,8 +60,8 @@ class Site:
 
     def home(self, _request: Request) -> Response:
         """Show all rollouts, what is blocked first."""
-        told = {"rows": self.board.listed(), "failing": dict(self.board.failing)}
-        return HTMLResponse(render("rollouts.html", told), headers=HEADERS)
+        context = {"rows": self.board.listed(), "failing": dict(self.board.failing)}
+        return HTMLResponse(render("rollouts.html", context), headers=HEADERS)
 
     def rollout(self, request: Request) -> Response:
         """Show one rollout; `from` and `to` name the revisions that are compared."""
@@ -73,8 +73,8 @@ class Site:
         code = request.path_params["code"]
         if code not in codes():
             raise HTTPException(404, "there is no such code or state")
-        told = {"code": code, "entry": codes()[code], "parts": PARTS}
-        return HTMLResponse(render("code.html", told), headers=HEADERS)
+        context = {"code": code, "entry": codes()[code], "parts": PARTS}
+        return HTMLResponse(render("code.html", context), headers=HEADERS)
 
     def events(self, request: Request) -> Response:
         """Say as server-sent events what has changed since the page was made."""
@@ -97,9 +97,11 @@ class Site:
         return _json(openapi())
 
     def _one(self, request: Request) -> tuple[Row, Detail | None]:
-        told = request.path_params
-        row = self.board.rows.get("/".join(told[name] for name in ("pipeline", "namespace", "kind", "name")))
-        head, kind = self.board.heads.get(told["pipeline"]), kind_named(told["kind"])
+        parameters = request.path_params
+        row = self.board.rows.get(
+            "/".join(parameters[name] for name in ("pipeline", "namespace", "kind", "name"))
+        )
+        head, kind = self.board.heads.get(parameters["pipeline"]), kind_named(parameters["kind"])
         if row is None or kind is None:
             raise HTTPException(404, "there is no such rollout")
         if head is None:

@@ -34,14 +34,14 @@ class Board:
     def passed(self, report: Report) -> None:
         """Take what a pass found. What it did not look at stays as it was."""
         if report.idle:
-            self._mended(report.pipeline)
+            self._with_repair(report.pipeline)
             return
-        told = [(row_of(report.pipeline, one), one.removed) for one in report.workloads]
+        updates = [(row_of(report.pipeline, one), one.removed) for one in report.workloads]
         with self._lock:
             self.failing.pop(report.pipeline, None)
             if report.output:
                 self.heads[report.pipeline] = report.output
-            for row, removed in told:
+            for row, removed in updates:
                 if removed:
                     self.rows.pop(row.place, None)
                 elif self.rows.get(row.place) == row:
@@ -66,7 +66,7 @@ class Board:
             self.failing.pop(pipeline, None)
             self._note("")
 
-    def _mended(self, pipeline: str) -> None:
+    def _with_repair(self, pipeline: str) -> None:
         with self._lock:
             if self.failing.pop(pipeline, None) is not None:
                 self._note("")

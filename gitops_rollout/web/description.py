@@ -32,8 +32,8 @@ def openapi() -> dict[str, Any]:
             }
         ),
     }
-    for name, told in (("Rollout", Row), ("Step", Stage), ("Event", Event)):
-        schema = TypeAdapter(told).json_schema(ref_template="#/components/schemas/{model}")
+    for name, model in (("Rollout", Row), ("Step", Stage), ("Event", Event)):
+        schema = TypeAdapter(model).json_schema(ref_template="#/components/schemas/{model}")
         schemas |= schema.pop("$defs", {})
         schemas[name] = schema
     schemas["Rollout"]["properties"]["href"] = {"type": "string"}

@@ -59,10 +59,12 @@ def detail(past: Past, key: WorkloadKey, compared: tuple[str, str] | None) -> De
     state, kind = head.file.state, place.kind.under(head.file.state.strategy)
     old, new = compared or (state.stable, _newest(head))
     names = called(head.history, [one.id for one in head.history])
-    told = happened(past, key)
+    published = happened(past, key)
     return Detail(
         _stages(kind, state),
-        picture(f"{key.namespace}/{key.name}", told, {name: _rest(words) for name, words in names.items()}),
+        picture(
+            f"{key.namespace}/{key.name}", published, {name: _rest(words) for name, words in names.items()}
+        ),
         tuple(history_json(head)),
         names,
         old,

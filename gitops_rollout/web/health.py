@@ -9,7 +9,7 @@ from starlette.responses import PlainTextResponse, Response
 from starlette.routing import BaseRoute, Route
 
 from gitops_rollout.web.board import Board
-from gitops_rollout.web.pulse import Pulse
+from gitops_rollout.web.liveness import Liveness
 
 
 @dataclass(frozen=True, slots=True)
@@ -18,7 +18,7 @@ class Health:
 
     pipelines: Collection[str]
     board: Board
-    pulse: Pulse
+    liveness: Liveness
     refused: Callable[[], str] = str
     """Gives what is wrong with new settings, while former ones are in force."""
 
@@ -28,12 +28,12 @@ class Health:
 
     def live(self, _request: Request) -> Response:
         """Fail where a pass hangs; a remote that is away is no reason to start again."""
-        hung = self.pulse.hangs(time.monotonic())
+        hung = self.liveness.hangs(time.monotonic())
         return PlainTextResponse(f"hangs: {', '.join(hung)}\n" if hung else "ok\n", 503 if hung else 200)
 
     def ready(self, _request: Request) -> Response:
         """Fail until every pipeline was looked at once; then say how each stands."""
-        missing = self.pulse.missing(self.pipelines)
+        missing = self.liveness.missing(self.pipelines)
         failing = self.board.failing
         lines = [
             f"{name}: {'not looked at yet' if name in missing else failing.get(name, 'ok')}\n"

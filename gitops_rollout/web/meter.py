@@ -35,7 +35,7 @@ class Meter:
 
     readings: dict[tuple[str, ...], Reading] = field(default_factory=dict)
     """By the values of `WORKLOAD`."""
-    counted: Counter[tuple[str, tuple[str, ...]]] = field(default_factory=Counter)
+    counters: Counter[tuple[str, tuple[str, ...]]] = field(default_factory=Counter)
     known: set[str] = field(default_factory=set)
     """The pipelines of which it was told how everything stands."""
     ended: dict[str, datetime] = field(default_factory=dict)
@@ -59,7 +59,7 @@ class Meter:
             self.ended.pop(pipeline, None)
             self.failing.pop(pipeline, None)
 
-    def stands(self, report: Report) -> None:
+    def baseline(self, report: Report) -> None:
         """Take how everything stands before the first pass that tells anything: nothing of it is counted."""
         with self._lock:
             self.known.add(report.pipeline)
@@ -77,7 +77,7 @@ class Meter:
             self._took(report.pipeline, "wrote" if wrote else "rested", seconds)
             self.failing.pop(report.pipeline, None)
             self.ended[report.pipeline] = now
-            self.counted["rollout_commits", (report.pipeline,)] += len(report.commits)
+            self.counters["rollout_commits", (report.pipeline,)] += len(report.commits)
             for one in _readings(report):
                 spared[one.labels] = self._moved(self.readings.get(one.labels), one)
                 self.readings[one.labels] = one
@@ -89,13 +89,13 @@ class Meter:
     def spared(self, labels: tuple[str, ...], pods: int, gpus: int) -> None:
         """Count pods that a controller would have restarted for nothing."""
         with self._lock:
-            self.counted["rollout_restarts_avoided", labels] += pods
-            self.counted["rollout_gpu_restarts_avoided", labels] += gpus
+            self.counters["rollout_restarts_avoided", labels] += pods
+            self.counters["rollout_gpu_restarts_avoided", labels] += gpus
 
     def saved(self, labels: tuple[str, ...], minutes: float) -> None:
         """Count time of GPUs that answered instead of restarting."""
         with self._lock:
-            self.counted["rollout_gpu_minutes_avoided", labels] += minutes  # type: ignore[assignment]
+            self.counters["rollout_gpu_minutes_avoided", labels] += minutes  # type: ignore[assignment]
 
     def failed(self, pipeline: str, reason: str, seconds: float) -> None:
         """Take that a pass ended with an error."""
@@ -106,9 +106,9 @@ class Meter:
     def values(self, now: datetime) -> Iterator[Value]:
         """Give everything that there is to say: name, values of its labels, number."""
         with self._lock:
-            readings, counted = [*self.readings.values()], [*self.counted.items()]
+            readings, counters = [*self.readings.values()], [*self.counters.items()]
             ended, failing = dict(self.ended), dict(self.failing)
-        yield from ((name, labels, count) for (name, labels), count in counted)
+        yield from ((name, labels, count) for (name, labels), count in counters)
         yield from (
             ("rollout_last_pass_timestamp_seconds", (name,), when.timestamp()) for name, when in ended.items()
         )
@@ -118,17 +118,17 @@ class Meter:
                 yield name, (*reading.labels, *labels), value
 
     def _took(self, pipeline: str, result: str, seconds: float) -> None:
-        self.counted["rollout_passes", (pipeline, result)] += 1
-        self.counted["rollout_pass_seconds", (pipeline,)] += seconds  # type: ignore[assignment]
+        self.counters["rollout_passes", (pipeline, result)] += 1
+        self.counters["rollout_pass_seconds", (pipeline,)] += seconds  # type: ignore[assignment]
 
     def _moved(self, before: Reading | None, after: Reading) -> int:
         """Count what has ended since a workload was read last; gives the GPUs that were spared."""
         if before is None:
             return 0
         if before.stable and after.stable != before.stable:
-            self.counted["rollout_completions", after.labels] += 1
+            self.counters["rollout_completions", after.labels] += 1
         if after.given_up and after.given_up != before.given_up:
-            self.counted["rollout_given_up", (*after.labels, after.given_up)] += 1
+            self.counters["rollout_given_up", (*after.labels, after.given_up)] += 1
         spelling = after.spelling
         if spelling is None or (after.labels, spelling) in self.spelled:
             return 0

@@ -10,10 +10,10 @@ from gitops_rollout.api.settings import NewsForm
 from gitops_rollout.rollout.state.draft import instant
 from gitops_rollout.web.rows import RESTS, Row
 
-Told = Mapping[str, str]
+Sent = Mapping[str, str]
 """What was told last of each rollout, by its place: `stamp`."""
 
-UNTOLD = frozenset({"Soaking", "Closed", "Following", "WaitingForProof", "Draining", "PassDue"})
+QUIET = frozenset({"Soaking", "Closed", "Following", "WaitingForProof", "Draining", "PassDue"})
 """Where a rollout goes on by itself: nobody needs to hear of it."""
 
 
@@ -44,12 +44,12 @@ def stamp(row: Row) -> str:
     return " ".join((row.state, row.candidate.partition(" ")[0], row.branch))
 
 
-def news(told: Told, rows: Iterable[Row]) -> Iterator[News]:
+def news(sent: Sent, rows: Iterable[Row]) -> Iterator[News]:
     """Give what has changed since it was told; of a rollout that is seen first, only what needs somebody."""
     for row in rows:
         now = stamp(row)
-        first = row.place not in told and row.urgency == RESTS
-        if row.state not in UNTOLD and not first and told.get(row.place) != now:
+        first = row.place not in sent and row.urgency == RESTS
+        if row.state not in QUIET and not first and sent.get(row.place) != now:
             named = f"{row.place} {now} {row.waiting.since if row.waiting else ''}"
             yield News(hashlib.sha256(named.encode()).hexdigest()[:32], row)
 

@@ -32,9 +32,9 @@ def _templates() -> Environment:
     return made
 
 
-def render(name: str, told: Mapping[str, object]) -> str:
+def render(name: str, context: Mapping[str, object]) -> str:
     """Render a template."""
-    return _templates().get_template(name).render(told)
+    return _templates().get_template(name).render(context)
 
 
 def _code(name: str) -> str:

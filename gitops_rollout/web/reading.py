@@ -59,7 +59,7 @@ class Reading:
     """Since when the gate stands open."""
     given_up: str = ""
     """Why a revision was given up that is not offered again."""
-    counted: tuple[tuple[str, tuple[str, ...], float], ...] = ()
+    gauges: tuple[tuple[str, tuple[str, ...], float], ...] = ()
     """What was counted of its replicas and requests, as samples."""
     wanted: str = ""
     """What the source wants, as far as that is a recorded revision."""
@@ -80,7 +80,7 @@ class Reading:
             yield "rollout_policy_version", (), self.version
         yield from (("rollout_check_passed", (name,), passed) for name, passed in self.checks)
         yield from (("rollout_route_gate", (name,), holds) for name, holds in self.conditions)
-        yield from self.counted
+        yield from self.gauges
         if self.gate and self.since:
             yield (
                 "rollout_gate_age_seconds",
@@ -106,9 +106,9 @@ def reading_of(pipeline: str, report: WorkloadReport) -> Reading:
         blocked,
         state.routerPolicy.version if state.routerPolicy is not None else None,
         tuple(
-            (name, told.answer is Answer.YES)
-            for name, told in report.checks.items()
-            if told.answer is not Answer.UNKNOWN
+            (name, finding.answer is Answer.YES)
+            for name, finding in report.checks.items()
+            if finding.answer is not Answer.UNKNOWN
         ),
         tuple(
             (one.type, known[one.status])

@@ -71,9 +71,9 @@ class Row:
 
     def to_json(self) -> Object:
         """Give the members by name, as the API's description says."""
-        told = asdict(self)
+        members = asdict(self)
         return {
-            **told,
+            **members,
             "problems": [*self.problems],
             "proofs": [asdict(one) for one in self.proofs],
             "href": f"/api/v1/rollouts/{self.place}",
@@ -103,8 +103,8 @@ def row_of(pipeline: str, report: WorkloadReport, options: str = "") -> Row:
         tuple(str(one) for one in (*report.blocked, *report.problems)),
         report.request if report.request.startswith(("https://", "http://")) else "",
         tuple(
-            Proof(str(fact), report.seen.of(fact), told.what, told.since)
-            for fact, told in sorted(report.seen.told.items(), key=lambda one: one[0])
+            Proof(str(fact), report.seen.of(fact), finding.what, finding.since)
+            for fact, finding in sorted(report.seen.findings.items(), key=lambda one: one[0])
         ),
     )
 

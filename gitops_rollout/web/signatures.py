@@ -26,8 +26,8 @@ class Proof:
 
     def __init__(self, headers: Mapping[str, str], secrets: Sequence[str], now: float) -> None:
         """Read the headers; `secrets` are all that count now, `now` is in seconds since 1970."""
-        told = headers.get("X-Gitlab-Token", "")
-        self._told = [_same(told.encode(), secret.encode()) for secret in secrets]
+        token = headers.get("X-Gitlab-Token", "")
+        self._token_matches = [_same(token.encode(), secret.encode()) for secret in secrets]
         self._sums = [
             (hmac.new(key, begin, "sha256"), signature)
             for secret in secrets
@@ -37,7 +37,7 @@ class Proof:
     @property
     def claimed(self) -> bool:
         """Say whether it can hold at all: who claims nothing need not be read."""
-        return any(self._told) or bool(self._sums)
+        return any(self._token_matches) or bool(self._sums)
 
     def add(self, part: bytes) -> None:
         """Take the next part of the body."""
@@ -47,23 +47,29 @@ class Proof:
     @property
     def holds(self) -> bool:
         """Say whether one of the secrets fits; as soon as the body is whole."""
-        return any([*self._told, *(_same(found.digest(), told) for found, told in self._sums)])
+        return any(
+            [*self._token_matches, *(_same(found.digest(), signature) for found, signature in self._sums)]
+        )
 
 
 def _signatures(headers: Mapping[str, str], secret: str, now: float) -> Iterator[tuple[bytes, bytes, bytes]]:
     """Give for each signature its key, what is signed before the body, and the signature."""
     for name in _HEXADECIMAL:
         with suppress(ValueError):
-            if told := headers.get(name, "").removeprefix("sha256="):
-                yield secret.encode(), b"", bytes.fromhex(told)
+            if signature := headers.get(name, "").removeprefix("sha256="):
+                yield secret.encode(), b"", bytes.fromhex(signature)
     sent, number = headers.get("webhook-timestamp", ""), headers.get("webhook-id", "")
     at = natural(sent)
     if at is None or abs(now - at) > _MINUTES * 60:
         return
-    for told in headers.get("webhook-signature", "").split():
+    for signature in headers.get("webhook-signature", "").split():
         with suppress(binascii.Error, ValueError):
             key = base64.b64decode(secret.removeprefix("whsec_"), validate=True)
-            yield key, f"{number}.{sent}.".encode(), base64.b64decode(told.removeprefix("v1,"), validate=True)
+            yield (
+                key,
+                f"{number}.{sent}.".encode(),
+                base64.b64decode(signature.removeprefix("v1,"), validate=True),
+            )
 
 
 def _same(one: bytes, other: bytes) -> bool:

@@ -181,7 +181,7 @@ def test_a_program_that_signs_us_in_and_hangs_is_given_up_and_never_doubled(
 @pytest.mark.timeout(60)
 def test_a_router_that_never_answers_is_silent(hole: Hole) -> None:
     terms = RouterTerms(RouterMode.MANAGEMENT_API, hole.port)
-    (heard,) = HttpRouters(None, 1).tell(
+    (heard,) = HttpRouters(None, 1).send(
         [RouterCall(RouterPod("1", "router", "127.0.0.1"), terms, "serving")]
     )
     assert heard.reply is Reply.SILENT

@@ -19,7 +19,7 @@ import yaml
 from gitops_rollout.api.settings import OutputSettings, Pipeline, Settings, SourceSettings
 from gitops_rollout.service import loop
 from gitops_rollout.service.loop import Service
-from gitops_rollout.service.rounds import LONGEST, patience
+from gitops_rollout.service.schedule import LONGEST, patience
 from tests import gitrepo
 from tests.cli.shell import Team, start
 from tests.passes.specs import serving

@@ -20,7 +20,7 @@ from gitops_rollout.api.values import at
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.reconcile.report import Report, WorkloadReport
 from gitops_rollout.reconcile.status import status_of
-from gitops_rollout.rollout.state.draft import Order, Word
+from gitops_rollout.rollout.state.draft import Order, OrderKind
 from gitops_rollout.wiring import Opened, opened
 from tests import gitrepo
 from tests.cli.shell import Ran, Team, run
@@ -198,7 +198,7 @@ class Stage:
     def order(self, word: str) -> WorkloadReport:
         """Have a person give an order about the workload."""
         (report,) = self.once(
-            orders={WorkloadKey(self.namespace, *self.workload): Order(Word(word))}
+            orders={WorkloadKey(self.namespace, *self.workload): Order(OrderKind(word))}
         ).workloads
         return report
 

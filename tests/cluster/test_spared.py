@@ -8,8 +8,8 @@ from typing import Any
 
 from gitops_rollout.api.settings_document import read_settings
 from gitops_rollout.kinds.registry import kind_named
-from gitops_rollout.service.force import Force
 from gitops_rollout.service.passes import Passes
+from gitops_rollout.service.reload import ActiveSettings
 from tests.cli.shell import made
 from tests.cluster.stage import Stage
 from tests.passes.specs import serving
@@ -40,20 +40,20 @@ def test_a_restart_that_did_not_happen_spares_what_a_start_takes(server: ApiServ
         "cluster": {"context": "test", "kubeconfig": str(tmp_path / "kubeconfig"), "observe": False},
     }
     told: Any = {"cache": str(tmp_path / "cache"), "listen": "127.0.0.1:0", "pipelines": [pipeline]}
-    passes = Passes(Force(read_settings(told)))
+    passes = Passes(ActiveSettings(read_settings(told)))
     for args in ("", "            args: []\n"):
         text = serving(replicas=4).replace("namespace: serving", f"namespace: {namespace}")
         team.commit({"chat.yaml": text + GPU + args})
         passes.tick("default")
     chat = ("default", namespace, "ModelServing", "chat")
-    assert passes.meter.counted["rollout_gpu_restarts_avoided", chat] == 8
-    assert passes.meter.counted["rollout_gpu_minutes_avoided", chat] == 8 * 6
+    assert passes.meter.counters["rollout_gpu_restarts_avoided", chat] == 8
+    assert passes.meter.counters["rollout_gpu_minutes_avoided", chat] == 8 * 6
 
 
 def test_an_upgrade_that_parking_held_is_counted_once(groups: Stage) -> None:
     groups.change("\nspec:\n", "\nspec:\n  parking: true\n", "policy.yaml")
     groups.until("Stable")
-    passes, counted = Passes(Force(read_settings({**groups.settings, "listen": "127.0.0.1:0"}))), []
+    passes, counted = Passes(ActiveSettings(read_settings({**groups.settings, "listen": "127.0.0.1:0"}))), []
     for upgraded in (False, False, True, False):
         if upgraded:
             groups.player.controller.upgrade()
@@ -61,7 +61,7 @@ def test_an_upgrade_that_parking_held_is_counted_once(groups: Stage) -> None:
         passes.tick("default")
         passes.parked["default"].looked = None  # five minutes pass
         counted.append(
-            passes.meter.counted["rollout_restarts_avoided", ("default", groups.namespace, *groups.workload)]
+            passes.meter.counters["rollout_restarts_avoided", ("default", groups.namespace, *groups.workload)]
         )
     (pods,) = groups.images().values()
     assert counted == [0, 0, pods, pods]

@@ -13,7 +13,7 @@ from gitops_rollout.api.settings import ClusterSettings
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.errors import ClusterUnavailable
 from gitops_rollout.reconcile.report import Report, WorkloadReport
-from gitops_rollout.service.alert import Alert
+from gitops_rollout.service.watches import ClusterWatch
 from tests.servers.api_server import ApiServer, until
 
 LABEL = "modelserving.volcano.sh/name"
@@ -83,7 +83,7 @@ def test_a_pipeline_is_woken_only_while_it_waits_for_the_cluster(server: ApiServ
         connected.put(Late(kubeconfig, tmp_path))
         return Late(kubeconfig, tmp_path)
 
-    alert = Alert("default", connect, rung.put)
+    alert = ClusterWatch("default", connect, rung.put)
     alert.start()
     assert connected.empty()
     pod(server)
@@ -97,7 +97,7 @@ def test_a_pipeline_is_woken_only_while_it_waits_for_the_cluster(server: ApiServ
 
 def test_no_thread_is_left_of_a_listener_that_was_stopped(tmp_path: Path) -> None:
     before = set(threading.enumerate())
-    alert = Alert("default", lambda: KubernetesWatch(ClusterSettings(), tmp_path), print)
+    alert = ClusterWatch("default", lambda: KubernetesWatch(ClusterSettings(), tmp_path), print)
     alert.start()
     its = set(threading.enumerate()) - before
     alert.stop()

@@ -3,7 +3,7 @@
 from collections.abc import Callable, Mapping
 
 from gitops_rollout.documents.emit import emit
-from gitops_rollout.rollout.state.draft import Order, Word
+from gitops_rollout.rollout.state.draft import Order, OrderKind
 from tests import gitrepo
 from tests.history.graphs import beta_of
 from tests.history.past import legacy, legacy_role
@@ -108,7 +108,7 @@ def held(world: World) -> None:
     world.commit({"specs/chat.yaml": serving(image="engine:2")})
     world.settle()
     merged(world, "all", "complete")
-    ordered(world, Order(Word.ROLLBACK, revision=report.state.stable))
+    ordered(world, Order(OrderKind.ROLLBACK, revision=report.state.stable))
     merged(world, "all", "complete")
 
 
@@ -137,7 +137,7 @@ def with_others(world: World) -> None:
 
 def with_baseline(world: World) -> None:
     stable(world)
-    ordered(world, Order(Word.IMPORT, legacy=(legacy({"data": [legacy_role("engine:0")]}),)))
+    ordered(world, Order(OrderKind.IMPORT, legacy=(legacy({"data": [legacy_role("engine:0")]}),)))
     wants(world, "engine:2")
 
 

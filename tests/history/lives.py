@@ -10,7 +10,7 @@ from hypothesis import strategies as st
 from gitops_rollout.api.values import Json, Object
 from gitops_rollout.documents.load import Limits, load
 from gitops_rollout.kinds.protocol import Kind
-from gitops_rollout.rollout.state.draft import Head, Order, Word
+from gitops_rollout.rollout.state.draft import Head, Order, OrderKind
 from tests.history.graphs import OBJECT as GRAPH
 from tests.history.graphs import GraphStage, beta_of
 from tests.history.past import policy
@@ -82,10 +82,10 @@ class Life:
                 if self.stage.gate is not None:
                     self.stage.merge()
             case ("order", str(word)):
-                self._order(Order(Word(word)))
+                self._order(Order(OrderKind(word)))
             case ("rollback", int(number)):
                 known = [one.id for one in self.head.history]
-                self._order(Order(Word.ROLLBACK, revision=known[number % len(known)]))
+                self._order(Order(OrderKind.ROLLBACK, revision=known[number % len(known)]))
 
     def _order(self, order: Order) -> None:
         if not self.stage.refusal(order):

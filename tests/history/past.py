@@ -2,7 +2,7 @@
 
 from gitops_rollout.api.policy import Policy
 from gitops_rollout.api.values import Json, Object
-from gitops_rollout.rollout.state.draft import Order, Word
+from gitops_rollout.rollout.state.draft import Order, OrderKind
 from tests.rollout.stage import HOME, Stage, groups, pod, steps
 
 A, B, C, D = "engine:a", "engine:b", "engine:c", "engine:d"
@@ -34,7 +34,7 @@ def to(stage: Stage, image: str, replicas: int = 4) -> Stage:
 
 def back_to(stage: Stage, image: str) -> Order:
     """Give the order to go back to the revision of an image."""
-    return Order(Word.ROLLBACK, revision=stage.revision(image))
+    return Order(OrderKind.ROLLBACK, revision=stage.revision(image))
 
 
 def asked(stage: Stage) -> str | None:
@@ -95,4 +95,4 @@ def owner(uid: str = "u-1", kind: str = "ModelServing", name: str = "chat") -> O
 
 
 def importing(*objects: Json) -> Order:
-    return Order(Word.IMPORT, legacy=objects)
+    return Order(OrderKind.IMPORT, legacy=objects)

@@ -6,7 +6,7 @@ import pytest
 
 from gitops_rollout.api.values import Json, Object, at, mapping, sequence
 from gitops_rollout.documents.emit import emit
-from gitops_rollout.rollout.state.draft import Head, Order, Word
+from gitops_rollout.rollout.state.draft import Head, Order, OrderKind
 from tests.history.graphs import OBJECT, GraphStage, alpha_of, beta_of, going, published
 from tests.history.past import importing, legacy
 from tests.kinds.dynamograph.manifests import component, graph
@@ -151,7 +151,7 @@ def test_a_deletion_asks_twice() -> None:
 def test_a_rollback_by_command_holds() -> None:
     stage = going()
     stage.through("all", "complete")
-    stage.order(Order(Word.ROLLBACK, revision=stage.recorded(A))).through("all", "complete")
+    stage.order(Order(OrderKind.ROLLBACK, revision=stage.recorded(A))).through("all", "complete")
     assert (
         stage.images["Decode"],
         stage.gate,

@@ -6,7 +6,7 @@ import pytest
 
 from gitops_rollout.api.policy import OnNewRevision, Policy
 from gitops_rollout.api.values import Object
-from gitops_rollout.rollout.state.draft import Order, Presence, Word
+from gitops_rollout.rollout.state.draft import Order, OrderKind, Presence
 from tests.history.past import A, B, C, asked, back_to, policy, stable_after, to
 from tests.rollout.stage import Stage, groups, roles, rolling
 
@@ -91,7 +91,7 @@ def test_it_does_not_wait_for_a_rollout_that_others_wait_for() -> None:
 
 def test_what_is_not_recorded_is_refused_with_what_is() -> None:
     stage = held()
-    why = stage.refusal(Order(Word.ROLLBACK, revision="r0123456789"))
+    why = stage.refusal(Order(OrderKind.ROLLBACK, revision="r0123456789"))
     assert stage.revision(A) in why
     assert stage.revision(B) in why
 
@@ -175,4 +175,4 @@ def test_it_passes_the_checks_that_the_source_passes() -> None:
     first = stage.state.stable
     stage.source(roles(after, by_role=False)).settle().through("all", "complete")
     stage.source(roles(after)).settle()
-    assert "deletes the pods of a removed role" in stage.refusal(Order(Word.ROLLBACK, revision=first))
+    assert "deletes the pods of a removed role" in stage.refusal(Order(OrderKind.ROLLBACK, revision=first))

@@ -2,7 +2,7 @@
 
 import pytest
 
-from gitops_rollout.rollout.state.draft import Order, Word
+from gitops_rollout.rollout.state.draft import Order, OrderKind
 from tests.history.past import A, B, C, asked, policy, stable_after, to
 from tests.rollout.stage import Stage, chat, rolling, steps
 
@@ -10,7 +10,7 @@ SOAKED = steps(1, "50%", "100%", soak=1800)
 
 
 def promote(step: str, **more: object) -> Order:
-    return Order(Word.PROMOTE, step=step, **more)  # type: ignore[arg-type]
+    return Order(OrderKind.PROMOTE, step=step, **more)  # type: ignore[arg-type]
 
 
 @pytest.mark.parametrize(

@@ -5,7 +5,7 @@ import re
 import pytest
 
 from gitops_rollout.api.values import Object, at, mapping, sequence
-from gitops_rollout.rollout.state.draft import Order, Word
+from gitops_rollout.rollout.state.draft import Order, OrderKind
 from tests.history.past import UNCERTAIN, A, B, C, asked, back_to, file_of, lose, policy, stable_after, to
 from tests.rollout.stage import OBJECT, Stage, groups, role_of, roles, rolling
 
@@ -135,7 +135,7 @@ def test_the_source_back_to_stable_goes_through() -> None:
 def test_an_abort_goes_through_and_other_orders_are_refused() -> None:
     stage = halfway()
     lose(stage, A)
-    for order in (Order.DECLINE, Order.RESUME, Order(Word.PROMOTE, step="50pct"), back_to(stage, B)):
+    for order in (Order.DECLINE, Order.RESUME, Order(OrderKind.PROMOTE, step="50pct"), back_to(stage, B)):
         assert "abort" in stage.refusal(order)
     stage.look(Order.ABORT)
     assert (stage.image, stage.partition) == (B, None)

@@ -10,7 +10,7 @@ from gitops_rollout.api.checks import Check
 from gitops_rollout.api.policy import Proof
 from gitops_rollout.api.settings import MetricsSettings
 from gitops_rollout.kinds.registry import typed
-from gitops_rollout.reconcile.measured import Measured
+from gitops_rollout.reconcile.metrics import MetricsObserver
 from gitops_rollout.render.question import Question
 from gitops_rollout.render.questions import asked
 from gitops_rollout.rollout.state.draft import Head, Scene
@@ -31,27 +31,27 @@ def stage() -> RoutedStage:
 
 
 @pytest.fixture(scope="module")
-def measured(stage: RoutedStage, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Measured]:
+def measured(stage: RoutedStage, tmp_path_factory: pytest.TempPathFactory) -> Iterator[MetricsObserver]:
     """A Prometheus that has scraped the first revision: it was busy for a minute."""
     pod = Pod(stage.state.stable, idle=Minutes(1, 60))
     with serve(tmp_path_factory.mktemp("drained"), pod.history(10)) as url:
-        yield Measured(Prometheus(MetricsSettings(url), 20))
+        yield MetricsObserver(Prometheus(MetricsSettings(url), 20))
 
 
-def drained(measured: Measured, stage: RoutedStage, seen: Observation, state: State) -> Finding | None:
+def drained(measured: MetricsObserver, stage: RoutedStage, seen: Observation, state: State) -> Finding | None:
     """Give what is known of the requests of stable."""
     head = stage.head()
     assert isinstance(head, Head)
     scene: Scene = replace(stage.scene(), observation=seen)
     found = measured.drained(scene, replace(head, file=replace(head.file, state=state))).observation
     fact = Fact(About.DRAINED, state.stable)
-    return replace(found.told[fact], answer=found.of(fact)) if fact in found.told else None
+    return replace(found.findings[fact], answer=found.of(fact)) if fact in found.findings else None
 
 
-def test_who_merges_sees_how_many_requests_are_left(measured: Measured, stage: RoutedStage) -> None:
+def test_who_merges_sees_how_many_requests_are_left(measured: MetricsObserver, stage: RoutedStage) -> None:
     told = drained(measured, stage, Observation(), stage.state)
     assert told is not None
-    seen = Observation(told={Fact(About.DRAINED, stage.state.stable): told})
+    seen = Observation(findings={Fact(About.DRAINED, stage.state.stable): told})
     assert stage.last is not None
     assert stage.gate is not None
     question = Question(stage.state, None, "", typed(KEY), stage.kind, stage.last.plan.kept, seen=seen)
@@ -69,13 +69,13 @@ def test_who_merges_sees_how_many_requests_are_left(measured: Measured, stage: R
     ],
 )
 def test_r29_two_scrapes_after_the_route_is_live_prove_it_before_the_clock_does(
-    measured: Measured, stage: RoutedStage, since: str, replicas: int, answer: Answer
+    measured: MetricsObserver, stage: RoutedStage, since: str, replicas: int, answer: Answer
 ) -> None:
     policy = replace(stage.state.accepted.terms, proof=Proof.CLUSTER)
     state = replace(stage.state, accepted=replace(stage.state.accepted, policy=policy.to_json()))
     fact = Fact(About.DRAINED, state.stable)
     clock = Finding(Answer.NO, "until 12:10", since)
-    seen = Observation({fact: Answer.NO}, {state.stable: {"*": replicas}}, told={fact: clock})
+    seen = Observation({fact: Answer.NO}, {state.stable: {"*": replicas}}, findings={fact: clock})
     told = drained(measured, stage, seen, state)
     assert told is not None
     assert told.answer is answer
@@ -91,5 +91,5 @@ def test_checks_that_nobody_can_be_asked_about_say_what_to_do(stage: RoutedStage
     head = stage.head()
     assert isinstance(head, Head)
     scene = replace(stage.scene(), now=after(20))
-    seen = Measured().seen(scene, replace(head, file=replace(head.file, state=state))).observation
-    assert "name a Prometheus under `metrics`" in str(seen.told[Fact(About.PASSED, "busy")])
+    seen = MetricsObserver().seen(scene, replace(head, file=replace(head.file, state=state))).observation
+    assert "name a Prometheus under `metrics`" in str(seen.findings[Fact(About.PASSED, "busy")])

@@ -52,7 +52,7 @@ def scraped() -> Iterator[tuple[str, bool]]:
     """Give every series that we can answer with, and whether it grows."""
     meter = Meter({CHAT.labels: CHAT})
     for name, (_, labels) in COUNTERS.items():
-        meter.counted[name, (*CHAT.labels, "why")[: len(labels)]] = 1
+        meter.counters[name, (*CHAT.labels, "why")[: len(labels)]] = 1
     meter.failing["p"], meter.ended["p"] = "RemoteUnavailable", after(0)
     registry = CollectorRegistry(auto_describe=False)
     registry.register(Exposition(meter))

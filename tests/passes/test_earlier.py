@@ -5,7 +5,7 @@ from datetime import datetime
 import pytest
 
 from gitops_rollout.errors import RemoteUnavailable
-from gitops_rollout.reconcile.earlier import Earlier, Environment
+from gitops_rollout.reconcile.environments import EarlierEnvironments, Environment
 from gitops_rollout.reconcile.report import Report, WorkloadReport
 from gitops_rollout.rollout.state.record import Accepted, Identity, Since, State
 from tests.passes.world import NOON, key
@@ -46,5 +46,5 @@ def test_a_workload_waits_for_what_is_not_stable_at_its_commit(
             raise RemoteUnavailable("it is down")
         return Environment(Report(name, commit, None, workloads), contains)
 
-    told = Earlier(["staging"], look).holds(key(), COMMIT, NOON)
+    told = EarlierEnvironments(["staging"], look).holds(key(), COMMIT, NOON)
     assert (told == waits) if not waits else told.startswith(waits)

@@ -18,7 +18,7 @@ def test_a_file_that_cannot_be_read_opens_no_gate_in_a_freeze(world: World) -> N
     world.settle()
     world.commit({"specs/chat.yaml": ": {"})
     (told,) = world.poll().workloads
-    waits = status_of(told, Tense.STANDS).waiting
+    waits = status_of(told, Tense.IS).waiting
     assert world.gates() == []
     assert waits is not None
     assert "freeze incident (incident 4711) since 2026-04-30T00:00:00Z" in str(waits)
@@ -39,6 +39,6 @@ def test_an_asked_gate_waits_since_the_soak_was_over(world: World) -> None:
     world.poll()
     world.later(hours=2)
     (told,) = world.poll().workloads
-    waits = status_of(told, Tense.STANDS).waiting
+    waits = status_of(told, Tense.IS).waiting
     assert waits is not None
     assert waits.since == "2026-05-01T12:30:00Z"

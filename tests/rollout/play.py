@@ -5,7 +5,7 @@ from dataclasses import dataclass, field
 from typing import TypeAlias
 
 from gitops_rollout.api.values import Json, Object
-from gitops_rollout.rollout.state.draft import Order, Word
+from gitops_rollout.rollout.state.draft import Order, OrderKind
 from gitops_rollout.rollout.state.record import State
 from gitops_rollout.simulate.controllers import Why
 from tests.rollout.kthena import Death, Kthena, template
@@ -81,8 +81,8 @@ class Play:
             case "image" | "replicas" | "floor":
                 setattr(self, name, value)
                 self.stage.source(self.wanted)
-            case "abort" | "decline" | "retry" if not self.stage.refusal(Order(Word(name))):
-                self.stage.look(Order(Word(name)))
+            case "abort" | "decline" | "retry" if not self.stage.refusal(Order(OrderKind(name))):
+                self.stage.look(Order(OrderKind(name)))
         self.kthena.apply(self.stage.published)
 
     def look(self) -> None:

@@ -6,7 +6,7 @@ from datetime import UTC, datetime, timedelta
 import pytest
 
 from gitops_rollout.api.calendar import Freeze, Window
-from gitops_rollout.rollout.state.draft import Order, Scene, Word
+from gitops_rollout.rollout.state.draft import Order, OrderKind, Scene
 from tests.rollout.routed import ALL_GATES, RoutedStage, going, routed_policy
 from tests.rollout.stage import NOON, Stage, groups, rolling, steps
 
@@ -138,7 +138,7 @@ def bad(*images: str) -> FrozenStage:
 
 
 def back_to(stage: FrozenStage, image: str) -> Order:
-    return Order(Word.ROLLBACK, revision=stage.revision(image))
+    return Order(OrderKind.ROLLBACK, revision=stage.revision(image))
 
 
 @pytest.mark.parametrize("suspend", [False, True])
@@ -179,9 +179,9 @@ def test_an_abort_of_a_suspended_rollout_comes_to_its_end() -> None:
 
 def test_promote_is_held_like_a_gate_unless_a_reason_passes_over_it() -> None:
     stage = offered(YEAR_END)
-    assert "year end" in stage.refusal(Order(Word.PROMOTE, step="100pct"))
-    assert "--reason" in stage.refusal(Order(Word.PROMOTE, step="100pct", override=True))
-    stage.look(Order(Word.PROMOTE, step="100pct", override=True, reason="INC-4711"))
+    assert "year end" in stage.refusal(Order(OrderKind.PROMOTE, step="100pct"))
+    assert "--reason" in stage.refusal(Order(OrderKind.PROMOTE, step="100pct", override=True))
+    stage.look(Order(OrderKind.PROMOTE, step="100pct", override=True, reason="INC-4711"))
     (note,) = [one for one in stage.last.plan.notes if one.code == "PROMOTED"]  # type: ignore[union-attr]
     assert "year end" in note.message
     assert "INC-4711" in note.message
@@ -190,4 +190,4 @@ def test_promote_is_held_like_a_gate_unless_a_reason_passes_over_it() -> None:
 def test_promote_outside_the_windows_is_held_too() -> None:
     stage = offered()
     stage.now = SATURDAY
-    assert "outside the windows" in stage.settle().refusal(Order(Word.PROMOTE, step="50pct"))
+    assert "outside the windows" in stage.settle().refusal(Order(OrderKind.PROMOTE, step="50pct"))

@@ -11,7 +11,7 @@ from gitops_rollout.api.engines import Engine
 from gitops_rollout.api.policy import Gate, Policy, Proof
 from gitops_rollout.reconcile.report import WorkloadReport
 from gitops_rollout.reconcile.status import status_of
-from gitops_rollout.rollout.state.draft import Order, Scene, Word
+from gitops_rollout.rollout.state.draft import Order, OrderKind, Scene
 from gitops_rollout.rollout.state.facts import About, Answer, Fact, Finding
 from tests.rollout.graphs import SIZES, graph, policy
 from tests.rollout.observed import NEW, OLD, ObservedStage, going
@@ -32,7 +32,7 @@ class CheckedStage(ObservedStage):
         scene = super().scene(order)
         found = {Fact(About.PASSED, name): answer for name, answer in self.measured.items()}
         told = {fact: Finding(answer, SLOW) for fact, answer in found.items()}
-        seen = replace(scene.observation, answers={**scene.observation.answers, **found}, told=told)
+        seen = replace(scene.observation, answers={**scene.observation.answers, **found}, findings=told)
         return replace(scene, observation=seen)
 
 
@@ -109,7 +109,7 @@ def test_r13_no_way_down_waits_for_a_check(answer: Answer) -> None:
 
 def test_promote_passes_over_a_check_for_a_reason_alone() -> None:
     stage = soaking(steps(), NO)
-    order = Order(Word.PROMOTE, step="all")
+    order = Order(OrderKind.PROMOTE, step="all")
     assert stage.refusal(order) == f"ttft has not passed: {SLOW}; to skip that, add --skip-soak and --reason"
     stage.order(replace(order, skip_soak=True, reason="a drill"))
     assert stage.run().sizes == {NEW: SIZES}

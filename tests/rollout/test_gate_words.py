@@ -6,7 +6,7 @@ from gitops_rollout.kinds.registry import typed
 from gitops_rollout.reconcile.drafts import offered_impact
 from gitops_rollout.render.messages import gate_words
 from gitops_rollout.render.question import Question
-from gitops_rollout.rollout.state.draft import Order, Word
+from gitops_rollout.rollout.state.draft import Order, OrderKind
 from tests.rollout.stage import KEY, Stage, groups, steps
 
 
@@ -67,7 +67,7 @@ def test_a_deletion_offers_only_what_works() -> None:
 
 def test_on_the_way_back_only_retry_is_offered() -> None:
     stage = offered().through("1").settle()
-    stage.look(Order(Word.ABORT))
+    stage.look(Order(OrderKind.ABORT))
     stage.now += timedelta(hours=1)
     said = body(stage.settle())
     assert "gitops-rollout gate retry" in said

@@ -5,7 +5,7 @@ from itertools import pairwise
 import pytest
 
 from gitops_rollout.api.values import Json, at
-from gitops_rollout.rollout.state.draft import Order, Word
+from gitops_rollout.rollout.state.draft import Order, OrderKind
 from gitops_rollout.rollout.state.facts import About, Answer, Fact
 from tests.rollout.graphs import graph
 from tests.rollout.in_place import NEXT, everywhere, going, only, resting, terms
@@ -119,7 +119,7 @@ def test_r26_nor_does_an_order() -> None:
     stage = resting().source(graph(NEW)).settle()
     stage.unknown = frozenset({About.KEPT})
     stage.look()
-    assert "spec.rollout" in stage.refusal(Order(Word.PROMOTE, step="50pct"))
+    assert "spec.rollout" in stage.refusal(Order(OrderKind.PROMOTE, step="50pct"))
 
 
 def test_r26_nor_a_partition_that_is_lowered_by_hand() -> None:
@@ -140,7 +140,7 @@ def test_a_partition_that_is_lowered_by_hand_approves_the_step_that_it_reaches()
 
 
 def test_a_promotion_takes_several_steps_at_once() -> None:
-    stage = going().order(Order(Word.PROMOTE, step="100pct"))
+    stage = going().order(Order(OrderKind.PROMOTE, step="100pct"))
     stage.run()
     assert stage.pods == everywhere(NEW)
 

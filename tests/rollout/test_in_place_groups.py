@@ -4,7 +4,7 @@ import pytest
 
 from gitops_rollout.api.graph_terms import Contract, ReleaseGroup
 from gitops_rollout.api.values import Json, Object, at
-from gitops_rollout.rollout.state.draft import Order, Word
+from gitops_rollout.rollout.state.draft import Order, OrderKind
 from tests.rollout.graphs import graph
 from tests.rollout.in_place import InPlaceStage, going, group, only, resting, terms
 from tests.rollout.observed import NEW, OLD
@@ -114,7 +114,9 @@ def test_an_order_mixes_no_more_than_a_merge() -> None:
     stage = going("50pct", "100pct", wanted=only(NEW, "Frontend"))
     stage.policy = terms(release_groups=(SERVING,))
     stage.settle()
-    assert "release group serving" in stage.refusal(Order(Word.ROLLBACK, revision=stage.revision_of(OLD)))
+    assert "release group serving" in stage.refusal(
+        Order(OrderKind.ROLLBACK, revision=stage.revision_of(OLD))
+    )
 
 
 def test_groups_of_the_policy_are_published_with_the_graph() -> None:

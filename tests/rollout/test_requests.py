@@ -6,7 +6,7 @@ import pytest
 
 from gitops_rollout.api.policy import Policy
 from gitops_rollout.api.values import Object, at
-from gitops_rollout.rollout.state.draft import Order, Word
+from gitops_rollout.rollout.state.draft import Order, OrderKind
 from tests.rollout.routed import (
     ALL_GATES,
     CANARY,
@@ -104,7 +104,7 @@ def test_a_step_that_is_declined_stays_where_it_is() -> None:
 
 def test_a_promotion_takes_replicas_at_once_and_asks_for_requests() -> None:
     stage = attached().source(groups(B)).settle()
-    stage.order(Order(Word.PROMOTE, step="half"))
+    stage.order(Order(OrderKind.PROMOTE, step="half"))
     assert isinstance(stage, RoutedStage)
     assert (stage.partition, stage.traffic[1], stage.gate and stage.gate.step) == (
         2,
@@ -131,7 +131,7 @@ def test_requests_that_an_edit_left_without_replicas_are_told(partition: int, to
 
 def test_an_abort_gives_such_requests_replicas_before_it_takes_them_back() -> None:
     stage = going("canary", "canary-traffic", "tenth-traffic").edit(0).settle()
-    stage.order(Order(Word.ABORT))
+    stage.order(Order(OrderKind.ABORT))
     assert isinstance(stage, RoutedStage)
     assert (stage.partition, stage.codes, stage.gate and stage.gate.step) == (2, set(), "stable-traffic")
     stage.through("stable-traffic")
@@ -193,5 +193,5 @@ def test_nor_the_replicas_that_go_when_requests_have_drained_until_their_deadlin
 
 def test_an_abort_gives_replicas_back_before_it_looks_at_what_else_is_wanted() -> None:
     stage = going(*ALL_GATES[:-2])
-    stage.source(groups(B, 6)).look(Order(Word.ABORT))
+    stage.source(groups(B, 6)).look(Order(OrderKind.ABORT))
     assert (stage.partition, stage.traffic) == (2, ([], [(B, 100)]))

@@ -212,7 +212,7 @@ def test_a_condition_says_whether_routers_have_acknowledged() -> None:
     assert status_of(report).reason == "WaitingForProof"
 
 
-@pytest.mark.parametrize("transition", [Transition.TELL, Transition.BIND, Transition.PROMOTE])
+@pytest.mark.parametrize("transition", [Transition.BIND_STABLE, Transition.BIND, Transition.PROMOTE])
 def test_what_routers_are_told_upward_is_proven_and_asked_of_nobody(transition: Transition) -> None:
     assert transition not in ASKED
     assert PROOFS[transition]

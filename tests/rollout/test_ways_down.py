@@ -2,7 +2,7 @@
 
 import pytest
 
-from gitops_rollout.rollout.state.draft import Order, Word
+from gitops_rollout.rollout.state.draft import Order, OrderKind
 from tests.rollout.routed import ALL_GATES, RoutedStage, going, routed_policy, step
 from tests.rollout.stage import groups
 
@@ -82,7 +82,7 @@ def test_the_pool_of_what_was_left_goes_after_the_next_merge() -> None:
 
 def test_a_promotion_by_command_says_nothing_of_what_is_applied() -> None:
     stage = back(going(*HALF)).through("drained", "complete")
-    stage.source(groups(C)).settle().order(Order(Word.PROMOTE, step="half"))
+    stage.source(groups(C)).settle().order(Order(OrderKind.PROMOTE, step="half"))
     assert isinstance(stage, RoutedStage)
     assert [stage.image_of(one.revision) for one in stage.pools()] == [A, C, B]
 

@@ -10,7 +10,7 @@ from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.reconcile.drafts import offered_impact
 from gitops_rollout.render.messages import gate_words
 from gitops_rollout.render.question import Question
-from gitops_rollout.rollout.state.draft import Order, Word
+from gitops_rollout.rollout.state.draft import Order, OrderKind
 from tests.rollout.graphs import GraphStage, graph
 
 A, B, C = "engine:1.0.0", "engine:2.0.0", "engine:3.0.0"
@@ -67,7 +67,7 @@ def test_every_way_back_says_it(back: str) -> None:
     if back == "source":
         stage.source(graph(A)).look()
     else:
-        stage.look(Order(Word.ROLLBACK, revision=stage.state.stable))
+        stage.look(Order(OrderKind.ROLLBACK, revision=stage.state.stable))
     assert "without surge" in note(stage)
 
 

@@ -8,7 +8,7 @@ from gitops_rollout.api.policy import Policy
 from gitops_rollout.api.values import Object, at, mapping, sequence
 from gitops_rollout.documents.load import Limits, load
 from gitops_rollout.gateway.precedence import Request, answering
-from gitops_rollout.rollout.state.draft import Order, Word
+from gitops_rollout.rollout.state.draft import Order, OrderKind
 from gitops_rollout.traffic.steps import without_traffic
 from tests.rollout.kthena import Kthena, template
 from tests.rollout.line import Changes
@@ -128,10 +128,10 @@ class TrafficPlay:
                 self.stage.line.commit(
                     {ROUTE: self.stage.line.files[ROUTE].replace(b"weight: ", b"weight: 1")}
                 )
-            case "promote" if not self.stage.refusal(Order(Word.PROMOTE, step=str(value))):
-                self.stage.look(Order(Word.PROMOTE, step=str(value)))
-            case "abort" | "decline" | "retry" if not self.stage.refusal(Order(Word(name))):
-                self.stage.look(Order(Word(name)))
+            case "promote" if not self.stage.refusal(Order(OrderKind.PROMOTE, step=str(value))):
+                self.stage.look(Order(OrderKind.PROMOTE, step=str(value)))
+            case "abort" | "decline" | "retry" if not self.stage.refusal(Order(OrderKind(name))):
+                self.stage.look(Order(OrderKind(name)))
 
     def moments(self, moves: list[Move]) -> Iterator[tuple[Move, Moment]]:
         """Make moves, each with two passes after it, and give every commit that came of it."""

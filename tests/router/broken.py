@@ -82,17 +82,17 @@ class CountsNothing(Router):
 class SaysNoVersion(Control):
     """Its answers to a PUT have no version; it takes the policy all the same."""
 
-    async def told(self, request: Request) -> Response:
-        answer = await super().told(request)
+    async def put_policy(self, request: Request) -> Response:
+        answer = await super().put_policy(request)
         return JSONResponse({"accepted": True}) if answer.status_code == 200 else answer
 
 
 class TakesItOnce(Control):
     """The same policy again is an error."""
 
-    async def told(self, request: Request) -> Response:
+    async def put_policy(self, request: Request) -> Response:
         before = self.router.policy.version
-        answer = await super().told(request)
+        answer = await super().put_policy(request)
         again = answer.status_code == 200 and self.router.policy.version == before
         return self._answer(409, "it is held already") if again else answer
 

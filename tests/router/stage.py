@@ -10,15 +10,15 @@ from uuid import uuid4
 from starlette.types import ASGIApp
 
 from gitops_rollout.api.router_terms import PATH
+from gitops_rollout.router.authentication import Authentication
 from gitops_rollout.router.conformance.bench import Target
 from gitops_rollout.router.control import Control
-from gitops_rollout.router.door import Door
 from gitops_rollout.router.front import Front
 from gitops_rollout.router.listen import Ports
 from gitops_rollout.router.probe import HealthProbe
 from gitops_rollout.router.proxy import Proxy
 from gitops_rollout.router.router import WHOLE, Router
-from gitops_rollout.router.serve import asking_workers
+from gitops_rollout.router.serve import worker_session
 from gitops_rollout.router.workers import Workers
 
 TOKEN = "t0ken-of-the-service"
@@ -48,7 +48,7 @@ class Stage:
     router: Callable[..., Router] = Router
     proxy: Callable[..., ASGIApp] = Proxy
     control: Callable[..., Control] = Control
-    door: Callable[..., ASGIApp] = Door
+    door: Callable[..., ASGIApp] = Authentication
     ports: Ports = field(default_factory=lambda: Ports(free(), free(), linger=0))
     stopping: asyncio.Event = field(default_factory=asyncio.Event)
 
@@ -70,7 +70,7 @@ class Stage:
 
     async def run(self) -> None:
         """Be a router until `stopping` is set."""
-        async with asking_workers() as client:
+        async with worker_session() as client:
             workers = Workers(asyncio.get_running_loop().time)
             router = self.router(self.revision, uuid4().hex, workers, self.roles)
             control = self.control(router, HealthProbe(client)).app

@@ -48,7 +48,7 @@ def folder(tmp_path: Path) -> Path:
 
 
 async def tell(folder: Path | None, *calls: RouterCall, seconds: float = 60) -> list[Heard]:
-    return [*await asyncio.to_thread(HttpRouters(folder, seconds).tell, calls)]
+    return [*await asyncio.to_thread(HttpRouters(folder, seconds).send, calls)]
 
 
 async def test_what_a_router_holds_is_asked_and_told(staged: Staged, folder: Path) -> None:

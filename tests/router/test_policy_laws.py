@@ -77,7 +77,7 @@ def test_the_simulated_router_takes_and_refuses_the_same(puts: list[tuple[int, B
         simulated.put(1, version, json.dumps(body(bindings, version)).encode())
     last = held_after(puts)[-1]
     expected = {} if last.bindings is None else body(last.bindings, last.version)
-    assert (simulated.told[1].version, simulated.told[1].body) == (last.version, expected)
+    assert (simulated.policies[1].version, simulated.policies[1].body) == (last.version, expected)
 
 
 @given(told(), REVISIONS, st.sampled_from([WHOLE, DISAGGREGATED]))

@@ -178,7 +178,7 @@ class Reached:
     routers: Routers
     player: RoutedPlayer
 
-    def tell(self, calls: Sequence[RouterCall]) -> tuple[Heard, ...]:
+    def send(self, calls: Sequence[RouterCall]) -> tuple[Heard, ...]:
         ports = {one.pod.address: one.control for one in self.player.routers.values()}
         moved = [
             replace(
@@ -188,5 +188,5 @@ class Reached:
             )
             for one in calls
         ]
-        heard = self.routers.tell(moved)
+        heard = self.routers.send(moved)
         return tuple(replace(one, call=call) for one, call in zip(heard, calls, strict=True))

@@ -3,7 +3,7 @@
 from types import MappingProxyType
 from typing import Any
 
-from gitops_rollout.kinds.dynamograph import apart
+from gitops_rollout.kinds.dynamograph import parallel as parallel_graphs
 from gitops_rollout.render import workload
 from gitops_rollout.rollout import transitions
 from gitops_rollout.rollout.phases import proofs
@@ -78,7 +78,7 @@ GRAPHS = {
         faults="orders,changes",
     ),
     "a graph's name begins like another one's": Mutation(
-        apart,
+        parallel_graphs,
         "graph_name",
         _named_after_the_workload,
         "no graph's Dynamo namespace begins with another one's",

@@ -10,7 +10,7 @@ from typer.testing import CliRunner, Result
 from gitops_rollout.api.controllers import Kthena
 from gitops_rollout.cli.app import app
 from gitops_rollout.errors import BadSettings
-from gitops_rollout.simulate.faults import told
+from gitops_rollout.simulate.faults import descriptions
 from gitops_rollout.simulate.invariants import INVARIANTS, OTHERS
 from tests.project.checkout import ROOT
 from tests.rollout.routed import ALL_GATES
@@ -58,7 +58,7 @@ def test_its_page_names_every_fault_and_every_invariant() -> None:
     page = (ROOT / "docs/simulate.md").read_text(encoding="utf-8")
     rows = [f"| {one.numbers} | {one.sentence} |" for one in (*INVARIANTS, *OTHERS)]
     assert [row for row in rows if row not in page] == []
-    assert [name for name, what in told().items() if name not in page or what not in page] == []
+    assert [name for name, what in descriptions().items() if name not in page or what not in page] == []
 
 
 def test_equal_seeds_tell_the_same(files: Path) -> None:

@@ -10,7 +10,7 @@ import pytest
 from hypothesis import Phase, given
 from hypothesis import strategies as st
 
-from gitops_rollout.simulate.faults import Faults, told
+from gitops_rollout.simulate.faults import Faults, descriptions
 from gitops_rollout.simulate.invariants import INVARIANTS, OTHERS
 from tests.drawn import LONG, drawn, first_of
 from tests.simulate.runs import EVERY, explored, found, run
@@ -29,7 +29,7 @@ Record: TypeAlias = Callable[[str, object], None]
 
 
 def test_every_fault_is_in_a_group() -> None:
-    assert {name for words in GROUPS.values() for name in words.split(",")} == set(told())
+    assert {name for words in GROUPS.values() for name in words.split(",")} == set(descriptions())
 
 
 @pytest.mark.parametrize("group", GROUPS)
@@ -41,7 +41,7 @@ def test_no_fault_of_one_group_breaks_an_invariant(group: str, policy: str, seed
 
 @given(
     policy=st.sampled_from(EVERY),
-    faults=st.lists(st.sampled_from([*told()]), min_size=1, unique=True),
+    faults=st.lists(st.sampled_from([*descriptions()]), min_size=1, unique=True),
     seed=SEEDS,
 )
 @drawn(20, phases=[Phase.generate])

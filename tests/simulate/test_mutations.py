@@ -14,7 +14,7 @@ from gitops_rollout.rollout.strategies import ordinal_force, ordinal_gates
 from gitops_rollout.rollout.traffic import draining, pools, routing
 from tests.simulate.graph_mutations import GRAPHS
 from tests.simulate.mutations import Mutation, found_out, partition_falls
-from tests.simulate.told_mutations import TOLD
+from tests.simulate.router_mutations import TOLD
 from tests.simulate.version_mutations import VERSIONS
 
 

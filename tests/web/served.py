@@ -17,7 +17,7 @@ from gitops_rollout.web.app import Site
 from gitops_rollout.web.board import Board
 from gitops_rollout.web.health import Health
 from gitops_rollout.web.listener import listening
-from gitops_rollout.web.pulse import Pulse
+from gitops_rollout.web.liveness import Liveness
 from gitops_rollout.wiring import opened
 from tests.cli.shell import Team
 
@@ -41,7 +41,7 @@ class Served:
 
     url: str
     board: Board
-    pulse: Pulse
+    liveness: Liveness
 
     def __call__(self, path: str) -> Got:
         """Get a path."""
@@ -63,10 +63,10 @@ def serving_page(team: Team) -> Iterator[Served]:
     """Put all that a team has on a page."""
     told = settings(team)
     (pipeline,) = told.pipelines
-    board, pulse = Board(), Pulse()
+    board, liveness = Board(), Liveness()
     with opened(told, pipeline) as found:
         board.passed(found.status(datetime.now(UTC)))
     site = Site(board, lambda _, head: published(told, pipeline, head))
-    routes = [*Health([pipeline.name], board, pulse).routes(), *site.routes()]
+    routes = [*Health([pipeline.name], board, liveness).routes(), *site.routes()]
     with listening(("127.0.0.1", 0), routes) as url:
-        yield Served(url, board, pulse)
+        yield Served(url, board, liveness)

@@ -4,8 +4,8 @@ from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.reconcile.report import Report, WorkloadReport
 from gitops_rollout.rollout.state.facts import About, Answer, Fact, Finding, Observation
 from gitops_rollout.web.board import Board
+from gitops_rollout.web.liveness import HUNG, Liveness
 from gitops_rollout.web.pages import render
-from gitops_rollout.web.pulse import HUNG, Pulse
 from gitops_rollout.web.rows import row_of
 
 CHAT = WorkloadKey("serving", "ModelServing", "chat")
@@ -31,7 +31,7 @@ def test_what_is_removed_goes() -> None:
 
 def test_a_gate_is_a_link_and_a_proof_has_its_age() -> None:
     fact, since = Fact(About.ROUTABLE, "r1"), "2026-05-01T12:00:00Z"
-    seen = Observation({fact: Answer.NO}, told={fact: Finding(Answer.NO, "1 of 4 answers", since)})
+    seen = Observation({fact: Answer.NO}, findings={fact: Finding(Answer.NO, "1 of 4 answers", since)})
     row = row_of("default", WorkloadReport(CHAT, request="https://git.example.test/a/b/pulls/7", seen=seen))
     shown = render("rollout.html", {"row": row, "one": None})
     assert 'href="https://git.example.test/a/b/pulls/7"' in shown
@@ -57,8 +57,8 @@ def test_an_error_lasts_until_a_pass_ends_well() -> None:
 
 
 def test_a_pass_that_never_ends_asks_for_a_new_process() -> None:
-    pulse = Pulse()
-    pulse.began("default", 0)
-    assert (pulse.hangs(HUNG), pulse.hangs(HUNG + 1)) == ([], ["default"])
-    pulse.ended("default")
-    assert pulse.hangs(HUNG + 1) == []
+    liveness = Liveness()
+    liveness.began("default", 0)
+    assert (liveness.hangs(HUNG), liveness.hangs(HUNG + 1)) == ([], ["default"])
+    liveness.ended("default")
+    assert liveness.hangs(HUNG + 1) == []

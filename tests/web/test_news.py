@@ -20,8 +20,8 @@ from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.errors import ReceiverUnavailable
 from gitops_rollout.reconcile.report import WorkloadReport
 from gitops_rollout.web.news import News, body
+from gitops_rollout.web.notifier import FileNote, Notifier
 from gitops_rollout.web.rows import ASKED, Row, row_of
-from gitops_rollout.web.telling import FileNote, Teller
 
 NOW = datetime(2026, 5, 1, tzinfo=UTC)
 REST = replace(
@@ -51,26 +51,26 @@ class Taken:
 def test_each_change_is_told_once(tmp_path: Path) -> None:
     taken = Taken()
     for rows in ([REST], [asks("1")], [asks("1")], [asks("2")], [replace(REST, message="in other words")]):
-        Teller(taken, NewsForm.SLACK, FileNote(tmp_path / "told")).tell(rows, NOW)
+        Notifier(taken, NewsForm.SLACK, FileNote(tmp_path / "told")).notify(rows, NOW)
     assert len(set(taken.ids)) == len(taken.ids) == 3
 
 
 def test_who_was_away_is_told_later(tmp_path: Path) -> None:
     taken = Taken()
-    teller = Teller(taken, NewsForm.SLACK, FileNote(tmp_path / "told"))
-    teller.tell([REST], NOW)
+    notifier = Notifier(taken, NewsForm.SLACK, FileNote(tmp_path / "told"))
+    notifier.notify([REST], NOW)
     taken.well = False
     with pytest.raises(ReceiverUnavailable):
-        teller.tell([asks("1")], NOW)
+        notifier.notify([asks("1")], NOW)
     taken.well = True
-    teller.tell([asks("1")], NOW)
+    notifier.notify([asks("1")], NOW)
     assert len(taken.ids) == 1
 
 
 def test_what_goes_on_by_itself_is_no_news(tmp_path: Path) -> None:
     taken = Taken()
     for state in ("Stable", "Soaking", "WaitingForProof"):
-        Teller(taken, NewsForm.TEAMS, FileNote(tmp_path / "told")).tell([replace(REST, state=state)], NOW)
+        Notifier(taken, NewsForm.TEAMS, FileNote(tmp_path / "told")).notify([replace(REST, state=state)], NOW)
     assert taken.ids == []
 
 

@@ -78,7 +78,7 @@ def test_an_open_page_hears_of_a_change(page: Served) -> None:
 
 def test_it_is_ready_when_every_pipeline_was_looked_at(page: Served) -> None:
     assert (page("/livez").status, page("/readyz").status) == (200, 503)
-    page.pulse.ended("default")
+    page.liveness.ended("default")
     assert page("/readyz").status == 200
 
 

@@ -14,10 +14,10 @@ import pytest
 
 from gitops_rollout.errors import CredentialsRefused
 from gitops_rollout.web import webhooks
-from gitops_rollout.web.bell import GAP, Bell
 from gitops_rollout.web.listener import listening
-from gitops_rollout.web.pulse import Pulse
+from gitops_rollout.web.liveness import Liveness
 from gitops_rollout.web.signatures import Proof
+from gitops_rollout.web.trigger import GAP, Trigger
 from gitops_rollout.web.webhooks import Webhooks
 
 SECRET, SIGNING = "It's a Secret to Everybody", "whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw"
@@ -62,7 +62,7 @@ class Door:
 
 
 @pytest.fixture
-def door() -> Iterator[Door]:
+def endpoints() -> Iterator[Door]:
     made = Door()
     with listening(("127.0.0.1", 0), Webhooks(["a", "b"], made.known, made.woken.append).routes()) as url:
         made.url = url
@@ -70,11 +70,11 @@ def door() -> Iterator[Door]:
 
 
 @pytest.mark.parametrize("event", ["ping", "push", "issue_comment"])
-def test_what_github_really_sends_wakes_every_pipeline(door: Door, event: str) -> None:
+def test_what_github_really_sends_wakes_every_pipeline(endpoints: Door, event: str) -> None:
     body = json.dumps(DELIVERIES[event], ensure_ascii=False).encode()
     told = {"X-GitHub-Event": event, "X-Hub-Signature-256": f"sha256={hexadecimal(body)}"}
-    assert door(body, told) == (202, "woken: a, b\n")
-    assert door.woken == ["a", "b"]
+    assert endpoints(body, told) == (202, "woken: a, b\n")
+    assert endpoints.woken == ["a", "b"]
 
 
 @pytest.mark.parametrize(
@@ -87,9 +87,9 @@ def test_what_github_really_sends_wakes_every_pipeline(door: Door, event: str) -
     ],
     ids=["gitea", "forgejo", "gitlab", "standard"],
 )
-def test_every_forge_may_wake_one(door: Door, headers: Callable[[], dict[str, str]]) -> None:
-    assert door(PUSH, headers(), "/webhooks/b") == (202, "woken: b\n")
-    assert door.woken == ["b"]
+def test_every_forge_may_wake_one(endpoints: Door, headers: Callable[[], dict[str, str]]) -> None:
+    assert endpoints(PUSH, headers(), "/webhooks/b") == (202, "woken: b\n")
+    assert endpoints.woken == ["b"]
 
 
 @pytest.mark.parametrize(
@@ -106,30 +106,35 @@ def test_every_forge_may_wake_one(door: Door, headers: Callable[[], dict[str, st
         standard(PUSH + b" ", time.time()),
     ],
 )
-def test_who_does_not_know_the_secret_wakes_nobody(door: Door, headers: dict[str, str]) -> None:
-    assert door(PUSH, headers)[0] == 401
-    assert not door.woken
+def test_who_does_not_know_the_secret_wakes_nobody(endpoints: Door, headers: dict[str, str]) -> None:
+    assert endpoints(PUSH, headers)[0] == 401
+    assert not endpoints.woken
 
 
-def test_a_delivery_that_is_sent_again_wakes_nobody(door: Door) -> None:
+def test_a_delivery_that_is_sent_again_wakes_nobody(endpoints: Door) -> None:
     told = {"X-Hub-Signature-256": f"sha256={hexadecimal(PUSH)}"}
-    assert [door(PUSH, {**told, "X-GitHub-Delivery": name})[0] for name in ("one", "two")] == [202, 200]
-    assert door.woken == ["a", "b"]
+    assert [endpoints(PUSH, {**told, "X-GitHub-Delivery": name})[0] for name in ("one", "two")] == [202, 200]
+    assert endpoints.woken == ["a", "b"]
 
 
-def test_what_is_longer_than_any_forge_sends_is_not_read(door: Door, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_what_is_longer_than_any_forge_sends_is_not_read(
+    endpoints: Door, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr(webhooks, "MOST_BYTES", len(PUSH) - 1)
-    assert door(PUSH, {"X-Gitlab-Token": SECRET})[0] == 413
-    assert not door.woken
+    assert endpoints(PUSH, {"X-Gitlab-Token": SECRET})[0] == 413
+    assert not endpoints.woken
 
 
-def test_a_pipeline_that_is_not_there_is_told_to_those_alone_who_may_know(door: Door) -> None:
-    assert [door(PUSH, told, "/webhooks/c")[0] for told in ({}, {"X-Gitlab-Token": SECRET})] == [401, 404]
+def test_a_pipeline_that_is_not_there_is_told_to_those_alone_who_may_know(endpoints: Door) -> None:
+    assert [endpoints(PUSH, told, "/webhooks/c")[0] for told in ({}, {"X-Gitlab-Token": SECRET})] == [
+        401,
+        404,
+    ]
 
 
-def test_a_secret_that_cannot_be_read_is_said(door: Door) -> None:
-    door.secrets = ()
-    assert door(PUSH, {"X-Gitlab-Token": SECRET}) == (503, "there is no secret in /secrets/webhooks\n")
+def test_a_secret_that_cannot_be_read_is_said(endpoints: Door) -> None:
+    endpoints.secrets = ()
+    assert endpoints(PUSH, {"X-Gitlab-Token": SECRET}) == (503, "there is no secret in /secrets/webhooks\n")
 
 
 def test_signatures_are_those_that_github_and_the_standard_publish() -> None:
@@ -148,13 +153,13 @@ def test_signatures_are_those_that_github_and_the_standard_publish() -> None:
 
 
 def test_who_rings_while_a_pass_is_on_gets_the_next_one() -> None:
-    pulse, calls = Pulse(), list[tuple[str, float]]()
-    bell = Bell(pulse, lambda name, seconds: calls.append((name, seconds)))
-    bell.ring("a")
-    pulse.began("a", 0.0)
-    bell.ring("a")
-    bell.ring("a")
-    pulse.ended("a")
-    bell.over("a")
-    bell.over("a")
+    liveness, calls = Liveness(), list[tuple[str, float]]()
+    trigger = Trigger(liveness, lambda name, seconds: calls.append((name, seconds)))
+    trigger.ring("a")
+    liveness.began("a", 0.0)
+    trigger.ring("a")
+    trigger.ring("a")
+    liveness.ended("a")
+    trigger.over("a")
+    trigger.over("a")
     assert calls == [("a", 0.0), ("a", GAP)]

@@ -44,6 +44,7 @@ from gitops_rollout.api.controllers import Dynamo
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.values import Object, mapping, text
 from gitops_rollout.kinds.dynamograph import (
+    component_rules,
     containers,
     features,
     graphwide,
@@ -51,7 +52,6 @@ from gitops_rollout.kinds.dynamograph import (
     identity,
     rollout,
     runtime,
-    single,
 )
 from gitops_rollout.kinds.dynamograph.controls import controls_of
 from gitops_rollout.kinds.dynamograph.fields import ALPHA, BETA, KIND, OBJECTS, crd, table
@@ -79,11 +79,11 @@ RULES: Rules[Graph] = Rules(
         identity.identity,
         identity.components,
         identity.budget,
-        single.counts,
-        single.picker,
+        component_rules.counts,
+        component_rules.picker,
         runtime.bare_picker,
-        single.references,
-        single.memory,
+        component_rules.references,
+        component_rules.memory,
         features.gpu_memory,
         features.failover,
         features.checkpoint,

@@ -86,10 +86,10 @@ def _pod(graph: Graph, component: Component) -> Pod:
         template = _template(component)
         return Pod(f"{template.path}.spec", template.spec, tuple(found), added, whole=False)
     path = f"{component.path}.extraPodSpec"
-    beside = [one for one in found if one[0] != f"{path}.mainContainer"]
+    sidecars = [one for one in found if one[0] != f"{path}.mainContainer"]
     main = component.path if component.written.get("resources") else f"{path}.mainContainer"
     spec = mapping(component.written.get("extraPodSpec"))
-    return Pod(path, spec, ((main, component.main), *beside), added, whole=False)
+    return Pod(path, spec, ((main, component.main), *sidecars), added, whole=False)
 
 
 def _added(component: Component) -> frozenset[str] | None:

@@ -70,7 +70,7 @@ CONTROLLERS: Mapping[Dynamo, Controller] = {
 """The total table (found on the operator of August 2026, rows A1, A2 and A4 of docs/fidelity.md)."""
 
 
-def possible(told: Dynamo | None, source: Object, controls: Object) -> tuple[Controller, ...]:
+def possible(configured: Dynamo | None, source: Object, controls: Object) -> tuple[Controller, ...]:
     """Give who may run a graph. What the graph says of itself counts before what is `told`.
 
     Without Grove it is the graph that decides: LeaderWorkerSets where a component takes several nodes, the
@@ -78,11 +78,11 @@ def possible(told: Dynamo | None, source: Object, controls: Object) -> tuple[Con
     """
     several = any(one.multinode for one in Graph(source).by_name().values())
     without = Dynamo.LWS if several else Dynamo.MANAGED
-    if told is Dynamo.PROPOSAL:
-        return (CONTROLLERS[told],)
+    if configured is Dynamo.PROPOSAL:
+        return (CONTROLLERS[configured],)
     grove = _grove(controls)
-    if grove is None and told is not None:
-        grove = told is Dynamo.GROVE
+    if grove is None and configured is not None:
+        grove = configured is Dynamo.GROVE
     if grove is None:
         return (CONTROLLERS[without], *([CONTROLLERS[Dynamo.GROVE]] if several else []))
     return (CONTROLLERS[Dynamo.GROVE if grove else without],)

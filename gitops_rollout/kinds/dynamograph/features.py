@@ -4,8 +4,8 @@ from collections.abc import Iterator
 
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.values import Object, at, sequence, text
+from gitops_rollout.kinds.dynamograph.component_rules import amount
 from gitops_rollout.kinds.dynamograph.graph import Component, Graph
-from gitops_rollout.kinds.dynamograph.single import amount
 from gitops_rollout.kinds.dynamograph.words import (
     ALPHA_MODES,
     DEFAULT_GPU,

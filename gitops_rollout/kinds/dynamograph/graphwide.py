@@ -5,8 +5,8 @@ from collections.abc import Iterator
 
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.values import Json, Object, at, mapping, natural, sequence, text
+from gitops_rollout.kinds.dynamograph.component_rules import provider
 from gitops_rollout.kinds.dynamograph.graph import Component, Graph
-from gitops_rollout.kinds.dynamograph.single import provider
 from gitops_rollout.kinds.dynamograph.words import (
     DEFAULT_RESTART,
     DISCOVERY_MODE,

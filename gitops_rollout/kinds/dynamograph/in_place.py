@@ -9,8 +9,8 @@ from dataclasses import replace
 
 from gitops_rollout.api.values import Json, Object, at, mapping, sequence, text
 from gitops_rollout.api.workload import Thresholds
-from gitops_rollout.kinds.dynamograph import apart
 from gitops_rollout.kinds.dynamograph import controls as _controls
+from gitops_rollout.kinds.dynamograph import parallel
 from gitops_rollout.kinds.dynamograph import render as _whole
 from gitops_rollout.kinds.dynamograph.controls import replicas
 from gitops_rollout.kinds.dynamograph.graph import Graph
@@ -25,7 +25,7 @@ _AFFINITY: Object = {"revisionAffinity": "required"}
 
 def floors(controls: Object) -> Thresholds:
     """Give the partition that people wrote for each component, no more than its replicas."""
-    desired = apart.counts(controls)
+    desired = parallel.counts(controls)
     return {name: min(count(at(controls, "floor", name), 0), number) for name, number in desired.items()}
 
 
@@ -81,7 +81,7 @@ def read_partition(published: Object, controls: Object) -> Thresholds:
     shown = {text(one.get("name")): one.get("partition") for one in entries}
     return {
         name: 0 if shown.get(name) is None else max(0, count(shown[name], desired))
-        for name, desired in apart.counts(controls).items()
+        for name, desired in parallel.counts(controls).items()
     }
 
 
@@ -93,7 +93,7 @@ def hold_loosening(old: Object, new: Object) -> Object:
 
 def endpoint(source: Object, graph: str, component: str) -> Endpoint | None:
     """Give the pods of a component, of whichever revision: they are told by the label of their own text."""
-    found = apart.endpoint(source, graph, component)
+    found = parallel.endpoint(source, graph, component)
     return replace(found, apart=False) if found is not None else None
 
 

@@ -9,7 +9,7 @@ from gitops_rollout.api.policy import Policy, ReplicasFrom
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.values import mapping, sequence
 from gitops_rollout.api.workload import Spec
-from gitops_rollout.kinds.dynamograph import apart
+from gitops_rollout.kinds.dynamograph import parallel
 from gitops_rollout.kinds.written import problem
 
 
@@ -17,7 +17,7 @@ def faults(spec: Spec, policy: Policy) -> Iterator[Problem]:
     """Find what of `policy` a graph in place cannot do."""
     yield from _unrouted(policy)
     yield from _unkept(spec, policy)
-    yield from _uncounted(spec, policy)
+    yield from _autoscaled_faults(spec, policy)
 
 
 def _unrouted(policy: Policy) -> Iterator[Problem]:
@@ -50,12 +50,12 @@ def _unkept(spec: Spec, policy: Policy) -> Iterator[Problem]:
         yield problem("strategy", "POLICY_INVALID", f"spec.rollout.releaseGroups of the graph: {message}")
 
 
-def _uncounted(spec: Spec, policy: Policy) -> Iterator[Problem]:
+def _autoscaled_faults(spec: Spec, policy: Policy) -> Iterator[Problem]:
     """What is kept is a number of replicas: of more than that number all others are the candidate's (R8)."""
     if policy.replicas_from is ReplicasFrom.CLUSTER:
         message = "per-component partitions need replica counts from the source; write Source"
         yield problem("replicasFrom", "NOT_YET", message)
-    foreign = sorted(apart.foreign(spec.text, spec.controls))
+    foreign = sorted(parallel.foreign(spec.text, spec.controls))
     if foreign and len(policy.steps) > 1:
         message = (
             f"the cluster scales {', '.join(foreign)}, but a partition protects a fixed number: every added "

@@ -11,8 +11,6 @@ from gitops_rollout.api.values import Json, Object
 from gitops_rollout.api.verdict import ComponentImpact, Impact, Verdict
 from gitops_rollout.api.workload import Spec, Thresholds, WorkloadKey
 from gitops_rollout.kinds.dynamograph import (
-    apart,
-    carried,
     check,
     fields,
     impact,
@@ -21,11 +19,13 @@ from gitops_rollout.kinds.dynamograph import (
     project,
     render,
     roles,
+    spelling,
     update,
 )
 from gitops_rollout.kinds.dynamograph import controls as _controls
 from gitops_rollout.kinds.dynamograph import midway as _midway
-from gitops_rollout.kinds.dynamograph import strategy as _strategy
+from gitops_rollout.kinds.dynamograph import parallel as _parallel
+from gitops_rollout.kinds.dynamograph import policy_rules as _strategy
 from gitops_rollout.kinds.dynamograph.observed import OBSERVED
 from gitops_rollout.kinds.dynamograph.strategies import COMPONENT_PARTITIONS, PARALLEL
 from gitops_rollout.kinds.endpoint import Endpoint
@@ -82,7 +82,7 @@ class DynamoGraphKind(OneController):
         return project.revision_form(text)
 
     def carried(self, known: Sequence[Object], new: Object) -> Object:
-        return carried.carried(known, new)
+        return spelling.carried(known, new)
 
     def components(self, text: Object) -> Mapping[str, Json]:
         return project.projections(text)
@@ -94,7 +94,7 @@ class DynamoGraphKind(OneController):
         return None  # published whole: its requests are not split
 
     def answering(self, text: Object) -> str:
-        return apart.answering(text)
+        return _parallel.answering(text)
 
     def by_component(self, controls: Object) -> bool:
         return _controls.moves_by_component(controls)
@@ -118,7 +118,7 @@ class DynamoGraphKind(OneController):
         return _controls.written_counts(controls)
 
     def with_counts(self, controls: Object, counts: Thresholds) -> Object:
-        return apart.with_replicas(controls, counts)
+        return _parallel.with_replicas(controls, counts)
 
     def without_counts(self, controls: Object, components: Collection[str]) -> Object:
         return _controls.without_counts(controls, components)
@@ -162,19 +162,19 @@ class NewGraphKind(DynamoGraphKind):
         return tuple(one for one in update.check_update(text, controls, new) if one.code == "SCALING_ADAPTER")
 
     def endpoint(self, text: Object, name: str, component: str) -> Endpoint | None:
-        return apart.endpoint(text, name, component)
+        return _parallel.endpoint(text, name, component)
 
     def labels_by_component(self, controls: Object) -> bool:  # noqa: ARG002  # all of it is new
         return False
 
     def counts(self, controls: Object) -> Thresholds:
-        return apart.counts(controls)
+        return _parallel.counts(controls)
 
     def floors(self, controls: Object) -> Thresholds:
-        return apart.floors(controls)
+        return _parallel.floors(controls)
 
     def read_partition(self, published: Object, controls: Object) -> Thresholds:
-        desired = apart.counts(controls)
+        desired = _parallel.counts(controls)
         shown = PARALLEL.replicas(published)
         return {name: max(0, count - shown.get(name, 0)) for name, count in desired.items()}
 
@@ -190,7 +190,7 @@ class InPlaceKind(DynamoGraphKind):
         return True
 
     def counts(self, controls: Object) -> Thresholds:
-        return apart.counts(controls)
+        return _parallel.counts(controls)
 
     def floors(self, controls: Object) -> Thresholds:
         return in_place.floors(controls)

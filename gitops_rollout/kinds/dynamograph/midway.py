@@ -14,13 +14,15 @@ from gitops_rollout.kinds.promises import Midway
 GRAPH_LABEL, HASH_LABEL = "nvidia.com/dynamo-graph-deployment-name", "nvidia.com/dynamo-worker-hash"
 
 
-def midway(key: WorkloadKey, before: Object, after: Object, controls: Object, told: Dynamo | None) -> Midway:
+def midway(
+    key: WorkloadKey, before: Object, after: Object, controls: Object, configured: Dynamo | None
+) -> Midway:
     """Say it of an update from `before` to `after`; the worst of who may run the graph counts."""
     changed = changed_components(before, after)
     workers = {name: one for side in (before, after) for name, one in Graph(side).by_name().items()}
     if not any(one.is_worker and name in changed for name, one in workers.items()):
         return Midway()
-    ways = possible(told, after, controls)
+    ways = possible(configured, after, controls)
     back = "" if ways[0].surges_back else _AT_ONCE
     if ways[0].retires:
         return Midway(back)

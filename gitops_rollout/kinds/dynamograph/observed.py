@@ -8,10 +8,10 @@ from collections.abc import Mapping
 from gitops_rollout.api.values import Object, at, mapping, sequence
 from gitops_rollout.api.values import text as word
 from gitops_rollout.api.workload import Spec, Thresholds
-from gitops_rollout.kinds.dynamograph.apart import COMPONENT, GRAPH
 from gitops_rollout.kinds.dynamograph.frontends import PORT, lacks
 from gitops_rollout.kinds.dynamograph.graph import Component, Graph
 from gitops_rollout.kinds.dynamograph.live import read_live
+from gitops_rollout.kinds.dynamograph.parallel import COMPONENT, GRAPH
 from gitops_rollout.kinds.observed import Ask, Asked, Member, Observed, described
 from gitops_rollout.kinds.written import count
 

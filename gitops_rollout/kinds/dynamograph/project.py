@@ -81,8 +81,8 @@ def _revisioned(component: Json) -> Json:
 def revision_form(source: Object) -> Object:
     """Give the canonical form of a text: projections by name, and what shapes no pod."""
     form: Object = {"components": list(projections(source).values())}
-    beside = shapes_no_pod(source)
-    return {**form, "beside": beside} if beside else form
+    inert = shapes_no_pod(source)
+    return {**form, "beside": inert} if inert else form
 
 
 @remembered

@@ -12,9 +12,9 @@ from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from gitops_rollout.api.graph_terms import Contract
 from gitops_rollout.api.values import Json, Object, at, mapping, sequence, text
 from gitops_rollout.kinds.dynamograph import project
-from gitops_rollout.kinds.dynamograph.apart import foreign
 from gitops_rollout.kinds.dynamograph.graph import Component, Graph
 from gitops_rollout.kinds.dynamograph.impact import changed_components
+from gitops_rollout.kinds.dynamograph.parallel import foreign
 from gitops_rollout.kinds.dynamograph.words import MAIN
 from gitops_rollout.kinds.protocol import ROUTER, WORKER, Kept, RoutersAlone
 from gitops_rollout.kinds.written import without

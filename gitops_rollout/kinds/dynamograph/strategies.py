@@ -8,8 +8,8 @@ from gitops_rollout.api.policy import Policy
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.values import Json, Object
 from gitops_rollout.api.workload import Spec, Thresholds, WorkloadKey
-from gitops_rollout.kinds.dynamograph import apart, identity, in_place, mixing, routers
 from gitops_rollout.kinds.dynamograph import controls as _controls
+from gitops_rollout.kinds.dynamograph import identity, in_place, mixing, parallel, routers
 from gitops_rollout.kinds.protocol import ComponentPartitions, Kept, ParallelObjects, RoutersAlone
 from gitops_rollout.kinds.written import without
 
@@ -26,32 +26,32 @@ class GroupedGraph:
 
 
 @dataclass(frozen=True, slots=True)
-class GraphsBeside(GroupedGraph):
+class ParallelGraphs(GroupedGraph):
     """Graphs of one workload beside each other: names, replicas and restarts of each."""
 
     def name(self, key: WorkloadKey, digest: str, others: Collection[str]) -> str:
-        return apart.graph_name(key, digest, others)
+        return parallel.graph_name(key, digest, others)
 
     def scope(self, namespace: str, name: str) -> str:
-        return apart.dynamo_namespace(namespace, name)
+        return parallel.dynamo_namespace(namespace, name)
 
     def made(self, text: Object, name: str) -> frozenset[str]:
         return identity.made(text, name)
 
     def with_replicas(self, controls: Object, replicas: Thresholds) -> Object:
-        return apart.with_replicas(controls, replicas)
+        return parallel.with_replicas(controls, replicas)
 
     def replicas(self, published: Object) -> Thresholds:
-        return apart.counts(_controls.controls_of(published))
+        return parallel.counts(_controls.controls_of(published))
 
     def emptied(self, published: Object) -> Object:
-        return apart.emptied(published)
+        return parallel.emptied(published)
 
     def foreign(self, text: Object, controls: Object) -> frozenset[str]:
-        return apart.foreign(text, controls)
+        return parallel.foreign(text, controls)
 
     def last_down(self, text: Object) -> frozenset[str]:
-        return apart.last_down(text)
+        return parallel.last_down(text)
 
     def routers_alone(self, old: Kept, new: Kept, controls: Object, answers: str) -> RoutersAlone:
         return routers.routers_alone(old, new, controls, answers)
@@ -70,7 +70,7 @@ class GraphsBeside(GroupedGraph):
 
 
 @dataclass(frozen=True, slots=True)
-class CountedInPlace(GroupedGraph):
+class PartitionedGraph(GroupedGraph):
     """Both revisions in the one graph: what holds them apart, and what lets them serve together."""
 
     def with_groups(self, controls: Object, groups: Mapping[str, Collection[str]]) -> Object:
@@ -83,5 +83,5 @@ class CountedInPlace(GroupedGraph):
         return mixing.mixed(mixing.Side(stable, before), mixing.Side(new, after))
 
 
-PARALLEL: ParallelObjects = GraphsBeside()
-COMPONENT_PARTITIONS: ComponentPartitions = CountedInPlace()
+PARALLEL: ParallelObjects = ParallelGraphs()
+COMPONENT_PARTITIONS: ComponentPartitions = PartitionedGraph()

@@ -14,10 +14,10 @@ from gitops_rollout.kinds.upgrade import UNREADABLE, Upgrade, sizes
 
 def dynamo_upgrade(way: Dynamo | None, version: str, kind: Kind, value: Object) -> Upgrade:
     """Say what restarts at most, and how, by the `way` in which graphs are run."""
-    counted = sizes(kind, value)
-    if counted is None:
+    footprint = sizes(kind, value)
+    if footprint is None:
         return UNREADABLE
-    whole, ways = counted[0], possible(way, value, controls_of(value))
+    whole, ways = footprint[0], possible(way, value, controls_of(value))
     if not whole.pods:
         return Upgrade("no", whole, "it has no pods")
     rows = (

@@ -8,7 +8,7 @@ from gitops_rollout.kinds.modelserving.project import role_name, roles_of
 _TEMPLATE = TEMPLATES[0]
 LABELS = "modelserving.volcano.sh"
 """The prefix of the labels that Kthena puts on pods; not the group of its API."""
-TELLING = frozenset({f"{LABELS}/revision", f"{LABELS}/role-template-hash"})
+REVISION_LABELS = frozenset({f"{LABELS}/revision", f"{LABELS}/role-template-hash"})
 """Hashes of what pods are made from (Kthena labels)."""
 
 
@@ -24,7 +24,7 @@ def endpoint(text: Object, name: str, role: str) -> Endpoint | None:
         {key: value for key, value in written.items() if isinstance(value, str)},
         _ports(mapping(found.get(_TEMPLATE))),
         f"{LABELS}/",
-        TELLING,
+        REVISION_LABELS,
     )
 
 

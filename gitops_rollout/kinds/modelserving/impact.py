@@ -24,7 +24,7 @@ from gitops_rollout.kinds.modelserving.edits import PARTITION, edits
 from gitops_rollout.kinds.modelserving.project import bare_text, role_names
 from gitops_rollout.kinds.modelserving.promises import lost
 from gitops_rollout.kinds.modelserving.restarts import changed_roles, restarted, scaled
-from gitops_rollout.kinds.modelserving.unfollowed import unfollowed
+from gitops_rollout.kinds.modelserving.update_warnings import unfollowed
 from gitops_rollout.kinds.written import problem
 
 _TOPOLOGY = ("template/networkTopology", "template/gangPolicy")

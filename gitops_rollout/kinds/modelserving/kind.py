@@ -16,17 +16,17 @@ from gitops_rollout.kinds.modelserving import (
     check,
     endpoint,
     fields,
-    graphless,
     history,
     impact,
-    newer,
     parallel,
+    policy_rules,
     project,
     render,
     respelled,
     restarts,
-    unkept,
+    unsupported,
     update,
+    versioned_fields,
 )
 from gitops_rollout.kinds.modelserving import controls as _controls
 from gitops_rollout.kinds.modelserving import promises as _promises
@@ -65,20 +65,20 @@ class ModelServingKind(OneObject):
         return made(self.controller, self.assumed, self.known)
 
     def check(self, value: Object, default_namespace: str) -> Checked:
-        checked = newer.judged(
+        checked = versioned_fields.judged(
             check.check(value, default_namespace, self.known), value, self.controller, self.known
         )
-        return unkept.judged(checked, value, self.controller, assumed=self.assumed)
+        return unsupported.judged(checked, value, self.controller, assumed=self.assumed)
 
     def check_update(self, text: Object, controls: Object, new: Spec) -> tuple[Problem, ...]:
         return update.check_update(text, controls, new)
 
     def strategy_faults(self, spec: Spec, policy: Policy) -> Iterator[Problem]:
-        yield from graphless.strategy_faults(policy)
+        yield from policy_rules.strategy_faults(policy)
         if policy.strategy is Strategy.PARALLEL:
             yield from parallel.faults(spec, policy)
         else:
-            yield from unkept.routes(policy, self.controller, assumed=self.assumed)
+            yield from unsupported.routes(policy, self.controller, assumed=self.assumed)
 
     def canonical(self, text: Object) -> Json:
         return list(project.projections(text).values())
@@ -188,7 +188,7 @@ class ParallelServingKind(ModelServingKind):
 
     def endpoint(self, text: Object, name: str, component: str) -> Endpoint | None:
         found = endpoint.endpoint(text, name, component)
-        return replace(found, telling=frozenset(), apart=True) if found is not None else None
+        return replace(found, revision_labels=frozenset(), apart=True) if found is not None else None
 
     def by_component(self, controls: Object) -> bool:  # noqa: ARG002  # a group serves, or does not
         return False

@@ -22,7 +22,7 @@ from gitops_rollout.kinds.written import count, problem, without
 
 
 @dataclass(frozen=True, slots=True)
-class ServingsBeside:
+class ParallelServings:
     """ModelServings of one workload beside each other; no component of theirs chooses another."""
 
     def groups(self, controls: Object) -> Mapping[str, frozenset[str]]:  # noqa: ARG002  # a group is whole
@@ -78,7 +78,7 @@ class ServingsBeside:
         return controls
 
 
-PARALLEL: ParallelObjects = ServingsBeside()
+PARALLEL: ParallelObjects = ParallelServings()
 
 
 def counts(controls: Object) -> Thresholds:

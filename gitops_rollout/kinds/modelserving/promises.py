@@ -19,7 +19,7 @@ def promises(controls: Object, controller: Controller, *, assumed: bool) -> Prom
         turns=by_role and controller.order_takes_back and not controller.roles_come_back and roles > 1,
         # Under a floor, what is below it may stand on a hash of before: there a partition is a protection.
         bare=not controller.protected_returns and not any(floors(controls).values()),
-        counted=None if controller.status_true else (f"{LABELS}name", f"{LABELS}role"),
+        count_labels=None if controller.status_true else (f"{LABELS}name", f"{LABELS}role"),
         lost=lost(controls, controller),
         unparked=_unparked(controller, by_role=by_role, assumed=assumed),
     )

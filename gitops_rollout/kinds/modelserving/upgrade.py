@@ -13,10 +13,10 @@ _BY_HAND = "park it first: `partition: 100%` in its spec, if its groups are numb
 
 def kthena_upgrade(old: Kthena, new: Kthena, kind: Kind, value: Object) -> Upgrade:
     """Say what restarts. From main to main is from one commit to another, whose hash nobody here knows."""
-    counted = sizes(kind, value)
-    if counted is None:
+    footprint = sizes(kind, value)
+    if footprint is None:
         return UNREADABLE
-    (whole, exposed), before, after = counted, CONTROLLERS[old], CONTROLLERS[new]
+    (whole, exposed), before, after = footprint, CONTROLLERS[old], CONTROLLERS[new]
     stays = (
         (not whole.pods, "it has no pods"),
         (old is new and new is not Kthena.MAIN, f"Kthena {new} runs already"),

@@ -19,7 +19,7 @@ from gitops_rollout.reconcile.applying.single import Draft, taken, tried
 Meet = Callable[[Applier, Text, words.Published], Draft | Problem]
 
 
-class Meeting(Enum):
+class Match(Enum):
     """What the first application does to an object; the worst of a workload's counts."""
 
     REFUSED = "refused"
@@ -28,10 +28,10 @@ class Meeting(Enum):
     SAME = "unchanged"
 
 
-_TOLD = {
-    words.NOT_ADOPTED: Meeting.SAME,
-    words.LIVE_DIFFERS: Meeting.CHANGES,
-    words.FIELD_OWNED: Meeting.CHANGES,
+_MATCH_BY_CODE = {
+    words.NOT_ADOPTED: Match.SAME,
+    words.LIVE_DIFFERS: Match.CHANGES,
+    words.FIELD_OWNED: Match.CHANGES,
 }
 
 
@@ -40,7 +40,7 @@ class Adoption:
     """How the cluster meets one folder; `owners` are those who wrote the workload's replicas last."""
 
     folder: str
-    meeting: Meeting
+    match: Match
     problems: tuple[Problem, ...] = ()
     owners: tuple[str, ...] = ()
 
@@ -58,24 +58,24 @@ def _met(folder: Folder, cluster: Applier, meet: Meet) -> Adoption | None:
     listed = list(texts(folder.output, folder.path))
     if not listed:
         return None
-    found = [meet(cluster, one, folder.told(one.name, one.file)) for one in listed]
+    found = [meet(cluster, one, folder.describe(one.name, one.file)) for one in listed]
     # History that is recorded for the first time changes nothing that runs.
     runs = [
         _meeting(one)
         for one, text in zip(found, listed, strict=True)
         if isinstance(one, Problem) or text.name.kind != "ControllerRevision"
     ]
-    meeting = min(runs or [Meeting.SAME], key=list(Meeting).index)
-    told = tuple(one for one in found if isinstance(one, Problem) and one.code != words.NOT_ADOPTED)
-    return Adoption(folder.path, meeting, told, tuple(_owners(listed, cluster)))
+    match = min(runs or [Match.SAME], key=list(Match).index)
+    problems = tuple(one for one in found if isinstance(one, Problem) and one.code != words.NOT_ADOPTED)
+    return Adoption(folder.path, match, problems, tuple(_owners(listed, cluster)))
 
 
-def _meeting(found: Draft | Problem) -> Meeting:
+def _meeting(found: Draft | Problem) -> Match:
     if isinstance(found, Problem):
-        return _TOLD.get(found.code, Meeting.REFUSED)
+        return _MATCH_BY_CODE.get(found.code, Match.REFUSED)
     if found.live is None:
-        return Meeting.NEW
-    return Meeting.SAME if content(found.live) == content(found.after) else Meeting.CHANGES
+        return Match.NEW
+    return Match.SAME if content(found.live) == content(found.after) else Match.CHANGES
 
 
 def _owners(listed: list[Text], cluster: Applier) -> Iterator[str]:

@@ -25,7 +25,7 @@ class Folder:
     tree: str
     rollout: Json = None
 
-    def told(self, name: Name, file: str) -> words.Published:
+    def describe(self, name: Name, file: str) -> words.Published:
         """Give an object as messages name it."""
         kind = text(at(self.rollout, "state", "workload", "kind"))
         namespace, _, workload = self.path.partition("/")
@@ -56,13 +56,13 @@ class Done:
     problems: tuple[Problem, ...] = ()
 
 
-def bring(folder: Folder, record: Record, stands: Callable[[Item], bool], cluster: Applier) -> Done:
+def bring(folder: Folder, record: Record, in_sync: Callable[[Item], bool], cluster: Applier) -> Done:
     """Apply what changed in a folder since it was recorded, or in the cluster since then."""
     found = list(texts(folder.output, folder.path)) if folder.tree else []
     if not found and not record.version:
         return Done(folder, None)  # a folder of people
     known = {one.name: one for one in record.items}
-    changed = [one for one in found if not _same(known.get(one.name), one, stands)]
+    changed = [one for one in found if not _same(known.get(one.name), one, in_sync)]
     names = {one.name for one in found}
     gone = tuple(one for one in record.items if one.name not in names)
     items = {one.name: announced(one) for one in changed if one.value} | known
@@ -86,9 +86,9 @@ def bring(folder: Folder, record: Record, stands: Callable[[Item], bool], cluste
     return Done(folder, cluster.keep(kept), gone, tuple(written), (), tuple(problems))
 
 
-def _same(known: Item | None, published: Text, stands: Callable[[Item], bool]) -> bool:
+def _same(known: Item | None, published: Text, in_sync: Callable[[Item], bool]) -> bool:
     """Say whether an object is applied as it is published, and nobody has written to it since."""
-    return known is not None and known.seen is not None and known.oid == published.oid and stands(known)
+    return known is not None and known.seen is not None and known.oid == published.oid and in_sync(known)
 
 
 def _applied(folder: Folder, changed: Sequence[Text], cluster: Applier) -> Iterator[Draft | Problem]:
@@ -105,14 +105,14 @@ def _applied(folder: Folder, changed: Sequence[Text], cluster: Applier) -> Itera
 
 def _together(folder: Folder, group: Sequence[Text], cluster: Applier) -> Iterator[Draft | Problem]:
     """Try all before any is written; what fails all the same ends it."""
-    drafts = [tried(cluster, one, folder.told(one.name, one.file)) for one in group]
+    drafts = [tried(cluster, one, folder.describe(one.name, one.file)) for one in group]
     problems = [one for one in drafts if isinstance(one, Problem)]
     if problems:
         yield from problems
         return
     for draft in drafts:
         if isinstance(draft, Draft):
-            done = applied(cluster, draft, folder.told(draft.text.name, draft.text.file))
+            done = applied(cluster, draft, folder.describe(draft.text.name, draft.text.file))
             yield done
             if isinstance(done, Problem):
                 return

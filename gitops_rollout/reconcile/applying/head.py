@@ -23,14 +23,14 @@ from gitops_rollout.render.root import CLUSTER, OTHERS
 
 
 @dataclass
-class Sight:
+class DriftCheck:
     """What the cluster has of each kind that was ever applied; every kind is listed once."""
 
     cluster: Applier
     problems: list[Problem] = field(default_factory=list)
     _kinds: dict[tuple[str, str], Mapping[Name, Seen] | None] = field(default_factory=dict)
 
-    def stands(self, item: Item) -> bool:
+    def in_sync(self, item: Item) -> bool:
         """Say whether an object is as it was applied. Of a kind that cannot be listed nobody knows, and
         nothing is written for it.
         """
@@ -59,20 +59,20 @@ class Applying:
     def run(self) -> Application:
         """Bring the cluster to the head; raises ClusterUnavailable."""
         # Read.
-        standing = folders(self.output)
+        published = folders(self.output)
         records = {one.folder: one for one in self.cluster.records()}
-        sight = Sight(self.cluster)
+        drift = DriftCheck(self.cluster)
         due = [
-            Folder(self.output, path, standing.get(path, ""), rollout(self.output, path))
-            for path in standing.keys() | records.keys()
-            if not _settled(standing.get(path, ""), records.get(path), sight)
+            Folder(self.output, path, published.get(path, ""), rollout(self.output, path))
+            for path in published.keys() | records.keys()
+            if not _settled(published.get(path, ""), records.get(path), drift)
         ]
         if not due or self._overtaken():
-            return Application(problems=tuple(sight.problems))
+            return Application(problems=tuple(drift.problems))
 
         # Write: first what is there, then away with what is not.
         brought = [
-            bring(folder, records.get(folder.path, Record(folder.path)), sight.stands, self.cluster)
+            bring(folder, records.get(folder.path, Record(folder.path)), drift.in_sync, self.cluster)
             for folder in sorted(due, key=_urgency)
         ]
         undone = frozenset(one.folder.path for one in brought if one.problems)
@@ -80,7 +80,7 @@ class Applying:
         return Application(
             tuple(name for one in done for name in one.written),
             tuple(name for one in done for name in one.removed),
-            (*sight.problems, *(problem for one in done for problem in one.problems)),
+            (*drift.problems, *(problem for one in done for problem in one.problems)),
         )
 
     def _overtaken(self) -> bool:
@@ -102,8 +102,8 @@ def applied(
         return Application(unreached=str(error))
 
 
-def _settled(tree: str, record: Record | None, sight: Sight) -> bool:
-    return record is not None and bool(tree) and record.tree == tree and all(map(sight.stands, record.items))
+def _settled(tree: str, record: Record | None, drift: DriftCheck) -> bool:
+    return record is not None and bool(tree) and record.tree == tree and all(map(drift.in_sync, record.items))
 
 
 def _urgency(folder: Folder) -> tuple[bool, int, str]:

@@ -30,11 +30,11 @@ def remove(done: Done, cluster: Applier) -> Done:
         return done
     if not folder.follows(record):
         why = f"the branch does not descend from {record.head[:10]}, the last applied commit"
-        left = (words.left(folder.told(one.name, one.file), why) for one in done.gone)
+        left = (words.left(folder.describe(one.name, one.file), why) for one in done.gone)
         return replace(done, problems=(*done.problems, *left))
     ends = {one.name: _removed(folder, one, cluster) for one in sorted(done.gone, key=_last_first)}
-    told = [
-        words.left(folder.told(one.name, one.file), _STAYS[end])
+    notes = [
+        words.left(folder.describe(one.name, one.file), _STAYS[end])
         for one in done.gone
         if (end := ends[one.name]) in _STAYS
     ]
@@ -46,7 +46,7 @@ def remove(done: Done, cluster: Applier) -> Done:
     else:
         cluster.forget(kept)
     removed = tuple(name for name, end in ends.items() if end is Fate.DELETE)
-    return replace(done, removed=removed, problems=(*done.problems, *told))
+    return replace(done, removed=removed, problems=(*done.problems, *notes))
 
 
 def _last_first(one: Item) -> tuple[int, Name]:
@@ -78,9 +78,9 @@ def _unprotected(folder: Folder, item: Item, cluster: Applier) -> Object | None:
     value = mapping(lone(_before(output.repository, output.head or "", path)))
     if not value or is_protected(value):
         return None
-    told = folder.told(item.name, item.file)
-    draft = tried(cluster, Text(item.file, "", value, item.name), told)
-    done = applied(cluster, draft, told) if isinstance(draft, Draft) else draft
+    described = folder.describe(item.name, item.file)
+    draft = tried(cluster, Text(item.file, "", value, item.name), described)
+    done = applied(cluster, draft, described) if isinstance(draft, Draft) else draft
     return done.after if isinstance(done, Draft) else None
 
 

@@ -42,25 +42,27 @@ def announced(text: Text) -> Item:
     return Item(text.name, str(text.value.get("apiVersion")), text.file)
 
 
-def tried(cluster: Applier, text: Text, told: words.Published) -> Draft | Problem:
+def tried(cluster: Applier, text: Text, described: words.Published) -> Draft | Problem:
     """Ask the server what an object would become; nothing is written."""
     if not text.value:
-        return told.problem("NOT_TAKEN", "it is listed here, and is missing or cannot be read")
+        return described.problem("NOT_TAKEN", "it is listed here, and is missing or cannot be read")
     try:
         live = cluster.live(str(text.value.get("apiVersion")), text.name)
     except NotReadable as error:
-        return told.problem("NOT_TAKEN", str(error))
+        return described.problem("NOT_TAKEN", str(error))
     here, there = change_of(text.value), change_of(live or {})
     if here is not None and there is not None and there > here:
-        return words.ahead(told, there, here)
+        return words.ahead(described, there, here)
     value = _exactly(text, live)
     strange = live is not None and not is_ours(live)
     path = _difference(cluster.tried_over(value), live) if strange else ""
     if path:
-        return words.differs(told, path)
+        return words.differs(described, path)
     after = cluster.tried(value)
     if isinstance(after, Refusal):
-        return words.owned_by_others(told) if strange and after.owners else words.refused(told, after)
+        return (
+            words.owned_by_others(described) if strange and after.owners else words.refused(described, after)
+        )
     return Draft(text, value, live, after)
 
 
@@ -74,7 +76,7 @@ def _difference(after: Object | Refusal, live: Object | None) -> str:
     return written(path) or "spec"
 
 
-def applied(cluster: Applier, draft: Draft, told: words.Published) -> Draft | Problem:
+def applied(cluster: Applier, draft: Draft, described: words.Published) -> Draft | Problem:
     """Write what was tried; where somebody wrote to the object since, it is tried again."""
     found: Draft | Problem = draft
     for _ in range(TRIES):
@@ -84,16 +86,16 @@ def applied(cluster: Applier, draft: Draft, told: words.Published) -> Draft | Pr
         if not isinstance(answer, Refusal):
             return replace(found, after=answer)
         if not answer.moved:
-            return words.refused(told, answer)
+            return words.refused(described, answer)
         if change_of(draft.text.value) is None:
             break  # nothing tells an older text of it from a newer one
-        found = tried(cluster, draft.text, told)
-    return words.overtaken(told)
+        found = tried(cluster, draft.text, described)
+    return words.overtaken(described)
 
 
-def taken(cluster: Applier, text: Text, told: words.Published) -> Draft | Problem:
+def taken(cluster: Applier, text: Text, described: words.Published) -> Draft | Problem:
     """Take over an object that others applied and that says the same: nothing but its owners changes."""
-    found = tried(cluster, text, told)
+    found = tried(cluster, text, described)
     if isinstance(found, Problem) and found.code != words.NOT_ADOPTED:
         return found
     live = cluster.live(str(text.value.get("apiVersion")), text.name)
@@ -104,7 +106,7 @@ def taken(cluster: Applier, text: Text, told: words.Published) -> Draft | Proble
     if isinstance(over, Refusal) or content(over) != content(live):
         return found
     after = cluster.take(value)
-    return words.refused(told, after) if isinstance(after, Refusal) else Draft(text, value, live, after)
+    return words.refused(described, after) if isinstance(after, Refusal) else Draft(text, value, live, after)
 
 
 def _exactly(text: Text, live: Object | None) -> Object:

@@ -4,7 +4,7 @@ from gitops_rollout.rollout.phases import follow, orders
 from gitops_rollout.rollout.phases.merges import read_merges
 from gitops_rollout.rollout.phases.router_follow import downward
 from gitops_rollout.rollout.phases.shown import read_shown
-from gitops_rollout.rollout.state.draft import Draft, HeadScene, Scene, Word
+from gitops_rollout.rollout.state.draft import Draft, HeadScene, OrderKind, Scene
 from gitops_rollout.rollout.strategies.known import strategy_of
 from gitops_rollout.rollout.traffic import draining
 
@@ -38,7 +38,9 @@ def _on_its_way(draft: Draft) -> bool:
 
 
 def _back(scene: Scene, draft: Draft, *, known: bool) -> Draft:
-    aborts = scene.order is not None and scene.order.word is Word.ABORT and draft.state.offered is not None
+    aborts = (
+        scene.order is not None and scene.order.word is OrderKind.ABORT and draft.state.offered is not None
+    )
     if aborts and known:
         draft = orders.aborted(scene, draft)
     return follow.back_to_stable(scene, draft, aborts=aborts)

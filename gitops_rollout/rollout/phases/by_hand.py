@@ -13,7 +13,7 @@ from gitops_rollout.kinds.registry import typed
 from gitops_rollout.rollout.phases import follow, orders, pending
 from gitops_rollout.rollout.phases.merges import taken
 from gitops_rollout.rollout.phases.shown import reads_as
-from gitops_rollout.rollout.state.draft import Draft, Head, HeadScene, Order, Scene, Word
+from gitops_rollout.rollout.state.draft import Draft, Head, HeadScene, Order, OrderKind, Scene
 from gitops_rollout.rollout.strategies.known import strategy_of
 
 _NAMED = 3
@@ -50,13 +50,13 @@ def _former(scene: Scene, head: Head, draft: Draft) -> str:
     known = (one for one in state.stables if draft.history.get(one) is not None)
     found = (one for one in known if reads_as(scene, draft, now, (one, controls)))
     revision = next(found, "")
-    ordered = replace(scene, order=Order(Word.ROLLBACK, revision=revision))
+    ordered = replace(scene, order=Order(OrderKind.ROLLBACK, revision=revision))
     return revision if revision and not orders.impossible(ordered, draft) else ""
 
 
 def _rolled_back(scene: Scene, draft: Draft, revision: str) -> Draft:
     """Hold a former stable, and take all of its steps: that is what the branch shows already."""
-    draft = orders.follow_order(replace(scene, order=Order(Word.ROLLBACK, revision=revision)), draft)
+    draft = orders.follow_order(replace(scene, order=Order(OrderKind.ROLLBACK, revision=revision)), draft)
     draft = follow.offered(draft, draft.history[revision])
     for gate in pending.all_ahead(scene.kind, draft.history, draft.state)[-1:]:
         draft = taken(scene, draft, gate, gate.approval(""))

@@ -25,7 +25,7 @@ def failed(scene: Scene, draft: Draft) -> Draft | None:
         return None
     revision, said = (
         draft.history[state.candidate],
-        f"{bad.of}: {seen.told[bad]}" if bad in seen.told else bad.of,
+        f"{bad.of}: {seen.findings[bad]}" if bad in seen.findings else bad.of,
     )
     rejected = Rejected(revision.id, revision.digest, state.attempt, state.published.step, "failed", said)
     message = f"{revision.id} failed a check: back to {state.stable}; {said}"

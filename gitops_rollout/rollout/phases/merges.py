@@ -146,8 +146,8 @@ def _about_route(_scene: Scene, draft: Draft, gate: gates.Gate) -> Draft:
         case gates.ATTACH if wanted is not None:
             before = routing.terms(draft.state)
             other = before is None or before.replaces != wanted.replaces
-            beside = bool(wanted.replaces) and (other or routed.stage == "beside")
-            after = replace(routed, terms=wanted.to_json(), stage="beside" if beside else "alone")
+            shadowed = bool(wanted.replaces) and (other or routed.stage == "beside")
+            after = replace(routed, terms=wanted.to_json(), stage="beside" if shadowed else "alone")
         case gates.TAKE_OVER:
             after = replace(routed, stage="alone")
         case gates.DETACH:

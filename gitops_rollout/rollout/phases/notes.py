@@ -46,9 +46,9 @@ def explain(scene: Scene, draft: Draft) -> Draft:
 
 def _turned_back(scene: Scene, draft: Draft) -> Draft:
     """Say what it takes where a way back begins while nobody has said that the update has ended."""
-    state, stood = draft.state, draft.stood
+    state, previous = draft.state, draft.previous
     stable, candidate = draft.history.get(state.stable), draft.history.get(state.candidate)
-    begins = draft.rolling_back and stood is not None and stood.offered is not None
+    begins = draft.rolling_back and previous is not None and previous.offered is not None
     if not begins or stable is None or candidate is None:
         return draft
     found = scene.kind.midway(scene.key, stable.text, candidate.text, state.accepted.controls)

@@ -15,7 +15,16 @@ from gitops_rollout.rollout.phases import checks, pending, timing
 from gitops_rollout.rollout.phases.baselines import conflict, pinned
 from gitops_rollout.rollout.phases.merges import taken
 from gitops_rollout.rollout.state import gate as gates
-from gitops_rollout.rollout.state.draft import Draft, Order, Presence, Scene, Word, instant, left, soaked_at
+from gitops_rollout.rollout.state.draft import (
+    Draft,
+    Order,
+    OrderKind,
+    Presence,
+    Scene,
+    instant,
+    left,
+    soaked_at,
+)
 from gitops_rollout.rollout.state.record import Held, Rejected
 from gitops_rollout.rollout.state.soaking import lasts
 from gitops_rollout.rollout.strategies.known import strategy_of
@@ -163,10 +172,11 @@ def _soaks(scene: Scene, draft: Draft) -> str:
     if start is not None and start > scene.now:
         return f"step {state.published.step} soaks until {instant(start)}"
     lacking = checks.not_passed(scene, draft) if observed else ()
-    told = [
-        f"{fact.of} has not passed: {scene.observation.told.get(fact, 'nobody knows')}" for fact in lacking
+    failures = [
+        f"{fact.of} has not passed: {scene.observation.findings.get(fact, 'nobody knows')}"
+        for fact in lacking
     ]
-    return "; ".join(told)
+    return "; ".join(failures)
 
 
 def _shut(scene: Scene, draft: Draft, order: Order, gate: gates.Gate) -> str:
@@ -224,21 +234,21 @@ def _read(scene: Scene, draft: Draft) -> list[Legacy | Problem | None]:
     return [read_legacy(scene.kind, scene.key, one, current, uid) for one in values]
 
 
-_DONE: Mapping[Word, Callable[[Scene, Draft, Order], Draft]] = {
-    Word.DECLINE: _declined,
-    Word.ABORT: _aborted,
-    Word.RETRY: _retried,
-    Word.ROLLBACK: _rolled_back,
-    Word.RESUME: _resumed,
-    Word.PROMOTE: _promoted,
-    Word.IMPORT: _imported,
+_DONE: Mapping[OrderKind, Callable[[Scene, Draft, Order], Draft]] = {
+    OrderKind.DECLINE: _declined,
+    OrderKind.ABORT: _aborted,
+    OrderKind.RETRY: _retried,
+    OrderKind.ROLLBACK: _rolled_back,
+    OrderKind.RESUME: _resumed,
+    OrderKind.PROMOTE: _promoted,
+    OrderKind.IMPORT: _imported,
 }
-_REFUSED: Mapping[Word, Callable[[Scene, Draft, Order], str]] = {
-    Word.DECLINE: _nothing_to_decline,
-    Word.ABORT: _nothing_to_abort,
-    Word.RETRY: _nothing_to_retry,
-    Word.ROLLBACK: _nowhere,
-    Word.RESUME: _nothing_to_resume,
-    Word.PROMOTE: _no_promotion,
-    Word.IMPORT: _not_imported,
+_REFUSED: Mapping[OrderKind, Callable[[Scene, Draft, Order], str]] = {
+    OrderKind.DECLINE: _nothing_to_decline,
+    OrderKind.ABORT: _nothing_to_abort,
+    OrderKind.RETRY: _nothing_to_retry,
+    OrderKind.ROLLBACK: _nowhere,
+    OrderKind.RESUME: _nothing_to_resume,
+    OrderKind.PROMOTE: _no_promotion,
+    OrderKind.IMPORT: _not_imported,
 }

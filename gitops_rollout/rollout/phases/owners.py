@@ -161,11 +161,11 @@ def settled(kind: Kind, draft: Draft) -> Draft:
 
 def note_new_owner(kind: Kind, draft: Draft) -> Draft:
     """Say what becomes of counts whose owner has changed in this pass."""
-    stood = draft.stood or draft.state
-    was, now = _clusters(stood), _clusters(draft.state)
+    previous = draft.previous or draft.state
+    was, now = _clusters(previous), _clusters(draft.state)
     if was != now:
         return _left(kind, draft) if now else _taken_back(kind, draft)
-    return draft if now else _defaulted(kind, draft, stood)
+    return draft if now else _defaulted(kind, draft, previous)
 
 
 def first(kind: Kind, draft: Draft) -> Draft:
@@ -201,10 +201,10 @@ def _taken_back(kind: Kind, draft: Draft) -> Draft:
     return draft.note("REPLICAS_WRITTEN", said)
 
 
-def _defaulted(kind: Kind, draft: Draft, stood: State) -> Draft:
+def _defaulted(kind: Kind, draft: Draft, previous: State) -> Draft:
     before, after = (
         {**kind.written_counts(one.accepted.controls), **kind.always_written(one.accepted.controls)}
-        for one in (stood, draft.state)
+        for one in (previous, draft.state)
     )
     gone = {name: count for name, count in before.items() if name not in after and count != DEFAULT}
     if not gone:
@@ -214,7 +214,7 @@ def _defaulted(kind: Kind, draft: Draft, stood: State) -> Draft:
     if not gone:
         return draft
     falls_to = ", ".join(f"{path(name)} {count} → {DEFAULT}" for name, count in sorted(gone.items()))
-    owned = gone.keys() & kind.written_counts(stood.accepted.controls).keys()
+    owned = gone.keys() & kind.written_counts(previous.accepted.controls).keys()
     hint = ". If an autoscaler owns it, write `replicasFrom: Cluster` into its policy" if owned else ""
     said = f"the source no longer sets a count: {falls_to} (the default){hint}"
     return draft.note("REPLICAS_DEFAULTED", said)

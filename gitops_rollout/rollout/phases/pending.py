@@ -74,5 +74,5 @@ def ahead(kind: Kind, history: History, state: State, step: str) -> Gate | None:
 def leaving(kind: Kind, history: History, state: State) -> Fact | None:
     """Give the fact that the requests of a revision have ended, where the gate that is due stands on it."""
     gate = due(kind, history, state)
-    stands_on = needs(state, gate) if gate is not None else ()
-    return next((fact for fact in stands_on if fact.about is About.DRAINED), None)
+    required = needs(state, gate) if gate is not None else ()
+    return next((fact for fact in required if fact.about is About.DRAINED), None)

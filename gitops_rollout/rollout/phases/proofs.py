@@ -44,9 +44,9 @@ def _observed(scene: Scene, head: Head, draft: Draft) -> Draft:
         return draft
     if (again := _made_again(scene, draft)) is not None:
         return again
-    told_again = router_follow.overtaken(scene, draft)
+    republished = router_follow.overtaken(scene, draft)
     lost = _failed(scene, draft) or checks.failed(scene, draft)
-    return _lowered(scene, draft) or lost or told_again or _next(scene, draft)
+    return _lowered(scene, draft) or lost or republished or _next(scene, draft)
 
 
 def _made_again(scene: Scene, draft: Draft) -> Draft | None:

@@ -24,7 +24,7 @@ def read_shown(scene: Scene, head: Head, draft: Draft, *, trusted: bool) -> Draf
     Only where it is `trusted` does what lies below those in force approve anything.
     """
     strategy = strategy_of(scene.kind)
-    draft = strategy.stands_again(scene, head, draft)
+    draft = strategy.follow_restored(scene, head, draft)
     state = draft.state
     # What is of another kind showed no controller any threshold.
     all_shown = [one for one in head.shown if one.get("kind") == scene.key.kind]

@@ -32,5 +32,5 @@ def spelling(scene: Scene, draft: Draft) -> Spelling | None:
     pods = sum(one.pods for one in found)
     if not pods:
         return None
-    told = hashlib.sha256(canonical_bytes(spec.text)).hexdigest()[:16]
-    return Spelling(recorded.id, told, pods, sum(one.gpus for one in found))
+    fingerprint = hashlib.sha256(canonical_bytes(spec.text)).hexdigest()[:16]
+    return Spelling(recorded.id, fingerprint, pods, sum(one.gpus for one in found))

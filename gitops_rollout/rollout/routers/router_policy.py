@@ -87,10 +87,10 @@ def change_due(kind: Kind, state: State, gate: Gate | None) -> str | None:
     waits = gate is not None and state.since.drain is None
     at_rest = state.candidate is None
     rows = (
-        (force is None, gates.TELL),
+        (force is None, gates.BIND_STABLE),
         (left_out(state) and not on_the_way, gates.RESTORE),
         (releases(state) and not published.traffic, gates.UNBIND),
-        (force is not None and at_rest and _outdated(force, kind, state), gates.TELL),
+        (force is not None and at_rest and _outdated(force, kind, state), gates.BIND_STABLE),
         (waits and _wanted(state) and not named(state, state.candidate), gates.BIND),
         (_wanted(state) and named(state, state.stable) and _takes_stable(state, gate), gates.PROMOTE),
     )

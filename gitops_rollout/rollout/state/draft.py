@@ -31,7 +31,7 @@ class Presence(StrEnum):
     """The source itself cannot be read now."""
 
 
-class Word(StrEnum):
+class OrderKind(StrEnum):
     """The kinds of orders."""
 
     DECLINE = "decline"
@@ -47,7 +47,7 @@ class Word(StrEnum):
 class Order:
     """What a person asked for, besides what the source and the merges say."""
 
-    word: Word
+    word: OrderKind
     revision: str = ""
     """Where a rollback goes."""
     step: str = ""
@@ -69,8 +69,8 @@ class Order:
     RESUME: ClassVar["Order"]
 
 
-Order.DECLINE, Order.ABORT = Order(Word.DECLINE), Order(Word.ABORT)
-Order.RETRY, Order.RESUME = Order(Word.RETRY), Order(Word.RESUME)
+Order.DECLINE, Order.ABORT = Order(OrderKind.DECLINE), Order(OrderKind.ABORT)
+Order.RETRY, Order.RESUME = Order(OrderKind.RETRY), Order(OrderKind.RESUME)
 
 
 @dataclass(frozen=True, slots=True)
@@ -186,7 +186,7 @@ class Draft:
     makes_room: bool = False
     """Other replicas wait for requests to leave first. Nothing that goes up is asked meanwhile: whoever
     merges it before the next pass would have the requests lowered once more, without an end."""
-    stood: State | None = None
+    previous: State | None = None
     """The state that was read, before merges and the source were followed."""
     problems: tuple[Problem, ...] = ()
     """Why the source is not followed, where it is not."""

@@ -90,7 +90,7 @@ class Observation:
     """The highest version of the policy that any router reports, None where none has answered."""
     policy_refused: bool = False
     """Some router holds another body for the version in force, and refuses this one (R19)."""
-    told: Mapping[Fact, Finding] = field(default_factory=dict)
+    findings: Mapping[Fact, Finding] = field(default_factory=dict)
     """What there is to say of its answers; they are decided by, and words never are."""
     in_flight: Mapping[str, float] = field(default_factory=dict)
     """Requests that a revision still answers that gets none any more, where somebody counts them."""
@@ -104,9 +104,9 @@ class Observation:
     @property
     def explained(self) -> "Observation":
         """Give the answers alone that there is more to say of, and what was counted."""
-        counted = {revision: dict(parts) for revision, parts in self.routable.items()}
-        answers = {fact: self.of(fact) for fact in self.told}
-        return Observation(answers, counted, told=self.told, in_flight=self.in_flight, uid=self.uid)
+        counts = {revision: dict(parts) for revision, parts in self.routable.items()}
+        answers = {fact: self.of(fact) for fact in self.findings}
+        return Observation(answers, counts, findings=self.findings, in_flight=self.in_flight, uid=self.uid)
 
     def merged_with(self, other: "Observation") -> "Observation":
         """Give what both have seen; where both answer a fact, this one counts."""
@@ -116,7 +116,7 @@ class Observation:
             {**other.routable, **self.routable},
             theirs if mine is None else mine,
             self.policy_refused or other.policy_refused,
-            {**other.told, **self.told},
+            {**other.findings, **self.findings},
             {**other.in_flight, **self.in_flight},
             self.uid or other.uid,
         )

@@ -24,9 +24,9 @@ TRAFFIC = "-traffic"
 TAKE_OVER, BACK = f"attach{TRAFFIC}", f"stable{TRAFFIC}"
 POLICY = "-policy"
 """Ends the names of changes of what routers are told; they follow by themselves and are asked of nobody."""
-TELL, RESTORE, BIND = f"stable{POLICY}", f"restore{POLICY}", f"candidate{POLICY}"
+BIND_STABLE, RESTORE, BIND = f"stable{POLICY}", f"restore{POLICY}", f"candidate{POLICY}"
 PROMOTE, UNBIND = f"default{POLICY}", f"unbind{POLICY}"
-POLICY_CHANGES = frozenset({TELL, RESTORE, BIND, PROMOTE, UNBIND})
+POLICY_CHANGES = frozenset({BIND_STABLE, RESTORE, BIND, PROMOTE, UNBIND})
 FIRST_BACK = Step("first", Share(1, percent=True))
 """One replica of a revision that was stable long ago: whether it still starts, before all follow."""
 PREFIX = "refs/heads/gitops-rollout/gate"

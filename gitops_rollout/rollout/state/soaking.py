@@ -78,8 +78,11 @@ def looks_back(soak: int) -> int:
 
 def subject_of(key: WorkloadKey, history: History, state: State, of: str | None = None) -> Subject:
     """Say by what the pods of the candidate are told, or those of stable, and what serves in them."""
-    told = of or state.candidate or ""
-    revision, other = history[told], history.get(state.stable if told == state.candidate else state.candidate)
+    subject = of or state.candidate or ""
+    revision, other = (
+        history[subject],
+        history.get(state.stable if subject == state.candidate else state.candidate),
+    )
     engine = engine_of(list(_words(revision.text)))
     return Subject(key.namespace, key.name, revision.id, engine, _roles(revision, other))
 

@@ -72,7 +72,7 @@ class Ordinals:
         controls = draft.state.accepted.controls
         return scene.kind.read_partition(shown, controls), controls
 
-    def stands_again(self, _scene: Scene, _head: Head, draft: Draft) -> Draft:
+    def follow_restored(self, _scene: Scene, _head: Head, draft: Draft) -> Draft:
         return draft
 
     def keeps_shown(self, _scene: Scene, _head: Head, draft: Draft) -> Draft:
@@ -160,7 +160,7 @@ class ParallelObjects(Ordinals):
         return parallel_force.step_taken(scene, draft, partition)
 
     def has_to_leave(self, state: State, _land: Ground) -> bool:
-        return parallel.stands(state)
+        return parallel.candidate_exists(state)
 
     def stable_shrinks(self, scene: Scene, draft: Draft, gate: Gate) -> Draft:
         return parallel_force.stable_shrinks(scene, draft, gate)
@@ -174,8 +174,8 @@ class ParallelObjects(Ordinals):
     def shows(self, scene: Scene, draft: Draft, shown: Object) -> tuple[Thresholds, Object] | None:
         return parallel_shown.shows(scene, draft, shown)
 
-    def stands_again(self, scene: Scene, head: Head, draft: Draft) -> Draft:
-        return parallel_shown.stands_again(scene, head, draft)
+    def follow_restored(self, scene: Scene, head: Head, draft: Draft) -> Draft:
+        return parallel_shown.follow_restored(scene, head, draft)
 
     def keeps_shown(self, scene: Scene, head: Head, draft: Draft) -> Draft:
         return parallel_shown.keeps_shown(scene, head, draft)

@@ -19,20 +19,24 @@ def _one_object(draft: Draft) -> Draft:
 
 def _bare(scene: Scene, draft: Draft) -> bool:
     """Say whether a way back writes no partition. One that stands with it keeps it to its end."""
-    stood, kept = draft.stood, scene.kind.promises(draft.state.accepted.controls)
-    stands = stood is not None and routing.on_its_way_back(stood) and stood.partition != {}
+    previous, kept = draft.previous, scene.kind.promises(draft.state.accepted.controls)
+    was_rolling_back = previous is not None and routing.on_its_way_back(previous) and previous.partition != {}
     # Parked groups may stand on a hash of before: there the partition is their protection.
-    return kept.bare and not stands and not draft.policy.parking
+    return kept.bare and not was_rolling_back and not draft.policy.parking
 
 
 def _turned(scene: Scene, draft: Draft) -> Draft:
     """Give stable's components another order where a way back begins that takes nothing back without it."""
-    stood = draft.stood
-    if stood is None or not draft.rolling_back or (stood.candidate is not None and stood.offered is None):
+    previous = draft.previous
+    if (
+        previous is None
+        or not draft.rolling_back
+        or (previous.candidate is not None and previous.offered is None)
+    ):
         return draft
     if not scene.kind.promises(draft.state.accepted.controls).turns:
         return draft
-    return draft.with_state(turns=stood.turns + 1)
+    return draft.with_state(turns=previous.turns + 1)
 
 
 def hold(scene: Scene, draft: Draft, *, ends_at_floor: bool) -> Draft:

@@ -53,13 +53,13 @@ class OrdinalGates:
         """
         state, land = self.state, self.land
         again = state.candidate == state.offered
-        stood = (state.partition or {}) if again else self._held()
+        current = (state.partition or {}) if again else self._held()
         for stage in stages(steps_of(self.kind, state), land.counts):
-            if not reaches(stage.partition, stood):
+            if not reaches(stage.partition, current):
                 continue
             floored = land.floored(stage.partition)
-            partition = lowest(stood, floored) if again else {**floored, **stood}
-            if stood or lower(partition, land.counts) or not any(land.counts.values()):
+            partition = lowest(current, floored) if again else {**floored, **current}
+            if current or lower(partition, land.counts) or not any(land.counts.values()):
                 return self._of(stage, partition)
         return None
 

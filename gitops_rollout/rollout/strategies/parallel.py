@@ -131,10 +131,10 @@ def within_room(kind: Kind, history: History, state: State, partition: Threshold
     raised = {}
     for name, number in partition.items():
         count = counts.get(name, 0)
-        more, stands = surge(kind, state, count), running.get(name, count)
+        more, current = surge(kind, state, count), running.get(name, count)
         if more == 0:
-            stands -= min(stands, _gives_up(kind, state, count))
-        room = count if more is None else max(0, count + more - stands)
+            current -= min(current, _gives_up(kind, state, count))
+        room = count if more is None else max(0, count + more - current)
         raised[name] = max(number, count - room)
     return raised
 
@@ -198,7 +198,7 @@ def shown(kind: Kind, history: History, state: State, partition: Thresholds) -> 
     return sides.placed(state, state.offered or state.candidate, replicas)
 
 
-def stands(state: State) -> bool:
+def candidate_exists(state: State) -> bool:
     """Say whether what the candidate has of its own is still there for requests, or on its way out."""
     return state.graph(state.candidate) is not None and not sides.gone(state, state.candidate)
 

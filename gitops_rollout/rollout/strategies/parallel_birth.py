@@ -94,14 +94,16 @@ def note_routers_only(found: RoutersAlone, what: str, workers: str) -> tuple[Pro
     return ()
 
 
-def made_anew(kind: Kind, old: Spec, new: Spec, impact: Impact, holds: Collection[str]) -> Impact:
+def parallel_impact(kind: Kind, old: Spec, new: Spec, impact: Impact, holds: Collection[str]) -> Impact:
     """Say of a revision that is an object beside the one that serves what is made for it: all of it, or the
     routers that it `holds` where the workers of stable serve both.
     """
     if kind.parallel is None or impact.rejections or kind.canonical(old.text) == kind.canonical(new.text):
         return impact
     made = tuple(
-        replace(one, part=_BESIDE) if not holds or one.name in holds else ComponentImpact(one.name, _STAYS)
+        replace(one, part=_IN_PARALLEL)
+        if not holds or one.name in holds
+        else ComponentImpact(one.name, _STAYS)
         for one in kind.footprint(new, Verdict.RESTART)
     )
     pods, gpus = sum(one.pods for one in made), sum(one.gpus for one in made)
@@ -112,7 +114,7 @@ def made_anew(kind: Kind, old: Spec, new: Spec, impact: Impact, holds: Collectio
     return replace(impact, verdict=Verdict.RESTART, components=made, warnings=tuple(warnings))
 
 
-_STAYS, _BESIDE = Verdict.NO_CHANGE, "started in parallel; the old ones stop later"
+_STAYS, _IN_PARALLEL = Verdict.NO_CHANGE, "started in parallel; the old ones stop later"
 _ADDED = (
     "{} starts in parallel to stable: up to {} pods and {} GPUs are ADDED until traffic has moved. Then the "
     "old ones stop"

@@ -34,15 +34,15 @@ def keeps_shown(scene: Scene, head: Head, draft: Draft) -> Draft:
     graph = state.graph(state.candidate)
     if kind is None or graph is None or graph.stage != "serving" or not draft.rolling_back:
         return draft
-    stands = next((one for one in head.stands if at(one, "metadata", "name") == graph.name), None)
-    if stands is None:
+    found = next((one for one in head.stands if at(one, "metadata", "name") == graph.name), None)
+    if found is None:
         return draft
-    had, shown = graph.replicas or {}, kind.replicas(stands)
+    had, shown = graph.replicas or {}, kind.replicas(found)
     kept = replace(graph, replicas={name: max(count, shown.get(name, 0)) for name, count in had.items()})
     return draft.with_state(graphs=tuple(kept if one is graph else one for one in state.graphs))
 
 
-def stands_again(scene: Scene, head: Head, draft: Draft) -> Draft:
+def follow_restored(scene: Scene, head: Head, draft: Draft) -> Draft:
     """Take graphs that were all but gone from where they stand again: what the others need until the end goes
     after them once more, whoever put them back (Dynamo #11173).
     """
@@ -50,10 +50,10 @@ def stands_again(scene: Scene, head: Head, draft: Draft) -> Draft:
     if kind is None or state.candidate is None:
         return draft
     going = state.candidate if draft.rolling_back else state.stable
-    graph, stands = state.graph(going), {text(at(one, "metadata", "name")): one for one in head.stands}
-    if graph is None or graph.name not in stands or (going == state.stable and state.published.share != 100):
+    graph, objects = state.graph(going), {text(at(one, "metadata", "name")): one for one in head.stands}
+    if graph is None or graph.name not in objects or (going == state.stable and state.published.share != 100):
         return draft
-    last, shown = parallel_force.last_down(scene, draft, graph), kind.replicas(stands[graph.name])
+    last, shown = parallel_force.last_down(scene, draft, graph), kind.replicas(objects[graph.name])
     # What no step divides, such as what is scaled in the cluster, has stood there all the time.
     others = any(shown.get(name) for name in (graph.replicas or {}).keys() - last)
     if not others or not _all_but_gone(graph, last):

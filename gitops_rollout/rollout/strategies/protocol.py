@@ -68,7 +68,7 @@ class RolloutStrategy(Protocol):
         """Give the partition that a published candidate shows, and the controls that would write it."""
         ...
 
-    def stands_again(self, scene: Scene, head: Head, draft: Draft) -> Draft:
+    def follow_restored(self, scene: Scene, head: Head, draft: Draft) -> Draft:
         """Take what people put back from where it stands again."""
         ...
 

@@ -38,10 +38,10 @@ def leave(scene: Scene, draft: Draft) -> Draft:
 
 def _no_more_requests(draft: Draft) -> Draft:
     """Give a candidate that is given up no request more than it had, whatever was merged meanwhile (R13)."""
-    stood, now = draft.stood, draft.state.published
-    if stood is None or stood.candidate != draft.state.candidate:
+    previous, now = draft.previous, draft.state.published
+    if previous is None or previous.candidate != draft.state.candidate:
         return draft
-    had = stood.published
+    had = previous.published
     rises = (now.weight or 0) > (had.weight or 0) or bool(now.header) > bool(had.header)
     return draft.with_published(header=had.header, weight=had.weight) if rises else draft
 
@@ -139,10 +139,10 @@ _NO_ROOM = (
 
 def _restored(scene: Scene, draft: Draft) -> Draft:
     """Give stable about half of the pods back first: fewer could not carry all requests."""
-    kind, state, stood = scene.kind, draft.state, draft.stood
+    kind, state, previous = scene.kind, draft.state, draft.previous
     now = routing.splits(kind, draft.history, state)
-    same = stood is not None and stood.candidate == state.candidate
-    sure = routing.splits(kind, draft.history, stood) if same and stood is not None else now
+    same = previous is not None and previous.candidate == state.candidate
+    sure = routing.splits(kind, draft.history, previous) if same and previous is not None else now
     if holding(kind).own_workers:
         restored = {name: one.given_back for name, one in now.items()}
     else:

@@ -134,8 +134,8 @@ def _moving(kind: Kind, history: History, state: State) -> Collection[str]:
 
 def _split(state: State, counts: Thresholds, name: str) -> Split:
     total = counts.get(name, 0)
-    stands = state.lowest if on_its_way_back(state) else state.partition
-    stable = (stands or {}).get(name, total) if state.candidate is not None else total
+    thresholds = state.lowest if on_its_way_back(state) else state.partition
+    stable = (thresholds or {}).get(name, total) if state.candidate is not None else total
     return Split(total, min(stable, total))
 
 

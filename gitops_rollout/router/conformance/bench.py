@@ -126,7 +126,7 @@ class Bench:
         except ValueError:
             return Said(status)
 
-    async def told(self, url: str, body: Object) -> int:
+    async def put_json(self, url: str, body: Object) -> int:
         """Put something else to the management API; give the status of its answer."""
         return (await self._asked("PUT", url, json.dumps(body).encode(), self.target.token, known=True))[0]
 

@@ -80,8 +80,8 @@ async def _play(bench: Bench, ways: Ways, stack: AsyncExitStack) -> None:
         await stack.enter_async_context(worker.playing(ways.host))
         bench.workers.append(worker)
         if ways.register:
-            told = {"name": worker.name, "revision": revision, "role": role, "url": worker.url}
-            await _ran([part.format_map(told) for part in shlex.split(ways.register)])
+            placeholders = {"name": worker.name, "revision": revision, "role": role, "url": worker.url}
+            await _ran([part.format_map(placeholders) for part in shlex.split(ways.register)])
         else:
             await _registered(bench, worker)
 
@@ -89,7 +89,7 @@ async def _play(bench: Bench, ways: Ways, stack: AsyncExitStack) -> None:
 async def _registered(bench: Bench, worker: Played) -> None:
     url = bench.target.control.removesuffix(PATH) + f"{WORKERS}/{worker.name}"
     body: Object = {"revision": worker.revision, "role": worker.role, "url": worker.url, "ttlSeconds": 3600}
-    status = await bench.told(url, body)
+    status = await bench.put_json(url, body)
     if status != 200:
         raise Refused(
             f"it registers no workers at {WORKERS} ({status}): say --register COMMAND, or --known with two "

@@ -28,7 +28,7 @@ from graphql import (
     visit,
 )
 
-from gitops_rollout.adapters import github_words
+from gitops_rollout.adapters import github_graphql
 
 HERE = Path(__file__).parent
 SOURCE = "@octokit/openapi and @octokit/graphql-schema, (c) Octokit contributors, MIT licence"
@@ -128,7 +128,7 @@ def graph_slice(schema: GraphQLSchema) -> str:
             for kind in (field.type, *asked):
                 named[get_named_type(kind).name] = get_named_type(kind)
 
-    for question in github_words.ALL:
+    for question in github_graphql.ALL:
         info = TypeInfo(schema)
         visit(parse(question), TypeInfoVisitor(info, Used()))
     for kind in [one for one in named.values() if isinstance(one, GraphQLInputObjectType)]:
@@ -153,7 +153,7 @@ def _type_text(kind: Any, fields: dict[str, set[str]]) -> str:
 
 
 def _asked(argument: str) -> bool:
-    return any(f"{argument}:" in question for question in github_words.ALL)
+    return any(f"{argument}:" in question for question in github_graphql.ALL)
 
 
 def _undocumented(text: str) -> Iterator[str]:

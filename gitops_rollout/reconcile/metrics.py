@@ -21,7 +21,7 @@ _NOBODY = "checks cannot run, so the rollout waits: name a Prometheus under `met
 
 
 @dataclass
-class Measured:
+class MetricsObserver:
     """The questions of one pass. A server that does not answer is not asked again."""
 
     metrics: Metrics | None = None
@@ -35,10 +35,12 @@ class Measured:
         if asked is None or not asked.moments or (self.metrics is None and not observed):
             return scene
         # All at once: together they have the deadline of one.
-        with ThreadPoolExecutor(max(1, len(asked.checks))) as beside:
-            found = beside.map(lambda one: self._check_result(one, asked), asked.checks)
-            told = {Fact(About.PASSED, one.name): said for one, said in zip(asked.checks, found, strict=True)}
-        return _with(scene, told)
+        with ThreadPoolExecutor(max(1, len(asked.checks))) as pool:
+            found = pool.map(lambda one: self._check_result(one, asked), asked.checks)
+            findings = {
+                Fact(About.PASSED, one.name): said for one, said in zip(asked.checks, found, strict=True)
+            }
+        return _with(scene, findings)
 
     def drained(self, scene: Scene, head: Head) -> Scene:
         """Add whether the requests have ended that were sent to what leaves.
@@ -51,7 +53,9 @@ class Measured:
         if fact is None or head.history.get(fact.of) is None or seen.of(fact) is Answer.YES:
             return scene
         observed = state.accepted.terms.proof is Proof.CLUSTER
-        since = seen.told[fact].since if fact in seen.told else "" if observed else state.since.changed
+        since = (
+            seen.findings[fact].since if fact in seen.findings else "" if observed else state.since.changed
+        )
         if not since:
             return scene
         unit = routing.unit(state, kind.counts(state.accepted.controls))
@@ -88,8 +92,8 @@ class Measured:
         return judged(check, asked, answer)
 
 
-def _with(scene: Scene, told: Mapping[Fact, Finding]) -> Scene:
+def _with(scene: Scene, findings: Mapping[Fact, Finding]) -> Scene:
     """Give the scene with more that was seen."""
-    seen, answers = scene.observation, {fact: one.answer for fact, one in told.items()}
-    seen = replace(seen, answers={**seen.answers, **answers}, told={**seen.told, **told})
+    seen, answers = scene.observation, {fact: one.answer for fact, one in findings.items()}
+    seen = replace(seen, answers={**seen.answers, **answers}, findings={**seen.findings, **findings})
     return replace(scene, observation=seen)

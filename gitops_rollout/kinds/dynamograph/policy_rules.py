@@ -217,10 +217,17 @@ def _ungrouped(asked: _Asked) -> Iterator[Problem]:
     yield _invalid("gateway.component", message)
 
 
-_BESIDE: tuple[_Rule, ...] = (_routed, _renamed, _replicas_from_faults, _parts, _named, _router_policy_faults)
+_PARALLEL_RULES: tuple[_Rule, ...] = (
+    _routed,
+    _renamed,
+    _replicas_from_faults,
+    _parts,
+    _named,
+    _router_policy_faults,
+)
 _RULES: Mapping[Strategy, tuple[_Rule, ...]] = {
     Strategy.WHOLE: (_at_once,),
-    Strategy.NEW_GRAPH: _BESIDE,
-    Strategy.PARALLEL: _BESIDE,
+    Strategy.NEW_GRAPH: _PARALLEL_RULES,
+    Strategy.PARALLEL: _PARALLEL_RULES,
     Strategy.IN_PLACE: (_observed, _in_place, _parts, _router_policy_faults),
 }

@@ -5,8 +5,8 @@ from pathlib import Path
 import pytest
 
 from gitops_rollout.api.pull_request import Comment, PullRequest, RequestState, Wording
-from gitops_rollout.output.said import answer, commands
-from gitops_rollout.reconcile.heard import Heard
+from gitops_rollout.output.comments import answer, commands
+from gitops_rollout.reconcile.forge_cache import ForgeCache
 
 
 @pytest.mark.parametrize(
@@ -51,8 +51,8 @@ def test_comments_are_read_until_the_second_of_the_last_change_is_over(
     reads: tuple[float, ...], known: bool, tmp_path: Path
 ) -> None:
     request = PullRequest(1, "", "", "", RequestState.OPEN, Wording("", ""), "2026-05-01T12:00:07Z")
-    heard = Heard(tmp_path / "forge.json")
+    heard = ForgeCache(tmp_path / "forge.json")
     for began in reads:
         heard.took(request, began)
     heard.write()
-    assert Heard.read(heard.path).knows(request) is known
+    assert ForgeCache.read(heard.path).knows(request) is known

@@ -9,7 +9,7 @@ from gitops_rollout.kinds.written import problem
 
 _MOVES = "a ModelServing is InPlace, where its partition moves, or Parallel; write one, or leave strategy out"
 _NOTHING = "it applies only to Dynamo graphs; remove it"
-_BESIDE = "it applies only to parallel objects; write strategy: Parallel, or remove it"
+_PARALLEL_ONLY = "it applies only to parallel objects; write strategy: Parallel, or remove it"
 
 
 def strategy_faults(policy: Policy) -> Iterator[Problem]:
@@ -17,11 +17,11 @@ def strategy_faults(policy: Policy) -> Iterator[Problem]:
     apart = policy.strategy is Strategy.PARALLEL
     rows = (
         (policy.strategy not in (None, Strategy.IN_PLACE, Strategy.PARALLEL), "strategy", _MOVES),
-        (policy.renames_graph and not apart, "renames", _BESIDE),
-        (policy.capacity != UNLIMITED and not apart, "capacity", _BESIDE),
+        (policy.renames_graph and not apart, "renames", _PARALLEL_ONLY),
+        (policy.capacity != UNLIMITED and not apart, "capacity", _PARALLEL_ONLY),
         (bool(policy.release_groups), "releaseGroups", _NOTHING),
         (bool(policy.contracts), "compatibility", _NOTHING),
-        (policy.retire_delay > 0 and not apart, "retireDelay", _BESIDE),
+        (policy.retire_delay > 0 and not apart, "retireDelay", _PARALLEL_ONLY),
         (policy.router_policy.managed, "routerPolicy", _NOTHING),
     )
     yield from (problem(path, "POLICY_INVALID", message) for holds, path, message in rows if holds)

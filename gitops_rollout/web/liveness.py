@@ -8,7 +8,7 @@ HUNG = 1800.0
 
 
 @dataclass(slots=True)
-class Pulse:
+class Liveness:
     """When passes began and ended."""
 
     on: dict[str, float] = field(default_factory=dict)

@@ -30,7 +30,7 @@ Look = Callable[[str, str, datetime], Environment]
 
 
 @dataclass
-class Earlier:
+class EarlierEnvironments:
     """The pipelines that go first, each read at most once in a pass."""
 
     names: Sequence[str] = ()
@@ -50,8 +50,8 @@ class Earlier:
 
     def holds(self, key: WorkloadKey, commit: str, now: datetime) -> str:
         """Say what a workload waits for at a commit of the source; empty: nothing of it goes first."""
-        told = (_holds(name, self._at(name, commit, now), key, commit) for name in self.names)
-        return "; ".join(one for one in told if one)
+        reasons = (_holds(name, self._at(name, commit, now), key, commit) for name in self.names)
+        return "; ".join(one for one in reasons if one)
 
     def _at(self, name: str, commit: str, now: datetime) -> Environment | str:
         if self.look is None:
@@ -72,7 +72,7 @@ def _holds(name: str, found: Environment | str, key: WorkloadKey, commit: str) -
     there = counterpart(found.report.workloads, key)
     if there is None:
         return ""  # it is of this environment alone
-    status = status_of(there, Tense.STANDS)
+    status = status_of(there, Tense.IS)
     return "" if status.reason == "Stable" else f"{name}, where {typed(there.key)} is {status.reason}"
 
 

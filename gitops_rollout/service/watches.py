@@ -34,7 +34,7 @@ class Watch(Protocol):
 
 
 @dataclass(frozen=True, slots=True)
-class Alert:
+class ClusterWatch:
     """Listens for one pipeline in threads of its own. `ring` asks for a pass."""
 
     name: str
@@ -87,12 +87,12 @@ class Alert:
 
 
 @dataclass
-class Alerts:
+class ClusterWatches:
     """Who listens, by pipeline; begun when something waits for a cluster for the first time."""
 
     ring: Callable[[str], None] = lambda _name: None
     """Asks for a pass; nobody does before the rounds have begun."""
-    _known: dict[str, tuple[Pipeline, Alert]] = field(default_factory=dict)
+    _known: dict[str, tuple[Pipeline, ClusterWatch]] = field(default_factory=dict)
 
     def passed(self, settings: Settings, pipeline: Pipeline, report: Report) -> None:
         """Take up what a pass found."""
@@ -103,7 +103,7 @@ class Alerts:
         if alert is None or known != pipeline:
             self.forget(pipeline.name)  # it listened under other settings
             connect = partial(open_watch, settings, pipeline)
-            alert = Alert(pipeline.name, connect, self.ring)
+            alert = ClusterWatch(pipeline.name, connect, self.ring)
             self._known[pipeline.name] = pipeline, alert
             alert.start()
         alert.passed(report)

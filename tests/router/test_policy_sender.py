@@ -14,7 +14,7 @@ from gitops_rollout.api.settings import OutputSettings
 from gitops_rollout.api.values import Object
 from gitops_rollout.errors import ClusterUnavailable
 from gitops_rollout.observe.routers import RoutersSeen
-from gitops_rollout.reconcile.telling import Telling
+from gitops_rollout.reconcile.policy_sender import PolicySender
 from gitops_rollout.rollout.state.draft import Head
 from gitops_rollout.rollout.state.facts import About, Answer, Fact
 from gitops_rollout.rollout.state.record import State
@@ -60,8 +60,8 @@ class Desk:
     async def told(self) -> RoutersSeen | None:
         """Do one round."""
         routers = HttpRouters(self.credentials, seconds=60)
-        telling = Telling(self.graph.line, OutputSettings("", root=ROOT), self.shown, routers)
-        await asyncio.to_thread(telling.tell)
+        telling = PolicySender(self.graph.line, OutputSettings("", root=ROOT), self.shown, routers)
+        await asyncio.to_thread(telling.send)
         return telling.seen.get(self.graph.key)
 
     async def acknowledged(self) -> tuple[Answer, str]:

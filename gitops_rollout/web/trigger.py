@@ -3,17 +3,17 @@
 from collections.abc import Callable
 from dataclasses import dataclass, field
 
-from gitops_rollout.web.pulse import Pulse
+from gitops_rollout.web.liveness import Liveness
 
 GAP = 1.0
 """So many seconds are between a pass and the next one that was rung for: many may ring at once."""
 
 
 @dataclass(frozen=True, slots=True)
-class Bell:
+class Trigger:
     """Any number of threads may ring. `call` starts the pass of a pipeline in so many seconds."""
 
-    pulse: Pulse
+    liveness: Liveness
     call: Callable[[str, float], None]
     _rung: set[str] = field(default_factory=set)
 
@@ -21,7 +21,7 @@ class Bell:
         """Ask for a pass: now, or after the one that is on, for that may have looked already."""
         # Noted before the question whether one is on: a pass that ends in between sees the note.
         self._rung.add(pipeline)
-        if pipeline not in self.pulse.on:
+        if pipeline not in self.liveness.on:
             self._rung.discard(pipeline)
             self.call(pipeline, 0.0)
 

@@ -35,28 +35,28 @@ def token(place: Place | GitHubApp, at: Hosted) -> Token:
     return app_token(App(at.server, at.repository, place.id, place.key_file, at.ca_file))
 
 
-def reached(url: str, told: Credentials | None, seconds: float, ca_file: str | None = None) -> Remote:
+def reached(url: str, credentials: Credentials | None, seconds: float, ca_file: str | None = None) -> Remote:
     """Give a repository with its credentials; BadSettings where they are not for its protocol."""
     bare = Remote(url, timeout_seconds=seconds)
-    if told is None:
+    if credentials is None:
         return bare
     if bare.protocol == "ssh":
-        return replace(bare, credentials=_ssh(told))
-    if told.password is None:
+        return replace(bare, credentials=_ssh(credentials))
+    if credentials.password is None:
         raise BadSettings("credentials: name a passwordFile, a passwordEnv or a githubApp for HTTP")
     path = urlsplit(url).path.strip("/").removesuffix(".git")
-    password = token(told.password, Hosted(bare.origin, path, ca_file))
-    return replace(bare, credentials=HttpCredentials(password, _username(told)))
+    password = token(credentials.password, Hosted(bare.origin, path, ca_file))
+    return replace(bare, credentials=HttpCredentials(password, _username(credentials)))
 
 
-def _ssh(told: Credentials) -> SshCredentials:
-    if told.known_hosts_file is None:
+def _ssh(credentials: Credentials) -> SshCredentials:
+    if credentials.known_hosts_file is None:
         raise BadSettings("credentials: SSH needs a knownHostsFile that pins the server's key")
-    key = Path(told.ssh_key_file) if told.ssh_key_file else None
-    return SshCredentials(Path(told.known_hosts_file), key)
+    key = Path(credentials.ssh_key_file) if credentials.ssh_key_file else None
+    return SshCredentials(Path(credentials.known_hosts_file), key)
 
 
-def _username(told: Credentials) -> str:
-    if isinstance(told.password, GitHubApp):
+def _username(credentials: Credentials) -> str:
+    if isinstance(credentials.password, GitHubApp):
         return "x-access-token"
-    return secret(told.username).read() if told.username else "git"
+    return secret(credentials.username).read() if credentials.username else "git"

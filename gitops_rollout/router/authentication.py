@@ -30,7 +30,7 @@ def _names(certificate: Mapping[str, Any]) -> frozenset[str]:
 
 
 @dataclass(frozen=True, slots=True)
-class Door:
+class Authentication:
     """Stands before an application, and lets nobody in whom it does not know."""
 
     app: ASGIApp

@@ -5,7 +5,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from gitops_rollout.ports import CommitInfo, Content, Entry, NewCommit, RefUpdate, Repository
 
 
-class Through:
+class Delegating:
     """Reads and writes like the repository behind it."""
 
     def __init__(self, repository: Repository) -> None:

@@ -57,7 +57,7 @@ def test_no_fault_breaks_an_invariant_of_routers_that_are_told(group: str) -> No
 
 def test_a_lower_version_is_refused() -> None:
     routers = fleet(4, 3)
-    assert (routers.told[1].version, [one.version for one in routers.accepted]) == (4, [4])
+    assert (routers.policies[1].version, [one.version for one in routers.accepted]) == (4, [4])
 
 
 def test_another_body_for_the_version_that_is_held_is_refused() -> None:
@@ -94,9 +94,9 @@ def last() -> Moment:
 
 
 def test_an_answer_of_a_router_that_was_not_told_is_a_finding() -> None:
-    silent = replace(last(), told={uid: HeldPolicy() for uid in last().told})
-    assert laws.who_answers_was_told(last(), last()) == ""
-    assert "holds version 0" in laws.who_answers_was_told(last(), silent)
+    silent = replace(last(), policies={uid: HeldPolicy() for uid in last().policies})
+    assert laws.serving_routers_acknowledged(last(), last()) == ""
+    assert "holds version 0" in laws.serving_routers_acknowledged(last(), silent)
 
 
 def test_a_router_that_chooses_others_than_it_finds_is_a_finding() -> None:
@@ -109,10 +109,10 @@ def test_a_router_that_chooses_others_than_it_finds_is_a_finding() -> None:
                 9,
             ),
         )
-        for uid in last().told
+        for uid in last().policies
     }
     assert laws.chosen_workers_are_found(last(), last()) == ""
-    assert "choose ['y']" in laws.chosen_workers_are_found(last(), replace(last(), told=strange))
+    assert "choose ['y']" in laws.chosen_workers_are_found(last(), replace(last(), policies=strange))
 
 
 def revision() -> str:

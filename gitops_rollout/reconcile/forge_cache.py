@@ -15,7 +15,7 @@ that begins so many seconds after we first saw that time has everything."""
 
 
 @dataclass
-class Heard:
+class ForgeCache:
     """Number of a pull request → when it was changed last, and when we first and last read it since."""
 
     path: Path
@@ -26,7 +26,7 @@ class Heard:
     """The open ones that have had their reminder."""
 
     @classmethod
-    def read(cls, path: Path) -> "Heard":
+    def read(cls, path: Path) -> "ForgeCache":
         """Read what was kept; what is damaged is nothing."""
         with suppress(OSError, ValueError, KeyError, TypeError, AttributeError, RecursionError):
             kept = json.loads(path.read_text(encoding="utf-8"))

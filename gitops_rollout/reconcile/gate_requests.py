@@ -7,14 +7,14 @@ from datetime import datetime
 
 from gitops_rollout.api.pull_request import PullRequest, RequestState
 from gitops_rollout.api.workload import WorkloadKey
-from gitops_rollout.output.said import Command, commands
+from gitops_rollout.output.comments import Command, commands
 from gitops_rollout.ports import Forge
-from gitops_rollout.reconcile.heard import Heard
+from gitops_rollout.reconcile.forge_cache import ForgeCache
 from gitops_rollout.render.pull_request import Asked, GateName, gate_of, is_over
 
 
 @dataclass(frozen=True, slots=True)
-class Board:
+class GateRequests:
     """What git and a forge show together at a head of the output: the questions, the pull request of each
     that ever had one, and those that the forge shows by itself.
     """
@@ -72,7 +72,7 @@ class Said:
     command: Command | None = None
 
 
-def said(forge: Forge, board: Board, heard: Heard) -> Iterator[Said]:
+def said(forge: Forge, board: GateRequests, heard: ForgeCache) -> Iterator[Said]:
     """Ask a forge what was said since it was answered last; what nobody has touched is not read again."""
     for question in board.asked:
         request = board.shown.get(question.branch)

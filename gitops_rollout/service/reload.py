@@ -36,7 +36,7 @@ class SettingsFile:
 
 
 @dataclass(slots=True)
-class Force:
+class ActiveSettings:
     """Which settings hold now. Passes read them from their own threads, each once at its beginning."""
 
     settings: Settings

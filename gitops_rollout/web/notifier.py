@@ -17,7 +17,7 @@ from gitops_rollout.web.news import TYPES, body, news, stamp
 from gitops_rollout.web.rows import Row
 
 
-class Taker(Protocol):
+class Recipient(Protocol):
     """Who takes messages; raises ReceiverUnavailable where one is not taken."""
 
     def send(self, name: str, raw: bytes, kind: str, now: datetime) -> None:
@@ -57,20 +57,20 @@ class FileNote:
 
 
 @dataclass(frozen=True, slots=True)
-class Teller:
+class Notifier:
     """Tells one receiver. `note` holds what it was told."""
 
-    receiver: Taker
+    receiver: Recipient
     form: NewsForm
     note: Note
 
-    def tell(self, rows: Sequence[Row], now: datetime) -> None:
+    def notify(self, rows: Sequence[Row], now: datetime) -> None:
         """Send what is new. A receiver that was never told anything begins with what comes next."""
-        told = self.note.read()
-        if told is None:
+        sent = self.note.read()
+        if sent is None:
             self.note.keep({row.place: stamp(row) for row in rows})
             return
-        for one in news(told, rows):
+        for one in news(sent, rows):
             self.receiver.send(one.id, body(self.form, one, now), TYPES[self.form], now)
-            told[one.row.place] = stamp(one.row)
-            self.note.keep(told)
+            sent[one.row.place] = stamp(one.row)
+            self.note.keep(sent)

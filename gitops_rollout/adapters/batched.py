@@ -21,7 +21,7 @@ _Objects: TypeAlias = Mapping[tuple[str, ...], tuple[Object, ...]]
 """By namespace and name, or by namespace and the values of those labels."""
 
 
-class GatheredCluster:
+class BatchedCluster:
     """The Cluster port over another one, for one look."""
 
     def __init__(self, cluster: Cluster) -> None:

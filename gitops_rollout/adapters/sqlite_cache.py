@@ -11,7 +11,7 @@ from typing import cast
 from zlib import crc32
 
 
-class KeptCache:
+class SqliteCache:
     """Bytes by key, kept between processes. `close` writes what was put."""
 
     def __init__(self, path: Path) -> None:

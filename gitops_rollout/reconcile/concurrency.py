@@ -48,8 +48,8 @@ def _begins(one: Written) -> bool:
     """Say whether this pass would let the first of a revision in, or ask people for it."""
     if one.state.offered is None or returning(one.state):
         return False
-    stood = one.stands is not None and one.stands.candidate is not None
-    return not stood and (one.state.candidate is not None or one.plan.asked is not None)
+    had_candidate = one.previous is not None and one.previous.candidate is not None
+    return not had_candidate and (one.state.candidate is not None or one.plan.asked is not None)
 
 
 def _is_on(one: Written) -> bool:
@@ -58,5 +58,5 @@ def _is_on(one: Written) -> bool:
 
 def _waits(on: Sequence[WorkloadKey], most: int) -> str:
     names = [typed(one) for one in sorted(on)]
-    told = " or ".join([*names[:2], *([f"one of {len(names) - 2} more"] if len(names) > 2 else [])])
-    return f"{told} has to complete first: at most {most} roll out at once (maxConcurrent)"
+    ahead = " or ".join([*names[:2], *([f"one of {len(names) - 2} more"] if len(names) > 2 else [])])
+    return f"{ahead} has to complete first: at most {most} roll out at once (maxConcurrent)"

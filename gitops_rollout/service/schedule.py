@@ -18,7 +18,7 @@ from gitops_rollout.api.settings import Settings
 from gitops_rollout.errors import RolloutError
 from gitops_rollout.service.passes import Passes, output_of
 from gitops_rollout.service.replicas import RENEWED
-from gitops_rollout.web.bell import Bell
+from gitops_rollout.web.trigger import Trigger
 
 log = logging.getLogger("gitops_rollout")
 _MOST = 10_000
@@ -47,19 +47,19 @@ class _Threads(BasePoolExecutor):  # type: ignore[misc]
 
 
 @dataclass(frozen=True, slots=True)
-class Rounds:
+class Schedule:
     """Starts the passes, as the settings in force say."""
 
     passes: Passes
     threads: ThreadPoolExecutor = field(default_factory=lambda: ThreadPoolExecutor(_MOST))
     scheduler: BackgroundScheduler = field(default_factory=lambda: BackgroundScheduler(timezone=UTC))
-    bell: Bell = field(init=False)
+    trigger: Trigger = field(init=False)
 
     def __post_init__(self) -> None:
         """Let whoever rings while a pass is on have the next one."""
         self.scheduler.add_executor(_Threads(self.threads))
-        object.__setattr__(self, "bell", Bell(self.passes.pulse, self._call))
-        self.passes.alerts.ring = self.bell.ring
+        object.__setattr__(self, "trigger", Trigger(self.passes.liveness, self._call))
+        self.passes.watches.ring = self.trigger.ring
         self.scheduler.add_listener(lambda event: self._over(event.job_id), EVENT_JOB_EXECUTED)
 
     def close(self) -> None:
@@ -69,23 +69,23 @@ class Rounds:
 
     def arrange(self, before: Settings | None = None) -> None:
         """Start what is new, and no more of what is gone: a pass that is on comes to its end."""
-        settings = self.passes.force.settings
+        settings = self.passes.active.settings
         rhythm = settings.interval, settings.jitter
         wanted, stand = self._wanted(settings), {job.id for job in self.scheduler.get_jobs()}
         for name in stand - wanted.keys() - {_SHARING}:
             self.scheduler.remove_job(name)
-            if name not in self.passes.pulse.on:
+            if name not in self.passes.liveness.on:
                 self.passes.forget(name)
         same = before is not None and rhythm == (before.interval, before.jitter)
         for name in wanted.keys() - (stand if same else set()):
             self._every(name, wanted[name], *rhythm)
         if before is not None:
             for pipeline in {*settings.pipelines} - {*before.pipelines}:
-                self.bell.ring(pipeline.name)
+                self.trigger.ring(pipeline.name)
 
     def _wanted(self, settings: Settings) -> Mapping[str, Work]:
         passes = {one.name: (self.passes.tick, one.name) for one in settings.pipelines}
-        return passes | {f"notify {one.name}": (self.passes.tell, one.name) for one in settings.notify}
+        return passes | {f"notify {one.name}": (self.passes.notify, one.name) for one in settings.notify}
 
     def _every(self, name: str, what: Work, seconds: float, jitter: float) -> None:
         # A tick that comes while a pass is on is dropped, one that comes late is done all the same.
@@ -107,8 +107,8 @@ class Rounds:
         """Leave a pipeline alone that fails again and again, unless somebody rings for it."""
         failures = self.passes.failures[name] - 1
         if failures > 0:
-            self._call(name, patience(self.passes.force.settings.interval, failures))
-        self.bell.over(name)
+            self._call(name, patience(self.passes.active.settings.interval, failures))
+        self.trigger.over(name)
 
     def _call(self, name: str, seconds: float) -> None:
         # It may have left the settings meanwhile.
@@ -118,7 +118,7 @@ class Rounds:
     def wake(self, name: str) -> None:
         """Do the next pass of a pipeline now: who is told does it, whoever does the others."""
         self.passes.woken.add(name)
-        self.bell.ring(name)
+        self.trigger.ring(name)
 
     def join(self) -> None:
         """Share the work out with other replicas, from now on, where the settings say so."""
@@ -131,7 +131,7 @@ class Rounds:
         replicas, journal = self.passes.replicas, self.passes.journals.of("replicas")
         before, alive = self.passes.ours(), replicas.alive
         try:
-            replicas.renew(map(output_of, self.passes.force.settings.pipelines), time.monotonic())
+            replicas.renew(map(output_of, self.passes.active.settings.pipelines), time.monotonic())
         except RolloutError as error:
             journal.failed(error)
             return
@@ -139,4 +139,4 @@ class Rounds:
         if replicas.alive != alive:
             log.info("sharing the work with %s", ", ".join(sorted(replicas.alive)) or "nobody")
         for name in self.passes.ours() - before:
-            self.bell.ring(name)
+            self.trigger.ring(name)

@@ -49,7 +49,7 @@ class Sent:
 
 
 @dataclass
-class Telling:
+class PolicySender:
     """One round of calls to all routers, and what each of them said."""
 
     output: Repository
@@ -59,20 +59,20 @@ class Telling:
     seen: dict[WorkloadKey, RoutersSeen] = field(default_factory=dict)
     """By workload; there is nothing of one whose routers the cluster does not show."""
 
-    def told(self) -> Mapping[WorkloadKey, RoutersSeen]:
+    def acknowledgements(self) -> Mapping[WorkloadKey, RoutersSeen]:
         """Tell all, and give what they said; where the output cannot be read now, nobody is told anything."""
         with suppress(Transient):
-            self.tell()
+            self.send()
         return self.seen
 
-    def tell(self) -> None:
+    def send(self) -> None:
         """Have every router hold what the output says now."""
         selected = dict(self._selected(self._sent()))
         if not selected:
             return
         # Who has slept over these questions puts what stands there now, and nothing older (R19).
         sent = [one for one in self._sent() if one.key in selected]
-        heard = self.routers.tell([call for one in sent for call in one.calls(selected[one.key])])
+        heard = self.routers.send([call for one in sent for call in one.calls(selected[one.key])])
         # A pod that came meanwhile, or has started anew, was told nothing.
         for key, routers in self._selected(sent):
             pods = {router.pod for router in selected[key]}

@@ -12,12 +12,12 @@ from gitops_rollout.errors import ForgeRefused, Refused
 from gitops_rollout.kinds.registry import kind_named
 from gitops_rollout.output.versions import Place
 from gitops_rollout.ports import Forge, Repository
-from gitops_rollout.reconcile.hearing import Said
+from gitops_rollout.reconcile.gate_requests import Said
 from gitops_rollout.reconcile.report import Report
 from gitops_rollout.reconcile.status import status_of
-from gitops_rollout.rollout.state.draft import Order, Word
+from gitops_rollout.rollout.state.draft import Order, OrderKind
 
-_WORDS = {"abort": Word.ABORT, "decline": Word.DECLINE, "retry": Word.RETRY}
+_WORDS = {"abort": OrderKind.ABORT, "decline": OrderKind.DECLINE, "retry": OrderKind.RETRY}
 PROMOTE = "promote"
 _KNOWN = ", ".join(f"`/rollout {one}`" for one in sorted((*_WORDS, PROMOTE)))
 _OVER = "this gate is closed: comment on the open one"
@@ -32,7 +32,7 @@ class Outcome:
 
 
 @dataclass
-class Obeying:
+class ForgeOrders:
     """`pass_with` does a pass that follows orders; `report` is of the last one."""
 
     forge: Forge

@@ -5,7 +5,7 @@ from collections.abc import Callable, Sequence
 from contextlib import ExitStack
 from dataclasses import dataclass, field
 
-from gitops_rollout.adapters.ways_in import secret
+from gitops_rollout.adapters.credentials import secret
 from gitops_rollout.api.settings import Settings
 from gitops_rollout.errors import BadSettings, CredentialsRefused
 from gitops_rollout.records.past import published
@@ -15,7 +15,7 @@ log = logging.getLogger("gitops_rollout")
 
 
 @dataclass(slots=True)
-class Door:
+class Endpoints:
     """The one listener; `wake` asks for the next pass of a pipeline."""
 
     passes: Passes
@@ -50,19 +50,19 @@ class Door:
         from gitops_rollout.web.listener import listening  # noqa: PLC0415
         from gitops_rollout.web.webhooks import Webhooks  # noqa: PLC0415
 
-        passes, force = self.passes, self.passes.force
-        known = force.pipelines
-        site = Site(passes.board, lambda name, head: published(force.settings, known[name], head))
-        health = Health(known, passes.board, passes.pulse, lambda: force.refused)
+        passes, active = self.passes, self.passes.active
+        known = active.pipelines
+        site = Site(passes.board, lambda name, head: published(active.settings, known[name], head))
+        health = Health(known, passes.board, passes.liveness, lambda: active.refused)
         webhooks = Webhooks(known, self._secrets, self.wake)
-        metrics = Exposition(passes.meter, lambda: not force.refused)
+        metrics = Exposition(passes.meter, lambda: not active.refused)
         routes = [*health.routes(), *metrics.routes(), *site.routes(), *webhooks.routes()]
         url = self._open.enter_context(listening(self.at, routes))
         log.info("the page is at %s", url)
 
     def _secrets(self) -> Sequence[str]:
         """Read the secrets of webhooks that count now."""
-        place = self.passes.force.settings.webhooks
+        place = self.passes.active.settings.webhooks
         if place is None:
             raise CredentialsRefused("webhooks are disabled: name their secret under webhooks")
         return secret(place).each()
