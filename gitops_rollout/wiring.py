@@ -32,7 +32,6 @@ from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.kinds.registry import kinds_of
 from gitops_rollout.output.gates import Writer, answerable
 from gitops_rollout.ports import Metrics, Repository, Routers, Source
-from gitops_rollout.readers import make_reader, observes
 from gitops_rollout.reconcile.applying.head import applied
 from gitops_rollout.reconcile.controllers import Controllers
 from gitops_rollout.reconcile.environments import EarlierEnvironments, Environment
@@ -51,7 +50,7 @@ from gitops_rollout.reconcile.reviews import Reviews
 from gitops_rollout.reconcile.voice import only_asked
 from gitops_rollout.rollout.state.draft import Order
 from gitops_rollout.source.kustomization import NotBuilt
-from gitops_rollout.source.reader import Reader
+from gitops_rollout.source.reader import Reader, make_reader
 
 Orders = Mapping[WorkloadKey, Order]
 
@@ -255,7 +254,7 @@ class Opened:
             memory,
             MetricsObserver(self.metrics),
             EarlierEnvironments(self.pipeline.after, partial(_environment, self.settings)),
-            self.look if observes(self.pipeline) else None,
+            self.look if self.pipeline.observes else None,
         )
 
 

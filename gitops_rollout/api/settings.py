@@ -214,6 +214,16 @@ class Pipeline:
     apply: bool = False
     """Whether we apply the output to that cluster ourselves, and nobody else does."""
 
+    @property
+    def observes(self) -> bool:
+        """Say whether its cluster proves the steps of its rollouts."""
+        return self.cluster is not None and self.cluster.observe
+
+    @property
+    def publishes_others(self) -> bool:
+        """Say whether it publishes pass-through objects."""
+        return self.others is Others.PUBLISH
+
 
 @dataclass(frozen=True, slots=True)
 class ReadingLimits:

@@ -23,7 +23,7 @@ from gitops_rollout.revision.record import Revision
 from gitops_rollout.revision.words import named
 from gitops_rollout.rollout.state.draft import Head
 from gitops_rollout.rollout.strategies.holding import holding
-from gitops_rollout.rollout.strategies.in_place import shown_controls
+from gitops_rollout.rollout.strategies.in_place.partitions import shown_controls
 from gitops_rollout.wiring import opened
 
 

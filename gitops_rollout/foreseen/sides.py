@@ -20,7 +20,7 @@ from gitops_rollout.kinds.registry import typed
 from gitops_rollout.reconcile.desired import MOVED_FROM
 from gitops_rollout.reconcile.ungated import changed_under
 from gitops_rollout.rollout.phases import owners
-from gitops_rollout.rollout.strategies.parallel_birth import note_routers_only, parallel_impact
+from gitops_rollout.rollout.strategies.parallel.creation import note_routers_only, parallel_impact
 from gitops_rollout.source.source import Source
 
 

@@ -24,7 +24,7 @@ from gitops_rollout.rollout.state.file import folder_digest, seen_seq
 from gitops_rollout.rollout.state.record import Fence, State
 from gitops_rollout.rollout.strategies.ground import ground
 from gitops_rollout.rollout.strategies.holding import holding
-from gitops_rollout.rollout.strategies.parallel_birth import parallel_impact
+from gitops_rollout.rollout.strategies.parallel.creation import parallel_impact
 
 Changes = Mapping[str, bytes | None]
 """Files to write, None to remove, by path relative to a workload's folder."""

@@ -8,7 +8,7 @@ from gitops_rollout.errors import Refused
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.revision.record import Revision
 from gitops_rollout.rollout.state.draft import Head
-from gitops_rollout.rollout.strategies.parallel_birth import parallel_impact, routers_only
+from gitops_rollout.rollout.strategies.parallel.creation import parallel_impact, routers_only
 
 
 def revision_of(head: Head, name: str) -> Revision:

@@ -8,8 +8,9 @@ from gitops_rollout.api.workload import WHOLE, Spec, Thresholds, WorkloadKey
 from gitops_rollout.render.question import ACCEPTED, Question, seen
 from gitops_rollout.render.text import called
 from gitops_rollout.rollout.state.gate import REPLICAS, Gate
-from gitops_rollout.rollout.strategies import parallel, sides
+from gitops_rollout.rollout.strategies import sides
 from gitops_rollout.rollout.strategies.ground import ground, step_reached
+from gitops_rollout.rollout.strategies.parallel import sizing
 
 
 def stable_shrinks(question: Question, keeps: Thresholds) -> list[str]:
@@ -22,7 +23,7 @@ def stable_shrinks(question: Question, keeps: Thresholds) -> list[str]:
         f"the current route is applied, and {ACCEPTED}",
         "the pods to be removed have drained",
     )
-    if parallel.unrouted(question.kind, state):
+    if sizing.unrouted(question.kind, state):
         facts = (
             f"every replica of {state.candidate} is ready and serving",
             "your Services or routers select its pods",
@@ -88,7 +89,7 @@ def parallel_lines(question: Question, gate: Gate) -> list[str]:
         if new or count != had.get(one, 0)
     ]
     first = f"- {name} starts in parallel to {question.state.stable}, which keeps all of its replicas"
-    shrinks = _shrinks(question, gate) if parallel.unrouted(question.kind, state) else []
+    shrinks = _shrinks(question, gate) if sizing.unrouted(question.kind, state) else []
     first = first.partition(", which")[0] if shrinks else first
     alone = [
         f"- it has routers only: the workers of {one} serve both"
@@ -112,8 +113,8 @@ def _in_part(question: Question, gate: Gate) -> list[str]:
 def _shrinks(question: Question, gate: Gate) -> list[str]:
     """Say what stable loses by a step, where requests follow replicas."""
     kind, history, state = question.kind, question.history, question.state
-    known = parallel.proven(kind, history, state) if state.candidate == state.offered else state
-    keeps = parallel.makes_room(kind, history, known, gate.partition or {})
+    known = sizing.proven(kind, history, state) if state.candidate == state.offered else state
+    keeps = sizing.makes_room(kind, history, known, gate.partition or {})
     had = {**kind.counts(state.accepted.controls), **sides.replicas_of(state, state.stable)}
     return [
         f"- {sides.holder(state, state.stable, one) or state.stable} then keeps {count} of its {had[one]} "
@@ -127,7 +128,7 @@ def _undivided(question: Question, gate: Gate) -> list[str]:
     """Name the components that no step divides: somebody in the cluster owns their replicas (R8)."""
     kind, state = question.kind, question.state
     text, controls = question.history[gate.revision].text, state.accepted.controls
-    foreign = parallel.undivided(kind, text, controls)
+    foreign = sizing.undivided(kind, text, controls)
     graph = state.graph(gate.revision)
     whole = kind.footprint(Spec(WorkloadKey(kind.kind, "", ""), text, controls), Verdict.NEW)
     names = [
@@ -155,6 +156,6 @@ def _ready(question: Question) -> list[str]:
     if state.candidate is None or state.candidate != state.offered:
         return facts
     given = f"every current replica of {state.candidate} is ready and serving"
-    if parallel.unrouted(question.kind, state):
+    if sizing.unrouted(question.kind, state):
         return [*facts, given]
     return [*facts, given, f"the current route is applied, and {ACCEPTED}"]

@@ -26,9 +26,10 @@ from gitops_rollout.rollout.state.gate import (
     Gate,
     steps_of,
 )
-from gitops_rollout.rollout.strategies import parallel, sides
+from gitops_rollout.rollout.strategies import sides
 from gitops_rollout.rollout.strategies.extent import extent, published_for
 from gitops_rollout.rollout.strategies.holding import holding
+from gitops_rollout.rollout.strategies.parallel import sizing
 from gitops_rollout.rollout.traffic import routing
 
 
@@ -124,7 +125,7 @@ def _then(question: Question, gate: Gate) -> str:
     """Say what follows a step by itself, and which question comes next."""
     if gate.partition is None:
         return follows(question, gate)
-    if holding(question.kind).objects and parallel.unrouted(question.kind, question.state):
+    if holding(question.kind).objects and sizing.unrouted(question.kind, question.state):
         return "traffic follows the replicas, if your selectors match both revisions"
     if (traffic := _brought(question, gate)) is not None:
         share = "its share of the requests" if traffic.weight is None else _requests(traffic)

@@ -14,8 +14,10 @@ from gitops_rollout.revision.history import History
 from gitops_rollout.rollout.state.file import fenced
 from gitops_rollout.rollout.state.gate import Gate, everything_approved
 from gitops_rollout.rollout.state.record import Approval, Fence, Graph, RolloutFile, State, written
-from gitops_rollout.rollout.strategies import in_place, parallel, sides
+from gitops_rollout.rollout.strategies import sides
 from gitops_rollout.rollout.strategies.holding import holding
+from gitops_rollout.rollout.strategies.in_place import partitions
+from gitops_rollout.rollout.strategies.parallel import sizing
 from gitops_rollout.rollout.traffic.routing import RESTORED
 
 
@@ -35,7 +37,7 @@ def render_gate(folder: Folder, state: State, base: Fence, history: History, gat
         shown = replace(state.published, partition=written(gate.partition), step=gate.step)
         graphs = state.graphs
         if holding(folder.kind).objects:
-            graphs = parallel.shown(folder.kind, history, state, gate.partition)
+            graphs = sizing.shown(folder.kind, history, state, gate.partition)
         published = replace(state, candidate=state.offered, published=shown, graphs=graphs)
     fence = Fence(state.seq + 1, "")
     files = _files(folder, published, history, fence.seq)
@@ -123,7 +125,7 @@ def _object(folder: Folder, state: State, history: History, graph: Graph) -> Obj
             return None
         stable = revision.id == state.stable
         text = kind.turned(revision.text, state.turns) if stable else revision.text
-        controls = kind.without_counts(in_place.shown_controls(kind, state), graph.released)
+        controls = kind.without_counts(partitions.shown_controls(kind, state), graph.released)
         if state.candidate is None and state.accepted.terms.parking:
             controls = kind.parked(controls)
         partition = state.partition if state.candidate is not None else None

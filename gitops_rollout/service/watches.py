@@ -16,7 +16,6 @@ from gitops_rollout.adapters.configured import open_watch
 from gitops_rollout.api.settings import Pipeline, Settings
 from gitops_rollout.errors import RolloutError
 from gitops_rollout.kinds.registry import KINDS
-from gitops_rollout.readers import observes
 from gitops_rollout.reconcile.report import Report
 
 log = logging.getLogger("gitops_rollout")
@@ -96,7 +95,7 @@ class ClusterWatches:
 
     def passed(self, settings: Settings, pipeline: Pipeline, report: Report) -> None:
         """Take up what a pass found."""
-        if not observes(pipeline):
+        if not pipeline.observes:
             self.forget(pipeline.name)
             return
         known, alert = self._known.get(pipeline.name, (None, None))

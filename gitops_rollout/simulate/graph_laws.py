@@ -14,7 +14,7 @@ from gitops_rollout.observe.published_replicas import side_of
 from gitops_rollout.picture.rows import Count
 from gitops_rollout.rollout.state.gate import step_in_force
 from gitops_rollout.rollout.state.record import State
-from gitops_rollout.rollout.strategies import parallel
+from gitops_rollout.rollout.strategies.parallel import sizing
 from gitops_rollout.simulate.commit_laws import Change, sent
 from gitops_rollout.simulate.controllers import Why
 from gitops_rollout.simulate.moments import Moment, Shown
@@ -69,7 +69,7 @@ def _share(shown: Shown, revision: str) -> Fraction:
 
 def _needed(kind: Kind, state: State, share: Fraction) -> Thresholds:
     """Give what a share of the requests needs of each component, less what may be unavailable (R24)."""
-    policy, group = state.accepted.terms, parallel.routed_group(kind, state)
+    policy, group = state.accepted.terms, sizing.routed_group(kind, state)
     found = {}
     for name, count in kind.counts(state.accepted.controls).items():
         if share and (not group or name in group):
@@ -139,7 +139,7 @@ def components_grow_in_proportion(change: Change) -> str:
     graph, desired = state.graph(state.candidate), kind.counts(state.accepted.controls)
     if graph is None or graph.replicas is None:
         return ""
-    floors, held = kind.floors(state.accepted.controls), parallel.frozen(kind, state)
+    floors, held = kind.floors(state.accepted.controls), sizing.frozen(kind, state)
     workers = [one.name for one in Graph(change.texts.get(graph.revision, {})).components() if one.is_worker]
     pair = [name for name in workers if not floors.get(name) and name not in held]
     has = graph.replicas
@@ -178,7 +178,7 @@ def every_component_answers(_before: Moment, after: Moment) -> str:
 
 
 def _components(moment: Moment, state: State, revision: str) -> list[str]:
-    group = parallel.routed_group(moment.kind, state)
+    group = sizing.routed_group(moment.kind, state)
     return sorted(name for name in moment.shapes.get(revision, ()) if not group or name in group)
 
 

@@ -5,7 +5,7 @@ from fractions import Fraction
 
 from gitops_rollout.api.workload import Thresholds
 from gitops_rollout.picture.rows import Count
-from gitops_rollout.rollout.strategies import parallel
+from gitops_rollout.rollout.strategies.parallel import sizing
 from gitops_rollout.simulate.commit_laws import Change
 from gitops_rollout.simulate.moments import Moment
 
@@ -54,7 +54,7 @@ def stable_stays_whole(change: Change) -> str:
     if state is None or state.offered is None or state.offered != state.candidate or not change.after.intact:
         return ""
     before, after = (kind.components(change.texts.get(one, {})) for one in (state.stable, state.candidate))
-    counts, groups = kind.counts(state.accepted.controls), [*parallel.groups(kind, state).values()]
+    counts, groups = kind.counts(state.accepted.controls), [*sizing.groups(kind, state).values()]
     moving = {name for name, form in after.items() if before.get(name) != form and counts.get(name)}
     for one in change.after.workloads:
         shown = kind.read_partition(one.value, state.accepted.controls)

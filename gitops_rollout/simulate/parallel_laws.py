@@ -1,6 +1,6 @@
 """What holds where revisions stand beside each other and requests follow their replicas."""
 
-from gitops_rollout.rollout.strategies import parallel
+from gitops_rollout.rollout.strategies.parallel import sizing
 from gitops_rollout.simulate.moments import Moment
 
 
@@ -11,9 +11,9 @@ def as_many_answer_as_are_wanted(_before: Moment, after: Moment) -> str:
     back takes the candidate first and says so.
     """
     state, kind = after.state, after.kind
-    if state is None or state.candidate is None or not parallel.unrouted(kind, state):
+    if state is None or state.candidate is None or not sizing.unrouted(kind, state):
         return ""
-    no_room = state.offered != state.candidate and parallel.has_no_room(kind, state)
+    no_room = state.offered != state.candidate and sizing.has_no_room(kind, state)
     if no_room or after.ledger.overdue or after.ledger.scaled or after.hurt:
         return ""
     unavailable = state.accepted.terms.capacity.max_unavailable

@@ -10,6 +10,12 @@ from dataclasses import dataclass, replace
 from gitops_rollout.api.calendar import Freeze
 from gitops_rollout.api.calendar_document import UNREADABLE
 from gitops_rollout.api.problems import Problem
+from gitops_rollout.api.settings import Pipeline, Settings
+from gitops_rollout.documents.load import Limits
+from gitops_rollout.kinds.registry import kinds_of
+from gitops_rollout.ports import Repository
+from gitops_rollout.source.build import Builder, find_binary
+from gitops_rollout.source.cache import Cache
 from gitops_rollout.source.compare import Compared, compare
 from gitops_rollout.source.discover import discover
 from gitops_rollout.source.hydrator import read_dry
@@ -84,9 +90,6 @@ class Reader:
         return source.heeding()
 
 
-_FREEZES = ("freeze.yaml", "freeze.yml", "freeze.json")
-
-
 def _with_unread_freezes(compared: Compared, terms: Terms, unseen: Sequence[Problem]) -> Policies:
     """Give the policies; a file called freeze.yaml that cannot be read freezes everything.
 
@@ -99,3 +102,26 @@ def _with_unread_freezes(compared: Compared, terms: Terms, unseen: Sequence[Prob
     )
     policies = compared.policies(terms)
     return replace(policies, freezes=(*policies.freezes, *(Freeze(one, reason=UNREADABLE) for one in unread)))
+
+
+def make_reader(settings: Settings, pipeline: Pipeline, source: Repository, cache: Cache) -> Reader:
+    """Give the reader of a pipeline's source."""
+    binary = find_binary(settings.kustomize)
+    limits = settings.limits
+    readings = Readings(
+        source,
+        Terms(kinds_of(pipeline), pipeline.default_namespace, pipeline.secrets),
+        cache,
+        Limits(limits.file_bytes, limits.depth, limits.nodes, limits.documents),
+        Builder(binary, settings.timeout, limits.file_bytes) if binary else None,
+    )
+    publishes, seen = pipeline.publishes_others, pipeline.observes
+    reaches_routers = pipeline.cluster is not None and pipeline.cluster.router_credentials is not None
+    return Reader(
+        readings,
+        pipeline.source.paths,
+        publishes,
+        observes=seen,
+        proves=seen,
+        reaches_routers=reaches_routers,
+    )

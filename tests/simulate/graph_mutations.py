@@ -8,7 +8,7 @@ from gitops_rollout.render import workload
 from gitops_rollout.rollout import transitions
 from gitops_rollout.rollout.phases import proofs
 from gitops_rollout.rollout.state.facts import About, Answer, Observation
-from gitops_rollout.rollout.strategies import parallel, parallel_force
+from gitops_rollout.rollout.strategies.parallel import lifecycle, sizing
 from gitops_rollout.rollout.traffic import draining
 from gitops_rollout.rollout.transitions import Transition
 from tests.simulate.mutations import Mutation
@@ -62,7 +62,7 @@ def _before_it_answers(_real: Any) -> Any:
 
 GRAPHS = {
     "stable gives up what the candidate does not answer yet": Mutation(
-        parallel,
+        sizing,
         "makes_room",
         _before_it_answers,
         "without a route, the desired number of replicas serves",
@@ -86,7 +86,7 @@ GRAPHS = {
         faults="none",
     ),
     "prefill goes with the others": Mutation(
-        parallel_force,
+        lifecycle,
         "last_down",
         lambda _real: lambda _scene, _draft, _graph: frozenset(),
         "prefill leaves last",
@@ -94,7 +94,7 @@ GRAPHS = {
         faults="none",
     ),
     "stable shrinks below what its requests need": Mutation(
-        parallel,
+        sizing,
         "needed",
         _nothing_is_needed,
         "a graph keeps the replicas that its requests need",
@@ -102,7 +102,7 @@ GRAPHS = {
         faults="none",
     ),
     "prefill does not grow with decode": Mutation(
-        parallel,
+        sizing,
         "candidate_replicas",
         _one_prefill,
         "prefill and decode of a candidate grow in proportion",
@@ -110,7 +110,7 @@ GRAPHS = {
         faults="none",
     ),
     "stable is not made whole before its requests come back": Mutation(
-        parallel,
+        sizing,
         "restored",
         lambda _real: lambda _kind, _history, state: state.graphs,
         "one commit moves pods or requests, never both",
@@ -127,7 +127,7 @@ GRAPHS = {
         faults="changes,orders",
     ),
     "a graph goes with its replicas": Mutation(
-        parallel_force,
+        lifecycle,
         "_gone",
         _keeps_its_replicas,
         "a graph is removed when it is empty",

@@ -10,7 +10,8 @@ from gitops_rollout.rollout.state import facts
 from gitops_rollout.rollout.state import gate as gates
 from gitops_rollout.rollout.state.bindings import Binding
 from gitops_rollout.rollout.state.facts import Answer, Observation
-from gitops_rollout.rollout.strategies import in_place, ordinal_force
+from gitops_rollout.rollout.strategies.in_place import partitions
+from gitops_rollout.rollout.strategies.ordinals import thresholds
 from gitops_rollout.rollout.transitions import Transition
 from tests.simulate.mutations import Mutation, partition_falls
 
@@ -93,7 +94,7 @@ TOLD = {
         faults="pruned-field",
     ),
     "a partition of a graph falls by itself": Mutation(
-        ordinal_force,
+        thresholds,
         "hold",
         partition_falls,
         "what stable keeps of a release group can serve",
@@ -101,7 +102,7 @@ TOLD = {
         faults="none",
     ),
     "what is added to a graph is the candidate's": Mutation(
-        in_place,
+        partitions,
         "moved",
         _all_of_the_candidate,
         "a partition falls by a merged gate alone",

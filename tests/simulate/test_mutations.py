@@ -10,7 +10,7 @@ from gitops_rollout.render import marks, traffic, workload
 from gitops_rollout.rollout.phases import checks, merges, timing
 from gitops_rollout.rollout.state import gate as gates
 from gitops_rollout.rollout.state.record import Routed
-from gitops_rollout.rollout.strategies import ordinal_force, ordinal_gates
+from gitops_rollout.rollout.strategies.ordinals import next_gate, thresholds
 from gitops_rollout.rollout.traffic import draining, pools, routing
 from tests.simulate.graph_mutations import GRAPHS
 from tests.simulate.mutations import Mutation, found_out, partition_falls
@@ -95,7 +95,7 @@ def _selects_something_else(real: Any) -> Any:
 
 MUTATIONS = {
     "a gate's partition is off by one": Mutation(
-        ordinal_gates, "of_step", _gate_off_by_one, "no gate moves more replicas than its step allows"
+        next_gate, "of_step", _gate_off_by_one, "no gate moves more replicas than its step allows"
     ),
     "weight comes with capacity": Mutation(
         merges,
@@ -104,7 +104,7 @@ MUTATIONS = {
         "traffic rises only as far as an approved step allows",
     ),
     "lowest is raised": Mutation(
-        ordinal_force, "hold", _lowest_is_forgotten, "the lowest partition shown never rises in a rollout"
+        thresholds, "hold", _lowest_is_forgotten, "the lowest partition shown never rises in a rollout"
     ),
     "a pool goes with its protection on": Mutation(
         pools, "_published", _pools_go_at_once, "nothing is removed with its protection on"
@@ -179,7 +179,7 @@ MUTATIONS = {
         faults="none",
     ),
     "a partition falls by itself": Mutation(
-        ordinal_force, "hold", partition_falls, "a partition falls by a merged gate alone"
+        thresholds, "hold", partition_falls, "a partition falls by a merged gate alone"
     ),
 }
 EVERY = {**MUTATIONS, **GRAPHS, **TOLD, **VERSIONS}

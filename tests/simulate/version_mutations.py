@@ -4,7 +4,8 @@ from typing import Any
 
 from gitops_rollout.kinds.modelserving import controls, promises
 from gitops_rollout.output.ours import Ours
-from gitops_rollout.rollout.strategies import ordinal_force, ordinal_scaling, parallel, parallel_force
+from gitops_rollout.rollout.strategies.ordinals import scaling, thresholds
+from gitops_rollout.rollout.strategies.parallel import lifecycle, sizing
 from tests.simulate.mutations import Mutation
 
 _ENDS = "once faults stop and people merge, every rollout ends"
@@ -14,7 +15,7 @@ _ON_STABLE = "replicas that come in mid-rollout start on stable"
 def _gone_at_once(_real: Any) -> Any:
     def taken_back(_scene: Any, draft: Any) -> Any:
         candidate = draft.state.candidate
-        return parallel_force._gone(draft, [one for one in draft.state.graphs if one.revision == candidate])
+        return lifecycle._gone(draft, [one for one in draft.state.graphs if one.revision == candidate])
 
     return taken_back
 
@@ -45,7 +46,7 @@ VERSIONS = {
         faults="scaling",
     ),
     "a partition keeps its number under other replicas": Mutation(
-        ordinal_scaling,
+        scaling,
         "moved",
         lambda _real: lambda _kind, draft, _before, _after: draft,
         _ON_STABLE,
@@ -53,14 +54,14 @@ VERSIONS = {
         faults="scaling",
     ),
     "a way back writes a partition that holds nothing": Mutation(
-        ordinal_force,
+        thresholds,
         "_bare",
         lambda _real: lambda _scene, _draft: False,
         "the controller goes on with what it is given",
         policy="roles-main",
     ),
     "an object goes before its requests have ended": Mutation(
-        parallel,
+        sizing,
         "unrouted",
         lambda _real: lambda *_args: True,
         "no pod goes while requests that left it are in flight",
@@ -68,7 +69,7 @@ VERSIONS = {
         faults="none",
     ),
     "what a gate saw is not kept": Mutation(
-        parallel,
+        sizing,
         "proven",
         lambda _real: lambda _kind, _history, state: state,
         _ENDS,
@@ -76,7 +77,7 @@ VERSIONS = {
         faults="none",
     ),
     "no room is made where there is none": Mutation(
-        parallel,
+        sizing,
         "makes_room",
         lambda _real: lambda *_args: {},
         _ENDS,
@@ -84,14 +85,14 @@ VERSIONS = {
         faults="none",
     ),
     "a candidate goes at once": Mutation(
-        parallel_force,
+        lifecycle,
         "_taken_back",
         _gone_at_once,
         _ENDS,
         policy="parallel-main",
     ),
     "a candidate keeps its number under other replicas": Mutation(
-        parallel_force,
+        lifecycle,
         "_kept_meaning",
         lambda _real: lambda _kind, draft, _before: draft.state.partition or {},
         _ENDS,

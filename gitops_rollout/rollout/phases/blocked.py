@@ -5,7 +5,7 @@ from gitops_rollout.rollout.phases.merges import read_merges
 from gitops_rollout.rollout.phases.router_follow import downward
 from gitops_rollout.rollout.phases.shown import read_shown
 from gitops_rollout.rollout.state.draft import Draft, HeadScene, OrderKind, Scene
-from gitops_rollout.rollout.strategies.known import strategy_of
+from gitops_rollout.rollout.strategies.registry import strategy_of
 from gitops_rollout.rollout.traffic import draining
 
 

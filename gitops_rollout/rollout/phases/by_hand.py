@@ -14,7 +14,7 @@ from gitops_rollout.rollout.phases import follow, orders, pending
 from gitops_rollout.rollout.phases.merges import taken
 from gitops_rollout.rollout.phases.shown import reads_as
 from gitops_rollout.rollout.state.draft import Draft, Head, HeadScene, Order, OrderKind, Scene
-from gitops_rollout.rollout.strategies.known import strategy_of
+from gitops_rollout.rollout.strategies.registry import strategy_of
 
 _NAMED = 3
 

@@ -13,7 +13,7 @@ from gitops_rollout.rollout.phases import owners
 from gitops_rollout.rollout.routers.router_policy import needs_names
 from gitops_rollout.rollout.state.draft import Draft, Presence, Scene, instant, left, parsed
 from gitops_rollout.rollout.state.record import State, Withdraw
-from gitops_rollout.rollout.strategies.known import strategy_of
+from gitops_rollout.rollout.strategies.registry import strategy_of
 from gitops_rollout.rollout.traffic import routing
 
 

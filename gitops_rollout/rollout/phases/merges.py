@@ -16,7 +16,7 @@ from gitops_rollout.rollout.state.capacity import lowest
 from gitops_rollout.rollout.state.draft import Draft, Head, HeadScene, Scene, instant
 from gitops_rollout.rollout.state.record import Approval, Withdraw
 from gitops_rollout.rollout.strategies.ground import ground, step_reached
-from gitops_rollout.rollout.strategies.known import strategy_of
+from gitops_rollout.rollout.strategies.registry import strategy_of
 from gitops_rollout.rollout.traffic import draining, pools, routing
 
 _REMEMBERED = 10  # former stables: more than any window needs

@@ -9,7 +9,7 @@ from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.rollout.phases import owners
 from gitops_rollout.rollout.state.draft import Draft, Scene
 from gitops_rollout.rollout.state.gate import Gate, unkept
-from gitops_rollout.rollout.strategies.known import strategy_of
+from gitops_rollout.rollout.strategies.registry import strategy_of
 from gitops_rollout.rollout.traffic import routing
 
 NOT_KEPT = "its steps become one gate, `all`: {}"

@@ -27,7 +27,7 @@ from gitops_rollout.rollout.state.draft import (
 )
 from gitops_rollout.rollout.state.record import Held, Rejected
 from gitops_rollout.rollout.state.soaking import lasts
-from gitops_rollout.rollout.strategies.known import strategy_of
+from gitops_rollout.rollout.strategies.registry import strategy_of
 
 
 def follow_order(scene: Scene, draft: Draft) -> Draft:

@@ -9,7 +9,7 @@ from gitops_rollout.kinds.protection import unprotected
 from gitops_rollout.kinds.written import without
 from gitops_rollout.revision.record import OURS
 from gitops_rollout.rollout.state.draft import Draft, HeadScene
-from gitops_rollout.rollout.strategies.known import strategy_of
+from gitops_rollout.rollout.strategies.registry import strategy_of
 
 
 def retire_orphans(scene: HeadScene, draft: Draft) -> Draft:

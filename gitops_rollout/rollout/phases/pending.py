@@ -11,7 +11,7 @@ from gitops_rollout.rollout.state.facts import About, Fact
 from gitops_rollout.rollout.state.gate import COMPLETE, Gate, plain, returning, steps_of
 from gitops_rollout.rollout.state.record import State
 from gitops_rollout.rollout.strategies.ground import ground
-from gitops_rollout.rollout.strategies.known import strategy_of
+from gitops_rollout.rollout.strategies.registry import strategy_of
 from gitops_rollout.rollout.traffic import route_gates, routing
 from gitops_rollout.rollout.transitions import needs
 

@@ -20,7 +20,7 @@ from gitops_rollout.rollout.state.facts import About, Answer, Fact
 from gitops_rollout.rollout.state.gate import DELETE, Gate
 from gitops_rollout.rollout.state.record import Rejected
 from gitops_rollout.rollout.strategies.holding import holding
-from gitops_rollout.rollout.strategies.known import strategy_of
+from gitops_rollout.rollout.strategies.registry import strategy_of
 from gitops_rollout.rollout.traffic import pools, routing
 from gitops_rollout.rollout.transitions import Transition
 

@@ -5,7 +5,7 @@ from typing import TypeVar
 
 from gitops_rollout.rollout.phases.follow import follow_clock
 from gitops_rollout.rollout.state.draft import Draft, Scene
-from gitops_rollout.rollout.strategies.known import strategy_of
+from gitops_rollout.rollout.strategies.registry import strategy_of
 from gitops_rollout.rollout.traffic import draining, pools
 
 AnyScene = TypeVar("AnyScene", bound=Scene)

@@ -15,7 +15,7 @@ from gitops_rollout.rollout.state.draft import Draft, Head, Scene, instant, left
 from gitops_rollout.rollout.state.record import Graph, Rejected, State, written
 from gitops_rollout.rollout.strategies import sides
 from gitops_rollout.rollout.strategies.ground import ground, step_reached
-from gitops_rollout.rollout.strategies.known import strategy_of
+from gitops_rollout.rollout.strategies.registry import strategy_of
 
 
 def read_shown(scene: Scene, head: Head, draft: Draft, *, trusted: bool) -> Draft:

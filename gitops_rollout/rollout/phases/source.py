@@ -8,7 +8,7 @@ from gitops_rollout.rollout.phases.settle import settle, under_policy
 from gitops_rollout.rollout.state.draft import Draft, HeadScene, Presence, Scene
 from gitops_rollout.rollout.state.record import State
 from gitops_rollout.rollout.strategies import sides
-from gitops_rollout.rollout.strategies.known import strategy_of
+from gitops_rollout.rollout.strategies.registry import strategy_of
 
 
 def follow_source(scene: HeadScene, draft: Draft) -> Draft:

@@ -10,7 +10,7 @@ from gitops_rollout.rollout.state import gate as gates
 from gitops_rollout.rollout.state.draft import Draft, Presence, Scene, parsed, soaked_at
 from gitops_rollout.rollout.state.gate import Gate
 from gitops_rollout.rollout.state.soaking import lasts
-from gitops_rollout.rollout.strategies.known import strategy_of
+from gitops_rollout.rollout.strategies.registry import strategy_of
 from gitops_rollout.rollout.traffic import draining
 
 

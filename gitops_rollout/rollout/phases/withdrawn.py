@@ -9,7 +9,7 @@ from gitops_rollout.rollout.state.capacity import lowest, stages
 from gitops_rollout.rollout.state.draft import Draft, Scene
 from gitops_rollout.rollout.state.record import Approval
 from gitops_rollout.rollout.strategies.ground import ground
-from gitops_rollout.rollout.strategies.known import strategy_of
+from gitops_rollout.rollout.strategies.registry import strategy_of
 from gitops_rollout.rollout.traffic import draining, routing
 
 

@@ -26,8 +26,9 @@ from gitops_rollout.rollout.state.bindings import (
 )
 from gitops_rollout.rollout.state.gate import Gate
 from gitops_rollout.rollout.state.record import State
-from gitops_rollout.rollout.strategies import parallel, sides
+from gitops_rollout.rollout.strategies import sides
 from gitops_rollout.rollout.strategies.holding import holding
+from gitops_rollout.rollout.strategies.parallel import sizing
 from gitops_rollout.rollout.traffic.routing import RESTORED, changed_components, unit
 from gitops_rollout.semantics.canonical import canonical_bytes
 
@@ -126,7 +127,7 @@ def release_group(kind: Kind, state: State) -> str:
     """Name the release group that requests pass through."""
     gateway = state.accepted.terms.gateway
     component = gateway.component if gateway is not None else ""
-    known = parallel.groups(kind, state).items()
+    known = sizing.groups(kind, state).items()
     return next((name for name, members in known if component in members), UNGROUPED)
 
 

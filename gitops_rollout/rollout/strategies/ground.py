@@ -7,7 +7,8 @@ from gitops_rollout.revision.record import Revision
 from gitops_rollout.rollout.state.capacity import Ground, reaches, stages
 from gitops_rollout.rollout.state.gate import Gate, steps_of
 from gitops_rollout.rollout.state.record import State
-from gitops_rollout.rollout.strategies import in_place, parallel
+from gitops_rollout.rollout.strategies.in_place import partitions
+from gitops_rollout.rollout.strategies.parallel import sizing
 from gitops_rollout.rollout.traffic import routing
 from gitops_rollout.semantics.canonical import canonical_bytes
 
@@ -16,7 +17,7 @@ def ground(kind: Kind, history: History, state: State, revision: str | None = No
     """Say what moves between stable and `revision` (by default what is offered or serving)."""
     controls = state.accepted.controls
     if kind.parallel is not None:
-        return parallel.ground(kind, history, state, revision or state.offered or state.candidate)
+        return sizing.ground(kind, history, state, revision or state.offered or state.candidate)
     counts, floors = kind.counts(controls), kind.floors(controls)
     kept = _kept_for_requests(kind, history, state, counts)
     other = history.get(revision or state.offered or state.candidate)
@@ -28,7 +29,7 @@ def ground(kind: Kind, history: History, state: State, revision: str | None = No
     counts = {name: count for name, count in counts.items() if name in moving}
     kept = {name: number for name, number in kept.items() if name in moving}
     floors = {name: floor for name, floor in floors.items() if name in moving}
-    floors, held = in_place.together(kind, state, counts, floors), in_place.held(kind, state, counts)
+    floors, held = partitions.together(kind, state, counts, floors), partitions.held(kind, state, counts)
     return Ground(counts, floors, kept, held, together=kind.component_partitions is not None)
 
 

@@ -10,8 +10,8 @@ from datetime import datetime, timedelta
 from gitops_rollout.rollout.routers import router_policy
 from gitops_rollout.rollout.state.draft import Draft, Scene, instant, parsed
 from gitops_rollout.rollout.state.facts import About, Answer, Fact
-from gitops_rollout.rollout.strategies import parallel
 from gitops_rollout.rollout.strategies.holding import holding
+from gitops_rollout.rollout.strategies.parallel import sizing
 from gitops_rollout.rollout.traffic import routing
 
 
@@ -123,8 +123,8 @@ def _seen(scene: Scene, draft: Draft) -> Draft | None:
 
 def _stable_is_whole(scene: Scene, draft: Draft) -> Draft:
     """Give stable what all requests need first, where it has less (delivery-gateway G2.15)."""
-    whole = parallel.restored(scene.kind, draft.history, draft.state)
-    if whole != draft.state.graphs and parallel.has_no_room(scene.kind, draft.state):
+    whole = sizing.restored(scene.kind, draft.history, draft.state)
+    if whole != draft.state.graphs and sizing.has_no_room(scene.kind, draft.state):
         return without_traffic(scene, draft).note("BACK_AT_ONCE", _NO_ROOM.format(draft.state.candidate))
     if whole == draft.state.graphs and not router_policy.left_out(draft.state):
         return without_traffic(scene, draft)

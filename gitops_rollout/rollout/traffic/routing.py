@@ -15,8 +15,8 @@ from gitops_rollout.revision.history import History
 from gitops_rollout.revision.record import Revision
 from gitops_rollout.rollout.state.bindings import as_labelled, coherent, declared
 from gitops_rollout.rollout.state.record import State
-from gitops_rollout.rollout.strategies import parallel
 from gitops_rollout.rollout.strategies.holding import holding
+from gitops_rollout.rollout.strategies.parallel import sizing
 from gitops_rollout.semantics.canonical import canonical_bytes
 from gitops_rollout.traffic.pools import NoPool, Pool, overlap, pool_of
 
@@ -154,7 +154,7 @@ def starved(kind: Kind, history: History, state: State) -> bool:
 def carried(kind: Kind, history: History, state: State, traffic: Traffic) -> Traffic:
     """Give the traffic that a step is to have, as far as the replicas of the candidate carry it."""
     if holding(kind).objects:
-        most = parallel.share(kind, history, state, state.partition or {})
+        most = sizing.share(kind, history, state, state.partition or {})
         return Traffic(traffic.header and most > 0, _at_most(traffic.weight, most))
     now, floors = splits(kind, history, state), kind.floors(state.accepted.controls)
     most = min(one.carries(floors.get(name, 0)) for name, one in now.items())

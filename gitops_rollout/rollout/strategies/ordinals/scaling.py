@@ -14,8 +14,8 @@ from gitops_rollout.rollout.state.capacity import Ground, rescaled, under_floor
 from gitops_rollout.rollout.state.draft import Draft, Scene
 from gitops_rollout.rollout.state.gate import everything_approved
 from gitops_rollout.rollout.state.record import State
-from gitops_rollout.rollout.strategies import in_place
 from gitops_rollout.rollout.strategies.ground import ground
+from gitops_rollout.rollout.strategies.in_place import partitions
 from gitops_rollout.rollout.traffic import draining, routing
 from gitops_rollout.rollout.traffic.routing import Split
 
@@ -63,7 +63,7 @@ def _after(scene: Scene, draft: Draft, coming: Object, *, by_counts: bool) -> di
     kind, state, history = scene.kind, draft.state, draft.history
     before = routing.splits(kind, history, state)
     if by_counts and state.partition is not None and not draft.rolling_back:
-        return routing.splits(kind, history, scaled(scene, draft, coming, in_place.moved).state)
+        return routing.splits(kind, history, scaled(scene, draft, coming, partitions.moved).state)
     counts = kind.counts(coming)
     return {name: _split(kind, one, counts.get(name, 0), draft.state) for name, one in before.items()}
 

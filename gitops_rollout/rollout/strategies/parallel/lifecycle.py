@@ -15,8 +15,9 @@ from gitops_rollout.rollout.state import gate as gates
 from gitops_rollout.rollout.state.capacity import stages
 from gitops_rollout.rollout.state.draft import Draft, Scene
 from gitops_rollout.rollout.state.record import Graph, Published, State
-from gitops_rollout.rollout.strategies import parallel, parallel_birth, sides
+from gitops_rollout.rollout.strategies import sides
 from gitops_rollout.rollout.strategies.ground import ground
+from gitops_rollout.rollout.strategies.parallel import creation, sizing
 from gitops_rollout.rollout.traffic import draining
 
 
@@ -33,14 +34,14 @@ def hold(scene: Scene, draft: Draft) -> Draft:
 def _alone(scene: Scene, draft: Draft) -> Draft:
     """Stable stands alone, as the source writes it; what is offered has a name already."""
     draft = draft.with_state(published=Published())
-    draft = draft.with_state(graphs=parallel_birth.alone(scene, draft))
-    return draft if draft.state.offered is None else parallel_birth.named(scene, draft)
+    draft = draft.with_state(graphs=creation.alone(scene, draft))
+    return draft if draft.state.offered is None else creation.named(scene, draft)
 
 
 def _grown(scene: Scene, draft: Draft) -> Draft:
     """Give the candidate what its partition leaves to it."""
     state = draft.state
-    return draft.with_state(graphs=parallel.shown(scene.kind, draft.history, state, state.partition or {}))
+    return draft.with_state(graphs=sizing.shown(scene.kind, draft.history, state, state.partition or {}))
 
 
 def _taken_back(scene: Scene, draft: Draft) -> Draft:
@@ -74,7 +75,7 @@ def _retired(scene: Scene, draft: Draft) -> Draft:
 def _back(scene: Scene, draft: Draft) -> Draft:
     """Stable has everything again; the candidate goes when its requests have ended."""
     kind, waits = scene.kind, draft.state.published.traffic or draft.state.since.drain is not None
-    draft = draft.with_state(graphs=parallel.restored(kind, draft.history, draft.state))
+    draft = draft.with_state(graphs=sizing.restored(kind, draft.history, draft.state))
     candidate = draft.state.candidate
     graph = draft.state.graph(candidate)
     if graph is None:
@@ -87,7 +88,7 @@ def _back(scene: Scene, draft: Draft) -> Draft:
     if not almost:
         return _sent_away(scene, draft, candidate)
     draft = _gone(draft, almost)
-    whole = parallel.desired(kind, draft.history, draft.state, candidate)
+    whole = sizing.desired(kind, draft.history, draft.state, candidate)
     return draft.at_partition(whole, draft.state.lowest or whole)
 
 
@@ -99,14 +100,14 @@ def _as_merged(scene: Scene, draft: Draft) -> Draft:
     if draft.history.get(state.candidate) is None:
         return draft  # what cannot be read stays as it stands
     had = sides.replicas_of(state, state.candidate)
-    shown = parallel.candidate_replicas(scene.kind, draft.history, state, state.partition or {})
+    shown = sizing.candidate_replicas(scene.kind, draft.history, state, state.partition or {})
     merged = {name: max(count, had.get(name, 0)) for name, count in shown.items()}
     return draft.with_state(graphs=sides.placed(state, state.candidate, merged))
 
 
 def stable_shrinks(scene: Scene, draft: Draft, gate: gates.Gate) -> Draft:
     """Do what was agreed about stable: keep what its requests need, or leave when it gets none."""
-    state = parallel.proven(scene.kind, draft.history, draft.state)
+    state = sizing.proven(scene.kind, draft.history, draft.state)
     draft = replace(draft, state=state)
     if state.graph(state.stable) is None:
         return draft
@@ -121,11 +122,11 @@ def step_taken(scene: Scene, draft: Draft, partition: Thresholds) -> Draft:
     the candidate take it has seen that it answers with all that the steps before gave it.
     """
     kind, history, state = scene.kind, draft.history, draft.state
-    if not parallel.unrouted(kind, state):
+    if not sizing.unrouted(kind, state):
         return draft
     if state.candidate == state.offered:
-        state = parallel.proven(kind, history, state)
-    after = parallel.makes_room(kind, history, state, partition)
+        state = sizing.proven(kind, history, state)
+    after = sizing.makes_room(kind, history, state, partition)
     return replace(draft, state=replace(state, graphs=sides.placed(state, state.stable, after)))
 
 
@@ -193,7 +194,7 @@ def requests_first(scene: Scene, draft: Draft, coming: Object) -> tuple[Draft, b
     have, after = draft.state.published, _scaled(scene.kind, draft, coming)
     if not have.traffic or draft.rolling_back or alone(draft.state, scene.kind.counts(coming)):
         return draft, False
-    most = parallel.share(scene.kind, draft.history, after.state, after.state.partition or {})
+    most = sizing.share(scene.kind, draft.history, after.state, after.state.partition or {})
     if have.weight is None or have.weight <= most:
         return draft, False
     return draft.with_published(weight=most or None), True
@@ -212,12 +213,12 @@ def _scaled(kind: Kind, draft: Draft, coming: Object) -> Draft:
         return draft
     partition = _kept_meaning(kind, draft, state)
     draft = draft.at_partition(partition, state.lowest or partition)
-    graph, whole = state.graph(state.stable), parallel.desired(kind, history, after, state.stable)
+    graph, whole = state.graph(state.stable), sizing.desired(kind, history, after, state.stable)
     if graph is None or graph.replicas is None:
         return draft
-    before = parallel.desired(kind, history, state, state.stable)
+    before = sizing.desired(kind, history, state, state.stable)
     running = {**before, **sides.replicas_of(state, state.stable)}
-    needs, left = parallel.needed(kind, history, draft.state), sides.left_names(state, state.stable)
+    needs, left = sizing.needed(kind, history, draft.state), sides.left_names(state, state.stable)
     replicas = {
         name: count
         if running.get(name, count) >= before.get(name, count)
@@ -243,7 +244,7 @@ def _kept_meaning(kind: Kind, draft: Draft, before: State) -> Thresholds:
         }
         for state, land in ((before, old), (after, new))
     )
-    step, stopped, now = before.published.step or "", parallel.frozen(kind, after), before.partition or {}
+    step, stopped, now = before.published.step or "", sizing.frozen(kind, after), before.partition or {}
     found, up = {}, after.offered == after.candidate
     for name, count in new.counts.items():
         had = old.counts.get(name, count) - now.get(name, old.counts.get(name, count))

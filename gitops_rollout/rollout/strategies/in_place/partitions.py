@@ -18,7 +18,7 @@ from gitops_rollout.rollout.state.draft import Draft, Scene
 from gitops_rollout.rollout.state.facts import KEPT, Answer, Observation
 from gitops_rollout.rollout.state.gate import Gate
 from gitops_rollout.rollout.state.record import State
-from gitops_rollout.rollout.strategies import parallel
+from gitops_rollout.rollout.strategies.parallel import sizing
 from gitops_rollout.rollout.transitions import UPWARD, transition
 
 _RAISED = "the partition was raised in the source: stable keeps {}, and the candidate gives them back"
@@ -70,7 +70,7 @@ def held(kind: Kind, state: State, counts: Thresholds) -> Thresholds:
     """Give the partitions of what is paused, and of what serves requests with it: they stay (R24)."""
     if kind.component_partitions is None:
         return {}
-    stopped, now = parallel.frozen(kind, state), state.partition or {}
+    stopped, now = sizing.frozen(kind, state), state.partition or {}
     return {name: min(now.get(name, count), count) for name, count in counts.items() if name in stopped}
 
 
@@ -82,7 +82,7 @@ def together(kind: Kind, state: State, counts: Thresholds, floors: Thresholds) -
     """
     if kind.component_partitions is None:
         return floors
-    groups = [*parallel.groups(kind, state).values()] or [frozenset(counts)]
+    groups = [*sizing.groups(kind, state).values()] or [frozenset(counts)]
     found = dict(floors)
     for name, floor in floors.items():
         if not floor or not counts.get(name):

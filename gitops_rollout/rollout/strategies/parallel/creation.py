@@ -13,8 +13,8 @@ from gitops_rollout.kinds.protocol import Kept, Kind, RoutersAlone
 from gitops_rollout.revision.record import Revision
 from gitops_rollout.rollout.state.draft import Draft, Scene
 from gitops_rollout.rollout.state.record import Graph, State
-from gitops_rollout.rollout.strategies import parallel
 from gitops_rollout.rollout.strategies import sides as bound
+from gitops_rollout.rollout.strategies.parallel import sizing
 from gitops_rollout.rollout.traffic import routing
 
 
@@ -29,7 +29,7 @@ def alone(scene: Scene, draft: Draft) -> tuple[Graph, ...]:
     if workers is None:
         return (stable,)
     if history.get(workers.revision) is not None:
-        whole = parallel.desired(kind, history, state, workers.revision)
+        whole = sizing.desired(kind, history, state, workers.revision)
         workers = replace(workers, replicas=bound.kept_for(state, whole), stage="serving")
     return (workers, stable)
 

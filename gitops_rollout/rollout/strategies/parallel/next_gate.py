@@ -11,13 +11,14 @@ from gitops_rollout.revision.history import History
 from gitops_rollout.rollout.state.capacity import Ground, Stage, lower, stages
 from gitops_rollout.rollout.state.gate import COMPLETE, DRAINED, Gate, of_step, plain, steps_of
 from gitops_rollout.rollout.state.record import State
-from gitops_rollout.rollout.strategies import parallel, sides
+from gitops_rollout.rollout.strategies import sides
+from gitops_rollout.rollout.strategies.parallel import sizing
 from gitops_rollout.rollout.traffic import route_gates, routing
 
 
 def step_due(kind: Kind, history: History, state: State, land: Ground) -> Gate | None:
     """Give the gate that is due on the way up, None where nothing can be asked: see `held`."""
-    routed = routing.terms(state) is not None or parallel.unrouted(kind, state)
+    routed = routing.terms(state) is not None or sizing.unrouted(kind, state)
     if not routed or state.graph(state.offered) is None or held(kind, state):
         return None
     for stage in _ahead(kind, state, land):
@@ -31,10 +32,10 @@ def step_due(kind: Kind, history: History, state: State, land: Ground) -> Gate |
 
 def held(kind: Kind, state: State) -> bool:
     """Say whether components that requests pass through are paused: the whole group stands then."""
-    stopped = parallel.frozen(kind, state)
+    stopped = sizing.frozen(kind, state)
     if not stopped:
         return False
-    group = parallel.routed_group(kind, state) or frozenset(kind.counts(state.accepted.controls))
+    group = sizing.routed_group(kind, state) or frozenset(kind.counts(state.accepted.controls))
     return state.candidate is None or bool(stopped & group)
 
 
@@ -48,7 +49,7 @@ def _ahead(kind: Kind, state: State, land: Ground) -> tuple[Stage, ...]:
 
 def _target(kind: Kind, state: State, stage: Stage, land: Ground) -> Thresholds:
     """Give the partition that a stage ends at; what is held stays where it is."""
-    stopped, now = parallel.frozen(kind, state), state.partition or land.protecting_all()
+    stopped, now = sizing.frozen(kind, state), state.partition or land.protecting_all()
     floored = land.floored(stage.partition)
     return {name: now.get(name, number) if name in stopped else number for name, number in floored.items()}
 
@@ -56,7 +57,7 @@ def _target(kind: Kind, state: State, stage: Stage, land: Ground) -> Thresholds:
 def _of_stage(kind: Kind, history: History, state: State, stage: Stage, land: Ground) -> Gate | None:
     """Give what of a stage is due: its capacity, as far as there is room, its requests, stable's share."""
     now = state.partition if state.candidate is not None else None
-    target = parallel.within_room(kind, history, state, _target(kind, state, stage, land))
+    target = sizing.within_room(kind, history, state, _target(kind, state, stage, land))
     if now is None:
         return of_step(history, state, stage.step, target, land)
     part = {name: min(number, now.get(name, number)) for name, number in target.items()}
@@ -72,13 +73,13 @@ def _stable_share(kind: Kind, history: History, state: State, land: Ground) -> G
     Its merge says that the route is accepted, and that requests have ended which the others were answering.
     Where requests follow replicas it is asked once, of all: each step before has taken what was answered.
     """
-    if parallel.unrouted(kind, state) and any((state.partition or {}).get(name, 0) for name in land.counts):
+    if sizing.unrouted(kind, state) and any((state.partition or {}).get(name, 0) for name in land.counts):
         return None
-    state = parallel.proven(kind, history, state)
+    state = sizing.proven(kind, history, state)
     graph = state.graph(state.stable)
     if graph is None or graph.replicas is None or sides.gone(state, state.stable):
         return None
-    keeps, running = parallel.needed(kind, history, state), sides.replicas_of(state, state.stable)
+    keeps, running = sizing.needed(kind, history, state), sides.replicas_of(state, state.stable)
     retires = state.published.share == 100 and not any(keeps.values())
     if not retires and not lower(keeps, running):
         return None

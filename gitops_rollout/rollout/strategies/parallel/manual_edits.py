@@ -7,7 +7,7 @@ from gitops_rollout.api.values import Object, at, text
 from gitops_rollout.api.workload import Thresholds
 from gitops_rollout.rollout.state.draft import Draft, Head, Scene
 from gitops_rollout.rollout.state.record import Graph
-from gitops_rollout.rollout.strategies import parallel, parallel_force
+from gitops_rollout.rollout.strategies.parallel import lifecycle, sizing
 from gitops_rollout.rollout.traffic import draining
 
 
@@ -21,7 +21,7 @@ def shows(scene: Scene, draft: Draft, shown: Object) -> tuple[Thresholds, Object
         return None
     found, names = kind.read_partition(shown, state.accepted.controls), set(state.partition or {})
     partition = {name: number for name, number in found.items() if name in names}
-    replicas = parallel.candidate_replicas(kind, draft.history, state, partition)
+    replicas = sizing.candidate_replicas(kind, draft.history, state, partition)
     controls = kind.parallel.with_replicas(state.accepted.controls, {**(graph.replicas or {}), **replicas})
     return partition, controls
 
@@ -53,7 +53,7 @@ def follow_restored(scene: Scene, head: Head, draft: Draft) -> Draft:
     graph, objects = state.graph(going), {text(at(one, "metadata", "name")): one for one in head.stands}
     if graph is None or graph.name not in objects or (going == state.stable and state.published.share != 100):
         return draft
-    last, shown = parallel_force.last_down(scene, draft, graph), kind.replicas(objects[graph.name])
+    last, shown = lifecycle.last_down(scene, draft, graph), kind.replicas(objects[graph.name])
     # What no step divides, such as what is scaled in the cluster, has stood there all the time.
     others = any(shown.get(name) for name in (graph.replicas or {}).keys() - last)
     if not others or not _all_but_gone(graph, last):

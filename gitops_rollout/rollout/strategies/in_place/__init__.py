@@ -1,0 +1,1 @@
+"""One graph with a partition for each component."""

@@ -1,0 +1,56 @@
+"""Per-component partitions behind the protocol of strategies."""
+
+from collections.abc import Iterator
+from dataclasses import dataclass
+
+from gitops_rollout.api.policy import Policy
+from gitops_rollout.api.problems import Problem
+from gitops_rollout.api.values import Object
+from gitops_rollout.api.workload import Spec
+from gitops_rollout.kinds.protocol import Kind
+from gitops_rollout.revision.history import History
+from gitops_rollout.rollout.state.capacity import Ground
+from gitops_rollout.rollout.state.draft import Draft, Scene
+from gitops_rollout.rollout.state.facts import Observation
+from gitops_rollout.rollout.state.gate import Gate
+from gitops_rollout.rollout.state.record import State
+from gitops_rollout.rollout.strategies.ground import ground
+from gitops_rollout.rollout.strategies.in_place import partitions
+from gitops_rollout.rollout.strategies.ordinals import scaling, thresholds
+from gitops_rollout.rollout.strategies.ordinals.next_gate import OrdinalGates
+from gitops_rollout.rollout.strategies.ordinals.strategy import Ordinals
+
+
+@dataclass(frozen=True, slots=True)
+class InPlace(Ordinals):
+    """One object, whose partition is a number of replicas of each component that stay on stable (InPlace)."""
+
+    def hold(self, scene: Scene, draft: Draft) -> Draft:
+        return thresholds.hold(scene, draft, ends_at_floor=False)
+
+    def requests_first(self, scene: Scene, draft: Draft, coming: Object) -> tuple[Draft, bool]:
+        return scaling.requests_first(scene, draft, coming, by_counts=True)
+
+    def scaled(self, scene: Scene, draft: Draft, coming: Object) -> Draft:
+        return scaling.scaled(scene, draft, coming, partitions.moved)
+
+    def step_due(self, kind: Kind, history: History, state: State, land: Ground) -> Gate | None:
+        return OrdinalGates(kind, history, state, land, by_counts=True).due()
+
+    def kept(self, seen: Observation) -> bool:
+        return partitions.kept(seen)
+
+    def withheld(self, seen: Observation, state: State, gate: Gate | None) -> str:
+        return partitions.withheld(seen, state, gate)
+
+    def taken_back(self, _kind: Kind, _controls: Object) -> str:
+        return "replicas of the candidate go back to stable"
+
+    def mixed(self, kind: Kind, draft: Draft, new: Spec, after: Policy | None) -> Iterator[Problem]:
+        return partitions.mixed(kind, draft, new, after)
+
+    def mixes(self, scene: Scene, draft: Draft, revision: str) -> str:
+        return partitions.mixes(scene.kind, scene.key, draft, revision)
+
+    def explain(self, scene: Scene, draft: Draft) -> Draft:
+        return partitions.explain(scene, draft, ground(scene.kind, draft.history, draft.state))

@@ -1,0 +1,1 @@
+"""One object with a partition, as in a StatefulSet."""

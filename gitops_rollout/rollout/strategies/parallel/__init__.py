@@ -1,0 +1,1 @@
+"""Blue/green: one object for each revision (Parallel, NewGraph)."""
