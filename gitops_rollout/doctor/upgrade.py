@@ -44,7 +44,7 @@ def _of_workload(
         yield place.key, UNREADABLE
         return
     kind = place.kind.under(file.state.strategy)
-    for published in place.objects(head):
+    for published in place.objects(place.version(head)).values():
         live = pipeline.look.live(published) if pipeline.look is not None else None
         if isinstance(live, Unseen):
             raise ClusterUnavailable(live.why)

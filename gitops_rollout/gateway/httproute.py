@@ -190,3 +190,9 @@ ROUTE = Fields(
     },
     ("apiVersion", "kind", "metadata", "spec"),
 )
+
+
+def backend_refs(route: Json) -> list[Object]:
+    """Give the backendRefs of all rules of a route, in order; what has the wrong type reads as absent."""
+    rules = sequence(at(route, "spec", "rules"))
+    return [mapping(ref) for rule in rules for ref in sequence(at(rule, "backendRefs"))]

@@ -5,17 +5,15 @@ from dataclasses import dataclass, replace
 from itertools import takewhile
 
 from gitops_rollout.api.problems import Problem
-from gitops_rollout.api.values import Object
 from gitops_rollout.documents.load import Unreadable
 from gitops_rollout.documents.lone import only
 from gitops_rollout.output.ours import Ours
-from gitops_rollout.output.protected import with_protected
 from gitops_rollout.output.versions import MOST, Place, Version
 from gitops_rollout.render.marks import is_numbered
 from gitops_rollout.revision.history import History
 from gitops_rollout.revision.record import Revision, read_controller_revision
 from gitops_rollout.rollout.state import file as rollout_file
-from gitops_rollout.rollout.state.draft import Head
+from gitops_rollout.rollout.state.draft import Head, Shown
 from gitops_rollout.rollout.state.gate import UNPROTECTED
 from gitops_rollout.rollout.state.record import RolloutFile
 
@@ -32,20 +30,13 @@ class Absent:
 def read_head(
     place: Place, commit: str | None, removed_by: str | None, ours: Ours
 ) -> Head | Absent | Problem:
-    """Read one workload at the head, with what stands there of graphs where others wrote last.
+    """Read one workload at the head.
 
     `removed_by` is the newest commit of the first-parent line that removed its rollout file, where
     its whole folder is not there now. A Problem: there is a record, and no version of it can be trusted (R3).
     """
     if commit is None:
         return Absent()
-    head = _read_head(place, commit, removed_by, ours)
-    if not isinstance(head, Head) or not head.file.state.graphs or head.as_left:
-        return head
-    return replace(head, stands=tuple(place.objects(commit)))
-
-
-def _read_head(place: Place, commit: str, removed_by: str | None, ours: Ours) -> Head | Absent | Problem:
     version = place.version(commit)
     if version.file is not None:
         return _with_history(place, commit, _since_our_commit(place, commit, version, ours))
@@ -82,11 +73,10 @@ def not_older(place: Place, head: Head | Absent, past: str, now: str | None) -> 
     if before is None or before.file.state.seq <= seen:
         return head
     if now is None or isinstance(head, Absent):
-        return before
-    version = place.version(now)
-    shown = replace(before, protected={**head.protected, **before.protected}, rerouted=head.rerouted)
-    before = with_protected(place, shown, [version])
-    return replace(before, stands=head.stands, now=version.shown, went_back=True)
+        return replace(before, shown=(Shown(), *before.shown))
+    older = (replace(one, later=False) for one in head.shown)
+    shown = (place.shown(place.version(now), before.left, later=False), *before.shown, *older)
+    return replace(before, shown=shown, went_back=True)
 
 
 def _since_our_commit(place: Place, commit: str, version: Version, ours: Ours) -> Head:
@@ -104,9 +94,10 @@ def _since_our_commit(place: Place, commit: str, version: Version, ours: Ours) -
     at = _oldest(versions, file.state.seq)
     left, later = versions[at].file or file, versions[:at]
     seen = max((rollout_file.seen_seq(one.files) for one in later[1:]), default=0)
-    head = Head(file, left, History(), _shown(later), seen=seen, stale=_put_back(file, left, later))
     # Where our own commit was lost, the oldest version with its number is a merge of people, too.
-    return with_protected(place, head, later if versions[at].sound else versions[: at + 1])
+    theirs = later if versions[at].sound else versions[: at + 1]
+    shown = tuple(place.shown(one, left, later=index < at) for index, one in enumerate(theirs))
+    return Head(file, left, History(), shown, seen=seen, stale=_put_back(file, left, later))
 
 
 def _put_back(file: RolloutFile, left: RolloutFile, later: list[Version]) -> frozenset[str]:
@@ -147,10 +138,6 @@ def _set_back(place: Place, versions: list[Version], newest: int) -> Head:
 
 def _no_older(version: Version, seq: int) -> bool:
     return version.file is None or version.file.state.seq >= seq
-
-
-def _shown(versions: list[Version]) -> tuple[Object, ...]:
-    return tuple(shown for one in versions if (shown := one.shown) is not None)
 
 
 def _restored(place: Place, commit: str, why: str) -> Head | Problem:
@@ -198,10 +185,9 @@ def _resumed(place: Place, version: Version, later: list[Version], last: tuple[i
     reason = f"{why}; the rollout continues from the record of {version.commit[:10]}"
     # Where the whole folder was gone, everything of it may have been taken away by who applies the branch.
     stale = _other_than(file.files, later) if later else frozenset(file.files)
-    now = later[0].shown if later else None
-    head = Head(file, file, History(), _shown(later), restored=reason, now=now, stale=stale)
-    head = replace(head, went_back=bool(later) and later[0].sound)
-    return _with_history(place, version.commit, with_protected(place, head, [*later, version]))
+    shown = tuple(place.shown(one, file, later=one is not version) for one in (*later, version))
+    head = Head(file, file, History(), shown, reason, went_back=bool(later) and later[0].sound, stale=stale)
+    return _with_history(place, version.commit, head)
 
 
 def caught_up(head: Head, live: int) -> Head:

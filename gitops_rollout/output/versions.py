@@ -1,18 +1,21 @@
 """The versions of one workload's folder along the first-parent line of the output branch."""
 
 import re
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 
 from gitops_rollout.api.values import Object, at, mapping, sequence, text
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.documents.lone import lone
+from gitops_rollout.gateway.httproute import backend_refs
 from gitops_rollout.kinds.protection import is_protected
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.output.obstacles import obstacle
 from gitops_rollout.ports import Entry, Repository
+from gitops_rollout.render.traffic import ROUTE
 from gitops_rollout.render.workload import paths, workload_path
 from gitops_rollout.rollout.state import file as rollout_file
+from gitops_rollout.rollout.state.draft import Shown
 from gitops_rollout.rollout.state.file import NAME
 from gitops_rollout.rollout.state.record import RolloutFile
 
@@ -68,35 +71,34 @@ class Place:
             file = rollout_file.read(self.key, files)
         except rollout_file.BadRolloutFile as error:
             newer = isinstance(error, rollout_file.NewerRolloutFile)
-            shows = workload_path(self.kind, self.key, self.key.name)
-            return Version(commit, files, None, str(error), shows, newer)
+            return Version(commit, files, None, str(error), newer)
         ours = {path: files[path] for path in paths(self.kind, self.key, file.state) if path in files}
         file = RolloutFile(file.key, file.fence, file.approved, file.state, file.seal, ours)
-        candidate = file.state.graph(file.state.candidate)
-        name = candidate.name if candidate is not None else self.key.name
-        return Version(commit, ours, file, "", workload_path(self.kind, self.key, name))
+        return Version(commit, files, file)
 
-    def objects(self, commit: str) -> Iterator[Object]:
-        """Give the objects of this kind that stand in the folder, whoever put them there."""
-        stem = f"{self.folder}/capacity/{self.kind.filename.partition('.')[0]}"
-        for entry in self._below(commit, f"{self.folder}/capacity"):
-            found = _object(self.repository.blob(entry.oid)) if entry.path.startswith(stem) else None
-            if found is not None and found.get("kind") == self.key.kind:
-                yield found
+    def objects(self, version: "Version") -> dict[str, Object]:
+        """Give by name the objects of this kind in a version, whoever put them there."""
+        stem, listed = f"capacity/{self.kind.filename.partition('.')[0]}", version.listed
+        # Listed files come last: a stray copy of an object must not hide the one that is applied.
+        files = sorted(version.everything.items(), key=lambda one: one[0] in listed)
+        found = (mapping(lone(raw)) for path, raw in files if path.startswith(stem))
+        return {text(at(one, "metadata", "name")): one for one in found if one.get("kind") == self.key.kind}
 
-    def protected(self, commit: str) -> dict[str, Object]:
-        """Give by name the objects of this kind that a commit lists as ours, with their protection on."""
-        listing = self.repository.read(commit, f"{self.folder}/capacity/kustomization.yaml")
-        listed = {f"capacity/{text(one)}" for one in sequence(at(lone(listing or b""), "resources"))}
-        named = (
-            (text(at(one, "metadata", "name")), one) for one in self.objects(commit) if is_protected(one)
-        )
-        return {
-            name: one
-            for name, one in named
-            if re.fullmatch(rf"(r[0-9a-f]{{10}}-)?{re.escape(self.key.name)}", name)
+    def shown(self, version: "Version", left: RolloutFile, *, later: bool) -> Shown:
+        """Read what a version shows to a sync; `left` is what our last commit left."""
+        state = version.file.state if version.file is not None else None
+        graph = state.graph(state.candidate) if state is not None else None
+        value = lone(version.files.get(workload_path(self.kind, self.key, (graph or self.key).name), b""))
+        objects, listed = self.objects(version), version.listed
+        protected = frozenset(
+            name
+            for name, one in objects.items()
+            if is_protected(one)
+            and re.fullmatch(rf"(r[0-9a-f]{{10}}-)?{re.escape(self.key.name)}", name)
             and workload_path(self.kind, self.key, name) in listed
-        }
+        )
+        rerouted = bool(_backends(version.files) - _backends(left.files))
+        return Shown(objects, protected, None if value is None else mapping(value), rerouted, later)
 
     def versions(self, head: str) -> Iterator["Version"]:
         """Give the versions of the folder, newest first."""
@@ -109,13 +111,23 @@ class Version:
     """One version; `file` is None where the rollout file cannot be used, and `why` says so."""
 
     commit: str
-    files: dict[str, bytes]
+    everything: Mapping[str, bytes]
+    """All files of the folder, those of people included."""
     file: RolloutFile | None
-    why: str
-    shows: str
-    """The file of the candidate's object, which may be that of the whole workload."""
+    why: str = ""
     newer: bool = False
     """A later version of this program wrote it: it is sound, and not for us to touch."""
+
+    @property
+    def files(self) -> Mapping[str, bytes]:
+        """Give our own files; all of them where no rollout file says which those are."""
+        return self.everything if self.file is None else self.file.files
+
+    @property
+    def listed(self) -> set[str]:
+        """Give the paths that its capacity kustomization lists."""
+        listing = lone(self.everything.get("capacity/kustomization.yaml", b""))
+        return {f"capacity/{text(one)}" for one in sequence(at(listing, "resources"))}
 
     @property
     def sound(self) -> bool:
@@ -126,12 +138,6 @@ class Version:
             and self.file.fence.digest == rollout_file.folder_digest(self.files)
         )
 
-    @property
-    def shown(self) -> Object | None:
-        """Give the object that this version shows of a candidate, None where there is none to read."""
-        return _object(self.files.get(self.shows, b""))
 
-
-def _object(raw: bytes) -> Object | None:
-    value = lone(raw)
-    return mapping(value) if value is not None else None
+def _backends(files: Mapping[str, bytes]) -> set[str]:
+    return {text(ref.get("name")) for ref in backend_refs(lone(files.get(ROUTE, b"")))}

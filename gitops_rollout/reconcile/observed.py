@@ -6,11 +6,12 @@ from datetime import datetime
 
 from gitops_rollout.api.graph_terms import Strategy
 from gitops_rollout.api.problems import Problem
-from gitops_rollout.api.values import Object, at, mapping, sequence, text
+from gitops_rollout.api.values import Object, at, mapping, text
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.apply.inventory import change_of
 from gitops_rollout.documents.lone import lone
 from gitops_rollout.errors import ClusterUnavailable, NotReadable, NotServed
+from gitops_rollout.gateway.httproute import backend_refs
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.observe.accepted import Place as Named
 from gitops_rollout.observe.accepted import parents
@@ -190,8 +191,7 @@ class ClusterObserver:
         """Find the pools that the route names; an operator may have made one."""
         ours = {text(at(one, "metadata", "name")): live for one, live in published if one.get("kind") == POOL}
         routes = [one for one, _ in published if one.get("kind") == ROUTE]
-        rules = [rule for route in routes for rule in sequence(at(route, "spec", "rules"))]
-        refs = [mapping(ref) for rule in rules for ref in sequence(at(rule, "backendRefs"))]
+        refs = [ref for route in routes for ref in backend_refs(route)]
         names = sorted({text(ref.get("name")) for ref in refs if ref.get("kind") == POOL})
         namespace = text(at(routes[0], "metadata", "namespace")) if routes else ""
         return {

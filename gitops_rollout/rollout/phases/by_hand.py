@@ -43,7 +43,7 @@ def _former(scene: Scene, head: Head, draft: Draft) -> str:
     """Name the former stable that stands in place of stable; empty where none does."""
     state, controls = draft.state, draft.state.accepted.controls
     rests = state.candidate is None and state.withdraw is None and strategy_of(scene.kind).one_object
-    now = head.now if head.restored else next(iter(head.shown), None)
+    now = head.now.candidate if head.restored else next(iter(head.candidates), None)
     trusted = head.went_back or not head.restored
     if not rests or not trusted or now is None or reads_as(scene, draft, now, (state.stable, controls)):
         return ""

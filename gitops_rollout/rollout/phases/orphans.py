@@ -22,9 +22,11 @@ def retire_orphans(scene: HeadScene, draft: Draft) -> Draft:
     orphans = {name: value for name, value in draft.state.orphans.items() if name not in ours}
     # What our last commit published leaves by its own strategy.
     recorded = {graph.name for graph in head.left.state.objects(scene.key.name) if graph.stage != "leaving"}
-    for name in sorted(head.protected.keys() - ours - recorded):
-        value = _unmarked(head.protected[name])
-        orphans[name] = value if head.rerouted else strategy.emptied(scene.kind, value)
+    protected = {name: one.objects[name] for one in reversed(head.shown) for name in one.protected}
+    rerouted = any(one.rerouted for one in head.shown)
+    for name in sorted(protected.keys() - ours - recorded):
+        value = _unmarked(protected[name])
+        orphans[name] = value if rerouted else strategy.emptied(scene.kind, value)
         pods = "keeps its pods" if orphans[name] == value else "is scaled to zero"
         said = f"the output branch held {name} without an approval: it {pods}, and the next gate removes it"
         draft = draft.note("ORPHAN_RETIRED", said)

@@ -27,11 +27,12 @@ def read_shown(scene: Scene, head: Head, draft: Draft, *, trusted: bool) -> Draf
     draft = strategy.follow_restored(scene, head, draft)
     state = draft.state
     # What is of another kind showed no controller any threshold.
-    all_shown = [one for one in head.shown if one.get("kind") == scene.key.kind]
+    all_shown = [one for one in head.candidates if one.get("kind") == scene.key.kind]
     if state.candidate is None or state.partition == {}:
         return draft
     # An older record on top of a newer one approves nothing, but it may be the hand brake, too.
-    now = next(iter(all_shown), None) if trusted else head.now
+    restored = head.now.candidate if head.restored else None
+    now = next(iter(all_shown), None) if trusted else restored
     if now is not None and (what := _taken_back(scene, draft, now, partitions=trusted)):
         return _aborted(draft, what)
     if not all_shown:

@@ -98,33 +98,51 @@ class Desired:
 
 
 @dataclass(frozen=True, slots=True)
+class Shown:
+    """What one version of a workload's folder shows to a sync, whoever wrote it."""
+
+    objects: Mapping[str, Object] = field(default_factory=dict)
+    """Objects of the workload's kind, by name."""
+    protected: frozenset[str] = frozenset()
+    """Those that it lists as ours with prune protection: they may be left in a cluster (R6)."""
+    candidate: Object | None = None
+    """What the candidate's file holds, which may be the file of the whole workload."""
+    rerouted: bool = False
+    """It sends requests to a backend that our route does not name."""
+    later: bool = False
+    """It was committed on top of the record in force, so its partitions count."""
+
+
+@dataclass(frozen=True, slots=True)
 class Head:
     """What the output branch says about one workload, read along its first-parent line.
 
-    `left` is the version that our own last commit left; `shown` are the workload objects of the
-    versions since then, the head's first. `restored` says why the state had to come from an ancestor.
+    `left` is the version that our own last commit left; `shown` are the versions that others may have
+    written, the head's first. `restored` says why the state had to come from an ancestor.
     """
 
     file: RolloutFile
     left: RolloutFile
     history: History
-    shown: tuple[Object, ...] = ()
-    stands: tuple[Object, ...] = ()
-    """The objects of graphs in the head, where it is not what our last commit left."""
+    shown: tuple[Shown, ...] = ()
     restored: str = ""
-    now: Object | None = None
-    """The object that the head itself shows, where the record had to come from elsewhere."""
     went_back: bool = False
-    """That is what a commit of ours left before, whole, and no old gate that was forced in."""
+    """The head is what a commit of ours left before, whole, and no old gate that was forced in."""
     damage: tuple[Problem, ...] = ()
     seen: int = 0
     """The highest number that the versions since then carried: it is not used again."""
     stale: frozenset[str] = frozenset()
     """Files of objects that were put back as they had been: they get another number (R1)."""
-    protected: Mapping[str, Object] = field(default_factory=dict)
-    """Objects of its kind that those versions listed with their protection on, by name."""
-    rerouted: bool = False
-    """One of those versions sent requests to a backend that our route does not name."""
+
+    @property
+    def now(self) -> Shown:
+        """Give what the head itself shows; nothing where it is as our last commit left it."""
+        return self.shown[0] if self.shown and not self.as_left else Shown()
+
+    @property
+    def candidates(self) -> list[Object]:
+        """Give the candidate's object of each version since our last commit, the newest first."""
+        return [one.candidate for one in self.shown if one.later and one.candidate is not None]
 
     @property
     def as_left(self) -> bool:

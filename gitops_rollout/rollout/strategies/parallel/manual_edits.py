@@ -3,7 +3,7 @@
 from collections.abc import Collection
 from dataclasses import replace
 
-from gitops_rollout.api.values import Object, at, text
+from gitops_rollout.api.values import Object, at
 from gitops_rollout.api.workload import Thresholds
 from gitops_rollout.rollout.state.draft import Draft, Head, Scene
 from gitops_rollout.rollout.state.record import Graph
@@ -34,7 +34,7 @@ def keeps_shown(scene: Scene, head: Head, draft: Draft) -> Draft:
     graph = state.graph(state.candidate)
     if kind is None or graph is None or graph.stage != "serving" or not draft.rolling_back:
         return draft
-    found = next((one for one in head.stands if at(one, "metadata", "name") == graph.name), None)
+    found = head.now.objects.get(graph.name)
     if found is None:
         return draft
     had, shown = graph.replicas or {}, kind.replicas(found)
@@ -50,7 +50,7 @@ def follow_restored(scene: Scene, head: Head, draft: Draft) -> Draft:
     if kind is None or state.candidate is None:
         return draft
     going = state.candidate if draft.rolling_back else state.stable
-    graph, objects = state.graph(going), {text(at(one, "metadata", "name")): one for one in head.stands}
+    graph, objects = state.graph(going), head.now.objects
     if graph is None or graph.name not in objects or (going == state.stable and state.published.share != 100):
         return draft
     last, shown = lifecycle.last_down(scene, draft, graph), kind.replicas(objects[graph.name])
