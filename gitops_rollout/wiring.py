@@ -41,7 +41,7 @@ from gitops_rollout.reconcile.grouping import Grouping
 from gitops_rollout.reconcile.memory import Memory, read_memory, settings_print, write_memory
 from gitops_rollout.reconcile.metrics import MetricsObserver
 from gitops_rollout.reconcile.mirror import Mirror
-from gitops_rollout.reconcile.observed import ClusterObserver, Shown
+from gitops_rollout.reconcile.observed import ClusterObserver, LiveStatus
 from gitops_rollout.reconcile.one_pass import Reconciler
 from gitops_rollout.reconcile.policy_sender import PolicySender
 from gitops_rollout.reconcile.publish import GATES
@@ -49,7 +49,6 @@ from gitops_rollout.reconcile.report import Report
 from gitops_rollout.reconcile.reviews import Reviews
 from gitops_rollout.reconcile.voice import only_asked
 from gitops_rollout.rollout.state.draft import Order
-from gitops_rollout.source.kustomization import NotBuilt
 from gitops_rollout.source.reader import Reader, make_reader
 
 Orders = Mapping[WorkloadKey, Order]
@@ -66,12 +65,14 @@ class Opened:
     reader: Reader
     kinds: Mapping[str, Kind]
     memory: Path
+    fingerprint: str
+    """Of the program, its settings and kustomize: a memory that was made under others does not count."""
     metrics: Metrics | None = None
     look: ClusterObserver | None = None
     routers: Routers | None = None
 
     def once(self, now: datetime, orders: Orders | None = None) -> Report:
-        """Tell routers what holds, do one pass, and see to pull requests: of its gates, and of the source."""
+        """Send router policies, do one pass, and update the pull requests of its gates and of the source."""
         if self.look is not None and self.routers is not None:
             sender = PolicySender(self.output, self.pipeline.output, self.look.pods, self.routers)
             self.look.routers = sender.acknowledgements()
@@ -111,10 +112,12 @@ class Opened:
             forge_orders = ForgeOrders(
                 forge, self.output, self.pipeline.output.root, partial(self._pass, now), report
             )
-            return Reviews(forge, terms, self.output, self._writer, forge_orders, self._heard).follow(now)
+            return Reviews(forge, terms, self.output, self._writer, forge_orders, self._forge_cache).follow(
+                now
+            )
 
     @property
-    def _heard(self) -> ForgeCache:
+    def _forge_cache(self) -> ForgeCache:
         return ForgeCache.read(self.memory.with_name("forge.json"))
 
     def _pass(self, now: datetime, orders: Orders) -> Report:
@@ -145,43 +148,41 @@ class Opened:
 
     def _passed(self, now: datetime, orders: Orders) -> Report:
         """Do one pass, and remember it when there was nothing left to do."""
-        fingerprint = settings_print(self.settings, self.pipeline, self._builder)
-        kept = read_memory(self.memory, fingerprint)
+        kept = read_memory(self.memory, self.fingerprint)
         overtaken = self.look is not None and any(one.overtaken for one in self.look.routers.values())
         report = self._reconciler(self.output, orders, kept.awake if overtaken else kept).reconcile(now)
         if self.pipeline.gate_group and not report.idle:
             report = replace(report, asked=report.asked + self.grouping.follow())
         if not report.idle:
-            self._remember(fingerprint, report, kept, now)
+            self._remember(report, kept, now)
         return report
 
-    def _remember(self, fingerprint: str, report: Report, before: Memory, now: datetime) -> None:
+    def _remember(self, report: Report, before: Memory, now: datetime) -> None:
         # The heads that were read, and no later ones: what came meanwhile nobody has looked at.
         heads = report.heads if report.lasting else ""
         # Of a source that could not be read, what was processed last is still what counts.
         at = report.source or before.source, report.output or ""
         kept = Memory(heads, now, report.wake, report.refused, source=at[0], output=at[1])
-        write_memory(self.memory, fingerprint, kept, report.quiet)
+        write_memory(self.memory, self.fingerprint, kept, report.quiet)
 
     def watched(self, now: datetime) -> Report:
         """Look as a pass does, at the same cost, and leave everything to whoever does the passes."""
-        fingerprint = settings_print(self.settings, self.pipeline, self._builder)
-        kept = read_memory(self.memory, fingerprint)
+        kept = read_memory(self.memory, self.fingerprint)
         report = self._reconciler(Preview(self.output), {}, kept).reconcile(now)
         # What nobody has written yet is looked at again: its commits are nowhere but here.
         if report.settled and not report.idle:
-            self._remember(fingerprint, report, kept, now)
+            self._remember(report, kept, now)
         return report if report.idle else self._with_open_gates(report)
 
-    def preview(self, now: datetime, orders: Orders | None = None) -> Report:
+    def preview(self, now: datetime) -> Report:
         """Say what the next pass would do: the same pass, over a repository that publishes nothing."""
         # What was quiet is shown, too; what was seen last still warns of a branch that was rewound.
-        kept = read_memory(self.memory, settings_print(self.settings, self.pipeline, self._builder))
-        return self._reconciler(Preview(self.output), orders or {}, kept.awake).reconcile(now)
+        kept = read_memory(self.memory, self.fingerprint)
+        return self._reconciler(Preview(self.output), {}, kept.awake).reconcile(now)
 
     def foreseen(self, now: datetime, commit: str) -> Report:
         """Say what the next pass would do if the source were at `commit`, which nobody need have pushed."""
-        kept = read_memory(self.memory, settings_print(self.settings, self.pipeline, self._builder))
+        kept = read_memory(self.memory, self.fingerprint)
         seen = Memory(quiet=kept.quiet, source=kept.source, output=kept.output)
         source = Merged(self.source, f"refs/heads/{self.pipeline.source.branch}", commit)
         return replace(self._reconciler(Preview(self.output), {}, seen), source=source).reconcile(now)
@@ -196,7 +197,7 @@ class Opened:
         self.output.fetch(refs)
         asked = answerable(self.output, refs)
         report = only_asked(report, frozenset(ref.removeprefix("refs/heads/") for ref in asked))
-        return self._heard.linked(report) if self.pipeline.forge is not None else report
+        return self._forge_cache.linked(report) if self.pipeline.forge is not None else report
 
     def heads(self) -> str:
         """Ask both repositories where they are; the answer is `Report.heads` of whoever read them there."""
@@ -209,7 +210,9 @@ class Opened:
         if self.look is None or head is None:
             return report
         self.output.fetch({ref: head})
-        return Shown(self.output, self.pipeline.output.root, head, self.kinds, self.look).observed(report)
+        return LiveStatus(self.output, self.pipeline.output.root, head, self.kinds, self.look).observed(
+            report
+        )
 
     def explained(self) -> dict[WorkloadKey, tuple[Origin, ...]]:
         """Say for each workload where every value of its policy comes from."""
@@ -233,14 +236,6 @@ class Opened:
     def us(self) -> str:
         """Give the committer that we write as."""
         return str(identity(self.settings))
-
-    @property
-    def _builder(self) -> str:
-        builder = self.reader.readings.builder
-        try:
-            return builder.version if builder else ""
-        except NotBuilt:
-            return ""
 
     def _reconciler(self, output: Repository, orders: Orders, memory: Memory) -> Reconciler:
         return Reconciler(
@@ -280,14 +275,14 @@ def opened(settings: Settings, pipeline: Pipeline) -> Iterator[Opened]:
         reader = make_reader(settings, pipeline, source, cache)
         metrics = stack.enter_context(open_metrics(pipeline.metrics, settings.timeout))
         connect = partial(open_cluster, pipeline.cluster, folder / "cluster", settings.timeout)
-        look = (
-            ClusterObserver(connect, partial(controllers.other, pipeline))
-            if pipeline.cluster is not None
-            else None
-        )
-        stack.callback(look.close) if look is not None else None
-        routers, memory = open_routers(pipeline.cluster), folder / "memory.json"
-        yield Opened(settings, pipeline, source, output, reader, kinds, memory, metrics, look, routers)
+        look = None
+        if pipeline.cluster is not None:
+            look = stack.enter_context(
+                closing(ClusterObserver(connect, partial(controllers.other, pipeline)))
+            )
+        routers = open_routers(pipeline.cluster)
+        memory = folder / "memory.json", settings_print(settings, pipeline, reader.readings.builder)
+        yield Opened(settings, pipeline, source, output, reader, kinds, *memory, metrics, look, routers)
 
 
 def _environment(settings: Settings, name: str, commit: str, now: datetime) -> Environment:

@@ -28,5 +28,3 @@ TERMS = """query($owner: String!, $name: String!, $number: Int!) {
 ENQUEUE = """mutation($id: ID!, $head: GitObjectID!) {
   enqueuePullRequest(input: {pullRequestId: $id, expectedHeadOid: $head}) { mergeQueueEntry { position } }
 }"""
-
-ALL = (VIEWER, DRAFT, READY, TERMS, ENQUEUE)

@@ -4,6 +4,7 @@ Without any policy: record, one gate `all`, then everything (DESIGN 3).
 """
 
 import json
+from collections.abc import Mapping
 from dataclasses import dataclass
 from enum import StrEnum
 from functools import lru_cache
@@ -171,6 +172,10 @@ class Policy:
     def step(self, name: str) -> Step | None:
         """Give the step of this name, None when the policy has no such step."""
         return next((step for step in self.steps if step.name == name), None)
+
+    def groups(self, declared: Mapping[str, frozenset[str]]) -> Mapping[str, frozenset[str]]:
+        """Give the release groups by name: its own, or else those that the graph has `declared`."""
+        return {one.name: frozenset(one.components) for one in self.release_groups} or declared
 
     def to_json(self) -> Object:
         """Give the object that stands in the rollout file; `from_json` reads it back."""

@@ -6,6 +6,7 @@ from rich.markup import escape
 
 from gitops_rollout.api.policy_merge import Origin
 from gitops_rollout.api.problems import Problem
+from gitops_rollout.api.wording import first_few, plural
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.apply.answers import Application
 from gitops_rollout.cli.screen import err, out, show_impact, show_problems
@@ -67,9 +68,7 @@ def _show_applied(application: Application | None) -> None:
         return
     for done, names in (("Applied", application.written), ("Removed", application.removed)):
         if names:
-            first = [str(one) for one in names[:_FEW]]
-            more = f" and {len(names) - _FEW} more" if len(names) > _FEW else ""
-            out.print(escape(f"{done} {', '.join(first)}{more}."))
+            out.print(escape(f"{done} {first_few(names, _FEW)}."))
     for problem in application.problems:
         err.print(f"[red]refused[/] {escape(str(problem))}")
     if application.unreached:
@@ -95,7 +94,7 @@ def _show_written(report: Report, voice: Voice) -> None:
         )
         return
     totals = [(len(report.commits), "commit"), (report.asked, "gate")]
-    many = " and ".join(f"{count} {word}{'s' * (count > 1)}" for count, word in totals if count)
+    many = " and ".join(plural(count, word) for count, word in totals if count)
     if many:
         out.print(f"The next pass writes {many}: {escape(f'gitops-rollout once{voice.options}')}")
     else:
@@ -161,8 +160,7 @@ def show_notes(reports: Iterable[WorkloadReport]) -> None:
     """Print what is to be known of workloads to standard error: what several share once."""
     for note, keys in shared_notes(reports).items():
         names = [typed(key) for key in keys]
-        more = f" and {len(names) - 3} more" if len(names) > 3 else ""
-        err.print(f"[yellow]warning[/] {', '.join(names[:3])}{more}: {escape(str(note))}")
+        err.print(f"[yellow]warning[/] {first_few(names)}: {escape(str(note))}")
 
 
 def _problems(reports: Iterable[WorkloadReport]) -> frozenset[Problem]:

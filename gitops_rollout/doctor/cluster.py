@@ -9,6 +9,7 @@ from gitops_rollout.api.policy import Policy
 from gitops_rollout.api.profiles import DOMAINS, PROFILES
 from gitops_rollout.api.settings import Pipeline
 from gitops_rollout.api.values import Json, Object, at, mapping, sequence, text
+from gitops_rollout.api.wording import first_few
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.apply.words import clean
 from gitops_rollout.doctor.fleet import Fleet
@@ -68,7 +69,7 @@ def _fields(definition: Object | Unseen, version: str, values: Sequence[Object])
     unknown = sorted({path[1:] for body in bodies for path in _unknown(body, mapping(schema), "")})
     if unknown:
         return Finding(
-            Answer.NO, f"it does not know {_few(unknown)}: upgrade the CRD, or leave the field out"
+            Answer.NO, f"it does not know {first_few(unknown, _FEW)}: upgrade the CRD, or leave the field out"
         )
     return Finding(Answer.YES, "it knows every field that is published")
 
@@ -134,8 +135,6 @@ def _gateway(controller: str | Unseen, users: Iterable[tuple[WorkloadKey, Policy
         found = [one.message for one in backend_faults(gateway.backend, profile)]
         found += [why for _, why in traffic_faults(policy.steps, gateway.backend, profile)]
         faults += [f"{typed(key)}: {why}" for why in found[:1]]
-    return Finding(Answer.NO if faults else Answer.YES, f"it is {name}: {_few(faults) or profile.words}")
-
-
-def _few(names: Sequence[str]) -> str:
-    return ", ".join(names[:_FEW]) + (f" and {len(names) - _FEW} more" if len(names) > _FEW else "")
+    return Finding(
+        Answer.NO if faults else Answer.YES, f"it is {name}: {first_few(faults, _FEW) or profile.words}"
+    )

@@ -9,6 +9,7 @@ from dataclasses import dataclass, field
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.pull_request import Outcome
 from gitops_rollout.api.verdict import Impact, Verdict
+from gitops_rollout.api.wording import plural
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.foreseen.sides import Compared
 from gitops_rollout.kinds.registry import typed
@@ -76,7 +77,7 @@ class Foreseen:
         if self.conflicts:
             return "conflicts with the branch, so it has no preview yet"
         count = len(self.refused)
-        brings = f", and brings {count} problem{'s' * (count != 1)}" if count else ""
+        brings = f", and brings {plural(count, 'problem')}" if count else ""
         pods, gpus = _sum(one.impact for one in self.compared if one.impact.restarts)
         return f"restarts {amount(pods, gpus) if pods else 'nothing'}{brings}"
 

@@ -2,6 +2,7 @@
 
 from gitops_rollout.api.controllers import RELEASED
 from gitops_rollout.api.settings import Pipeline
+from gitops_rollout.api.wording import plural
 from gitops_rollout.errors import BadSettings
 from gitops_rollout.foreseen.chart import chart
 from gitops_rollout.foreseen.notice import Going
@@ -42,4 +43,4 @@ def _summary(run: Played, changed: int) -> str:
     served = f"; at least {least} of {before[0]} replicas always serve" if before and before[0] else ""
     holds = f"; it then holds at {run.holds}" if run.holds else ""
     end = holds if run.fine else "; it does not finish"
-    return f"{len(gates)} merge{'s' * (len(gates) != 1)}{names}{served}{end}"
+    return f"{plural(len(gates), 'merge')}{names}{served}{end}"

@@ -7,6 +7,7 @@ from gitops_rollout.api.values import Json, mapping
 from gitops_rollout.api.verdict import Change
 from gitops_rollout.kinds.owners import DEFAULT
 from gitops_rollout.semantics.canonical import canonical_bytes
+from gitops_rollout.semantics.paths import below
 from gitops_rollout.semantics.remembered import unlike
 
 
@@ -47,13 +48,6 @@ def flat(path: str, value: Json) -> Iterator[tuple[str, Json]]:
             yield from flat(below(path, key), part)
     elif value != {} or "/" in path:
         yield path, value
-
-
-def below(path: str, key: str) -> str:
-    """Write one more step; keys that hold a slash themselves (annotations) go into brackets."""
-    if "/" in key:
-        return f"{path}[{key}]"
-    return f"{path}/{key}" if path else key
 
 
 def in_order(old: Mapping[str, object], new: Mapping[str, object]) -> list[str]:

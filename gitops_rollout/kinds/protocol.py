@@ -139,7 +139,7 @@ class ComponentPartitions(Grouped, Protocol):
 
 
 class Kind(Owned, Compared, Protocol):
-    """One workload kind: identify, check, project, render, foretell."""
+    """One workload kind: identify, check, project, render."""
 
     @property
     def kind(self) -> str: ...  # "ModelServing"

@@ -7,7 +7,8 @@ since. What a published object does not say (defaults, status, marks of others) 
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 
-from gitops_rollout.api.values import Json, Object, at, mapping, natural, text
+from gitops_rollout.api.values import Json, Object, at, mapping, text
+from gitops_rollout.apply.inventory import change_of
 from gitops_rollout.kinds.registry import amounts
 from gitops_rollout.observe.field_owners import Path, managers_of
 from gitops_rollout.observe.unseen import Listed, Live, Unseen
@@ -46,7 +47,7 @@ def judge(published: Object, live: Object | None) -> Applied:
         return _no("WaitingForSync", f"{name} is not in the cluster")
     if at(live, "metadata", "deletionTimestamp") is not None:
         return _no("Leaving", f"{name} is being deleted")
-    return _by_number(name, published, live) or _by_fields(name, published, live) or _taken_up(name, live)
+    return _bychange_of(name, published, live) or _by_fields(name, published, live) or _taken_up(name, live)
 
 
 def not_removed(left: Listed) -> Iterator[Applied]:
@@ -70,9 +71,9 @@ def worst(found: Iterable[Applied]) -> Applied:
     return Applied(order[0].answer, order[0].reason, f"{order[0].message}{more}")
 
 
-def _by_number(name: str, published: Object, live: Object) -> Applied | None:
+def _bychange_of(name: str, published: Object, live: Object) -> Applied | None:
     """Compare the numbers; a recorded revision has none, and never changes."""
-    wanted, has = _number(published), _number(live)
+    wanted, has = change_of(published), change_of(live)
     if wanted is None or wanted == has:
         return None
     if has is None:
@@ -147,10 +148,6 @@ def _no(reason: str, message: str) -> Applied:
 
 def _called(value: Object) -> str:
     return f"{text(value.get('kind'))}/{text(at(value, 'metadata', 'name'))}"
-
-
-def _number(value: Object) -> int | None:
-    return natural(text(at(value, "metadata", "annotations", f"{OURS}/seq")))
 
 
 def _at(value: Json, path: Path) -> Json:

@@ -9,6 +9,7 @@ from datetime import UTC, datetime
 
 from gitops_rollout.api.checks import Subject, filled
 from gitops_rollout.api.engines import Engine
+from gitops_rollout.api.wording import plural
 from gitops_rollout.ports import Series
 from gitops_rollout.rollout.state.draft import instant
 from gitops_rollout.rollout.state.facts import Answer, Finding
@@ -35,7 +36,7 @@ def ended(answer: Sequence[Series], replicas: int, since: datetime) -> Finding:
     """Say whether nothing is in flight in any of so many replicas, in two scrapes after `since`."""
     recent = [[one for one in series.samples if one[0] > since.timestamp()][-_SCRAPES:] for series in answer]
     pods = {series.labels.get("pod") or series.labels.get("instance") for series in answer}
-    many = f"{len(pods)} replica{'s' * (len(pods) != 1)}"
+    many = plural(len(pods), "replica")
     if len(pods) < replicas or any(len(samples) < _SCRAPES for samples in recent) or not replicas:
         return Finding(Answer.UNKNOWN, f"{many} of {replicas} report their in-flight requests")
     flying = sum(samples[-1][1] for samples in recent)

@@ -6,7 +6,6 @@ from dataclasses import dataclass
 
 from gitops_rollout.api.pull_request import Comment
 
-WORDS = ("abort", "decline", "promote", "retry")
 _COMMAND = re.compile(r"/rollout(?:[ \t]+(\S+))?[ \t]*")
 _FENCE = re.compile(r" {0,3}(```|~~~)")
 _HEARD = re.compile(r"^<!-- heard (\d+) -->$", re.MULTILINE)

@@ -6,6 +6,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
 
+from gitops_rollout.api.wording import first_few
 from gitops_rollout.errors import RolloutError, Terminal
 from gitops_rollout.reconcile.report import Report, shared_notes
 
@@ -65,9 +66,7 @@ class Journal:
             return
         for done, names in (("applied", application.written), ("removed", application.removed)):
             if names:
-                first = ", ".join(str(one) for one in names[:_FEW])
-                more = f" and {len(names) - _FEW} more" if len(names) > _FEW else ""
-                self._say(logging.INFO, f"{done} {first}{more}", commit=report.output or "")
+                self._say(logging.INFO, f"{done} {first_few(names, _FEW)}", commit=report.output or "")
         untaken = {str(one): logging.ERROR for one in application.problems}
         if application.unreached:
             untaken[f"not applied: {application.unreached}"] = logging.WARNING

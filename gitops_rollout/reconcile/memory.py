@@ -17,6 +17,8 @@ from typing import Any
 
 from gitops_rollout import __version__
 from gitops_rollout.api.settings import Pipeline, Settings
+from gitops_rollout.source.build import Builder
+from gitops_rollout.source.kustomization import NotBuilt
 
 Quiet = Mapping[str, str]
 """Workload → fingerprint of everything that its plan came from, for those with nothing left to do."""
@@ -58,10 +60,14 @@ def fingerprint(*parts: object) -> str:
     return hashlib.sha256(repr(parts).encode()).hexdigest()[:32]
 
 
-def settings_print(settings: Settings, pipeline: Pipeline, builder: str) -> str:
+def settings_print(settings: Settings, pipeline: Pipeline, builder: Builder | None) -> str:
     """Give what changes with the program, the settings, and the binary that builds."""
     limits = (settings.limits, settings.timeout, settings.identity)
-    return fingerprint(__version__, pipeline, limits, builder)
+    try:
+        binary = builder.version if builder else ""
+    except NotBuilt:
+        binary = ""
+    return fingerprint(__version__, pipeline, limits, binary)
 
 
 def read_memory(path: Path, settings: str) -> Memory:

@@ -251,7 +251,7 @@ class ClusterObserver:
 
 
 @dataclass
-class Shown:
+class LiveStatus:
     """What a cluster shows of a head of the output, put beside a report."""
 
     output: Repository

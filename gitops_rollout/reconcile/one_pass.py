@@ -10,7 +10,7 @@ from dataclasses import dataclass, field, replace
 from datetime import datetime
 
 from gitops_rollout.api.problems import Problem
-from gitops_rollout.api.settings import Others, Pipeline
+from gitops_rollout.api.settings import Pipeline
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.errors import (
     BranchProtected,
@@ -276,7 +276,7 @@ class Reconciler:
 
     @property
     def _ignored(self) -> bool:
-        return self.pipeline.others is Others.IGNORE
+        return not self.pipeline.publishes_others
 
     def _passthrough(
         self, world: World, decided: Decided, quiet: Mapping[str, str]

@@ -1,7 +1,7 @@
 """Writing: first what is published, in one push; then each question, under its own lease (DESIGN 6)."""
 
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, fields, replace
 from datetime import datetime
 
 from gitops_rollout.api.problems import Problem
@@ -21,6 +21,7 @@ from gitops_rollout.render.messages import (
     commit_message,
     gate_message,
 )
+from gitops_rollout.rollout.plan import Progress
 from gitops_rollout.rollout.state import gate as gates
 from gitops_rollout.source.source import Source
 
@@ -260,20 +261,8 @@ def _report(place: Place, draft: Written) -> WorkloadReport:
         previous=draft.previous,
         called=spoken_of(plan.kept, draft.state),
         words=draft.words or ("prune history" if draft.cleanup else ""),
-        gate=plan.gate,
-        gate_from=plan.gate_from,
-        look_again=plan.look_again,
-        closed=plan.closed,
-        waits_since=plan.waits_since,
-        unproven=plan.unproven,
-        follows=plan.follows,
-        stuck=plan.stuck,
         observes=plan.observes,
         impact=None if plan.blocked else offered_impact(place.kind, draft.key, plan),
-        notes=plan.notes,
-        seen=plan.seen,
-        spelling=plan.spelling,
-        problems=plan.problems,
-        blocked=plan.blocked,
         removed=plan.remove,
+        **{one.name: getattr(plan, one.name) for one in fields(Progress)},
     )

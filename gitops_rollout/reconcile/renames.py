@@ -4,6 +4,7 @@ from collections.abc import Iterable, Iterator
 
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.values import Json
+from gitops_rollout.api.wording import first_few
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.kinds.registry import typed
@@ -55,7 +56,7 @@ def _scalars(value: Json) -> Iterator[str]:
 
 
 def _warning(key: WorkloadKey, names: set[str], found: list[str]) -> Problem:
-    shown = ", ".join(found[:_MOST]) + (f" and {len(found) - _MOST} more" if len(found) > _MOST else "")
+    shown = first_few(found, _MOST)
     lost = f"nothing is called {key.name} any more"
     if key.name not in names:
         lost = f"{' and '.join(sorted(names))} no longer serves"

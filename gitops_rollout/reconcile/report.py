@@ -9,14 +9,13 @@ from gitops_rollout.api.verdict import Impact
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.apply.answers import Application
 from gitops_rollout.observe.applied import Applied
-from gitops_rollout.rollout.phases.spelling import Spelling
-from gitops_rollout.rollout.state.facts import NOTHING_SEEN, About, Fact, Finding, Observation
-from gitops_rollout.rollout.state.gate import Gate
+from gitops_rollout.rollout.plan import Progress
+from gitops_rollout.rollout.state.facts import About, Finding
 from gitops_rollout.rollout.state.record import State
 
 
 @dataclass(frozen=True, slots=True)
-class WorkloadReport:
+class WorkloadReport(Progress):
     """One workload after a pass. `words` say what was committed, empty when nothing was.
 
     `gate` is the question that stands or comes, `branch` where it stands in the output repository,
@@ -28,30 +27,10 @@ class WorkloadReport:
     called: Mapping[str, str] = field(default_factory=dict)
     """Revisions that are spoken of, by name, as people know them (revision/words.py)."""
     words: str = ""
-    gate: Gate | None = None
     branch: str = ""
     request: str = ""
     """The pull request of that branch, as a browser opens it; empty: there is none, or it is not known."""
-    gate_from: datetime | None = None
-    look_again: datetime | None = None
-    closed: str = ""
-    """Why the gate is not asked now: a freeze, or no window."""
-    waits_since: datetime | None = None
-    """When that began, or the gate could first be asked; None: with the commit, or nobody can tell."""
-    unproven: tuple[Fact, ...] = ()
-    """What is not observed yet of what the gate stands on."""
-    follows: bool = False
-    """The gate is taken by itself, when its facts are observed."""
-    stuck: str = ""
-    """What it has waited for longer than its progress deadline."""
-    seen: Observation = NOTHING_SEEN
-    """What was seen of the head that was read, as far as there is more to say than yes or no."""
-    spelling: Spelling | None = None
-    """How the source spells what is recorded, where its own words would have restarted pods."""
     impact: Impact | None = None
-    notes: tuple[Problem, ...] = ()
-    problems: tuple[Problem, ...] = ()
-    blocked: tuple[Problem, ...] = ()
     removed: bool = False
     previous: State | None = None
     """What is published before this pass; None: nothing, or it is not told."""

@@ -4,6 +4,7 @@ from collections.abc import Iterator
 from dataclasses import replace
 
 from gitops_rollout.api.problems import Problem
+from gitops_rollout.api.wording import first_few
 from gitops_rollout.kinds.references import references
 from gitops_rollout.reconcile.passthrough import PassThrough
 from gitops_rollout.render.root import OtherObject
@@ -32,7 +33,7 @@ def _users(one: OtherObject, source: Source) -> list[str]:
 
 def changed_under(kind: str, name: str, users: list[str]) -> Problem:
     """Say that an object changes at once under the pods of these workloads."""
-    shown = ", ".join(users[:3]) + (f" and {len(users) - 3} more" if len(users) > 3 else "")
+    shown = first_few(users)
     message = (
         f"{kind} {name} changes at once, without a gate, and pods of {shown} use it. To roll it out in "
         "steps, rename it and use the new name in the spec"

@@ -7,6 +7,7 @@ careful: a gate branch without our own seal counts as a person's and is not over
 from collections.abc import Sequence
 from dataclasses import dataclass
 
+from gitops_rollout.api.wording import plural
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.render.harmless import without_orders
 from gitops_rollout.render.question import Question
@@ -38,7 +39,7 @@ def commit_message(changes: Sequence[tuple[WorkloadKey, str]], others: int, orig
     if not lines:
         lines = ["aggregates: regenerate from the workloads"]
     totals = [(len(changes), "workload"), (others, "other object")]
-    many = " and ".join(f"{count} {word}{'s' * (count > 1)}" for count, word in totals if count)
+    many = " and ".join(plural(count, word) for count, word in totals if count)
     return _message(lines[0] if len(lines) == 1 else f"Update {many}", lines, origin)
 
 

@@ -5,6 +5,7 @@ from collections.abc import Collection
 
 from gitops_rollout.api.values import Json, Object, mapping
 from gitops_rollout.api.verdict import Verdict
+from gitops_rollout.api.wording import plural
 from gitops_rollout.api.workload import WHOLE, Spec, WorkloadKey
 from gitops_rollout.render.question import Question
 from gitops_rollout.rollout.phases import owners
@@ -60,12 +61,8 @@ def _loss(key: WorkloadKey, question: Question, gate: Gate) -> str:
     pods = sum(one.pods for one in before) - sum(one.pods for one in after)
     gpus = sum(one.gpus for one in before) - sum(one.gpus for one in after)
     word = "go" if pods > 0 else "are added"
-    some = f"{abs(pods)} pod{_plural(pods)} and {abs(gpus)} GPU{_plural(gpus)}"
+    some = f"{plural(abs(pods), 'pod')} and {plural(abs(gpus), 'GPU')}"
     return f"{some} {word}"
-
-
-def _plural(count: int) -> str:
-    return "s" * (abs(count) != 1)
 
 
 def _resource(question: Question) -> str:

@@ -5,6 +5,7 @@ from collections.abc import Iterator
 from gitops_rollout.api.duration import written as duration
 from gitops_rollout.api.policy import Proof
 from gitops_rollout.api.verdict import ComponentImpact, Impact
+from gitops_rollout.api.wording import plural
 from gitops_rollout.api.workload import WHOLE
 from gitops_rollout.render.question import Question
 from gitops_rollout.revision.words import images
@@ -46,9 +47,9 @@ def _split(image: str) -> tuple[str, str]:
     return name, tag or digest.removeprefix("sha256:")[:10] or "latest"
 
 
-def fitting(before: str, words: list[str], after: str = "") -> str:
+def fitting(before: str, words: list[str]) -> str:
     """Give the fullest of `words` that leaves the line short enough, the last one anyway."""
-    lines = [f"{before}{one}{after}" for one in words]
+    lines = [f"{before}{one}" for one in words]
     return next((line for line in lines if len(line) <= _SUBJECT), lines[-1])
 
 
@@ -102,5 +103,5 @@ def restarting(impact: Impact | None) -> list[ComponentImpact]:
 
 def amount(pods: int, gpus: int) -> str:
     """Give `4 pods with 8 GPUs`."""
-    cards = f" with {gpus} GPU{'s' * (gpus != 1)}" if gpus else ""
-    return f"{pods} pod{'s' * (pods != 1)}{cards}"
+    cards = f" with {plural(gpus, 'GPU')}" if gpus else ""
+    return f"{plural(pods, 'pod')}{cards}"

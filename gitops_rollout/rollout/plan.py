@@ -41,25 +41,15 @@ PHASES: tuple[Phase, ...] = (
 """One plan from the first look to the last word. Each phase works on what the ones before it decided."""
 
 
-@dataclass(frozen=True, slots=True)
-class Plan:
-    """What to do about one workload.
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Progress:
+    """Which gate is next and what holds it up: the part of a plan that its report keeps."""
 
-    `state`, `approved` and `history` are to be written where they differ from the head's, before
-    `gate` is asked. `gate_from`: the instant from which it may be asked (soak), None for now.
-    `blocked`: nothing is written and nothing is asked. `remove`: its folder goes, and nothing else.
-    """
-
-    state: State
-    approved: Approval | None
-    history: History
-    kept: History
     gate: Gate | None = None
     gate_from: datetime | None = None
     notes: tuple[Problem, ...] = ()
     problems: tuple[Problem, ...] = ()
     blocked: tuple[Problem, ...] = ()
-    remove: bool = False
     look_again: datetime | None = None
     """When something is due by itself besides: a wait on the way down ends, or no gate may stand open."""
     closed: str = ""
@@ -72,12 +62,28 @@ class Plan:
     """The gate is not asked of anybody: it is taken when its facts are observed."""
     stuck: str = ""
     """What it has waited for longer than its progress deadline."""
-    makes_room: bool = False
-    """Requests make room for other replicas first: the gate is asked when those are in force."""
     seen: Observation = NOTHING_SEEN
     """What was seen of the head that it goes on from, as far as there is more to say than yes or no."""
     spelling: Spelling | None = None
     """How the source spells what is recorded, where its own words would have restarted pods."""
+
+
+@dataclass(frozen=True, slots=True)
+class Plan(Progress):
+    """What to do about one workload.
+
+    `state`, `approved` and `history` are to be written where they differ from the head's, before
+    `gate` is asked. `gate_from`: the instant from which it may be asked (soak), None for now.
+    `blocked`: nothing is written and nothing is asked. `remove`: its folder goes, and nothing else.
+    """
+
+    state: State
+    approved: Approval | None
+    history: History
+    kept: History
+    remove: bool = False
+    makes_room: bool = False
+    """Requests make room for other replicas first: the gate is asked when those are in force."""
 
     @property
     def observes(self) -> bool:

@@ -6,6 +6,7 @@ from dataclasses import dataclass, replace
 from gitops_rollout.api.values import Json, Object, mapping, sequence, text
 from gitops_rollout.api.verdict import Change
 from gitops_rollout.semantics.canonical import canonical, canonical_bytes
+from gitops_rollout.semantics.paths import below
 from gitops_rollout.semantics.quantity import plain
 from gitops_rollout.semantics.remembered import unlike
 from gitops_rollout.semantics.scalars import ZEROS
@@ -89,8 +90,8 @@ class _Comparison:
     def _struct(self, pair: _Pair, name: str, path: str) -> Iterator[Change]:
         fields = self.types[name]
         for step in sorted(mapping(pair.old_form).keys() | mapping(pair.new_form).keys()):
-            below = path if (name, step) in _UNSHOWN else _below(path, step)
-            yield from self.walk(pair.field(step), fields.get(step, "raw"), below)
+            inner = path if (name, step) in _UNSHOWN else below(path, step)
+            yield from self.walk(pair.field(step), fields.get(step, "raw"), inner)
 
     def _map(self, pair: _Pair, of: TypeRef, path: str) -> Iterator[Change]:
         old, new = mapping(pair.old_form), mapping(pair.new_form)
@@ -102,9 +103,9 @@ class _Comparison:
                 new.get(step),
             )
             if step in old and step in new:
-                yield from self.walk(inner, of, _below(path, step))
+                yield from self.walk(inner, of, below(path, step))
             else:
-                yield _leaf(inner, _below(path, step), "")
+                yield _leaf(inner, below(path, step), "")
 
     def _list(self, pair: _Pair, of: TypeRef, path: str) -> Iterator[Change]:
         old, new = sequence(pair.old_form), sequence(pair.new_form)
@@ -185,12 +186,6 @@ def _written(value: Json, of: TypeRef) -> Json:
         return ZEROS[of]
     zeros: Object = {"[]": [], "map": {}, "struct": {}}
     return zeros.get(str(of[0]))
-
-
-def _below(path: str, step: str) -> str:
-    if "/" in step:
-        return f"{path}[{step}]"
-    return f"{path}/{step}" if path else step
 
 
 def _alike(one: list[Json], other: list[Json]) -> int:

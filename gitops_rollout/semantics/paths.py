@@ -25,3 +25,10 @@ def without_places(path: str) -> str:
 
 
 _PLACE = re.compile(r"\[\d*\]")
+
+
+def below(path: str, key: str) -> str:
+    """Write one more step; keys that hold a slash themselves (annotations) go into brackets."""
+    if "/" in key:
+        return f"{path}[{key}]"
+    return f"{path}/{key}" if path else key

@@ -49,13 +49,13 @@ class Played:
         return not self.findings
 
 
-def prepared(wishes: Wishes, faults: Faults, seed: int = 0, chaos: int = 400) -> Play:
+def prepared(wishes: Wishes, faults: Faults, seed: int = 0) -> Play:
     """Set up a run; raises NotPlayable for a workload that cannot be played."""
     why = next((why for name in (BEFORE, AFTER) if (why := _not_yet(wishes, name))), "")
     if why:
         raise NotPlayable(Problem(code="NOT_YET", message=f"{why} cannot be simulated yet"))
     controller = _CONTROLLERS[wishes.kind.kind](wishes)
-    return Play(World(wishes, controller, seed, faults), chaos)
+    return Play(World(wishes, controller, seed, faults))
 
 
 def _not_yet(wishes: Wishes, name: str) -> str:

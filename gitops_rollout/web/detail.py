@@ -5,6 +5,7 @@ from dataclasses import dataclass
 from gitops_rollout.api.policy import Step
 from gitops_rollout.api.values import Object
 from gitops_rollout.api.verdict import Impact
+from gitops_rollout.api.wording import plural
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.picture.drawn import picture
@@ -85,10 +86,6 @@ def _rest(words: str) -> str:
     return words.partition(" (")[2].removesuffix(")")
 
 
-def _many(replicas: int) -> str:
-    return f"{replicas} replica{'s' * (replicas > 1)}"
-
-
 def _requests(step: Step) -> str:
     """Say which requests a step gives to the candidate."""
     if step.traffic is None:
@@ -109,7 +106,9 @@ def _stages(kind: Kind, state: State) -> tuple[Stage, ...]:
     return tuple(
         Stage(
             step.name,
-            f"{step.replicas} of the replicas" if step.replicas.percent else _many(step.replicas.number),
+            f"{step.replicas} of the replicas"
+            if step.replicas.percent
+            else plural(step.replicas.number, "replica"),
             _requests(step),
             step.soak,
             DONE if index <= reached else NOW if index == reached + 1 else NEXT,

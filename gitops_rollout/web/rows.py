@@ -80,9 +80,9 @@ class Row:
         }
 
 
-def row_of(pipeline: str, report: WorkloadReport, options: str = "") -> Row:
-    """Say where a workload stands; `options` name the pipeline in every command that is told."""
-    key, state, status = report.key, report.state, status_of(report, options=options)
+def row_of(pipeline: str, report: WorkloadReport) -> Row:
+    """Say where a workload stands."""
+    key, state, status = report.key, report.state, status_of(report)
     kind = kind_named(key.kind)
     return Row(
         pipeline,

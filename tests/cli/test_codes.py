@@ -14,6 +14,7 @@ PAGE = (ROOT / "docs/codes.md").read_text(encoding="utf-8")
 ROWS = [line.strip("| \n").split(" | ") for line in PAGE.splitlines() if line.startswith("| `")]
 # Words in capitals that are no codes: YAML's, environment variables, headings, methods, engines.
 WORDS = {
+    "GPU",
     *(verdict.value for verdict in Verdict),
     *("TRUE", "FALSE", "YES", "NO", "ON", "OFF", "NULL", "HEAD"),
     *("HOME", "PATH", "TMPDIR", "LC_ALL", "XDG_CACHE_HOME"),

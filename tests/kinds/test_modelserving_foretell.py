@@ -8,10 +8,10 @@ from hypothesis import given
 
 from gitops_rollout.api.values import Json, Object, at, mapping, sequence
 from gitops_rollout.kinds.injection import Injection
-from gitops_rollout.kinds.modelserving import foretell
 from gitops_rollout.kinds.modelserving.fields import POD_SPEC, table
-from gitops_rollout.kinds.modelserving.gojson import go_bytes, go_value
-from gitops_rollout.kinds.modelserving.goquantity import printed
+from tests.kinds.kthena_hash import foretell
+from tests.kinds.kthena_hash.gojson import go_bytes, go_value
+from tests.kinds.kthena_hash.goquantity import printed
 from tests.kinds.manifests import KIND, accepted, pod, role, serving
 from tests.kinds.specs import servings
 from tests.shared import vectors
@@ -110,8 +110,6 @@ def test_a_role_keeps_its_hash_whatever_other_roles_do(value: Object) -> None:
 
 
 def test_the_order_of_go_and_the_types_know_the_same_fields() -> None:
-    raw = (
-        files("gitops_rollout.kinds.modelserving").joinpath("go-order-1.36.json").read_text(encoding="utf-8")
-    )
+    raw = files("tests.kinds.kthena_hash").joinpath("go-order-1.36.json").read_text(encoding="utf-8")
     for struct, marked in json.loads(raw).items():
         assert sorted(field.removesuffix("!") for field in marked) == sorted(table()[struct]), struct

@@ -111,7 +111,7 @@ def answering(status: int = 200, text: str = "", **headers: str) -> Answer:
         (answering(text='{"policyVersion": 4}'), "its response is not from"),
         (answering(text='{"policyVersion": "1", "revisions": {"r": {"inFlight": -1}}}'), "its response"),
         (answering(text="[" * 100_000), "its response is not from"),
-        (answering(text=" " * (LARGEST + 1)), "its answer is too long"),
+        (answering(text=" " * (LARGEST + 1)), "its response is too long"),
         (answering(401), "it refuses our credentials"),
         (answering(500), "it answers with 500"),
     ],

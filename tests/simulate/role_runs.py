@@ -60,7 +60,8 @@ KNOWN = {
 
 def run(name: str, faults: str = "none", seed: int = 0, chaos: int = 400) -> Play:
     """Play to the end."""
-    play = prepared(KNOWN[name], Faults.named(faults), seed, chaos)
+    play = prepared(KNOWN[name], Faults.named(faults), seed)
+    play.chaos = chaos
     for _ in play.moments():
         pass
     return play

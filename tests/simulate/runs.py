@@ -87,7 +87,8 @@ EVERY = (*PLAYED, *PROFILES)
 
 def run(policy: str, faults: str = "none", seed: int = 0, chaos: int = 400) -> Play:
     """Play to the end."""
-    play = prepared(KNOWN[policy], Faults.named(faults), seed, chaos)
+    play = prepared(KNOWN[policy], Faults.named(faults), seed)
+    play.chaos = chaos
     for _ in play.moments():
         pass
     return play

@@ -7,7 +7,7 @@ Codes
     MIXED_REVISIONS  a part of a release group changes, and no contract of both revisions lets it
 """
 
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Collection, Iterator
 from dataclasses import dataclass
 from itertools import product
 
@@ -38,12 +38,6 @@ class Side:
         """Give what is declared for the revision, by its policy or in its own spec.rollout."""
         return frozenset((*self.policy.contracts, *project.declared(Graph(self.spec.text))))
 
-    @property
-    def groups(self) -> Mapping[str, frozenset[str]]:
-        """Give the release groups of the policy, or else those that the graph declares itself."""
-        written = {one.name: frozenset(one.components) for one in self.policy.release_groups}
-        return written or release_groups(self.spec.controls)
-
 
 def mixed(stable: Side, new: Side) -> Iterator[Problem]:
     """Refuse `new` where it leaves a part of a release group behind; one problem a group.
@@ -53,7 +47,11 @@ def mixed(stable: Side, new: Side) -> Iterator[Problem]:
     changed = changed_components(stable.spec.text, new.spec.text)
     shared = stable.contracts & new.contracts
     known = Graph(new.spec.text).by_name()
-    groups = [(name, side.groups[name]) for side in (stable, new) for name in side.groups]
+    groups = [
+        one
+        for side in (stable, new)
+        for one in side.policy.groups(release_groups(side.spec.controls)).items()
+    ]
     for group, members in sorted(dict.fromkeys(groups), key=lambda one: one[0]):
         present = [known[name] for name in sorted(members) if name in known]
         pair = _parted(present, changed, shared)

@@ -13,7 +13,7 @@ from gitops_rollout.api.policy import Policy, Proof, ReplicasFrom
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.values import Json, Object, at, mapping, sequence
 from gitops_rollout.api.workload import Spec
-from gitops_rollout.kinds.dynamograph import in_place_terms, mixing, roles, rollout
+from gitops_rollout.kinds.dynamograph import in_place_terms, roles, rollout
 from gitops_rollout.kinds.dynamograph.controls import release_groups
 from gitops_rollout.kinds.dynamograph.graph import Component, Graph
 from gitops_rollout.kinds.dynamograph.identity import generated
@@ -44,7 +44,7 @@ class _Asked:
     @property
     def groups(self) -> Mapping[str, frozenset[str]]:
         """Give the release groups of the policy, or else those that the graph declares itself."""
-        return mixing.Side(self.spec, self.policy).groups
+        return self.policy.groups(self.declared)
 
     @property
     def declared(self) -> dict[str, frozenset[str]]:

@@ -4,7 +4,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 
 from gitops_rollout.api.values import Object, mapping, sequence, text
-from gitops_rollout.api.workload import WHOLE, Thresholds
+from gitops_rollout.api.workload import Thresholds
 from gitops_rollout.kinds.dynamograph.graph import Graph
 from gitops_rollout.kinds.dynamograph.words import SPEC_CONTROLS
 from gitops_rollout.kinds.injection import Injection
@@ -23,7 +23,7 @@ def render(source: Object, controls: Object, injection: Injection, _partition: T
     spec = without(graph.spec, SPEC_CONTROLS)
     if "restart" in controls:
         spec["restart"] = controls["restart"]
-    rendering = _Rendering(graph.alpha, mapping(controls.get("components")), injection.labels)
+    rendering = _Rendering(graph.alpha, mapping(controls.get("components")), injection)
     if isinstance(spec.get("components"), list):
         spec["components"] = [
             rendering.component(text(mapping(one).get("name")), mapping(one))
@@ -49,13 +49,13 @@ class _Rendering:
 
     alpha: bool
     controls: Object
-    labels: Mapping[str, Mapping[str, str]]
+    injection: Injection
 
     def component(self, name: str, written: Object) -> Object:
         overlay = dict(mapping(self.controls.get(name)))
         if self.alpha and "scalingAdapter" in overlay:
             overlay["scalingAdapter"] = {"enabled": True}
-        added = {**self.labels.get(WHOLE, {}), **self.labels.get(name, {})}
+        added = self.injection.of(name)
         return {**written, **overlay, **(self._labelled(written, added) if added else {})}
 
     def _labelled(self, written: Object, added: Mapping[str, str]) -> Object:

@@ -5,6 +5,7 @@ from dataclasses import replace
 from gitops_rollout.api.policy import Deletion, OnNewRevision
 from gitops_rollout.api.values import Json, Object
 from gitops_rollout.api.verdict import Verdict
+from gitops_rollout.api.wording import first_few
 from gitops_rollout.api.workload import Spec
 from gitops_rollout.revision.history import free_name, injected, named_in_pods
 from gitops_rollout.revision.identity import digest
@@ -78,8 +79,7 @@ def _differing(scene: Scene, draft: Draft, held: Object, wanted: Object) -> str:
     running = draft.history[draft.state.candidate or draft.state.stable].text
     sides = (Spec(scene.key, running, one) for one in (held, wanted))
     paths = sorted({one.path for one in scene.kind.impact(*sides).changes}) or ["what its spec says now"]
-    more = f" and {len(paths) - _NAMED} more" if len(paths) > _NAMED else ""
-    return f"{', '.join(paths[:_NAMED])}{more}"
+    return first_few(paths, _NAMED)
 
 
 def _restarting(scene: Scene, draft: Draft, new: Object) -> Draft:

@@ -227,6 +227,7 @@ class State:
     """What they are told, from which the body of this version follows; left out where it is nothing."""
     since: Since
     adopted: None = None
+    """Always null. It stays because the seal of every written file covers it."""
     baselines: tuple[Baseline, ...] = ()
     stables: tuple[str, ...] = ()
     """Former stable revisions, the newest first: those of the rollback window come back at once."""

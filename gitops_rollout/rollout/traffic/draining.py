@@ -46,11 +46,6 @@ def _no_more_requests(draft: Draft) -> Draft:
     return draft.with_published(header=had.header, weight=had.weight) if rises else draft
 
 
-def draining(draft: Draft) -> bool:
-    """Say whether requests have left and the pods that answered them still stand."""
-    return draft.state.since.drain is not None and not routing.restoring(draft.state)
-
-
 def without_traffic(scene: Scene, draft: Draft) -> Draft:
     """Take all requests from the candidate; from now on its pods drain."""
     follow = draft.state.published.split is not None

@@ -52,6 +52,7 @@ USED = {
     "/app/installations/{installation_id}/access_tokens": ("post",),
 }
 _WORDS = {"description", "example", "examples", "externalDocs", "operationId", "summary", "tags", "title"}
+_QUERIES = [query for name, query in vars(github_graphql).items() if name.isupper()]
 
 
 def plain(value: Any, *, names: bool = False) -> Any:
@@ -128,7 +129,7 @@ def graph_slice(schema: GraphQLSchema) -> str:
             for kind in (field.type, *asked):
                 named[get_named_type(kind).name] = get_named_type(kind)
 
-    for question in github_graphql.ALL:
+    for question in _QUERIES:
         info = TypeInfo(schema)
         visit(parse(question), TypeInfoVisitor(info, Used()))
     for kind in [one for one in named.values() if isinstance(one, GraphQLInputObjectType)]:
@@ -153,7 +154,7 @@ def _type_text(kind: Any, fields: dict[str, set[str]]) -> str:
 
 
 def _asked(argument: str) -> bool:
-    return any(f"{argument}:" in question for question in github_graphql.ALL)
+    return any(f"{argument}:" in question for question in _QUERIES)
 
 
 def _undocumented(text: str) -> Iterator[str]:

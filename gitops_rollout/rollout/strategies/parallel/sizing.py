@@ -158,10 +158,9 @@ def share(kind: Kind, history: History, state: State, partition: Thresholds) -> 
 
 def groups(kind: Kind, state: State) -> Mapping[str, frozenset[str]]:
     """Give the release groups by name: those of the policy, else those of the source."""
-    written = state.accepted.terms.release_groups
     parts = kind.parallel or kind.component_partitions
     declared = parts.groups(state.accepted.controls) if parts is not None else {}
-    return {one.name: frozenset(one.components) for one in written} or declared
+    return state.accepted.terms.groups(declared)
 
 
 def routed_group(kind: Kind, state: State) -> frozenset[str]:

@@ -14,7 +14,6 @@ from gitops_rollout.kinds.modelserving.fields import (
     ROLE,
     TEMPLATES,
 )
-from gitops_rollout.kinds.modelserving.gojson import go_bytes, go_value
 from gitops_rollout.kinds.modelserving.project import (
     applicable,
     effective_template,
@@ -24,6 +23,7 @@ from gitops_rollout.kinds.modelserving.project import (
     scheduler_of,
     workers_of,
 )
+from tests.kinds.kthena_hash.gojson import go_bytes, go_value
 
 _BASIS, _PRIME, _MASK = 0x811C9DC5, 0x01000193, 0xFFFFFFFF
 _ALPHABET = "bcdfghjklmnpqrstvwxz2456789"

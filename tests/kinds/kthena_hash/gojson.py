@@ -12,8 +12,8 @@ from importlib.resources import files
 
 from gitops_rollout.api.values import Json, Object, mapping
 from gitops_rollout.kinds.modelserving.fields import table
-from gitops_rollout.kinds.modelserving.goquantity import printed
 from gitops_rollout.semantics.types import TypeRef, core_types
+from tests.kinds.kthena_hash.goquantity import printed
 
 _KTHENA: Mapping[str, Sequence[str]] = {
     "kthena.Role": ("name!", "entryTemplate!", "workerReplicas!", "workerTemplate"),
