@@ -107,6 +107,8 @@ def chosen_workers_are_found(_before: Moment, after: Moment) -> str:
     """A router that answers finds the workers that it is told to choose; where it finds others besides, in a
     graph that holds both revisions, it sends them nothing.
     """
+    if after.ledger.careless and after.kind.component_partitions is not None:
+        return ""  # a revert or a force push removes the candidate's workers before any pass can drain them
     routers = {pod.uid: (held, revision) for pod, held, revision in _routers(after) if pod.ready}
     for reach in after.reach:
         held, revision = routers.get(reach.router.uid, (HeldPolicy(), ""))

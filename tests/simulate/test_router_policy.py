@@ -14,7 +14,7 @@ from gitops_rollout.simulate.moments import Moment
 from gitops_rollout.simulate.routers import Accepted, Client, HeldPolicy, Routers
 from gitops_rollout.simulate.run import played, prepared
 from tests.simulate.graph_runs import graph_wishes
-from tests.simulate.runs import any_found
+from tests.simulate.runs import any_found, found
 from tests.simulate.test_invariants import GROUPS
 
 STABLE, BOTH = (
@@ -53,6 +53,11 @@ def test_routers_alone_are_told_of_the_workers_that_they_share() -> None:
 @pytest.mark.parametrize("group", FEW)
 def test_no_fault_breaks_an_invariant_of_routers_that_are_told(group: str) -> None:
     assert any_found("told", GROUPS[group]) == []
+
+
+@pytest.mark.parametrize(("fault", "seed"), [("reverts", 3), ("force-push", 0)])
+def test_workers_that_people_remove_in_place_are_not_blamed_on_the_service(fault: str, seed: int) -> None:
+    assert found("in-place-told", fault, seed) == []
 
 
 def test_a_lower_version_is_refused() -> None:
