@@ -121,10 +121,12 @@ def _change(name: bytes, content: Content | None) -> bytes:
 def checked(path: str) -> str:
     """Give `path` back; raises ValueError unless every Git, on every system, takes it as a plain file."""
     for name in path.split("/"):
-        visible = "".join(char for char in name if unicodedata.category(char) != "Cf")
+        visible = (
+            name if name.isascii() else "".join(one for one in name if unicodedata.category(one) != "Cf")
+        )
         if name in ("", ".", "..") or _DOT_GIT.fullmatch(visible) or "\\" in name:
             raise ValueError(f"not a path for a file of ours: {path!r}")
-    if any(unicodedata.category(char) in ("Cc", "Cs") for char in path):
+    if not path.isprintable() and any(unicodedata.category(char) in ("Cc", "Cs") for char in path):
         raise ValueError(f"not a path for a file of ours: {path!r}")
     return path
 

@@ -160,7 +160,8 @@ class _Reading:
             key = self._key(key_node)
             if key in result:
                 raise self._duplicate(node, key, key_node)
-            result[key] = self._value(value_node, depth + 1)
+            scalar = isinstance(value_node, yaml.ScalarNode)
+            result[key] = self._scalar(value_node) if scalar else self._value(value_node, depth + 1)
         for source in merged:
             self._merge(source, result, depth + 1)
         return result

@@ -6,9 +6,8 @@ from dataclasses import dataclass, replace
 from gitops_rollout.api.values import Json, mapping
 from gitops_rollout.api.verdict import Change
 from gitops_rollout.kinds.owners import DEFAULT
-from gitops_rollout.semantics.canonical import canonical_bytes
+from gitops_rollout.semantics.canonical import same
 from gitops_rollout.semantics.paths import below
-from gitops_rollout.semantics.remembered import unlike
 
 
 @dataclass(frozen=True, slots=True)
@@ -22,12 +21,6 @@ class Edits:
 
     def all(self) -> tuple[Change, ...]:
         return (*self.revision, *self.inactive, *self.controls)
-
-
-def same(old: Json, new: Json) -> bool:
-    """Say whether two forms are one value; Python alone takes 1, 1.0 and true for equal."""
-    seen = unlike(old, new)
-    return canonical_bytes(old) == canonical_bytes(new) if seen is None else not seen
 
 
 def leaves(old: Json, new: Json, path: str) -> list[Change]:

@@ -12,7 +12,7 @@ from gitops_rollout.observe.unseen import Listed, Unseen
 from gitops_rollout.revision.legacy import read_legacy
 from gitops_rollout.revision.record import Revision
 from gitops_rollout.rollout.state.facts import Answer, Finding
-from gitops_rollout.semantics.canonical import canonical_bytes
+from gitops_rollout.semantics.canonical import same
 
 HISTORY = "ControllerRevision"
 
@@ -35,13 +35,9 @@ def remade(kind: Kind, key: WorkloadKey, live: Object, kept: Listed, stable: Rev
         if isinstance(one, Problem):
             return Finding(Answer.NO, f"{_RISK}: {one.path}: {one.message}", look=look)
         spec = kind.observed.read({**one.text, "metadata": live.get("metadata")}) if one is not None else None
-        if spec is not None and _form(kind, spec.text) == _form(kind, stable.text):
+        if spec is not None and same(kind.canonical(spec.text), kind.canonical(stable.text)):
             return Finding(Answer.YES)
     return Finding(Answer.NO, f"{_RISK}: its revision {named} holds another spec than {stable.id}", look=look)
 
 
 _RISK = "a protected group that dies would come back on the candidate"
-
-
-def _form(kind: Kind, spec: Object) -> bytes:
-    return canonical_bytes(kind.canonical(spec))

@@ -1,6 +1,7 @@
 """The marks on objects that serve: protection from pruning, and what a live object was applied from."""
 
-from functools import lru_cache
+import re
+from functools import lru_cache, partial
 
 from gitops_rollout.api.values import Object, at, natural, text
 from gitops_rollout.api.workload import WorkloadKey
@@ -10,7 +11,9 @@ from gitops_rollout.kinds.protection import annotated, protected
 from gitops_rollout.revision.identity import data_digest
 from gitops_rollout.revision.record import OURS, Revision, controller_revision
 from gitops_rollout.semantics.canonical import canonical_bytes
+from gitops_rollout.semantics.remembered import remembered
 
+_SEQ = re.compile(re.escape(OURS).encode() + rb'/seq: "([0-9]{1,18})"')
 _FEW = 64
 """Files that are remembered as read: those of a few folders."""
 
@@ -20,14 +23,26 @@ def live_file(value: Object, before: bytes | None, seq: int, *, protect: bool) -
     that last changed it. Bytes that say the same already stay as they are (R1, R6, R28).
     """
     value = protected(value) if protect else value
-    if before is not None and _says(before, _stamped(value, _read(before)[1])):
-        return before
-    return emit(_stamped(value, seq)).encode()
+    digest = data_digest(value)
+    # Parsing costs three times as much as writing: only a file that others have respelled is parsed.
+    if before is not None and digest.encode() in before:
+        number = _SEQ.search(before)
+        if number is not None and before == _file(_stamped(value, digest, int(number[1]))):
+            return before
+        written = text(at(lone(before), "metadata", "annotations", f"{OURS}/seq"))
+        if _says(before, _stamped(value, digest, natural(written) or 0)):
+            return before
+    return _file(_stamped(value, digest, seq))
 
 
-def _stamped(value: Object, seq: int) -> Object:
+@remembered
+def _file(value: Object) -> bytes:
+    return emit(value).encode()
+
+
+def _stamped(value: Object, digest: str, seq: int) -> Object:
     """Put on the two marks that prove what a live object was applied from (R1)."""
-    return annotated(value, {f"{OURS}/digest": data_digest(value), f"{OURS}/seq": str(seq)})
+    return annotated(value, {f"{OURS}/digest": digest, f"{OURS}/seq": str(seq)})
 
 
 def is_numbered(raw: bytes) -> bool:
@@ -40,20 +55,18 @@ def record_file(key: WorkloadKey, revision: Revision, before: bytes | None) -> b
     that another version of us wrote: nothing is rewritten (R28).
     """
     value = controller_revision(key, revision)
-    former = controller_revision(key, revision, outlives=False)
-    if before is not None and (_says(before, value) or _says(before, former)):
+    former = partial(controller_revision, key, revision, outlives=False)
+    if before is not None and (_says(before, value) or _says(before, former())):
         return before
     return emit(value).encode()
 
 
 def _says(raw: bytes, value: Object) -> bool:
     """Compare as JSON does; Python alone takes 1 and true for equal."""
-    return _read(raw)[0] == canonical_bytes(value)
+    return _read(raw) == canonical_bytes(value)
 
 
 @lru_cache(_FEW)
-def _read(raw: bytes) -> tuple[bytes, int]:
-    """Give what a file says, and its number: a folder and the gate on it are compared with the same files."""
-    value = lone(raw)
-    seq = text(at(value, "metadata", "annotations", f"{OURS}/seq"))
-    return canonical_bytes(value), natural(seq) or 0
+def _read(raw: bytes) -> bytes:
+    """Give what a file says: a folder and the gate on it are compared with the same files."""
+    return canonical_bytes(lone(raw))

@@ -8,7 +8,7 @@ from gitops_rollout.kinds.injection import Injection
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.revision.identity import digest, revision_id
 from gitops_rollout.revision.record import OURS, Revision
-from gitops_rollout.semantics.canonical import canonical_bytes
+from gitops_rollout.semantics.canonical import canonical_bytes, same
 
 REVISION_LABEL = f"{OURS}/revision"
 ROLE_LABEL = f"{OURS}/role-revision"
@@ -45,9 +45,9 @@ class History:
         is no change (Kthena #1803). Two revisions that an older version of ours told apart may be one
         today; `first` are those in force, so that nothing moves because of that.
         """
-        form = canonical_bytes(kind.canonical(text))
-        same = [one for one in self.revisions if canonical_bytes(kind.canonical(one.text)) == form]
-        return max(same, key=lambda one: (-_place(one.id, first), one.number), default=None)
+        form = kind.canonical(text)
+        equal = [one for one in self.revisions if same(kind.canonical(one.text), form)]
+        return max(equal, key=lambda one: (-_place(one.id, first), one.number), default=None)
 
     def digest_of(self, kind: Kind, text: Object, first: Sequence[str | None] = ()) -> str:
         """Give the digest that `text` is recorded under, or would be: a drifted hash is no change."""

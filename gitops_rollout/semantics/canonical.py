@@ -29,7 +29,9 @@ class Typed:
     unknown: tuple[str, ...]
 
 
-_CANONICAL = json.JSONEncoder(sort_keys=True, separators=(",", ":"), ensure_ascii=False, allow_nan=False)
+_CANONICAL = json.JSONEncoder(
+    sort_keys=True, separators=(",", ":"), ensure_ascii=False, allow_nan=False, check_circular=False
+)
 
 
 def canonical(value: Json, type_: TypeRef, types: Table) -> Typed:
@@ -42,6 +44,13 @@ def canonical(value: Json, type_: TypeRef, types: Table) -> Typed:
 def canonical_bytes(form: Json) -> bytes:
     """Serialize a form so that equal forms give equal bytes on every machine."""
     return _CANONICAL.encode(form).encode()
+
+
+def same(old: Json, new: Json) -> bool:
+    """Say whether two forms have equal canonical bytes; Python alone takes 1, 1.0 and true for equal."""
+    return old is new or (
+        old == new and (isinstance(old, str) or canonical_bytes(old) == canonical_bytes(new))
+    )
 
 
 def fold_aliases(pod_template: Object) -> Object:
@@ -110,6 +119,10 @@ class _Reading:
             if type_ is None:
                 self.unknown.append(written((path, name)))
                 result[name] = structure(item)
+                continue
+            if type_ == "s" and isinstance(item, str):  # half of all values: worth a way without calls
+                if item:
+                    result[name] = item
                 continue
             form = self.form(item, type_, (path, name))
             if not _is_zero(form, type_):

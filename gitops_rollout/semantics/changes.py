@@ -5,10 +5,9 @@ from dataclasses import dataclass, replace
 
 from gitops_rollout.api.values import Json, Object, mapping, sequence, text
 from gitops_rollout.api.verdict import Change
-from gitops_rollout.semantics.canonical import canonical, canonical_bytes
+from gitops_rollout.semantics.canonical import canonical, canonical_bytes, same
 from gitops_rollout.semantics.paths import below
 from gitops_rollout.semantics.quantity import plain
-from gitops_rollout.semantics.remembered import unlike
 from gitops_rollout.semantics.scalars import ZEROS
 from gitops_rollout.semantics.types import Table, TypeRef
 
@@ -42,13 +41,6 @@ class _Pair:
     old_form: Json
     new_form: Json
 
-    def same(self) -> bool:
-        # Python calls 1 and true equal; bytes do not.
-        seen = unlike(self.old_form, self.new_form)
-        if seen is not None:
-            return not seen
-        return canonical_bytes(self.old_form) == canonical_bytes(self.new_form)
-
     def fits(self, python_type: type) -> bool:
         """Say whether both sides are of that type, or absent."""
         return all(value is None or isinstance(value, python_type) for value in (self.old, self.new))
@@ -69,7 +61,7 @@ class _Comparison:
     types: Table
 
     def walk(self, pair: _Pair, type_: TypeRef, path: str) -> Iterator[Change]:
-        if pair.same():
+        if same(pair.old_form, pair.new_form):
             return
         if isinstance(type_, str):
             yield _leaf(pair, path, type_)
@@ -191,5 +183,5 @@ def _written(value: Json, of: TypeRef) -> Json:
 def _alike(one: list[Json], other: list[Json]) -> int:
     """Count the elements at the beginning that are the same on both sides."""
     pairs = enumerate(zip(one, other, strict=False))
-    unlike = (at for at, (a, b) in pairs if canonical_bytes(a) != canonical_bytes(b))
+    unlike = (at for at, (a, b) in pairs if not same(a, b))
     return next(unlike, min(len(one), len(other)))

@@ -6,7 +6,7 @@ from dataclasses import dataclass, field
 from functools import lru_cache, wraps
 from typing import TypeVar
 
-from gitops_rollout.api.values import Json, Object
+from gitops_rollout.api.values import Object
 
 _Result = TypeVar("_Result")
 MOST = 64
@@ -33,13 +33,3 @@ def remembered(function: Callable[[Object], _Result]) -> Callable[[Object], _Res
         return once(_Written(pickle.dumps(value), value))  # never loaded; a third of what JSON takes
 
     return ask
-
-
-def unlike(old: Json, new: Json) -> bool | None:
-    """Say whether two forms differ where that is seen at once; None: only their bytes tell.
-
-    What Python calls unequal is so. Python alone takes 1, 1.0 and true for equal.
-    """
-    if old is new or (isinstance(old, str) and old == new):
-        return False
-    return True if old != new else None

@@ -119,7 +119,7 @@ def _bare_mapping(value: Object, schema: Schema) -> Json:
             continue
         if below.default is not None and (item is None or _alike(item, below.default)):
             gone.append(key)
-        elif (inner := bare(item, below)) is not item:
+        elif below.fills and (inner := bare(item, below)) is not item:
             changed[key] = inner
     if not gone and not changed:
         return value

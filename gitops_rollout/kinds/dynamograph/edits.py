@@ -16,8 +16,9 @@ from gitops_rollout.kinds.dynamograph.project import (
 )
 from gitops_rollout.kinds.dynamograph.runtime import hashed_override
 from gitops_rollout.kinds.dynamograph.words import BEHAVIOUR, COMPONENT_CONTROLS
-from gitops_rollout.kinds.leaves import Edits, differing, flat, in_order, leaves, same
+from gitops_rollout.kinds.leaves import Edits, differing, flat, in_order, leaves
 from gitops_rollout.kinds.written import without
+from gitops_rollout.semantics.canonical import same
 from gitops_rollout.semantics.changes import changes
 from gitops_rollout.semantics.paths import below
 from gitops_rollout.semantics.types import POD_TEMPLATE

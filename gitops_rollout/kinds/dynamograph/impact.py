@@ -28,9 +28,10 @@ from gitops_rollout.kinds.dynamograph.graph import Component, Graph
 from gitops_rollout.kinds.dynamograph.project import bare_text, projections
 from gitops_rollout.kinds.dynamograph.update import check_update
 from gitops_rollout.kinds.dynamograph.words import GROVE_STRATEGY
-from gitops_rollout.kinds.leaves import Edits, same
+from gitops_rollout.kinds.leaves import Edits
 from gitops_rollout.kinds.pods import gpus
 from gitops_rollout.kinds.written import problem
+from gitops_rollout.semantics.canonical import same
 
 
 def impact(old: Spec, new: Spec, *, together: bool = True, runs: Dynamo | None = None) -> Impact:

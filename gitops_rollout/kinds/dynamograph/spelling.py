@@ -9,7 +9,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from gitops_rollout.api.values import Json, Object, mapping, sequence, text
 from gitops_rollout.kinds.dynamograph.graph import Graph
 from gitops_rollout.kinds.dynamograph.project import projections, revision_form
-from gitops_rollout.kinds.leaves import same
+from gitops_rollout.semantics.canonical import same
 
 
 def carried(known: Sequence[Object], new: Object) -> Object:

@@ -18,9 +18,8 @@ from gitops_rollout.kinds.dynamograph.fields import COMPONENT, GRAPH, table
 from gitops_rollout.kinds.dynamograph.graph import Component, Graph
 from gitops_rollout.kinds.dynamograph.project import transfer_policy
 from gitops_rollout.kinds.dynamograph.words import DEFAULT_GPU, INTER_POD, POWER_LIMIT, WORKLOAD_PROVIDER
-from gitops_rollout.kinds.leaves import same
 from gitops_rollout.kinds.written import count, problem
-from gitops_rollout.semantics.canonical import canonical
+from gitops_rollout.semantics.canonical import canonical, same
 
 _ANEW = "create a new graph under another name to change it"
 _FEATURES = (("gpuMemoryService", "mode"), ("failover", "mode"))

@@ -35,8 +35,9 @@ def impact(old: Spec, new: Spec, controller: Controller, rejections: tuple[Probl
 
     `rejections`: why it cannot be published at all.
     """
+    changed = changed_roles(old.text, new.text)  # as written: their projections are known by now
     old, new = (replace(side, text=bare_text(side.text)) for side in (old, new))
-    found, changed = edits(old, new), changed_roles(old.text, new.text)
+    found = edits(old, new)
     scale, restart = tuple(scaled(old, new)), tuple(restarted(old, new, changed))
     drawn = _drawn_along(restart, changed)
     warnings = (*new.warnings, *_warnings(old, new, found, controller), *drawn, *_combined(scale, restart))

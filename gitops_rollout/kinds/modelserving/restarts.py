@@ -9,7 +9,7 @@ from gitops_rollout.api.workload import WHOLE, Spec
 from gitops_rollout.kinds.modelserving.controls import floors, groups, role_replicas, rolls_by_role
 from gitops_rollout.kinds.modelserving.project import projections, role_name, role_names, roles_of, workers_of
 from gitops_rollout.kinds.pods import gpus
-from gitops_rollout.semantics.canonical import canonical_bytes
+from gitops_rollout.semantics.canonical import same
 
 
 def changed_roles(old: Object, new: Object) -> frozenset[str]:
@@ -18,9 +18,7 @@ def changed_roles(old: Object, new: Object) -> frozenset[str]:
     return frozenset(
         name
         for name in before.keys() | after.keys()
-        if name not in before
-        or name not in after
-        or canonical_bytes(before[name]) != canonical_bytes(after[name])
+        if name not in before or name not in after or not same(before[name], after[name])
     )
 
 

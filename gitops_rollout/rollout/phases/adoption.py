@@ -15,7 +15,7 @@ from gitops_rollout.revision.identity import digest
 from gitops_rollout.revision.record import UNTOUCHED, Revision
 from gitops_rollout.rollout.routers.router_policy import needs_names
 from gitops_rollout.rollout.state.draft import Scene
-from gitops_rollout.semantics.canonical import canonical_bytes
+from gitops_rollout.semantics.canonical import same
 
 
 @dataclass(frozen=True, slots=True)
@@ -36,7 +36,7 @@ def first(scene: Scene, spec: Spec) -> First:
     if running.spec is None:
         return First(_born(scene, spec), spec.controls)
     live = running.spec
-    if canonical_bytes(scene.kind.canonical(live.text)) != canonical_bytes(scene.kind.canonical(spec.text)):
+    if not same(scene.kind.canonical(live.text), scene.kind.canonical(spec.text)):
         return First(_revision(scene, live.text, ""), live.controls, (_OTHER,), running.uid)
     text = spec.text if _within(spec.text.get("spec"), live.text.get("spec")) else live.text
     return First(_revision(scene, text, scene.commit), spec.controls, (), running.uid)

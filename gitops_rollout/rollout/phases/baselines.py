@@ -12,7 +12,7 @@ from gitops_rollout.revision.legacy import Legacy
 from gitops_rollout.revision.record import UNTOUCHED, Revision
 from gitops_rollout.rollout.state.draft import Draft, Scene
 from gitops_rollout.rollout.state.record import Baseline
-from gitops_rollout.semantics.canonical import canonical_bytes
+from gitops_rollout.semantics.canonical import same
 
 
 def pinned(scene: Scene, draft: Draft, found: Sequence[Legacy]) -> Draft:
@@ -38,9 +38,7 @@ def pinned(scene: Scene, draft: Draft, found: Sequence[Legacy]) -> Draft:
 def _same(scene: Scene, baseline: Revision, legacy: Legacy) -> bool:
     """Compare what the source holds; what it does not hold the baseline took from its day, for good."""
     kind, restored = scene.kind, scene.kind.restored(legacy.data, baseline.text)
-    return restored is not None and canonical_bytes(kind.canonical(restored)) == canonical_bytes(
-        kind.canonical(baseline.text)
-    )
+    return restored is not None and same(kind.canonical(restored), kind.canonical(baseline.text))
 
 
 def conflict(scene: Scene, draft: Draft, found: Sequence[Legacy]) -> str:

@@ -3,11 +3,9 @@
 A version whose seal does not fit is not read: somebody else wrote under `state` (R3).
 """
 
-import dataclasses
 import hashlib
 import re
-from collections.abc import Mapping
-from enum import StrEnum
+from collections.abc import Iterable, Mapping
 from functools import cache
 from typing import cast
 
@@ -166,21 +164,21 @@ def _document(raw: bytes) -> Object:
 
 def _plain(value: object) -> Json:
     """Give a value as JSON has it, with the members of all mappings sorted."""
-    if isinstance(value, StrEnum):
-        return str(value)
-    if value is None or isinstance(value, str | int):
+    if isinstance(value, str):
+        return str(value)  # of an enum, too
+    if value is None or isinstance(value, int):
         return value
     if isinstance(value, float):
         return int(value) if value.is_integer() else value  # YAML writes both alike, and so has the seal to
     if isinstance(value, dict):
         return {name: _plain(value[name]) for name in sorted(value)}
-    if isinstance(value, list | tuple):
+    if isinstance(value, (list, tuple)):
         return [_plain(member) for member in value]
     return {name: _plain(getattr(value, name)) for name in sorted(_members(value))}
 
 
-def _members(value: object) -> list[str]:
-    return [one.name for one in dataclasses.fields(cast("State", value))]
+def _members(value: object) -> Iterable[str]:
+    return cast("State", value).__dataclass_fields__
 
 
 def _first_line(error: Exception) -> str:

@@ -17,7 +17,7 @@ from gitops_rollout.rollout.state.bindings import as_labelled, coherent, declare
 from gitops_rollout.rollout.state.record import State
 from gitops_rollout.rollout.strategies.holding import holding
 from gitops_rollout.rollout.strategies.parallel import sizing
-from gitops_rollout.semantics.canonical import canonical_bytes
+from gitops_rollout.semantics.canonical import same
 from gitops_rollout.traffic.pools import NoPool, Pool, overlap, pool_of
 
 RESTORED = "(restored)"
@@ -268,6 +268,4 @@ _SAME = (
 def changed_components(kind: Kind, old: Object, new: Object) -> set[str]:
     """Name the components of `new` that differ in `old` (R10)."""
     before, after = kind.components(old), kind.components(new)
-    return {
-        name for name, form in after.items() if canonical_bytes(before.get(name)) != canonical_bytes(form)
-    }
+    return {name for name, form in after.items() if not same(before.get(name), form)}
