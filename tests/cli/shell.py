@@ -104,6 +104,10 @@ class Team:
         """Run a command on this pipeline and read its JSON."""
         return self(*arguments, "-o", "json").json
 
+    def settle(self) -> None:
+        """Do a pass that has to succeed."""
+        assert self("once").code == 0
+
     def commit(self, files: Mapping[str, str | None]) -> str:
         """Commit below specs/ of the source."""
         return gitrepo.commit_files(

@@ -9,6 +9,7 @@ from tests import gitrepo
 from tests.cli.shell import Team
 from tests.cli.test_states import CHAT, offer, stands
 from tests.passes.specs import policy, serving
+from tests.prepared import committed_once
 
 LEGACY = """\
 apiVersion: v1
@@ -33,13 +34,20 @@ items:
 
 
 @pytest.fixture
-def moved(stable: Team) -> Team:
+def moved(team: Team) -> Team:
     """Give chat on its second revision, complete."""
-    offer(stable)
-    stable("once")
-    while stable.gates():
-        assert stable("gate", "approve", *CHAT).code == 0
-    return stable
+    _roll_out(team)
+    return team
+
+
+@committed_once
+def _roll_out(team: Team) -> None:
+    team.commit({"policy.yaml": policy(), "chat.yaml": serving(policy="steps")})
+    team.settle()
+    offer(team)
+    team.settle()
+    while team.gates():
+        assert team("gate", "approve", *CHAT).code == 0
 
 
 def revisions(team: Team) -> list[str]:

@@ -8,6 +8,7 @@ from gitops_rollout.api.values import Json, Object, at, mapping, sequence, text
 from gitops_rollout.documents.load import Limits, load
 from tests import gitrepo
 from tests.passes.world import World
+from tests.prepared import committed_once
 
 FOLDER = "rollouts/serving/chat"
 OBJECT = f"{FOLDER}/capacity/modelserving.yaml"
@@ -62,10 +63,15 @@ def source(world: World, revision: str, replicas: int = 4, cpu: str = "1") -> No
 def started(folder: Path) -> World:
     """Publish rA, and let rB be offered."""
     world = World(folder)
+    _offer(world)
+    return world
+
+
+@committed_once
+def _offer(world: World) -> None:
     for revision in ("rA", "rB"):
         source(world, revision)
         world.settle()
-    return world
 
 
 def document(world: World, path: str) -> Object:

@@ -13,7 +13,7 @@ from gitops_rollout.api.values import Json, Object, at, mapping, text
 from gitops_rollout.api.verdict import Change, ComponentImpact, Impact, Verdict
 from gitops_rollout.api.workload import WHOLE, Spec, Thresholds, WorkloadKey
 from gitops_rollout.kinds.injection import Injection
-from gitops_rollout.kinds.leaves import leaves, same
+from gitops_rollout.kinds.leaves import leaves
 from gitops_rollout.kinds.metadata import identity, labelled, published
 from gitops_rollout.kinds.observed import Ask, Asked, Member, Observed
 from gitops_rollout.kinds.one_object import OneController, OneObject
@@ -21,7 +21,7 @@ from gitops_rollout.kinds.pods import gpus
 from gitops_rollout.kinds.promises import Reach
 from gitops_rollout.kinds.protocol import Checked, Kind
 from gitops_rollout.kinds.written import count, problem, without
-from gitops_rollout.semantics.canonical import canonical
+from gitops_rollout.semantics.canonical import canonical, same
 from gitops_rollout.semantics.types import POD_TEMPLATE, core_types
 
 LABELS = "leaderworkerset.sigs.k8s.io"

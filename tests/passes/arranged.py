@@ -6,6 +6,7 @@ import pytest
 
 from tests.passes.specs import config, policy, routed, serving
 from tests.passes.world import World
+from tests.prepared import committed_once
 
 STEPS = {"specs/steps.yaml": policy()}
 
@@ -33,11 +34,16 @@ def replaced_offer(world: World) -> None:
 
 def merged_gate(world: World) -> None:
     """A first step of three was merged."""
+    _offered(world)
+    world.merge()
+
+
+@committed_once
+def _offered(world: World) -> None:
     world.commit({"specs/chat.yaml": serving(policy="steps"), **STEPS})
     world.settle()
     world.commit({"specs/chat.yaml": serving(image="engine:2", policy="steps"), **STEPS})
     world.settle()
-    world.merge()
 
 
 def rollback(world: World) -> None:

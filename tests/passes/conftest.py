@@ -15,7 +15,7 @@ def world(tmp_path: Path) -> World:
     return World(tmp_path)
 
 
-@pytest.fixture(scope="module")
+@pytest.fixture(scope="session")
 def made(tmp_path_factory: pytest.TempPathFactory) -> Path:
     """Two worlds: in one chat answers through our route alone, in the other engine:2 has half of all."""
     world = World(tmp_path_factory.mktemp("made") / "attached")

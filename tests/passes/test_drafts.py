@@ -9,6 +9,7 @@ from gitops_rollout.reconcile.report import WorkloadReport
 from tests import gitrepo
 from tests.passes import specs
 from tests.passes.world import World, key, partition
+from tests.prepared import committed_once
 
 NOWHERE = ForgeSettings("https://127.0.0.1:1", "platform/rollouts", Secret(env="PATH"))
 
@@ -17,6 +18,12 @@ NOWHERE = ForgeSettings("https://127.0.0.1:1", "platform/rollouts", Secret(env="
 def soaking(world: World) -> World:
     """Chat has taken its first step, which soaks; its forge does not answer."""
     world.told(forge=NOWHERE)
+    _take_a_step(world)
+    return world
+
+
+@committed_once
+def _take_a_step(world: World) -> None:
     world.commit({"specs/policy.yaml": specs.policy(spec="{steps: [1, 50%, 100%], soak: 30m}")})
     world.commit({"specs/chat.yaml": specs.serving(image="vllm:1", policy="steps")})
     world.poll()
@@ -24,7 +31,6 @@ def soaking(world: World) -> World:
     world.poll()
     world.merge()
     world.settle()
-    return world
 
 
 def changed(world: World, gate: str) -> str:

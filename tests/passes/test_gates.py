@@ -7,11 +7,13 @@ from tests import gitrepo
 from tests.passes.arranged import merged_gate, removal, two_changes
 from tests.passes.specs import policy, serving
 from tests.passes.world import World, codes, image, partition
+from tests.prepared import committed_once
 
 STEPS = policy()
 FILE = "rollouts/serving/chat/capacity/modelserving.yaml"
 
 
+@committed_once
 def offered(world: World, name: str = "chat") -> None:
     """Open the first gate of three steps, after an eventless first publication."""
     world.commit({"specs/steps.yaml": STEPS, f"specs/{name}.yaml": serving(name, policy="steps")})

@@ -8,6 +8,7 @@ import yaml
 from tests import gitrepo
 from tests.passes.specs import serving
 from tests.passes.world import World, codes
+from tests.prepared import committed_once
 
 FOLDER = "rollouts/serving/chat"
 OBJECT = f"{FOLDER}/capacity/modelserving.yaml"
@@ -16,10 +17,15 @@ OBJECT = f"{FOLDER}/capacity/modelserving.yaml"
 @pytest.fixture
 def scaled(world: World) -> World:
     """Chat is published, and then scaled twice; nothing of it is on its way, and that is remembered."""
+    _scale(world)
+    return world
+
+
+@committed_once
+def _scale(world: World) -> None:
     for replicas in (2, 4, 6):
         world.commit({"specs/chat.yaml": serving(replicas=replicas), "specs/b.yaml": serving("b")})
         world.settle()
-    return world
 
 
 def seq(world: World) -> int:

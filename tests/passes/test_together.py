@@ -10,6 +10,7 @@ from gitops_rollout.rollout.state.draft import Order, OrderKind
 from tests import gitrepo
 from tests.passes.specs import policy, serving
 from tests.passes.world import World, image, key
+from tests.prepared import committed_once
 
 NAMES = ("a", "b", "c")
 GROUP = "gitops-rollout/gate/_group/"
@@ -20,11 +21,16 @@ def fleet(tmp_path: Path) -> World:
     """Three workloads that one commit offers another engine."""
     world = World(tmp_path)
     world.told(gate_group=True)
+    _offer(world)
+    return world
+
+
+@committed_once
+def _offer(world: World) -> None:
     world.commit({"specs/policy.yaml": policy()})
     for engine in ("vllm:1", "vllm:2"):
         world.commit({f"specs/{name}.yaml": serving(name, engine, policy="steps") for name in NAMES})
         world.settle()
-    return world
 
 
 def groups(world: World) -> list[str]:

@@ -17,6 +17,7 @@ from gitops_rollout.reconcile.drafts import Written
 from gitops_rollout.rollout.state.draft import Order
 from gitops_rollout.traffic.explicit import EVERYTHING
 from gitops_rollout.traffic.steps import with_traffic
+from tests.prepared import built_once
 from tests.rollout.routed import RoutedStage, step
 from tests.rollout.stage import FILE, HOME
 from tests.rollout.traffic_play import read
@@ -160,6 +161,7 @@ def sizes(value: Object) -> dict[str, Json]:
     return {text(at(one, "name")): at(one, "replicas") for one in sequence(at(value, "spec", "components"))}
 
 
+@built_once
 def attached(terms: Policy | None = None, wanted: Object | None = None) -> GraphStage:
     """A graph that runs engine:1.0.0 behind its own route."""
     stage = GraphStage(wanted or graph("engine:1.0.0"), terms or policy())
@@ -168,6 +170,7 @@ def attached(terms: Policy | None = None, wanted: Object | None = None) -> Graph
     return stage
 
 
+@built_once
 def going(*gates: str, terms: Policy | None = None, wanted: Object | None = None) -> GraphStage:
     """The same on its way to engine:2.0.0, with these gates merged."""
     stage = attached(terms)

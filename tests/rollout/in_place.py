@@ -9,6 +9,7 @@ from gitops_rollout.api.values import Json, Object, at, mapping, sequence, text
 from gitops_rollout.documents.emit import emit
 from gitops_rollout.kinds.dynamograph.graph import Graph
 from gitops_rollout.rollout.state.draft import Head
+from tests.prepared import built_once
 from tests.rollout.graphs import SIZES, graph
 from tests.rollout.observed import NEW, OLD, ObservedStage
 from tests.rollout.stage import HOME, steps
@@ -152,6 +153,7 @@ def resting(policy: Policy | None = None, wanted: Object | None = None) -> InPla
     return InPlaceStage(wanted or graph(OLD), policy or terms()).settle()
 
 
+@built_once
 def going(*gates: str, policy: Policy | None = None, wanted: Object | None = None) -> InPlaceStage:
     """The same on its way to another image, with these gates merged."""
     stage = resting(policy).source(wanted or graph(NEW)).settle()

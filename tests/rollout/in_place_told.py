@@ -10,6 +10,7 @@ from gitops_rollout.api.values import Object
 from gitops_rollout.rollout.state.draft import Head
 from gitops_rollout.rollout.state.record import State
 from gitops_rollout.rollout.traffic import routing
+from tests.prepared import built_once
 from tests.rollout.graphs import STEPS, graph
 from tests.rollout.graphs import policy as graphs_policy
 from tests.rollout.in_place import InPlaceStage
@@ -74,6 +75,7 @@ def unlabelled(terms: Policy = TOLD, wanted: Object | None = None) -> InPlaceTol
     return InPlaceTold(wanted or graph(OLD), terms).settle()
 
 
+@built_once
 def attached(
     terms: Policy = TOLD, sizes: Mapping[str, int] | None = None, stage_of: type[InPlaceTold] = InPlaceTold
 ) -> InPlaceTold:
@@ -88,9 +90,9 @@ def attached(
     return stage.run(times=3).through("attach").run(times=2)
 
 
+@built_once
 def going(*gates: str, terms: Policy = TOLD, sizes: Mapping[str, int] | None = None) -> InPlaceTold:
     """The same on its way to another image, with these gates merged; what follows by itself has followed."""
-    stage = attached(terms, sizes).source(graph(NEW, sizes)).settle()
-    for name in gates:
-        stage.run(times=3).through(name).run()
-    return stage
+    if not gates:
+        return attached(terms, sizes).source(graph(NEW, sizes)).settle()
+    return going(*gates[:-1], terms=terms, sizes=sizes).run(times=3).through(gates[-1]).run()

@@ -8,6 +8,7 @@ from typing import Self
 from gitops_rollout.api.policy import Policy, Proof
 from gitops_rollout.rollout.state.draft import Head, Order, Scene
 from gitops_rollout.rollout.state.facts import About, Answer, Fact, Observation
+from tests.prepared import built_once
 from tests.rollout.graphs import GraphStage, graph, policy
 from tests.rollout.routed import step
 
@@ -60,6 +61,7 @@ SOAKED = policy(
 )
 
 
+@built_once
 def attached(terms: Policy = CLUSTER, sizes: Mapping[str, int] | None = None) -> ObservedStage:
     """A graph behind its route, with everything observed."""
     stage = ObservedStage(graph(OLD, sizes), terms)
@@ -68,10 +70,9 @@ def attached(terms: Policy = CLUSTER, sizes: Mapping[str, int] | None = None) ->
     return stage
 
 
+@built_once
 def going(*gates: str, terms: Policy = CLUSTER) -> ObservedStage:
     """The same on its way, these gates merged; what follows by itself has followed."""
-    stage = attached(terms)
-    stage.source(graph(NEW)).settle()
-    for name in gates:
-        stage.through(name).run()
-    return stage
+    if not gates:
+        return attached(terms).source(graph(NEW)).settle()
+    return going(*gates[:-1], terms=terms).through(gates[-1]).run()

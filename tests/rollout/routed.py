@@ -11,6 +11,7 @@ from gitops_rollout.rollout.state.draft import Order, Scene
 from gitops_rollout.traffic.explicit import EVERYTHING
 from gitops_rollout.traffic.pools import Pool
 from gitops_rollout.traffic.steps import with_traffic
+from tests.prepared import built_once
 from tests.rollout.stage import HOME, Stage, groups
 
 ROUTE = f"{HOME}/traffic/httproute.yaml"
@@ -95,6 +96,7 @@ class RoutedStage(Stage):
         return {path.removeprefix(f"{HOME}/traffic/") for path in self.line.files if "/traffic/" in path}
 
 
+@built_once
 def attached(policy: Policy | None = None, replicas: int = 4) -> RoutedStage:
     """A workload that serves engine:a behind its own route."""
     stage = RoutedStage(groups("engine:a", replicas), policy or routed_policy())
@@ -103,6 +105,7 @@ def attached(policy: Policy | None = None, replicas: int = 4) -> RoutedStage:
     return stage
 
 
+@built_once
 def going(*gates: str, policy: Policy | None = None, replicas: int = 4) -> RoutedStage:
     """The same on its way to engine:b, with these gates merged."""
     stage = attached(policy, replicas)

@@ -1,13 +1,12 @@
 """Graphs of which only the routers change, in words: routers and workers have images of their own."""
 
 from collections.abc import Mapping
-from copy import deepcopy
-from functools import cache
 
 from gitops_rollout.api.graph_terms import Contract
 from gitops_rollout.api.policy import Policy
 from gitops_rollout.api.values import Json, Object, at, mapping, sequence, text
 from gitops_rollout.documents.load import Limits, load
+from tests.prepared import built_once
 from tests.rollout import graphs
 from tests.rollout.graphs import SIZES, GraphStage
 from tests.rollout.stage import HOME
@@ -39,18 +38,12 @@ def attached(terms: Policy | None = None, wanted: Object | None = None) -> Graph
     return graphs.attached(terms or policy(), wanted or graph(OLD))
 
 
+@built_once
 def going(*gates: str, terms: Policy | None = None, wanted: Object | None = None) -> GraphStage:
     """The same on its way to router:2.0.0, with these gates merged."""
-    if terms is not None or wanted is not None:
-        return attached(terms).source(wanted or graph(NEW)).settle().through(*gates)
-    return deepcopy(_going(gates))
-
-
-@cache
-def _going(gates: tuple[str, ...]) -> GraphStage:
     if not gates:
-        return attached().source(graph(NEW)).settle()
-    return deepcopy(_going(gates[:-1])).through(gates[-1])
+        return attached(terms).source(wanted or graph(NEW)).settle()
+    return going(*gates[:-1], terms=terms, wanted=wanted).through(gates[-1])
 
 
 UP = (

@@ -1,8 +1,10 @@
 """One workload on its way through the planner, in words; nothing but values underneath."""
 
+import json
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from datetime import UTC, datetime, timedelta
+from functools import lru_cache
 from typing import ClassVar, Self
 
 from gitops_rollout.api.controllers import Kthena
@@ -79,7 +81,12 @@ def roles(by_name: Mapping[str, Object], *, by_role: bool = True) -> Object:
 
 def accepted(value: Object, kind: Kind = KIND) -> Spec:
     """Check a manifest as the source does."""
-    spec = kind.check(value, "serving").spec
+    return _accepted(json.dumps(value), kind)  # type: ignore[arg-type]  # kinds are frozen
+
+
+@lru_cache(maxsize=64)
+def _accepted(manifest: str, kind: Kind) -> Spec:
+    spec = kind.check(json.loads(manifest), "serving").spec
     assert spec is not None
     return spec
 
@@ -149,12 +156,13 @@ class Stage:
     def look(self, order: Order | None = None) -> Written:
         """Do one pass: decide, commit, ask."""
         decided, head = self.decided(order)
-        self.last = written(self.kind, self.key, decided, head, ("c0ffee", self.now))
+        before, self.last = self.last, written(self.kind, self.key, decided, head, ("c0ffee", self.now))
         for changes in (self.last.publish, self.last.cleanup):
             if changes:
                 self.line.publish(at_home(changes))
         gate = self.last.plan.asked
-        self.question = at_home(self.last.gate_files()) if gate else {}
+        if self.last != before:  # most passes only wait, and rendering a gate is pure
+            self.question = at_home(self.last.gate_files()) if gate else {}
         if gate is not None and (not self.asked or self.asked[-1][1] != self.question):
             self.asked.append((gate, self.question))
         return self.last

@@ -39,16 +39,15 @@ class Clone:
 
     def take(self, way: str, gate: str, onto: str) -> str | None:
         """Bring a gate in on top of `onto`; None: it conflicts, or there is nothing left to bring."""
-        if not self.git("cat-file", "-e", onto) or not self.git("cat-file", "-e", gate):
+        if not self.git("rev-list", "--no-walk", onto, gate):
             self.git("fetch", "-q", "origin", "+refs/*:refs/far/*")
         self.git("checkout", "-q", "-f", "--detach", onto)
         done = self._rebased(gate) if way == "rebase" else self._run(WAYS[way], gate)
-        head = self.head()
         if not done:
-            for command in ("merge", "cherry-pick", "rebase"):
-                self.git(command, "--abort")
-            self.git("reset", "-q", "--hard", onto)
-        return head if done and not self.git("diff", "--quiet", head, onto) else None
+            self.git(*(("rebase", "--abort") if way == "rebase" else ("reset", "-q", "--hard", onto)))
+            return None
+        head = self.head()
+        return None if self.git("diff", "--quiet", head, onto) else head
 
     def _run(self, commands: tuple[tuple[str, ...], ...], gate: str) -> bool:
         first, *rest = commands
@@ -139,6 +138,11 @@ def test_r2_a_stale_gate_that_is_forced_in_gains_nothing(world: World, clone: Cl
 @pytest.mark.parametrize("way", ["merge", "squash", "cherry-pick", "rebase"])
 def test_a_fresh_gate_counts_however_it_is_merged(world: World, clone: Clone, way: str) -> None:
     gate = gitrepo.git(world.output, "rev-parse", world.gate())
+    # A conflict before it must leave the clone usable, or every later gate would seem to conflict.
+    other = gitrepo.commit_files(world.output, "unrelated", {"rollouts/serving/chat/rollout.yaml": "other"})
+    other = gitrepo.git(world.output, "commit-tree", f"{other}^{{tree}}", "-p", "main", "-m", "other")
+    gitrepo.point(world.output, "unrelated", other)
+    assert clone.take(way, gate, other) is None
     merged = clone.take(way, gate, world.head())
     assert merged is not None
     clone.git("push", "-q", "origin", f"{merged}:refs/heads/main")

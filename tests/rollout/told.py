@@ -13,6 +13,7 @@ from gitops_rollout.rollout.state.bindings import RouterPolicy, digest
 from gitops_rollout.rollout.state.draft import Head, Order, Scene
 from gitops_rollout.rollout.state.facts import About, Answer, Fact, Observation
 from gitops_rollout.rollout.state.record import State
+from tests.prepared import built_once
 from tests.rollout.graphs import TERMS, graph, policy
 from tests.rollout.observed import NEW, OLD, ObservedStage
 from tests.rollout.stage import HOME
@@ -146,6 +147,7 @@ class ToldStage(ObservedStage):
         return [mapping(json.loads(raw)) for raw in dict.fromkeys(found)]
 
 
+@built_once
 def attached(terms: Policy = TOLD) -> ToldStage:
     """A graph behind its route whose routers know stable."""
     stage = ToldStage(graph(OLD), terms)
@@ -155,10 +157,9 @@ def attached(terms: Policy = TOLD) -> ToldStage:
     return stage
 
 
+@built_once
 def going(*gates: str, terms: Policy = TOLD) -> ToldStage:
     """The same on its way, these gates merged; what follows by itself has followed."""
-    stage = attached(terms)
-    stage.source(graph(NEW)).settle()
-    for name in gates:
-        stage.run(times=3).through(name).run()
-    return stage
+    if not gates:
+        return attached(terms).source(graph(NEW)).settle()
+    return going(*gates[:-1], terms=terms).run(times=3).through(gates[-1]).run()

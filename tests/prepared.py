@@ -1,0 +1,66 @@
+"""Starting points that many tests share: each is built once a process, and every test gets its own copy."""
+
+from collections.abc import Callable
+from copy import deepcopy
+from functools import wraps
+from pathlib import Path
+from typing import Concatenate, ParamSpec, Protocol, TypeVar
+
+_Arguments = ParamSpec("_Arguments")
+_Built = TypeVar("_Built")
+
+
+class Repositories(Protocol):
+    @property
+    def source(self) -> Path: ...
+    @property
+    def output(self) -> Path: ...
+    def settle(self) -> object: ...
+
+
+_Owner = TypeVar("_Owner", bound=Repositories)
+
+
+def built_once(build: Callable[_Arguments, _Built]) -> Callable[_Arguments, _Built]:
+    """Build a value in memory once for equal arguments. Not for tests that patch the planner."""
+    built: dict[str, _Built] = {}
+
+    @wraps(build)
+    def copy(*values: _Arguments.args, **named: _Arguments.kwargs) -> _Built:
+        key = repr((values, named))
+        if key not in built:
+            built[key] = deepcopy(build(*values, **named))
+        return deepcopy(built[key])
+
+    return copy
+
+
+def committed_once(
+    play: Callable[Concatenate[_Owner, _Arguments], None],
+) -> Callable[Concatenate[_Owner, _Arguments], None]:
+    """Play once for equal settings, repositories and arguments; later callers get the commits.
+
+    `play` may change only the two repositories, and ends settled. A real pass then fills the caller's cache.
+    """
+    played: dict[str, dict[Path, bytes]] = {}
+
+    def replay(owner: _Owner, /, *values: _Arguments.args, **named: _Arguments.kwargs) -> None:
+        folder, before = owner.source.parent, _files(owner)
+        key = repr((owner, values, named, before)).replace(str(folder), "")
+        if key not in played:
+            play(owner, *values, **named)
+            played[key] = _files(owner)
+            return
+        for path in before.keys() - played[key].keys():
+            (folder / path).unlink()
+        for path, content in played[key].items() - before.items():
+            (folder / path).parent.mkdir(parents=True, exist_ok=True)
+            (folder / path).write_bytes(content)
+        owner.settle()
+
+    return replay
+
+
+def _files(owner: Repositories) -> dict[Path, bytes]:
+    found = (path for bare in (owner.source, owner.output) for path in sorted(bare.rglob("*")))
+    return {path.relative_to(owner.source.parent): path.read_bytes() for path in found if path.is_file()}
