@@ -60,7 +60,7 @@ EXAMPLES = [
 ]
 
 
-QUICK = ("01-first-rollout", "06-graph-by-requests")
+QUICK = ("01-first-rollout", "04-dynamo-graph")
 """They are played by every run, the others by the long one."""
 
 

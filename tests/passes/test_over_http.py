@@ -9,6 +9,7 @@ import pytest
 from gitops_rollout.api.settings import Credentials, OutputSettings, Secret, SourceSettings
 from gitops_rollout.errors import BranchProtected, CredentialsRefused, RemoteUnavailable
 from tests import gitrepo
+from tests.drawn import first_of
 from tests.passes.arranged import merged_gate
 from tests.passes.specs import serving
 from tests.passes.test_protected import NO_MAIN
@@ -60,13 +61,13 @@ def test_a_wrong_password_is_one_clear_word_and_changes_nothing(world: World, tm
 
 
 @pytest.mark.parametrize("pushes_only", [False, True])
-@pytest.mark.parametrize("fault", [Fault.UNAVAILABLE, Fault.CUT, Fault.NOT_FOUND])
+@pytest.mark.parametrize("fault", first_of(["CUT", "UNAVAILABLE", "NOT_FOUND"], "CUT"))
 def test_a_server_that_is_down_is_waited_for(
-    world: World, git_server: GitServer, fault: Fault, pushes_only: bool
+    world: World, git_server: GitServer, fault: str, pushes_only: bool
 ) -> None:
     merged_gate(world)
     before = world.refs()
-    git_server.fault, git_server.pushes_only = fault, pushes_only
+    git_server.fault, git_server.pushes_only = Fault[fault], pushes_only
     with pytest.raises(RemoteUnavailable):
         world.poll()
     assert world.refs() == before

@@ -53,6 +53,7 @@ def published(world: World) -> Json:
     return at(record.value, "state", "published")
 
 
+@pytest.mark.slow
 def test_r2_a_stale_gate_conflicts_however_it_is_merged(world: World, clone: Clone) -> None:
     seen = 0
     for head, stale in points(world, run(world)):
