@@ -51,7 +51,7 @@ def team(ground: Ground, folder: Path, account: Credentials | None = None) -> Te
     account = account or Credentials(password=ground.terms.token)
     assert account.password is not None
     over_http = ground.url.startswith("http")
-    made.told(
+    made.configure(
         output=OutputSettings(ground.url, credentials=account if over_http else None),
         forge=replace(ground.terms, token=account.password, labels=("gitops-rollout",)),
     )

@@ -59,7 +59,7 @@ def test_a_branch_with_commits_of_a_person_is_kept_and_its_successor_has_another
 
 def test_a_forgotten_gate_gets_one_reminder_whoever_does_the_passes(asked: Team) -> None:
     assert asked.pipeline.forge is not None
-    asked.told(forge=replace(asked.pipeline.forge, remind_after=86_400))
+    asked.configure(forge=replace(asked.pipeline.forge, remind_after=86_400))
     asked.now = datetime.fromisoformat(asked.request().updated) + timedelta(hours=23)
     assert "GATE_FORGOTTEN" not in codes(asked.poll())
     asked.later(days=30)

@@ -140,7 +140,7 @@ def test_two_replicas_ask_once(asked: Team) -> None:
 def test_a_forge_that_is_down_delays_nothing(asked: Team, monkeypatch: pytest.MonkeyPatch) -> None:
     terms = asked.pipeline.forge
     assert terms is not None
-    asked.told(forge=type(terms)("https://127.0.0.1:1", terms.repository, terms.token))
+    asked.configure(forge=type(terms)("https://127.0.0.1:1", terms.repository, terms.token))
     asked.merge()
     report = asked.settle()
     assert [one.code for one in report.warnings] == ["FORGE_UNAVAILABLE"]

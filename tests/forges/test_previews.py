@@ -59,7 +59,7 @@ def team(tmp_path: Path) -> Iterator[Specs]:
     with on_github(tmp_path) as forge:
         gitrepo.make_bare(tmp_path / "output.git")
         made = Specs(tmp_path, forge=forge)
-        made.told(previews=forge.terms)
+        made.configure(previews=forge.terms)
         made.commit({"specs/policy.yaml": specs.policy(), **made.want("engine:1")})
         made.settle()
         yield made

@@ -19,7 +19,7 @@ def fleet(ground: Ground, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Te
     if ground.terms.ca_file is not None:
         monkeypatch.setenv("GIT_SSL_CAINFO", ground.terms.ca_file)
     made = team(ground, tmp_path)
-    made.told(gate_group=True)
+    made.configure(gate_group=True)
     for engine in ("vllm:1", "vllm:2"):
         made.commit({f"specs/{name}.yaml": serving(name, engine, policy="steps") for name in NAMES})
         made.settle()

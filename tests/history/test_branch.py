@@ -132,7 +132,7 @@ def test_a_record_of_a_later_version_outlives_its_spec(world: World) -> None:
 def test_r28_the_record_of_another_installation_is_left_alone(world: World) -> None:
     two(world)
     other = world.replica()
-    other.told(name="other")
+    other.configure(name="other")
     wants(world, "engine:3")
     before = world.refs()
     assert "OTHER_INSTALLATION" in codes(other.poll())

@@ -36,7 +36,7 @@ def test_the_next_gate_says_what_metrics_say_of_the_soak(world: World, tmp_path:
     pod = Pod(revision, slow=Minutes(12, 16))
     (tmp_path / "prometheus").mkdir()
     with serve(tmp_path / "prometheus", pod.history()) as url:
-        world.told(metrics=MetricsSettings(url))
+        world.configure(metrics=MetricsSettings(url))
         world.merge()
         world.settle()
         world.later(minutes=20)
@@ -53,7 +53,7 @@ def test_the_next_gate_says_what_metrics_say_of_the_soak(world: World, tmp_path:
 
 
 def test_a_prometheus_that_is_not_there_holds_nobody_up(world: World) -> None:
-    world.told(metrics=MetricsSettings("http://127.0.0.1:1"))
+    world.configure(metrics=MetricsSettings("http://127.0.0.1:1"))
     world.merge()
     world.settle()
     world.later(minutes=20)

@@ -17,7 +17,7 @@ NOWHERE = ForgeSettings("https://127.0.0.1:1", "platform/rollouts", Secret(env="
 @pytest.fixture
 def soaking(world: World) -> World:
     """Chat has taken its first step, which soaks; its forge does not answer."""
-    world.told(forge=NOWHERE)
+    world.configure(forge=NOWHERE)
     _take_a_step(world)
     return world
 
@@ -85,6 +85,6 @@ def test_where_things_stand_no_draft_counts_as_open(soaking: World) -> None:
 
 
 def test_without_a_forge_no_question_stands_before_its_time(soaking: World) -> None:
-    soaking.told(forge=None)
+    soaking.configure(forge=None)
     soaking.settle()
     assert soaking.gates() == []

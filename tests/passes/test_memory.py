@@ -98,9 +98,9 @@ def test_other_settings_are_taken_up_at_once(world: World) -> None:
     world.commit({"specs/chat.yaml": serving(), "specs/p.yaml": policy("slow", "{steps: [1, 100%]}")})
     world.commit({"specs/notes.yaml": config()})
     world.settle()
-    world.told(default_policy="slow")
+    world.configure(default_policy="slow")
     assert world.poll().workloads[0].words == "follow its policy"
-    world.told(others=Others.IGNORE)
+    world.configure(others=Others.IGNORE)
     assert not world.poll().idle
 
 

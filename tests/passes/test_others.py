@@ -80,13 +80,13 @@ def test_an_object_that_stands_twice_keeps_its_last_bytes(world: World) -> None:
 def test_a_secret_is_published_only_when_that_is_allowed(world: World) -> None:
     published(world, secret=config("key", kind="Secret"))
     assert f"{FOLDER}/secret-key.yaml" not in world.tree()
-    world.told(secrets=True)
+    world.configure(secrets=True)
     world.settle()
     assert f"{FOLDER}/secret-key.yaml" in world.tree()
 
 
 def test_what_is_ignored_is_not_published(world: World) -> None:
-    world.told(others=Others.IGNORE)
+    world.configure(others=Others.IGNORE)
     published(world)
     assert not [path for path in world.tree() if "_others" in path]
 
@@ -94,7 +94,7 @@ def test_what_is_ignored_is_not_published(world: World) -> None:
 def test_ignoring_later_leaves_what_is_published_and_listed(world: World) -> None:
     published(world)
     before = world.tree()
-    world.told(others=Others.IGNORE)
+    world.configure(others=Others.IGNORE)
     world.commit({"specs/notes.yaml": None})
     world.settle()
     assert world.tree() == before
@@ -122,7 +122,7 @@ def test_a_name_that_no_file_system_takes_is_cut_in_one_way(world: World) -> Non
 
 
 def test_several_folders_are_sources(world: World) -> None:
-    world.told(source=SourceSettings(str(world.source), paths=("a", "b")))
+    world.configure(source=SourceSettings(str(world.source), paths=("a", "b")))
     world.commit({"a/chat.yaml": serving(), "b/notes.yaml": config(), "c/more.yaml": config("more")})
     world.settle()
     assert [path for path in world.tree() if path.endswith(("notes.yaml", "more.yaml"))] == [NOTES]

@@ -31,7 +31,7 @@ def world(git_server: GitServer, tmp_path: Path) -> World:
     user.write_text(GitServer.username)
     secrets = Credentials(Secret(file=str(user)), Secret(file=str(password)))
     made = World(tmp_path)
-    made.told(
+    made.configure(
         source=SourceSettings(git_server.url("source.git"), credentials=secrets),
         output=OutputSettings(git_server.url("output.git"), credentials=secrets),
     )
@@ -101,7 +101,7 @@ def test_a_server_that_hangs_is_left_in_time(world: World, git_server: GitServer
 
 
 def test_a_repository_that_is_not_there_is_unavailable(world: World, git_server: GitServer) -> None:
-    world.told(output=replace(world.pipeline.output, url=git_server.url("nowhere.git")))
+    world.configure(output=replace(world.pipeline.output, url=git_server.url("nowhere.git")))
     world.commit({"specs/chat.yaml": serving()})
     with pytest.raises(RemoteUnavailable):
         world.poll()

@@ -33,7 +33,7 @@ def published(world: World) -> World:
 
 def removed(world: World) -> None:
     """Take chat and the ConfigMap away, through all gates."""
-    world.told(confirm_deletion=("ms/chat -n serving",))
+    world.configure(confirm_deletion=("ms/chat -n serving",))
     world.commit({"specs/chat.yaml": None, "specs/notes.yaml": None, "specs/b.yaml": serving("b")})
     for _ in range(2):
         world.settle()

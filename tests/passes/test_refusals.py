@@ -83,7 +83,7 @@ def test_too_many_deletions_at_once_are_held_until_they_are_confirmed(world: Wor
     world.commit({"specs/chat.yaml": None, "specs/b.yaml": None})
     assert "DELETION_HELD" in codes(world.settle())
     assert world.refs() == before
-    world.told(confirm_deletion=("ms/chat -n serving", "ms/b -n serving"))
+    world.configure(confirm_deletion=("ms/chat -n serving", "ms/b -n serving"))
     world.settle()
     assert len(world.gates()) == 2
 
@@ -114,11 +114,11 @@ def _no_branch(world: World) -> None:
 
 
 def _other_path(world: World) -> None:
-    world.told(source=SourceSettings(str(world.source), paths=("spec",)))
+    world.configure(source=SourceSettings(str(world.source), paths=("spec",)))
 
 
 def _other_branch(world: World) -> None:
-    world.told(source=SourceSettings(str(world.source), branch="mian"))
+    world.configure(source=SourceSettings(str(world.source), branch="mian"))
 
 
 @pytest.mark.parametrize("happened", [_emptied, _nothing, _other_path])
@@ -171,7 +171,7 @@ def test_a_policy_that_cannot_be_read_leaves_the_last_one_in_force(world: World)
 def test_one_branch_for_source_and_output_is_refused(world: World, spelled: str) -> None:
     (world.folder / "link").symlink_to(world.output)
     world.edit({"specs/chat.yaml": serving()})
-    world.told(source=SourceSettings(spelled.format(world.output)))
+    world.configure(source=SourceSettings(spelled.format(world.output)))
     with pytest.raises(BadSettings, match="branch"):
         world.poll()
     assert world.log() == ["by hand"]

@@ -49,7 +49,7 @@ def test_commits_of_a_rendered_branch_name_the_commit_that_it_was_made_from(worl
     dry = "a" * 40
     told = {"drySha": dry, "author": "Grace <grace@example.test>"}
     world.commit({"env/prod/chat.yaml": serving(), "hydrator.metadata": json.dumps(told)})
-    world.told(source=SourceSettings(str(world.source), paths=("env/prod",)))
+    world.configure(source=SourceSettings(str(world.source), paths=("env/prod",)))
     world.poll()
     message = gitrepo.git(world.output, "log", "-1", "--format=%B", "main")
     assert f"Source-Commit: {dry}\nSource-Author: Grace <grace@example.test>" in message

@@ -20,7 +20,7 @@ GROUP = "gitops-rollout/gate/_group/"
 def fleet(tmp_path: Path) -> World:
     """Three workloads that one commit offers another engine."""
     world = World(tmp_path)
-    world.told(gate_group=True)
+    world.configure(gate_group=True)
     _offer(world)
     return world
 
@@ -100,7 +100,7 @@ def test_commits_of_people_on_it_are_left_alone(fleet: World) -> None:
 
 
 def test_it_goes_with_the_setting(fleet: World) -> None:
-    fleet.told(gate_group=False)
+    fleet.configure(gate_group=False)
     fleet.settle()
     assert groups(fleet) == []
     assert len(fleet.gates()) == 3

@@ -17,7 +17,7 @@ NAMES = ("a", "b", "c", "d")
 def fleet(tmp_path: Path) -> World:
     """Four workloads that serve, of which two may go up at once."""
     world = World(tmp_path)
-    world.told(max_concurrent=2)
+    world.configure(max_concurrent=2)
     offer(world, "vllm:1", *NAMES)
     return world
 

@@ -71,10 +71,10 @@ class World:
     def beside(self, name: str, branch: str, root: str = "rollouts") -> "World":
         """Give a second pipeline with the same source and another output in the same repository."""
         other = self.replica()
-        other.told(name=name, output=replace(self.pipeline.output, branch=branch, root=root))
+        other.configure(name=name, output=replace(self.pipeline.output, branch=branch, root=root))
         return other
 
-    def told(self, **changes: object) -> None:
+    def configure(self, **changes: object) -> None:
         """Change the pipeline's settings."""
         self.pipeline = replace(self.pipeline, **changes)  # type: ignore[arg-type]
         self.settings = replace(self.settings, pipelines=(self.pipeline,))

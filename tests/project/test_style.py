@@ -123,3 +123,19 @@ def test_the_measures_see_what_they_measure(tmp_path: Path) -> None:
         "if kind.parallel:\n    promises.counted, scene.kind.component_partitions\n"
     )
     assert held(tmp_path / "asks.py") == [1, 2]
+
+
+def vague_names(path: Path) -> set[str]:
+    """Find names that say nothing to somebody who knows the field; docs/glossary.md has the terms."""
+    names = {getattr(node, one, "") for node in ast.walk(tree(path)) for one in ("id", "arg", "name", "attr")}
+    vague = {"told", "counted", "beside", "aside", "asking", "standing", "conclude"}
+    return {name for name in (*names, path.stem) if name and vague & set(name.lower().split("_"))}
+
+
+def test_the_package_has_no_vague_names() -> None:
+    assert offenders(vague_names) == {}
+
+
+def test_a_vague_name_is_found(tmp_path: Path) -> None:
+    (tmp_path / "aside.py").write_text("def send(told):\n    return kind.beside_birth\n")
+    assert vague_names(tmp_path / "aside.py") == {"aside", "told", "beside_birth"}

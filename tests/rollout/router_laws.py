@@ -5,8 +5,8 @@ from collections.abc import Iterator, Mapping, Sequence
 from itertools import pairwise
 
 from gitops_rollout.api.values import Json, Object, at, mapping, sequence
+from tests.rollout.managed import BODY, ManagedStage, chosen
 from tests.rollout.stage import FILE, HOME
-from tests.rollout.told import BODY, ToldStage, chosen
 from tests.rollout.traffic_play import read
 
 FENCED = {FILE, BODY}
@@ -44,7 +44,7 @@ def emptied(files: Mapping[str, bytes]) -> list[str]:
     ]
 
 
-def assert_laws(stage: ToldStage, *, late: bool = False) -> None:
+def assert_laws(stage: ManagedStage, *, late: bool = False) -> None:
     """Hold every commit against them; `late`: a deadline has passed, so that stable may get requests again
     before its routers know.
     """

@@ -16,7 +16,7 @@ from gitops_rollout.rollout.state.draft import Head
 from gitops_rollout.rollout.state.facts import About
 from tests.rollout.graphs import graph
 from tests.rollout.in_place import NEXT, InPlaceStage, going, only, resting
-from tests.rollout.in_place_told import UNROUTED, unlabelled
+from tests.rollout.in_place_managed import UNROUTED, unlabelled
 from tests.rollout.observed import NEW, OLD
 
 

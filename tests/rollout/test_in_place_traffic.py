@@ -14,16 +14,16 @@ from gitops_rollout.rollout.state.draft import Order
 from gitops_rollout.rollout.state.facts import About
 from tests.rollout.graphs import SIZES, TERMS, graph
 from tests.rollout.in_place import NEXT, components, everywhere, only
-from tests.rollout.in_place_told import TOLD, InPlaceTold, attached, going, unlabelled
+from tests.rollout.in_place_managed import TOLD, InPlaceManaged, attached, going, unlabelled
+from tests.rollout.managed import BODY
 from tests.rollout.observed import NEW, OLD
 from tests.rollout.router_laws import assert_laws, state_of
 from tests.rollout.stage import HOME
-from tests.rollout.told import BODY
 
 HALF = {"Frontend": 1, "Decode": 2, "Prefill": 2}
 
 
-def services(stage: InPlaceTold) -> dict[str, Object]:
+def services(stage: InPlaceManaged) -> dict[str, Object]:
     """Give what every published Service selects, by the image of its revision."""
     images = {pool.name: stage.image_of(pool.revision) for pool in stage.pools()}
     paths = [path for path in stage.line.files if path.startswith(f"{HOME}/traffic/service-")]
@@ -31,7 +31,7 @@ def services(stage: InPlaceTold) -> dict[str, Object]:
     return {images[str(at(one, "metadata", "name"))]: mapping(at(one, "spec", "selector")) for one in values}
 
 
-def order(stage: InPlaceTold) -> list[str]:
+def order(stage: InPlaceManaged) -> list[str]:
     """Name what each commit of the last rollout changed, in order."""
     kinds = []
     for before, after in pairwise(stage.line.versions):
@@ -191,7 +191,7 @@ def test_scaling_down_takes_no_share_that_its_replicas_carry() -> None:
     assert (stage.partitions, stage.traffic) == (HALF, ([], [(OLD, 50), (NEW, 50)]))
 
 
-def told(stage: InPlaceTold) -> str:
+def told(stage: InPlaceManaged) -> str:
     """Give why requests cannot follow; no gate of a step stands open then."""
     assert stage.last is not None
     assert stage.gate is None

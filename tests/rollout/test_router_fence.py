@@ -20,7 +20,7 @@ from gitops_rollout.rollout.state.file import NAME, fenced
 from gitops_rollout.rollout.state.record import Fence, RolloutFile, State
 from tests.drawn import drawn
 from tests.rollout.graphs import KEY
-from tests.rollout.told import Router, attached
+from tests.rollout.managed import Router, attached
 
 POLICY = RouterPolicy(2, "digest")
 

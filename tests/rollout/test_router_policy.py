@@ -14,11 +14,11 @@ from gitops_rollout.reconcile.status import status_of
 from gitops_rollout.rollout.state.facts import About
 from gitops_rollout.rollout.transitions import ASKED, PROOFS, Transition
 from tests.rollout.graphs import SIZES, graph
+from tests.rollout.managed import BODY, TOLD, ManagedStage, attached, going
 from tests.rollout.observed import NEW, OLD
 from tests.rollout.observed import attached as isolated
 from tests.rollout.router_laws import assert_laws
 from tests.rollout.stage import FILE
-from tests.rollout.told import BODY, TOLD, ToldStage, attached, going
 from tests.rollout.traffic_play import read
 
 AGGREGATED = {"Frontend": 2, "Decode": 4}
@@ -34,7 +34,7 @@ def test_the_whole_way_up() -> None:
 
 
 def test_routers_are_told_of_stable_before_anything_else() -> None:
-    stage = ToldStage(graph(OLD), TOLD)
+    stage = ManagedStage(graph(OLD), TOLD)
     stage.look()
     assert BODY not in stage.line.files
     stage.settle()
@@ -54,7 +54,7 @@ def test_the_body_is_the_proposals() -> None:
 
 
 def test_an_aggregated_graph_names_its_workers() -> None:
-    stage = ToldStage(graph(OLD, AGGREGATED), TOLD)
+    stage = ManagedStage(graph(OLD, AGGREGATED), TOLD)
     stage.run(times=3).through("attach").run(times=1).source(graph(NEW, AGGREGATED)).settle()
     stage.through("canary").run(times=2)
     (binding,) = sequence(stage.body["routerRevisionBindings"])

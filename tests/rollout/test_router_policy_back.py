@@ -11,17 +11,17 @@ from gitops_rollout.api.values import at as value_at
 from gitops_rollout.rollout.state.draft import Order
 from gitops_rollout.rollout.state.facts import About, Fact
 from tests.rollout.graphs import SIZES, graph
+from tests.rollout.managed import TOLD, ManagedStage, attached, going
 from tests.rollout.observed import NEW, OLD
 from tests.rollout.router_laws import assert_laws
 from tests.rollout.stage import HOME
-from tests.rollout.told import TOLD, ToldStage, attached, going
 
 NEXT = "engine:3.0.0"
 POINTS = 15
 
 
 @cache
-def points() -> list[ToldStage]:
+def points() -> list[ManagedStage]:
     """Give the rollout after each of its commits and each merge, up to the last before it is complete."""
     stage = attached().source(graph(NEW)).settle()
     found, head = [deepcopy(stage)], stage.line.head
@@ -37,7 +37,7 @@ def points() -> list[ToldStage]:
     raise AssertionError("the rollout comes to no end")
 
 
-def at(point: int) -> ToldStage:
+def at(point: int) -> ManagedStage:
     return deepcopy(points()[point])
 
 
@@ -189,7 +189,7 @@ def test_a_third_revision_waits_until_the_second_is_unbound() -> None:
     assert_laws(stage)
 
 
-def unreadable(stage: ToldStage, image: str) -> ToldStage:
+def unreadable(stage: ManagedStage, image: str) -> ManagedStage:
     """Damage a recorded revision in every version that there ever was."""
     path = f"{HOME}/capacity/revisions/chat-{stage.revision_of(image)}.yaml"
     for version in stage.line.versions:

@@ -15,10 +15,10 @@ from gitops_rollout.kinds.modelserving.kind import ModelServingKind
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.rollout.state.draft import Head, Order, Scene
 from gitops_rollout.rollout.state.facts import About, Answer, Fact, Observation
+from tests.rollout.managed import BODY
 from tests.rollout.routed import RoutedStage, routed_policy, step
 from tests.rollout.router_laws import FENCED
 from tests.rollout.stage import FILE, groups
-from tests.rollout.told import BODY
 from tests.rollout.traffic_play import read
 
 TOLD = routed_policy(

@@ -11,62 +11,62 @@ from gitops_rollout.rollout.state.draft import Order
 from gitops_rollout.rollout.state.facts import About, Fact
 from tests.drawn import drawn
 from tests.rollout.graphs import SIZES, graph
+from tests.rollout.managed import ManagedStage, attached
 from tests.rollout.observed import NEW, OLD
 from tests.rollout.router_laws import assert_laws
-from tests.rollout.told import ToldStage, attached
 
 NEXT = "engine:3.0.0"
 
 
 @cache
-def beginning() -> ToldStage:
+def beginning() -> ManagedStage:
     return attached().source(graph(NEW)).settle()
 
 
-def wanted_image(stage: ToldStage) -> str:
+def wanted_image(stage: ManagedStage) -> str:
     return stage.image_in(stage.wanted or {})
 
 
-def merge(stage: ToldStage, _: int) -> None:
+def merge(stage: ManagedStage, _: int) -> None:
     if stage.gate is not None:
         stage.merge(look=False)
 
 
-def scale(stage: ToldStage, more: int) -> None:
+def scale(stage: ManagedStage, more: int) -> None:
     stage.source(graph(wanted_image(stage), {one: count + more for one, count in SIZES.items()}))
 
 
-def restart(stage: ToldStage, which: int) -> None:
+def restart(stage: ManagedStage, which: int) -> None:
     routers = [*stage.routers.values()]
     routers[which % len(routers)].restart()
 
 
-def deafen(stage: ToldStage, which: int) -> None:
+def deafen(stage: ManagedStage, which: int) -> None:
     routers = [*stage.routers.values()]
     stage.deaf = {routers[which % len(routers)].revision} if which else set()
 
 
-def hide(stage: ToldStage, which: int) -> None:
+def hide(stage: ManagedStage, which: int) -> None:
     some = (About.ACKNOWLEDGED, About.REGISTERED, About.ACCEPTED)
     stage.unknown = frozenset(some[which : which + 1])
 
 
-def dip(stage: ToldStage, which: int) -> None:
+def dip(stage: ManagedStage, which: int) -> None:
     candidate = stage.state.candidate
     stage.no = frozenset({Fact(About.ROUTABLE, candidate)} if candidate and which else ())
 
 
-def abort(stage: ToldStage, _: int) -> None:
+def abort(stage: ManagedStage, _: int) -> None:
     if not stage.refusal(Order.ABORT):
         stage.look(Order.ABORT)
 
 
-def revert(stage: ToldStage, _: int) -> None:
+def revert(stage: ManagedStage, _: int) -> None:
     if stage.state.published.step in ("canary", "half"):
         stage.revert(str(stage.state.published.step))
 
 
-MOVES: Mapping[str, Callable[[ToldStage, int], object]] = {
+MOVES: Mapping[str, Callable[[ManagedStage, int], object]] = {
     "merge": merge,
     "merge again": merge,
     "wait": lambda stage, times: stage.run(times=times),
@@ -82,7 +82,7 @@ MOVES: Mapping[str, Callable[[ToldStage, int], object]] = {
 moves = st.lists(st.tuples(st.sampled_from(sorted(MOVES)), st.integers(0, 3)), min_size=4, max_size=14)
 
 
-def play(stage: ToldStage, made: list[tuple[str, int]]) -> None:
+def play(stage: ManagedStage, made: list[tuple[str, int]]) -> None:
     for name, number in made:
         MOVES[name](stage, number)
         stage.run(times=1)

@@ -9,16 +9,16 @@ from gitops_rollout.api.values import at
 from gitops_rollout.simulate.branch import MAIN
 from tests.rollout.graphs import SIZES, graph
 from tests.rollout.graphs import policy as graph_policy
+from tests.rollout.managed import BODY, TOLD, ManagedStage, attached, going
 from tests.rollout.observed import NEW, OLD
 from tests.rollout.router_laws import assert_laws, assert_versions_grow
 from tests.rollout.stage import FILE
-from tests.rollout.told import BODY, TOLD, ToldStage, attached, going
 from tests.rollout.traffic_play import read
 
 NEXT = "engine:3.0.0"
 
 
-def rewound(stage: ToldStage, *, to: int) -> ToldStage:
+def rewound(stage: ManagedStage, *, to: int) -> ManagedStage:
     """Force the branch back to the last commit at which routers were told version `to`."""
     at_version = [
         commit
@@ -34,7 +34,7 @@ def grouped(name: str) -> Policy:
     return replace(TOLD, release_groups=(ReleaseGroup(name, ("Frontend", "Prefill", "Decode")),))
 
 
-def agree(stage: ToldStage) -> bool:
+def agree(stage: ManagedStage) -> bool:
     """Say whether every router holds what the branch says."""
     return all(one.body == stage.body for one in stage.routers.values())
 

@@ -7,7 +7,7 @@ from gitops_rollout.rollout import transitions
 from gitops_rollout.rollout.state.facts import About
 from gitops_rollout.rollout.state.gate import Gate
 from gitops_rollout.rollout.state.record import State
-from tests.rollout import graphs, in_place_told, router_only, told
+from tests.rollout import graphs, in_place_managed, managed, router_only
 from tests.rollout.observed import ObservedStage
 from tests.rollout.routed import RoutedStage
 from tests.rollout.stage import groups
@@ -63,7 +63,7 @@ class RoutersStage(graphs.GraphStage):
     """A graph of which only the routers get another image."""
 
 
-class StepwiseStage(told.ToldStage):
+class StepwiseStage(managed.ManagedStage):
     """It rests, too, before what follows without any fact, so that this is a place of its own."""
 
     def settle(self) -> Self:
@@ -75,5 +75,5 @@ class StepwiseStage(told.ToldStage):
         raise AssertionError("the passes come to no end")
 
 
-class StepwiseInPlace(in_place_told.InPlaceTold, StepwiseStage):
+class StepwiseInPlace(in_place_managed.InPlaceManaged, StepwiseStage):
     """The same where one graph holds both revisions."""

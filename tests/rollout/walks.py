@@ -24,7 +24,7 @@ from gitops_rollout.rollout.state.gate import Gate, steps_of
 from gitops_rollout.rollout.state.record import State
 from gitops_rollout.rollout.traffic import routing
 from gitops_rollout.rollout.transitions import ASKED, Transition, transition
-from tests.rollout import graphs, in_place, in_place_told, routed, router_only, told
+from tests.rollout import graphs, in_place, in_place_managed, managed, routed, router_only
 from tests.rollout.observed import ObservedStage
 from tests.rollout.routed import RoutedStage
 from tests.rollout.stage import groups, steps
@@ -270,7 +270,7 @@ def routers_alone() -> Walk:
 
 def routers_told() -> Walk:
     """Graphs beside each other whose routers are told whom to choose, from the first publication on."""
-    return Walk((blind(StepwiseStage(graphs.graph(IMAGES[0]), told.TOLD)),))
+    return Walk((blind(StepwiseStage(graphs.graph(IMAGES[0]), managed.TOLD)),))
 
 
 def graph_in_place() -> Walk:
@@ -280,7 +280,7 @@ def graph_in_place() -> Walk:
 
 def in_place_routed() -> Walk:
     """The same behind a route, with routers that are told whom to choose."""
-    return Walk((blind(in_place_told.attached(stage_of=StepwiseInPlace)),))
+    return Walk((blind(in_place_managed.attached(stage_of=StepwiseInPlace)),))
 
 
 def owned_replicas() -> Walk:

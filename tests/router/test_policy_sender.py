@@ -19,8 +19,8 @@ from gitops_rollout.rollout.state.draft import Head
 from gitops_rollout.rollout.state.facts import About, Answer, Fact
 from gitops_rollout.rollout.state.record import State
 from gitops_rollout.router.listen import Ports
+from tests.rollout.managed import TOLD, ManagedStage, attached
 from tests.rollout.stage import ROOT
-from tests.rollout.told import TOLD, ToldStage, attached
 from tests.router.conftest import Staged
 from tests.router.engines import listening, registered
 from tests.router.stage import TOKEN, Stage, free
@@ -32,7 +32,7 @@ pytestmark = pytest.mark.anyio
 class Desk:
     """A graph whose routers are told, the pods that a cluster shows of them, and who tells them."""
 
-    graph: ToldStage
+    graph: ManagedStage
     credentials: Path
     pods: dict[str, Object] = field(default_factory=dict)
     meanwhile: Callable[[], object] = lambda: None

@@ -14,8 +14,8 @@ from tests.prepared import built_once
 from tests.rollout.graphs import STEPS, graph
 from tests.rollout.graphs import policy as graphs_policy
 from tests.rollout.in_place import InPlaceStage
+from tests.rollout.managed import ManagedStage, Router
 from tests.rollout.observed import NEW, OLD
-from tests.rollout.told import Router, ToldStage
 
 FIRST = "engine:0.9.0"
 ROUTERS = RouterTerms(RouterMode.MANAGEMENT_API, 9090, token="chat")
@@ -29,7 +29,7 @@ UNROUTED = replace(TOLD, gateway=None, router_policy=RouterTerms())
 
 
 @dataclass
-class InPlaceTold(InPlaceStage, ToldStage):
+class InPlaceManaged(InPlaceStage, ManagedStage):
     """Routers are the pods of the Frontend: the operator starts and stops them."""
 
     gaps: list[str] = field(default_factory=list)
@@ -70,15 +70,17 @@ class InPlaceTold(InPlaceStage, ToldStage):
         return not managed or super().ready(revision)
 
 
-def unlabelled(terms: Policy = TOLD, wanted: Object | None = None) -> InPlaceTold:
+def unlabelled(terms: Policy = TOLD, wanted: Object | None = None) -> InPlaceManaged:
     """A graph that ran before, whose policy asks for a route."""
-    return InPlaceTold(wanted or graph(OLD), terms).settle()
+    return InPlaceManaged(wanted or graph(OLD), terms).settle()
 
 
 @built_once
 def attached(
-    terms: Policy = TOLD, sizes: Mapping[str, int] | None = None, stage_of: type[InPlaceTold] = InPlaceTold
-) -> InPlaceTold:
+    terms: Policy = TOLD,
+    sizes: Mapping[str, int] | None = None,
+    stage_of: type[InPlaceManaged] = InPlaceManaged,
+) -> InPlaceManaged:
     """A graph whose pods have labels of ours, for it had a rollout before its route; its routers know it."""
     stage = stage_of(graph(FIRST, sizes), UNROUTED)
     stage.settle().source(graph(OLD, sizes)).settle()
@@ -91,7 +93,7 @@ def attached(
 
 
 @built_once
-def going(*gates: str, terms: Policy = TOLD, sizes: Mapping[str, int] | None = None) -> InPlaceTold:
+def going(*gates: str, terms: Policy = TOLD, sizes: Mapping[str, int] | None = None) -> InPlaceManaged:
     """The same on its way to another image, with these gates merged; what follows by itself has followed."""
     if not gates:
         return attached(terms, sizes).source(graph(NEW, sizes)).settle()

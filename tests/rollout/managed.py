@@ -63,7 +63,7 @@ def chosen(body: Object, revision: str) -> Object:
 
 
 @dataclass
-class ToldStage(ObservedStage):
+class ManagedStage(ObservedStage):
     """The stage with a router in each pod of the Frontend, told by every pass before it decides."""
 
     routers: dict[str, Router] = field(default_factory=dict)
@@ -148,9 +148,9 @@ class ToldStage(ObservedStage):
 
 
 @built_once
-def attached(terms: Policy = TOLD) -> ToldStage:
+def attached(terms: Policy = TOLD) -> ManagedStage:
     """A graph behind its route whose routers know stable."""
-    stage = ToldStage(graph(OLD), terms)
+    stage = ManagedStage(graph(OLD), terms)
     stage.settle()
     stage.run(times=2)
     stage.through("attach").run(times=2)
@@ -158,7 +158,7 @@ def attached(terms: Policy = TOLD) -> ToldStage:
 
 
 @built_once
-def going(*gates: str, terms: Policy = TOLD) -> ToldStage:
+def going(*gates: str, terms: Policy = TOLD) -> ManagedStage:
     """The same on its way, these gates merged; what follows by itself has followed."""
     if not gates:
         return attached(terms).source(graph(NEW)).settle()
