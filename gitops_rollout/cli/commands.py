@@ -100,13 +100,13 @@ COMMANDS = (
     Command(
         "abort",
         "orders:aborted",
-        "Roll back to stable. The revision stays rejected until the source changes or you run `gate retry`.",
+        "Roll back to stable, until the source wants another revision or you run `gate retry`.",
         GO_BACK,
     ),
     Command(
         "rollback",
         "ways:rollback",
-        "Roll back to an earlier revision. It stays until the source changes or you run `resume`.",
+        "Roll back to an earlier revision, until the source wants another one or you run `resume`.",
         GO_BACK,
     ),
     Command("resume", "ways:resume", "End a held rollback and follow the source again.", GO_BACK),

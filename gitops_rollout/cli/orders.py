@@ -94,5 +94,5 @@ def retried(aim: Aim, reason: Reason = "", form: Output = Form.TEXT) -> None:
 
 @aimed
 def aborted(aim: Aim, reason: Reason = "", form: Output = Form.TEXT) -> None:
-    """Roll back to stable. The revision stays rejected until the source changes or you run `gate retry`."""
+    """Roll back to stable, until the source wants another revision or you run `gate retry`."""
     ordered(aim, Order(OrderKind.ABORT, reason=reason), form)

@@ -28,7 +28,7 @@ def rollback(
     reason: Reason = "",
     form: Output = Form.TEXT,
 ) -> None:
-    """Roll back to an earlier revision. It stays until the source changes or you run `resume`.
+    """Roll back to an earlier revision, until the source wants another one or you run `resume`.
 
     A former stable revision waits for no freeze, window, soak or step. It takes one gate within the
     policy's rollbackWindow, and two beyond it.

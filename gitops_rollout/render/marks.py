@@ -24,7 +24,7 @@ def live_file(value: Object, before: bytes | None, seq: int, *, protect: bool) -
     """
     value = protected(value) if protect else value
     digest = data_digest(value)
-    # Parsing costs three times as much as writing: only a file that others have respelled is parsed.
+    # Parsing costs several times as much as writing: only a file that others have respelled is parsed.
     if before is not None and digest.encode() in before:
         number = _SEQ.search(before)
         if number is not None and before == _file(_stamped(value, digest, int(number[1]))):

@@ -38,7 +38,7 @@ class Control:
 
     @property
     def app(self) -> Starlette:
-        """Give the application; who may ask it is for the door before it (door.py)."""
+        """Give the application; authentication.py decides who may call it."""
         return Starlette(
             routes=[
                 Route(PATH, self.get_policy, methods=["GET"]),

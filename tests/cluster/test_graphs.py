@@ -57,7 +57,9 @@ def test_a_graph_goes_up_by_its_steps_and_by_what_its_frontends_answer(graphs: S
 
     # Its status says that all is done, and no pod has come.
     operator(graphs).lies = True
-    assert "of 2 replicas of Decode answer" in status_of(graphs.until("WaitingForProof", merges=1)).message
+    assert (
+        "of 2 replicas of Decode are serving" in status_of(graphs.until("WaitingForProof", merges=1)).message
+    )
     operator(graphs).lies = False
     graphs.until("Stable")
     assert (graphs.merged, graphs.images()) == (["canary", "half", "all"], {NEW: 8})

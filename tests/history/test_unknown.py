@@ -13,7 +13,7 @@ DAMAGES = {
     "cut": (rb"metadata:.*", b""),
     "edited": (rb"engine:", b"engine-"),
     "of a later format": (rb'(gitops-rollout.io/format: )"1"', rb'\1"2"'),
-    "belongs to another workload": (rb"workload: chat", b"workload: other"),
+    "of another workload": (rb"workload: chat", b"workload: other"),
     "no object": (rb"\A.+", b"- 1\n"),
     "empty": (rb"\A.+", b""),
 }

@@ -61,8 +61,8 @@ def _rolled_back(scene: Scene, draft: Draft, revision: str) -> Draft:
     for gate in pending.all_ahead(scene.kind, draft.history, draft.state)[-1:]:
         draft = taken(scene, draft, gate, gate.approval(""))
     said = (
-        f"{revision} was restored by hand. This counts as a rollback until the source changes or you run "
-        f"`gitops-rollout resume {typed(scene.key)}`"
+        f"{revision} was restored by hand. This counts as a rollback until the source wants another "
+        f"revision or you run `gitops-rollout resume {typed(scene.key)}`"
     )
     return draft.note("ROLLED_BACK_BY_HAND", said)
 
