@@ -90,10 +90,13 @@ class Place:
         graph = state.graph(state.candidate) if state is not None else None
         value = lone(version.files.get(workload_path(self.kind, self.key, (graph or self.key).name), b""))
         objects, listed = self.objects(version), version.listed
+        # Only a workload with parallel objects has orphans: elsewhere such an object belongs to people.
+        parallel = left.state.graphs or (state is not None and state.graphs)
         protected = frozenset(
             name
             for name, one in objects.items()
-            if is_protected(one)
+            if parallel
+            and is_protected(one)
             and re.fullmatch(rf"(r[0-9a-f]{{10}}-)?{re.escape(self.key.name)}", name)
             and workload_path(self.kind, self.key, name) in listed
         )

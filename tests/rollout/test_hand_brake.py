@@ -2,7 +2,9 @@
 
 import pytest
 
-from gitops_rollout.rollout.state.draft import Order
+from gitops_rollout.output.heads import caught_up
+from gitops_rollout.rollout.plan import plan
+from gitops_rollout.rollout.state.draft import Head, Order
 from tests.rollout.stage import OBJECT, Stage, groups, rolling
 
 A, B = "engine:a", "engine:b"
@@ -71,3 +73,10 @@ def test_replicas_by_hand_are_put_back_and_named() -> None:
     stage = edited(rolling(*EVERY), "  replicas: 4", "  replicas: 8")
     stage.look()
     assert "(spec/replicas)" in stage.notes[0].message
+
+
+def test_the_hand_brake_holds_while_the_cluster_is_ahead_of_the_branch() -> None:
+    stage = edited(rolling("1"), B, A)
+    head = stage.head()
+    assert isinstance(head, Head)
+    assert "ABORTED_BY_HAND" in {one.code for one in plan(stage.scene(), caught_up(head, 99)).notes}

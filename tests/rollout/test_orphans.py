@@ -7,7 +7,7 @@ import pytest
 from gitops_rollout.rollout.state.draft import Order
 from tests.rollout import graphs
 from tests.rollout.graphs import GraphStage
-from tests.rollout.stage import HOME
+from tests.rollout.stage import HOME, OBJECT, chat
 
 NONE = {"Frontend": 0, "Decode": 0, "Prefill": 0}
 
@@ -58,3 +58,12 @@ def test_one_that_came_back_with_its_route_keeps_its_pods_for_now() -> None:
     stage.through(*graphs.ALL_GATES).line.commit(older)
     assert stage.settle().sizes["engine:1.0.0"] == size
     assert b"Prune=false" not in stage.line.files[f"{HOME}/capacity/dgd.yaml"]
+
+
+def test_a_workload_of_one_object_never_retires_a_copy_that_people_made() -> None:
+    stage, name = chat(), "r0123456789-chat"
+    listing, file = f"{HOME}/capacity/kustomization.yaml", f"modelserving-{name}.yaml"
+    copy = stage.line.files[OBJECT].replace(b"name: chat", f"name: {name}".encode())
+    listed = stage.line.files[listing] + f"- {file}\n".encode()
+    stage.line.commit({f"{HOME}/capacity/{file}": copy, listing: listed})
+    assert stage.settle().line.files[f"{HOME}/capacity/{file}"] == copy
