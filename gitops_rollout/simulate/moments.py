@@ -14,7 +14,7 @@ from gitops_rollout.output.versions import Version
 from gitops_rollout.picture.rows import Count
 from gitops_rollout.rollout.state.file import folder_digest
 from gitops_rollout.rollout.state.record import State
-from gitops_rollout.rollout.strategies import sides as parallel_bound
+from gitops_rollout.rollout.strategies.sides import holder
 from gitops_rollout.rollout.traffic import routing
 from gitops_rollout.simulate.branch import Files
 from gitops_rollout.simulate.controllers import Death, Pod, Reach
@@ -219,7 +219,7 @@ class Moment:
             self._holders[key] = frozenset(
                 one.revision
                 for one in state.graphs
-                if parallel_bound.holder(state, one.revision, pod.component) == pod.graph
+                if holder(state, one.revision, pod.component) == pod.graph
             )
         own = {one.revision for one in state.graphs if one.name == pod.graph}
         return self._holders[key] if own & found else found

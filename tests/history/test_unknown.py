@@ -246,3 +246,12 @@ def test_an_object_of_another_kind_in_its_place_has_shown_no_threshold(wanted: s
     stage.line.commit({OBJECT: b"kind: Other\n"})
     stage.settle()
     assert (stage.published["spec"], asked(stage)) == before
+
+
+@pytest.mark.parametrize("image", [B, C])
+def test_an_older_folder_on_top_of_a_lost_revision_only_blocks(image: str) -> None:
+    stage = halfway()
+    lose(stage, image)
+    stage.line.commit(stage.line.versions[-4])
+    assert [one.code for one in stage.look().plan.blocked] == [UNCERTAIN]
+    assert stage.settle().image == B

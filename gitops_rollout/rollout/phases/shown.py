@@ -58,6 +58,8 @@ def _taken_back(scene: Scene, draft: Draft, shown: Object, *, partitions: bool) 
     runs = any(scene.kind.counts(controls).values())
     if not runs or state.offered is None or _of_another(state, shown):
         return ""
+    if any(draft.history.get(one) is None for one in (state.candidate, state.offered)):
+        return ""  # a lost revision cannot be compared; the workload is blocked until it is restored
     if not reads_as(scene, draft, shown, (state.candidate, controls)):
         template = reads_as(scene, draft, shown, (state.stable, controls))
         return "the template of stable was put back" if template else ""
