@@ -13,6 +13,7 @@ import typer
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.values import Json, Object
 from gitops_rollout.api.verdict import Verdict
+from gitops_rollout.api.wording import plural
 from gitops_rollout.api.workload import Spec
 from gitops_rollout.cli import screen
 from gitops_rollout.cli.exits import Exit
@@ -113,8 +114,7 @@ def validate(
         )
     else:
         screen.show_problems(problems, warnings)
-        many = f"{len(problems)} problem{'s' if len(problems) != 1 else ''}"
-        screen.out.print(f"{count} workload{'s' if count != 1 else ''} fine, {many}.")
+        screen.out.print(f"{plural(count, 'workload')} fine, {plural(len(problems), 'problem')}.")
     raise typer.Exit(Exit.REFUSED if problems else Exit.FINE)
 
 

@@ -13,6 +13,7 @@ from rich.table import Table
 
 from gitops_rollout.api.controllers import Dynamo, Kthena
 from gitops_rollout.api.values import Json, Object
+from gitops_rollout.api.wording import plural
 from gitops_rollout.cli import screen
 from gitops_rollout.cli.exits import Exit
 from gitops_rollout.cli.options import Controller, Form, KnownFields, Operator, Output
@@ -182,7 +183,7 @@ def _verdict(run: Played) -> None:
             screen.out.print(f"It holds at {escape(run.holds)}.")
         screen.out.print(f"[green]Fine[/]: {run.steps} steps, {checked} invariants held after each of them.")
     else:
-        many = f"{len(run.findings)} finding{'s' if len(run.findings) > 1 else ''}"
+        many = plural(len(run.findings), "finding")
         screen.out.print(f"[red]Not fine[/]: {many} in {run.steps} steps.")
 
 

@@ -47,7 +47,7 @@ def judge(published: Object, live: Object | None) -> Applied:
         return _no("WaitingForSync", f"{name} is not in the cluster")
     if at(live, "metadata", "deletionTimestamp") is not None:
         return _no("Leaving", f"{name} is being deleted")
-    return _bychange_of(name, published, live) or _by_fields(name, published, live) or _taken_up(name, live)
+    return _by_number(name, published, live) or _by_fields(name, published, live) or _taken_up(name, live)
 
 
 def not_removed(left: Listed) -> Iterator[Applied]:
@@ -71,7 +71,7 @@ def worst(found: Iterable[Applied]) -> Applied:
     return Applied(order[0].answer, order[0].reason, f"{order[0].message}{more}")
 
 
-def _bychange_of(name: str, published: Object, live: Object) -> Applied | None:
+def _by_number(name: str, published: Object, live: Object) -> Applied | None:
     """Compare the numbers; a recorded revision has none, and never changes."""
     wanted, has = change_of(published), change_of(live)
     if wanted is None or wanted == has:

@@ -3,8 +3,9 @@
 import re
 from functools import lru_cache, partial
 
-from gitops_rollout.api.values import Object, at, natural, text
+from gitops_rollout.api.values import Object, mapping
 from gitops_rollout.api.workload import WorkloadKey
+from gitops_rollout.apply.inventory import change_of
 from gitops_rollout.documents.emit import emit
 from gitops_rollout.documents.lone import lone
 from gitops_rollout.kinds.protection import annotated, protected
@@ -29,8 +30,7 @@ def live_file(value: Object, before: bytes | None, seq: int, *, protect: bool) -
         number = _SEQ.search(before)
         if number is not None and before == _file(_stamped(value, digest, int(number[1]))):
             return before
-        written = text(at(lone(before), "metadata", "annotations", f"{OURS}/seq"))
-        if _says(before, _stamped(value, digest, natural(written) or 0)):
+        if _says(before, _stamped(value, digest, change_of(mapping(lone(before))) or 0)):
             return before
     return _file(_stamped(value, digest, seq))
 

@@ -7,6 +7,7 @@ from typing import TypeAlias
 
 from gitops_rollout.api.values import Json, Object, at, mapping, natural, sequence, text
 from gitops_rollout.documents.lone import lone
+from gitops_rollout.gateway.httproute import backend_refs
 from gitops_rollout.kinds.protection import PROTECTED
 from gitops_rollout.revision.record import OURS
 
@@ -53,8 +54,7 @@ class Manifest:
     @cached_property
     def references(self) -> frozenset[Name]:
         """Name the backends that a route names."""
-        rules = [mapping(one) for one in sequence(at(self.value, "spec", "rules"))]
-        refs = [mapping(ref) for rule in rules for ref in sequence(rule.get("backendRefs"))]
+        refs = backend_refs(self.value)
         return frozenset((text(ref.get("kind")) or "Service", text(ref.get("name"))) for ref in refs)
 
     def is_protected(self, mark: str) -> bool:

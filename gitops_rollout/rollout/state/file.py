@@ -3,9 +3,10 @@
 A version whose seal does not fit is not read: somebody else wrote under `state` (R3).
 """
 
+import dataclasses
 import hashlib
 import re
-from collections.abc import Iterable, Mapping
+from collections.abc import Mapping
 from functools import cache
 from typing import cast
 
@@ -177,8 +178,8 @@ def _plain(value: object) -> Json:
     return {name: _plain(getattr(value, name)) for name in sorted(_members(value))}
 
 
-def _members(value: object) -> Iterable[str]:
-    return cast("State", value).__dataclass_fields__
+def _members(value: object) -> list[str]:
+    return [one.name for one in dataclasses.fields(cast("State", value))]
 
 
 def _first_line(error: Exception) -> str:
