@@ -30,7 +30,7 @@ help:
 	@echo "make bench        measure every performance goal"
 	@echo "make manifests    regenerate manifests/crds from the models"
 	@echo "make codes        regenerate the data of 'gitops-rollout explain' from the docs"
-	@echo "make docs         regenerate docs/planner.md and docs/rollout.svg; takes minutes"
+	@echo "make docs         regenerate docs/internals/planner.md and docs/rollout.svg; takes minutes"
 	@echo "make lock         regenerate .ci/image.lock, the hashes of the image's Python packages"
 	@echo "make sbom         write dist/sbom.json: the image's Python packages with licences (CycloneDX)"
 	@echo "make audit        check the image's Python packages for known vulnerabilities"

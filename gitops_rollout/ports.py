@@ -396,7 +396,7 @@ class Forge(Protocol):
 
 
 class Routers(Protocol):
-    """The management APIs of routers (docs/router.md)."""
+    """The management APIs of routers (docs/experimental/router-api.md)."""
 
     def send(self, calls: Sequence[RouterCall]) -> tuple[RouterResponse, ...]:
         """Send all calls concurrently, and return one response per call, in the same order.

@@ -1,6 +1,6 @@
 """The supported Python API: load specs, diff them, compute revision ids, and run a pass.
 
-Later releases keep these names working. docs/python-api.md has examples.
+Later releases keep these names working. docs/reference/python-api.md has examples.
 """
 
 from collections.abc import Mapping

@@ -56,7 +56,7 @@ spec:
       labels: {severity: warning}
       annotations:
         summary: "{{ $labels.namespace }}/{{ $labels.workload }}: {{ $labels.reason }}"
-        description: Its spec is refused, or its record cannot be used. What runs stays. docs/codes.md says what to do.
+        description: Its spec is refused, or its record cannot be used. What runs stays. docs/reference/codes.md says what to do.
     - alert: RolloutStuck
       expr: rollout_state{state="ProgressDeadlineExceeded"} == 1
       for: 5m

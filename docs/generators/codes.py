@@ -7,7 +7,7 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
 DATA = ROOT / "gitops_rollout/api/codes.json"
-CODES, ON_CALL = ROOT / "docs/codes.md", ROOT / "docs/how-to/on-call.md"
+CODES, ON_CALL = ROOT / "docs/reference/codes.md", ROOT / "docs/operate/on-call.md"
 
 
 def entries() -> dict[str, dict[str, str]]:

@@ -1,4 +1,6 @@
-"""Generate docs/planner.md from the planner's tables and from simulated rollouts. Run by `make docs`."""
+"""Generate docs/internals/planner.md from the planner's tables and from simulated rollouts. Run by `make
+docs`.
+"""
 
 import ast
 import inspect
@@ -33,7 +35,7 @@ from tests.rollout.support.walks import (
 
 _Key = TypeVar("_Key")
 
-PAGE = Path(__file__).parents[2] / "docs" / "planner.md"
+PAGE = Path(__file__).parents[2] / "docs/internals/planner.md"
 COLOURS = {
     Phase.REST: "#e8e8e8",
     Phase.ROUTE: "#e6e0f8",

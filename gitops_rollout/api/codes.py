@@ -1,6 +1,7 @@
 """Explanations of problem codes, rollout states and alerts, for `explain` and the dashboard.
 
-They are read from codes.json, which `make codes` generates from docs/codes.md and docs/how-to/on-call.md.
+They are read from codes.json, which `make codes` generates from docs/reference/codes.md and
+docs/operate/on-call.md.
 """
 
 import json

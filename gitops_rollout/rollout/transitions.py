@@ -3,7 +3,7 @@
 Every gate (a proposed change, usually a pull request) maps to one `Transition`. `REQUIRED_FACTS` lists the
 facts (conditions in the cluster, such as "the candidate serves requests") that must hold before it is taken,
 and `NEEDS_APPROVAL` lists the transitions that wait for a user even when those facts are observed.
-docs/planner.md is generated from these tables.
+docs/internals/planner.md is generated from these tables.
 
 Terms:
 

@@ -187,7 +187,7 @@ def _base_name(path: str) -> str:
 def _skipped_chart(folder: str) -> Problem:
     message = (
         "this Helm chart is not rendered. To render it, add a ChartRelease outside this folder that names it "
-        "in spec.chart (docs/helm.md)"
+        "in spec.chart (docs/guides/helm.md)"
     )
     return Problem(file=folder or ".", code="CHART_SKIPPED", message=message)
 

@@ -1,4 +1,4 @@
-"""Follow the setup guide docs/forges/gitea.md on a real Gitea, and check how a gate looks to
+"""Follow the setup guide docs/guides/forges.md on a real Gitea, and check how a gate looks to
 reviewers there.
 """
 
@@ -18,7 +18,7 @@ from tests.project.checkout import ROOT
 from tests.reconcile.support.world import image
 from tests.servers.gitea import PASSWORD, GiteaServer
 
-PAGE = (ROOT / "docs/forges/gitea.md").read_text(encoding="utf-8")
+PAGE = (ROOT / "docs/guides/forges.md").read_text(encoding="utf-8")
 
 
 def test_account_from_the_guide_rolls_out_on_a_protected_branch(

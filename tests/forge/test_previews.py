@@ -139,7 +139,7 @@ def test_change_to_a_base_outside_the_paths_is_previewed(team: SourceOnForge) ->
 
 
 def test_no_preview_when_no_spec_changes(team: SourceOnForge) -> None:
-    assert team.notice(team.asked({"docs/page.md": "words\n"})) == ""
+    assert team.notice(team.asked({"docs/operate/dashboard.md": "words\n"})) == ""
 
 
 def test_spec_content_cannot_inject_mentions_or_links(team: SourceOnForge) -> None:

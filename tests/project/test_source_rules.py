@@ -50,7 +50,12 @@ def test_no_file_contains_a_path_of_a_development_machine():
 
 def test_the_paths_that_the_contributor_docs_name_exist():
     missing = []
-    for page in ("docs/architecture.md", "docs/invariants.md", "docs/compatibility.md", "CONTRIBUTING.md"):
+    for page in (
+        "docs/internals/architecture.md",
+        "docs/internals/invariants.md",
+        "docs/reference/compatibility.md",
+        "CONTRIBUTING.md",
+    ):
         text = (ROOT / page).read_text("utf-8")
         paths = re.findall(r"(?<![\w/.-])(?:tests/[\w/.-]*\w|[\w/]+/\w+\.py)", text)
         assert paths, page

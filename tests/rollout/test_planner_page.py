@@ -1,4 +1,4 @@
-"""docs/planner.md matches the planner's behaviour."""
+"""docs/internals/planner.md matches the planner's behaviour."""
 
 import re
 from collections.abc import Callable, Iterator

@@ -71,6 +71,8 @@ def test_the_example_in_the_manual_compares_the_checkout_with_main(tmp_path, mon
     gitrepo.commit_files(repository, "main", {"chat.yaml": CHAT, "policy.yaml": POLICY})
     gitrepo.git(tmp_path, "clone", "--quiet", str(repository), str(checkout))
     monkeypatch.chdir(write_specs(checkout, NEW_IMAGE))
-    (example,) = re.findall(r"```python\n(.*?)```", (ROOT / "docs/python-api.md").read_text("utf-8"), re.S)
+    (example,) = re.findall(
+        r"```python\n(.*?)```", (ROOT / "docs/reference/python-api.md").read_text("utf-8"), re.S
+    )
     exec(example, {})
     assert re.fullmatch(r"chat restarts as r[0-9a-f]{10}\n", capsys.readouterr().out)

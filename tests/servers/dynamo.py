@@ -1,7 +1,8 @@
 """A stand-in for Dynamo's operator on a real API server, with frontends that answer through the pod proxy.
 
 The simulator's `Dynamo` controller decides which pods exist, and this module creates them on the server. That
-controller was written from observations of the real operator (docs/compatibility.md), and contains no
+controller was written from observations of the real operator (docs/reference/compatibility.md), and contains
+no
 Dynamo code.
 """
 

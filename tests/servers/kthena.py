@@ -1,7 +1,8 @@
 """A stand-in for Kthena's controller on a real API server. It creates pods and writes statuses.
 
 The simulator's `KthenaGroups` and `KthenaRoles` decide which pods exist. They were written from observations
-of real controllers (docs/compatibility.md), and contain no Kthena code. No kubelet runs, so this module
+of real controllers (docs/reference/compatibility.md), and contain no Kthena code. No kubelet runs, so this
+module
 also marks pods Ready.
 """
 

@@ -55,7 +55,7 @@ def test_canary_example_violates_no_invariant(files: Path, words: tuple[str, ...
 
 
 def test_docs_list_every_fault_and_invariant() -> None:
-    page = (ROOT / "docs/simulate.md").read_text(encoding="utf-8")
+    page = (ROOT / "docs/internals/simulator.md").read_text(encoding="utf-8")
     rows = [
         f"| `{invariant.id}` | {invariant.sentence} |"
         for invariant in (*INVARIANTS, *PASS_AND_RUN_INVARIANTS)

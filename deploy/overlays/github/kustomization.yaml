@@ -1,4 +1,4 @@
-# Gates are pull requests on GitHub: docs/forges/github.md.
+# Gates are pull requests on GitHub: docs/guides/forges.md.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 namespace: gitops-rollout

@@ -1,4 +1,4 @@
-# Gates are merge requests on GitLab: docs/forges/gitlab.md.
+# Gates are merge requests on GitLab: docs/guides/forges.md.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 namespace: gitops-rollout

@@ -1,4 +1,4 @@
-# Three replicas that share the outputs of the settings among them: docs/operations.md#several-replicas.
+# Three replicas that share the outputs of the settings among them: docs/operate/deploy.md#several-replicas.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 namespace: gitops-rollout

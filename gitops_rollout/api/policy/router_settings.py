@@ -2,7 +2,7 @@
 
 A router (Dynamo's frontend) forwards each request to a worker, which runs the model. By default it can
 discover only the workers of its own revision. If it can see two revisions, the service must send it a router
-policy, which names the revisions to use, through its management API (docs/router.md).
+policy, which names the revisions to use, through its management API (docs/experimental/router-api.md).
 """
 
 from dataclasses import dataclass

@@ -1,4 +1,4 @@
-"""Validate a router policy: the body of a PUT to a router's management API (docs/router.md).
+"""Validate a router policy: the body of a PUT to a router's management API (docs/experimental/router-api.md).
 
 A router is the frontend of a DynamoGraphDeployment, which forwards requests to workers. A router policy
 defines which revisions of workers the routers of each revision may choose. Unknown fields are rejected,

@@ -1,6 +1,7 @@
 """The status that a router, the frontend of a DynamoGraphDeployment, reports at its management API.
 
-The API comes from an upstream design proposal for Dynamo and is described in docs/router.md. Our client and
+The API comes from an upstream design proposal for Dynamo and is described in docs/experimental/router-api.md.
+Our client and
 the reference router (our own implementation of that API) share these types, so both use the same JSON form.
 """
 

@@ -32,7 +32,7 @@ from gitops_rollout.rollout.state.gate import GATE_REF_PREFIX
 _YES = Finding(Answer.YES)
 _PROTECTED_MESSAGE = (
     "its protection refuses our commits, which blocks rollouts and rollbacks: let our account push there "
-    "(docs/forges)"
+    "(docs/guides/forges.md)"
 )
 _HIDDEN_RULE_MESSAGE = "a rule protects it; only administrators can see whether our account may push"
 

@@ -7,7 +7,7 @@ statements about pods from the table here.
 Behaviour that has not been verified is assumed absent. The managed and lws rows were observed with the
 operator of August 2026 on a real API server; Grove and DisaggregatedSets were not run. The `proposal` row
 describes Dynamo's proposal for revision-aware rollouts, which no release implements.
-docs/compatibility.md lists the evidence.
+docs/reference/compatibility.md lists the evidence.
 """
 
 from collections.abc import Mapping

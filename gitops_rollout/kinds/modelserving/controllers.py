@@ -6,7 +6,8 @@ the table here. A "group" is a ServingGroup: one replica of the ModelServing, wi
 Behaviour that has not been verified is assumed absent. The rows for v0.4, v1.0 and main were observed on a
 real API server with v0.4.0 (2916fb7), v1.0.0 (2d67015) and main as of 2026-08-21 (3cc0572). The row for v1.1
 was read in its release notes, documentation and pull requests, and has not been run. The `proposal` row
-describes the original design of Kthena's semantic revisions. docs/compatibility.md lists the evidence.
+describes the original design of Kthena's semantic revisions. docs/reference/compatibility.md lists the
+evidence.
 
 Groups are numbered by ordinal. Those below the partition stay on the old (stable) revision, and the others
 move to the new one (the candidate).

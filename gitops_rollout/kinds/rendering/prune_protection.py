@@ -1,8 +1,8 @@
 """Annotations that stop Argo CD and Flux from deleting an object.
 
 Published workloads carry these annotations. Deleting one takes two commits: the first removes the protection
-and the second removes the object. A single bad commit therefore cannot delete a workload. See docs/argocd.md
-and docs/flux.md.
+and the second removes the object. A single bad commit therefore cannot delete a workload. See
+docs/guides/argocd-and-flux.md.
 """
 
 from collections.abc import Mapping

@@ -47,7 +47,7 @@ class Invariant:
     """
 
     id: str
-    """A short name, printed before the sentence and listed in docs/simulate.md."""
+    """A short name, printed before the sentence and listed in docs/internals/simulator.md."""
     sentence: str
     """The property, as it is shown to users."""
     commit_check: Callable[[CommitChange], str] | None = None

@@ -53,7 +53,7 @@ def _warning(reference: OpenReference, names: list[str], *, is_withheld: bool) -
     remedy = (
         f"That one is not published: set secrets: true, or create {reference.name} in the cluster yourself"
         if is_withheld
-        else "Write the new name, or see docs/source.md for the references that follow a rename"
+        else "Write the new name, or see docs/reference/source.md for the references that follow a rename"
     )
     message = (
         f"{reference.referrer} refers to {reference.kind} {reference.name}, which the source does not have: "

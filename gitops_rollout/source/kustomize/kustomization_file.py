@@ -41,7 +41,7 @@ _PLUGIN_FILES = (*_GENERATOR_FILES, "path", "paths", "targetfilepath")
 _HELM_FIELDS = ("helmchartinflationgenerator", "helmcharts")
 _NO_HELM = (
     "kustomize does not run helm here; vendor the chart and list a ChartRelease under resources "
-    "(docs/helm.md)"
+    "(docs/guides/helm.md)"
 )
 _REMOTE = re.compile(
     r"https?:|[a-z][a-z0-9+.-]*:[:/]|//|[^/]*(@[^/]*:|:[^/]*@)|[^?]*\?(ref|version|timeout)=", re.IGNORECASE

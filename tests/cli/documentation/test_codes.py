@@ -1,4 +1,4 @@
-"""Check that docs/codes.md lists exactly the codes that the program can report."""
+"""Check that docs/reference/codes.md lists exactly the codes that the program can report."""
 
 import ast
 import re
@@ -10,7 +10,7 @@ from tests.project.checkout import ROOT
 
 PACKAGE = ROOT / "gitops_rollout"
 CODE = re.compile(r"[A-Z]{2}[A-Z0-9]*(_[A-Z0-9]+)*")
-PAGE = (ROOT / "docs/codes.md").read_text(encoding="utf-8")
+PAGE = (ROOT / "docs/reference/codes.md").read_text(encoding="utf-8")
 ROWS = [line.strip("| \n").split(" | ") for line in PAGE.splitlines() if line.startswith("| `")]
 # Upper-case strings that are not codes: YAML words, environment variables, headings, methods, engines.
 NOT_CODES = {

@@ -28,7 +28,7 @@ from tests.reconcile.support.specs import policy, serving
 
 PAGES = [ROOT / "README.md", *sorted((ROOT / "docs").rglob("*.md"))]
 LINKED = [*PAGES, *(ROOT / name for name in ("deploy/README.md", "CONTRIBUTING.md", "SECURITY.md"))]
-COMMANDS = (ROOT / "docs/commands.md").read_text(encoding="utf-8")
+COMMANDS = (ROOT / "docs/reference/cli.md").read_text(encoding="utf-8")
 GROUPS = ("check", "gate", "router")
 
 
@@ -64,7 +64,7 @@ def test_example_session_in_the_command_reference_runs(
     monkeypatch.chdir(checkout)
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "xdg"))
     run("init", team.source, team.output, "--kthena", "v1.1")
-    (day,) = code_blocks(ROOT / "docs/commands.md", "sh")
+    (day,) = code_blocks(ROOT / "docs/reference/cli.md", "sh")
     lines = day.splitlines()
     assert {line: run(*shlex.split(line)[1:]).code for line in lines} == dict.fromkeys(lines, 0)
 
@@ -156,7 +156,7 @@ def test_every_documented_policy_field_is_accepted(tmp_path: Path) -> None:
     own = {"route", "gateway", "adopt", "releaseGroups", "compatibility", "routerPolicy"}
     (tmp_path / "policy.yaml").write_text(policy(spec=spec))
     assert run("validate", tmp_path).code == 0
-    fields = re.findall(r"^\| `(\w+)` \|", (ROOT / "docs/policy.md").read_text("utf-8"), re.M)
+    fields = re.findall(r"^\| `(\w+)` \|", (ROOT / "docs/reference/policy.md").read_text("utf-8"), re.M)
     assert fields
     assert set(fields) == set(yaml.safe_load(spec)) | own
 
@@ -170,7 +170,7 @@ def test_every_json_key_is_documented() -> None:
         | test_json_output.REVISION
     )
     assert {key for key in keys if f"`{key}`" not in COMMANDS} == set()
-    shown = code_blocks(ROOT / "docs/commands.md", "json")[0]
+    shown = code_blocks(ROOT / "docs/reference/cli.md", "json")[0]
     more = (
         test_json_output.IMPACT
         | test_json_output.COMPONENT
@@ -204,7 +204,7 @@ def test_every_page_is_in_the_index() -> None:
 
 
 def test_tutorial_runs_as_written(program: Path, tmp_path: Path) -> None:
-    steps = "\n".join(code_blocks(ROOT / "docs/tutorial.md", "sh"))
+    steps = "\n".join(code_blocks(ROOT / "docs/start/tutorial.md", "sh"))
     substitutions = {
         "/tmp/rollout": str(tmp_path / "rollout"),
         "make demo > /dev/null": ":",

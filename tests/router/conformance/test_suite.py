@@ -108,5 +108,5 @@ def test_every_clause_has_a_check_that_can_fail() -> None:
 
 def test_docs_list_every_check_with_its_clause() -> None:
     rows = [f"| `{check.name}` | {check.clause.section} | {check.clause.asks} |" for check in CHECKS]
-    page = (ROOT / "docs/router.md").read_text(encoding="utf-8")
+    page = (ROOT / "docs/experimental/router-api.md").read_text(encoding="utf-8")
     assert [line for line in page.partition("| check |")[2].splitlines() if line.startswith("| `")] == rows

@@ -107,7 +107,7 @@ def test_promtool_finds_nothing_to_complain_about(scrapes: dict[str, Scrape]) ->
 
 
 def test_the_docs_list_exactly_the_exported_metrics() -> None:
-    page = (ROOT / "docs/metrics.md").read_text(encoding="utf-8")
+    page = (ROOT / "docs/operate/alerts.md").read_text(encoding="utf-8")
     documented = {line.split("`")[1] for line in page.splitlines() if line.startswith("| `rollout_")}
     names = {*WORKLOAD_GAUGES, *PIPELINE_GAUGES, *(f"{name}_total" for name in COUNTERS), *PROCESS_GAUGES}
     assert documented == names

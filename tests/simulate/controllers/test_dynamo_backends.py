@@ -1,5 +1,5 @@
 """The simulated Dynamo operator reproduces the real one with managed updates, LeaderWorkerSets and Grove. See
-docs/compatibility.md.
+docs/reference/compatibility.md.
 """
 
 from collections import Counter

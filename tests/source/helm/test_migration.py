@@ -1,4 +1,4 @@
-"""Follow docs/how-to/migrate-a-helmrelease.md for a release that the real helm installed on an API server."""
+"""Follow docs/guides/helm.md for a release that the real helm installed on an API server."""
 
 import os
 import re
@@ -17,7 +17,7 @@ from tests.project.checkout import ROOT
 from tests.servers.crds import PLURALS
 from tests.source.helm.charts import LABELLED_SERVING, SETTINGS, chart_file, labelled_chart
 
-GUIDE = (ROOT / "docs/how-to/migrate-a-helmrelease.md").read_text(encoding="utf-8")
+GUIDE = (ROOT / "docs/guides/helm.md").read_text(encoding="utf-8")
 CHART_FILE = "charts/llm/Chart.yaml"
 FILES = labelled_chart(
     serving=LABELLED_SERVING, settings=SETTINGS + "  {{ if .Values.extra }}extra: here{{ end }}\n"

@@ -2,7 +2,8 @@
 
 A new Kthena version may hash an unchanged spec differently and replace every group that no partition
 protects. Setting the partition to 100% beforehand ("parking") prevents that. Only the upgrade from v1.0.0 to
-main has been observed (see docs/compatibility.md), so other restarts are reported as "maybe". v1.1 keeps
+main has been observed (see docs/reference/compatibility.md), so other restarts are reported as "maybe". v1.1
+keeps
 running pods by design, but has other pitfalls, which `upgrade_to_v1_1` finds.
 """
 

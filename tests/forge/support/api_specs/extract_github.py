@@ -54,7 +54,7 @@ USED = {
     f"{_REPOSITORY}/collaborators/{{username}}/permission": ("get",),
     f"{_REPOSITORY}/branches/{{branch}}": ("get",),
     f"{_REPOSITORY}/installation": ("get",),
-    f"{_REPOSITORY}/rulesets": ("post",),  # used by the setup guide, docs/forges/github.md
+    f"{_REPOSITORY}/rulesets": ("post",),  # used by the setup guide, docs/guides/forges.md
     "/app/installations/{installation_id}/access_tokens": ("post",),
 }
 _PROSE_KEYS = {

@@ -46,7 +46,7 @@ USED: dict[tuple[str, str], tuple[str, str, str]] = {
     ),
     ("get", f"{_PROJECT}/members/all/{{user}}"): ("", "ProjectMember", "200"),
     ("get", f"{_PROJECT}/repository/branches/{{branch}}"): ("", "Branch", "200"),
-    # Used by the setup guide, docs/forges/gitlab.md.
+    # Used by the setup guide, docs/guides/forges.md.
     ("post", f"{_PROJECT}/access_tokens"): ("CreateProjectAccessTokenOptions", "ProjectAccessToken", "201"),
     ("post", f"{_PROJECT}/protected_branches"): (
         "ProtectRepositoryBranchesOptions",
