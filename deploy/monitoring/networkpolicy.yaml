@@ -1,4 +1,4 @@
-# deploy/base lets no pod in. This opens the metrics port, and not the dashboard, to the namespace of your Prometheus.
+# deploy/base blocks all ingress. This opens the metrics port, but not the dashboard, to the namespace of your Prometheus.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:

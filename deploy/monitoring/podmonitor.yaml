@@ -7,6 +7,6 @@ spec:
     matchLabels:
       app.kubernetes.io/name: gitops-rollout
   podMetricsEndpoints:
-  # `namespace` is that of a workload, and not ours.
+  # Keep the `namespace` label of the metrics: it is the workload's namespace, not the service's.
   - port: metrics
     honorLabels: true

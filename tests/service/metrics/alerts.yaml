@@ -34,8 +34,8 @@ tests:
     exp_alerts:
     - exp_labels: {pipeline: p, severity: critical}
       exp_annotations:
-        summary: No pass of p has ended well for 1h 0m 0s
-        description: Merged gates move nothing, and no way back is published. The log names the error.
+        summary: No pass of p has succeeded for 1h 0m 0s
+        description: Merged gates have no effect, and nothing is aborted automatically. The log names the error.
 
 - name: settings that are refused are told before a restart fails
   interval: 1m
