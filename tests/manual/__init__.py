@@ -1,0 +1,1 @@
+"""Follow the tutorial and the guides command by command."""
