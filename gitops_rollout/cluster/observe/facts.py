@@ -37,7 +37,7 @@ from gitops_rollout.cluster.observe.replicas.from_pods import ReplicaCounter, is
 from gitops_rollout.cluster.observe.replicas.live import LiveReplicas, Replica
 from gitops_rollout.cluster.observe.replicas.messages import ReplicaExplainer
 from gitops_rollout.cluster.observe.replicas.numbering import read_numberings
-from gitops_rollout.cluster.observe.replicas.pod_health import summarize_pods
+from gitops_rollout.cluster.observe.replicas.pod_health import describe_pod, summarize_pods
 from gitops_rollout.cluster.observe.replicas.pool_endpoints import check_pools_select_pods
 from gitops_rollout.cluster.observe.replicas.published import published_replica_counts
 from gitops_rollout.cluster.observe.replicas.stable_history import (
@@ -76,6 +76,7 @@ from gitops_rollout.rollout.state.facts import (
     FactType,
     Finding,
     Observation,
+    ObservedPod,
     PodHealth,
 )
 from gitops_rollout.rollout.state.gate import targets_former_stable
@@ -188,6 +189,19 @@ class FactEvaluator:
                 self.objects.pods,
             ),
             stable_recorded=self._stable_recorded.answer is Answer.YES,
+            observed_pods=self._observed_pods(),
+        )
+
+    def _observed_pods(self) -> tuple[ObservedPod, ...] | None:
+        """Describe the pods of all replicas; None if they cannot be listed."""
+        if isinstance(self._replicas, Unreadable):
+            return None
+        pods = {text(at(pod, "metadata", "name")): pod for pod in self._all_pods}
+        not_serving = {uid for uid, reason in self.objects.not_serving.items() if isinstance(reason, str)}
+        return tuple(
+            describe_pod(pods[name], replica, not_serving)
+            for replica in self._replicas.replicas
+            for name in replica.pods
         )
 
     def _is_stable_history_lost(self) -> bool:

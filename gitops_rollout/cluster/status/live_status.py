@@ -45,8 +45,13 @@ class LiveStatus:
         if not isinstance(published, PublishedState) or published.damage:
             return report
         observed = self.observer.observation(location, published, now)
-        desired, serving = observed.desired_replicas, observed.serving_replicas
-        return replace(report, seen=replace(report.seen, desired_replicas=desired, serving_replicas=serving))
+        seen = replace(
+            report.seen,
+            desired_replicas=observed.desired_replicas,
+            serving_replicas=observed.serving_replicas,
+            observed_pods=observed.observed_pods,
+        )
+        return replace(report, seen=seen)
 
     def with_sync_status(self, report: Report) -> Report:
         """Return the report with the sync status of each workload filled in."""

@@ -121,6 +121,33 @@ class PodHealth:
     restarts: tuple[Restarts, ...] = ()
 
 
+class PodState(StrEnum):
+    """The condition of a pod, as users see it."""
+
+    READY = "ready"
+    STARTING = "starting"
+    FAILING = "failing"
+    TERMINATING = "terminating"
+
+
+@dataclass(frozen=True, slots=True)
+class ObservedPod:
+    """A pod of a workload, for display. The planner does not read it."""
+
+    name: str
+    component: str
+    """Its role in a ModelServing, or its component in a graph."""
+    revisions: tuple[str, ...]
+    """The revisions that it serves: several if they share it, none if it matches no recorded revision."""
+    state: PodState
+    reason: str = ""
+    """Why it is not ready, such as `CrashLoopBackOff`."""
+    since: str = ""
+    """Since when it has not been ready, in RFC 3339."""
+    restarts: int = 0
+    gpus: int = 0
+
+
 @dataclass(frozen=True, slots=True)
 class Numbering:
     """The live ordinals of a workload's groups, or of one role's instances in one group."""
@@ -169,6 +196,8 @@ class Observation:
     """Empty unless both revisions share one object whose replicas have ordinals."""
     stable_recorded: bool = False
     """While parking is postponed: whether the controller has recorded the revision that runs."""
+    observed_pods: tuple[ObservedPod, ...] | None = None
+    """All pods of the workload; None if they were not listed."""
 
     def answer_to(self, fact: Fact) -> Answer:
         """Return the answer to a fact."""
@@ -176,7 +205,7 @@ class Observation:
 
     @property
     def for_report(self) -> "Observation":
-        """Return the subset that reports need: answers that have a finding, the counts and the UID."""
+        """Return the subset that reports need: answers that have a finding, the counts, pods and UID."""
         counts = {revision: dict(by_component) for revision, by_component in self.serving_replicas.items()}
         answers = {fact: self.answer_to(fact) for fact in self.findings}
         return Observation(
@@ -186,6 +215,7 @@ class Observation:
             in_flight=self.in_flight,
             uid=self.uid,
             desired_replicas=self.desired_replicas,
+            observed_pods=self.observed_pods,
         )
 
     def merged_with(self, other: "Observation") -> "Observation":
@@ -206,6 +236,7 @@ class Observation:
             {**other.scales, **self.scales},
             numberings=self.numberings or other.numberings,
             stable_recorded=self.stable_recorded or other.stable_recorded,
+            observed_pods=other.observed_pods if self.observed_pods is None else self.observed_pods,
         )
 
     def missing(self, facts: tuple[Fact, ...]) -> tuple[Fact, ...]:

@@ -73,7 +73,7 @@ class ReplicaExplainer:
     def _pod_problems(self) -> Iterator[tuple[str, str]]:
         """Yield a message and a start time for each pod that is not serving, the longest unready first."""
         unready = [
-            (readiness_changed(pod), text(at(pod, "metadata", "name")), _waiting_reason(pod))
+            (readiness_changed(pod), text(at(pod, "metadata", "name")), waiting_reason(pod))
             for pod in self.pods
             if not is_ready(pod)
         ]
@@ -85,11 +85,11 @@ class ReplicaExplainer:
 
 
 def _describe(name: str, pod: Object) -> str:
-    state = "Terminating" if at(pod, "metadata", "deletionTimestamp") else _waiting_reason(pod)
+    state = "Terminating" if at(pod, "metadata", "deletionTimestamp") else waiting_reason(pod)
     return f"{name} ({state})" if state else name
 
 
-def _waiting_reason(pod: Object) -> str:
+def waiting_reason(pod: Object) -> str:
     """Return why a pod is not ready: a container's waiting reason, or else a failed condition's reason."""
     waiting = [
         text(at(container, "state", "waiting", "reason"))

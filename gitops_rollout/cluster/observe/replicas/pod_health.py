@@ -1,12 +1,21 @@
-"""Summarize the status of a candidate's pods: readiness, restarts and OOM kills."""
+"""Summarize the status of pods: readiness, restarts and OOM kills."""
 
 from collections.abc import Collection, Iterable, Iterator
 
 from gitops_rollout.api.json_values import Object, at, sequence, text
 from gitops_rollout.cluster.observe.replicas.from_pods import is_ready, readiness_changed
+from gitops_rollout.cluster.observe.replicas.live import Replica
+from gitops_rollout.cluster.observe.replicas.messages import waiting_reason
 from gitops_rollout.kinds.modelserving.observation.in_place_state import expected_restarts
-from gitops_rollout.kinds.values import read_count
-from gitops_rollout.rollout.state.facts import PodHealth, Restarts
+from gitops_rollout.kinds.values import count_pod_gpus, read_count
+from gitops_rollout.rollout.state.facts import ObservedPod, PodHealth, PodState, Restarts
+
+_STARTUP_REASONS = frozenset(
+    {"", "ContainerCreating", "PodInitializing", "ContainersNotReady", "ContainersNotInitialized"}
+)
+"""The reasons that every healthy pod shows while it starts."""
+_FAILURE_WORDS = ("Err", "BackOff", "Invalid", "Unschedulable")
+"""Parts of the reasons that mean a failure, such as `ErrImagePull` or `CreateContainerConfigError`."""
 
 
 def summarize_pods(pods: Iterable[Object], not_serving: Collection[str]) -> PodHealth:
@@ -18,6 +27,38 @@ def summarize_pods(pods: Iterable[Object], not_serving: Collection[str]) -> PodH
         ready_at=max(map(readiness_changed, ready), default=""),
         restarts=tuple(restarts for pod in running for restarts in _restarts(pod)),
     )
+
+
+def describe_pod(pod: Object, replica: Replica, not_serving: Collection[str]) -> ObservedPod:
+    """Describe one pod of a replica. `not_serving` is as in `summarize_pods`."""
+    restarts = list(_restarts(pod))
+    state, reason = _pod_state(pod, restarts, not_serving)
+    return ObservedPod(
+        text(at(pod, "metadata", "name")),
+        replica.component,
+        tuple(sorted(replica.serves)),
+        state,
+        reason,
+        "" if state is PodState.TERMINATING or is_ready(pod) else readiness_changed(pod),
+        sum(container.count for container in restarts),
+        count_pod_gpus(pod),
+    )
+
+
+def _pod_state(pod: Object, restarts: list[Restarts], not_serving: Collection[str]) -> tuple[PodState, str]:
+    if at(pod, "metadata", "deletionTimestamp") is not None:
+        return PodState.TERMINATING, ""
+    if is_ready(pod):
+        refuses = at(pod, "metadata", "uid") in not_serving
+        return (PodState.STARTING, "Ready but not serving") if refuses else (PodState.READY, "")
+    reason = waiting_reason(pod)
+    last_exit = next((container.reason for container in restarts if container.reason), "")
+    if any(word in reason for word in _FAILURE_WORDS):
+        return PodState.FAILING, f"{reason} (OOMKilled)" if last_exit == "OOMKilled" else reason
+    # A pod in a crash loop has no waiting reason while its container runs between two crashes.
+    if restarts:
+        return PodState.FAILING, last_exit or "Restarting"
+    return PodState.STARTING, "" if reason in _STARTUP_REASONS else reason
 
 
 def _restarts(pod: Object) -> Iterator[Restarts]:
