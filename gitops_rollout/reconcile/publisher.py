@@ -11,7 +11,7 @@ Git object store, without committing them.
 """
 
 import sys
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, fields, replace
 from datetime import datetime
 
@@ -42,6 +42,7 @@ from gitops_rollout.reconcile.rendered_plan import (
     offered_impact,
     revision_display_names,
 )
+from gitops_rollout.report.outline import build_outline
 from gitops_rollout.report.pass_report import WorkloadReport
 from gitops_rollout.rollout.plan import Progress
 from gitops_rollout.rollout.state import gate as gates
@@ -118,6 +119,7 @@ class Publisher:
     commands: Mapping[WorkloadKey, Command] = field(default_factory=dict)
     _gate_updates: list[RefUpdate] = field(default_factory=list)
     """The updates of gate branches that were attempted so far."""
+    _subjects: dict[str, str] = field(default_factory=dict)
 
     def origin(self, source: Source) -> CommitOrigin:
         """Return the source commit and author that this pass's commits are attributed to.
@@ -134,7 +136,7 @@ class Publisher:
         self, location: WorkloadLocation, rendered: RenderedPlan, open_gates: GateRefsByWorkload
     ) -> StagedWorkload:
         """Store the files of a rendered plan and of its gate, and return the references to them."""
-        report = _build_report(location, rendered)
+        report = _build_report(location, rendered, self._source_subject)
         report = replace(report, notes=(*report.notes, *self._reverted_edit(location, rendered)))
         main_changes, cleanup_changes = (
             self._store(rendered.main_changes),
@@ -181,6 +183,13 @@ class Publisher:
                 desired_gate, pending.describe(location.kind, rendered, gate, wait_reason), files
             ),
         )
+
+    def _source_subject(self, commit: str) -> str:
+        """Return the subject of a source commit; empty if the clone does not have that commit."""
+        if commit not in self._subjects:
+            message = self.source.info(commit).message if commit and self.source.has(commit) else ""
+            self._subjects[commit] = message.strip().partition("\n")[0]
+        return self._subjects[commit]
 
     def _reverted_edit(self, location: WorkloadLocation, rendered: RenderedPlan) -> Iterator[Problem]:
         """Report a manual edit that came with a merged gate, unless the plan keeps it.
@@ -408,7 +417,9 @@ def _report_with_branch(staged: StagedWorkload, branches: GateBranchPlan) -> Wor
     return replace(staged.report, gate_branch=branch, notes=(*staged.report.notes, *branches.warnings))
 
 
-def _build_report(location: WorkloadLocation, rendered: RenderedPlan) -> WorkloadReport:
+def _build_report(
+    location: WorkloadLocation, rendered: RenderedPlan, subject_of: Callable[[str], str]
+) -> WorkloadReport:
     plan = rendered.plan
     return WorkloadReport(
         rendered.key,
@@ -419,5 +430,8 @@ def _build_report(location: WorkloadLocation, rendered: RenderedPlan) -> Workloa
         depends_on_cluster=plan.needs_observation,
         impact=None if plan.blocked else offered_impact(location.kind, rendered.key, plan),
         removed=plan.deletes_folder,
+        outline=build_outline(
+            location.kind, rendered.key, plan.history, (rendered.state, rendered.previous_state), subject_of
+        ),
         **{progress_field.name: getattr(plan, progress_field.name) for progress_field in fields(Progress)},
     )

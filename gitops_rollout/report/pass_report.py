@@ -16,6 +16,7 @@ from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.cluster.apply.results import ApplyResult
 from gitops_rollout.cluster.observe.sync_status import SyncStatus
 from gitops_rollout.gates.text.external_checks_section import describe_external_check
+from gitops_rollout.report.outline import Outline
 from gitops_rollout.rollout.plan import Progress
 from gitops_rollout.rollout.state.external_checks import CheckState, ExternalCheck, external_checks
 from gitops_rollout.rollout.state.facts import Answer, FactType, Finding
@@ -47,6 +48,8 @@ class WorkloadReport(Progress):
 
     depends_on_cluster: bool = False
     """Whether its progress depends on the cluster, so that the next pass must observe it again."""
+    outline: Outline = field(default_factory=Outline)
+    """The steps and revisions of its rollout, for `workload_view`."""
 
     @property
     def checks(self) -> Mapping[str, Finding]:

@@ -1,0 +1,52 @@
+"""The checks of a workload's current step, each with a state that tells "not yet" from "no data". No I/O."""
+
+import re
+from dataclasses import dataclass
+from enum import StrEnum
+
+from gitops_rollout.report.pass_report import WorkloadReport
+from gitops_rollout.rollout.state.facts import Answer, Finding
+
+_MEASURING = re.compile(r"warming up|first window|[1-9]\d* requests (so far|in )|after the soak")
+"""Matches the undecided findings of a check that gets data. Any other undecided one counts as no data."""
+_DATA_STOPPED = re.compile(r"no recent data|finished lately")
+
+
+class CheckResult(StrEnum):
+    """The state of a check."""
+
+    FAILED = "failed"
+    NO_DATA = "no data"
+    PENDING = "pending"
+    """It is warming up or collecting requests, or its external verdict is awaited."""
+    PASSED = "passed"
+
+
+@dataclass(frozen=True, slots=True)
+class CheckRow:
+    """One metric check or external check."""
+
+    name: str
+    result: CheckResult
+    detail: str
+    """The measured value and its limit, or the reason why there is none."""
+    aborts: bool
+    """Whether a failure aborts the rollout. Otherwise it holds the rollout."""
+
+
+def build_check_rows(report: WorkloadReport) -> tuple[CheckRow, ...]:
+    """Return the checks that have been evaluated or are awaited."""
+    aborting = {name for step in report.outline.steps for name in step.rollback_checks}
+    return tuple(
+        CheckRow(
+            name, _result(finding, is_metric=name in report.metric_checks), str(finding), name in aborting
+        )
+        for name, finding in report.checks.items()
+    )
+
+
+def _result(finding: Finding, *, is_metric: bool) -> CheckResult:
+    if finding.answer is not Answer.UNKNOWN:
+        return CheckResult.PASSED if finding.answer is Answer.YES else CheckResult.FAILED
+    gets_data = _MEASURING.search(finding.description) and not _DATA_STOPPED.search(finding.description)
+    return CheckResult.PENDING if gets_data or not is_metric else CheckResult.NO_DATA

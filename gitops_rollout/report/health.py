@@ -1,0 +1,250 @@
+"""Judge a workload's health, and name its cause in one short line. No I/O.
+
+The reason code of a status describes the rollout's phase: a rollout whose pods crash is still
+`WaitingForProof`. Health looks at the pods, the checks and the cluster first, and at the phase last.
+"""
+
+import re
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+from datetime import datetime, timedelta
+from enum import StrEnum
+from typing import NamedTuple
+
+from gitops_rollout.api.failures import Component, Failure
+from gitops_rollout.api.text.wording import plural
+from gitops_rollout.report.check_rows import CheckResult, CheckRow
+from gitops_rollout.report.pass_report import WorkloadReport
+from gitops_rollout.report.revision_rows import RevisionRow
+from gitops_rollout.rollout.state.facts import LIVE, Answer, FactType, PodState
+from gitops_rollout.rollout.state.model import Rejected
+from gitops_rollout.rollout.state.timestamps import format_timestamp, parse_timestamp
+
+
+class Health(StrEnum):
+    """The health of a workload, the most urgent first."""
+
+    FAILED = "failed"
+    WARNING = "warning"
+    NEEDS_APPROVAL = "needs-approval"
+    PROGRESSING = "progressing"
+    PAUSED = "paused"
+    HEALTHY = "healthy"
+
+    @property
+    def rank(self) -> int:
+        """Return the sort key that puts failures first."""
+        return list(Health).index(self)
+
+
+class Diagnosis(NamedTuple):
+    """A health and its cause, with the RFC 3339 time at which the cause began or will end, if known."""
+
+    health: Health
+    cause: str
+    since: str = ""
+    until: str = ""
+
+
+_BY_REASON: dict[str, Diagnosis] = {
+    "Aborted": Diagnosis(Health.WARNING, "aborted; the source still has this revision"),
+    "Declined": Diagnosis(Health.WARNING, "declined; retry or abort it"),
+    "RollingBack": Diagnosis(Health.WARNING, "returning to stable"),
+    "Held": Diagnosis(Health.WARNING, "rolled back; the source is overridden"),
+    "TrafficRefused": Diagnosis(Health.WARNING, "traffic cannot be split"),
+    "DeletionHeld": Diagnosis(Health.WARNING, "missing from the source; deletion is held"),
+    "Suspended": Diagnosis(Health.PAUSED, "suspended by its policy"),
+    "PausedByPartition": Diagnosis(Health.PAUSED, "paused by its spec"),
+    "NothingRuns": Diagnosis(Health.PAUSED, "scaled to zero; the rollout waits"),
+    "Withdrawing": Diagnosis(Health.PROGRESSING, "being deleted"),
+    "Draining": Diagnosis(Health.PROGRESSING, "draining requests"),
+    "Attaching": Diagnosis(Health.PROGRESSING, "changing its route"),
+    "Following": Diagnosis(Health.PROGRESSING, "continues in the next pass"),
+    "Kept": Diagnosis(Health.HEALTHY, "removed from the source, and kept"),
+    "Gone": Diagnosis(Health.HEALTHY, "deleted"),
+    "Stable": Diagnosis(Health.HEALTHY, "stable"),
+}
+AWAITED_FACTS = {
+    FactType.LIVE: "the cluster to sync",
+    FactType.ROUTABLE: "pods to become ready",
+    FactType.ACCEPTED: "the gateway to accept the route",
+    FactType.UNCONTESTED: "a conflicting route to be removed",
+    FactType.DRAINED: "requests to drain",
+    FactType.UPDATED: "all pods to be updated",
+    FactType.REGISTERED: "workers to register",
+    FactType.ACKNOWLEDGED: "routers to accept their policy",
+    FactType.GONE: "old pods to terminate",
+    FactType.KEPT: "the CRD to support partitions",
+    FactType.OWNED: "an autoscaler to own the replicas",
+    FactType.PASSED: "checks to pass",
+    FactType.VERDICT: "an external check",
+}
+"""Completes "waiting for …" for each type of fact."""
+_PIPELINE_FAILURES = {
+    Component.PASS: "the last pass failed",
+    Component.APPLY: "the output is not being applied",
+}
+_HAND_EDITS = {
+    "Drifted": "edited in the cluster",
+    "Ahead": "the cluster is ahead of the output branch",
+    "Leaving": "being deleted in the cluster",
+}
+"""Causes by sync reason, for the differences that waiting does not resolve."""
+
+
+@dataclass(frozen=True, slots=True)
+class Evidence:
+    """Everything that is known about one workload at the time `now`."""
+
+    report: WorkloadReport
+    reason: str
+    revisions: Sequence[RevisionRow]
+    checks: Sequence[CheckRow]
+    failures: Sequence[Failure]
+    """The failures that affect this workload or its whole pipeline."""
+    now: datetime
+
+
+def diagnose(evidence: Evidence) -> Diagnosis:
+    """Return the worst health that the evidence supports, with its cause."""
+    findings = (
+        *_pod_faults(evidence),
+        *_rollout_faults(evidence),
+        *_cluster_faults(evidence),
+        *_phase(evidence),
+    )
+    return min(findings, key=lambda finding: finding.health.rank)
+
+
+def _pod_faults(evidence: Evidence) -> Iterator[Diagnosis]:
+    failing = (pod for pod in evidence.report.seen.observed_pods or () if pod.state is PodState.FAILING)
+    for pod in sorted(failing, key=lambda pod: pod.since):
+        # An unschedulable pod may only be waiting for the cluster autoscaler.
+        health = Health.WARNING if pod.reason == "Unschedulable" else Health.FAILED
+        ready = _describe_shortfall(evidence.revisions) or "a pod is not ready"
+        yield Diagnosis(health, f"{pod.reason or 'failing'}: {ready}", pod.since)
+    state = evidence.report.state
+    if state is not None and state.health and state.health.notServingSince and state.health.interruptions:
+        yield Diagnosis(
+            Health.WARNING, f"pods lost readiness {plural(len(state.health.interruptions), 'time')}"
+        )
+
+
+def _rollout_faults(evidence: Evidence) -> Iterator[Diagnosis]:
+    report, state = evidence.report, evidence.report.state
+    if report.blocked:
+        yield Diagnosis(Health.FAILED, f"blocked: {report.blocked[0].code}")
+    for check in evidence.checks:
+        if check.result is CheckResult.FAILED:
+            yield Diagnosis(Health.FAILED, f"check {check.name} failed: {check.detail}")
+        elif check.result is CheckResult.NO_DATA:
+            yield Diagnosis(Health.WARNING, f"check {check.name} has no data")
+    if report.stuck or any(note.code == "ROLLBACK_STUCK" for note in report.notes):
+        yield Diagnosis(Health.FAILED, f"stuck {_describe_awaited(evidence)}")
+    if state is not None and state.rejected is not None and state.rejected.why == "failed":
+        outcome = (
+            "rolling back" if any(row.role == "candidate" for row in evidence.revisions) else "rolled back"
+        )
+        yield Diagnosis(Health.FAILED, f"{outcome}: {describe_rejection(state.rejected)}")
+    if report.problems or evidence.reason == "Refused":
+        yield Diagnosis(
+            Health.FAILED, ": ".join(["spec refused", *(problem.code for problem in report.problems[:1])])
+        )
+    if any(note.code == "STABLE_UNHEALTHY" for note in report.notes):
+        yield Diagnosis(Health.WARNING, "stable is unhealthy")
+
+
+def _cluster_faults(evidence: Evidence) -> Iterator[Diagnosis]:
+    report, sync = evidence.report, evidence.report.sync_status
+    live = report.seen.findings.get(LIVE)
+    if any(seen and seen.answer is Answer.UNKNOWN for seen in (sync, live)):
+        yield Diagnosis(Health.WARNING, "the cluster cannot be read")
+    for failure in evidence.failures:
+        if failure.workload and failure.component is Component.APPLY:
+            yield Diagnosis(Health.FAILED, f"not applied: {failure.problem.code}")
+        elif failure.component in _PIPELINE_FAILURES and not failure.problem.file:
+            yield Diagnosis(Health.WARNING, _PIPELINE_FAILURES[failure.component])
+    if sync is not None and sync.reason in _HAND_EDITS:
+        yield Diagnosis(Health.WARNING, _HAND_EDITS[sync.reason])
+    if any(row.ready_pods is None and row.id in report.seen.desired_replicas for row in evidence.revisions):
+        yield Diagnosis(Health.WARNING, "its pods cannot be probed")
+
+
+def _phase(evidence: Evidence) -> Iterator[Diagnosis]:
+    """Yield the health that the rollout's phase implies. It yields at least one."""
+    report, reason = evidence.report, evidence.reason
+    if report.gate is not None and report.gate_branch and reason != "PassDue":
+        number = re.search(r"\d+$", report.pull_request_url)
+        gate = f"pull request {number[0]}" if number else f"gate {report.gate.step}"
+        if reason == "RollingBack":
+            yield Diagnosis(Health.WARNING, f"abort needs approval: {gate}")
+        yield Diagnosis(
+            Health.NEEDS_APPROVAL, f"{'deletion ' * (reason == 'Withdrawing')}needs approval: {gate}"
+        )
+    if reason == "PassDue":
+        yield _due_pass(report)
+    elif reason == "Closed":
+        yield Diagnosis(Health.PAUSED, f"waiting for {report.closed}")
+    elif reason == "WaitingForCheck":
+        yield Diagnosis(Health.NEEDS_APPROVAL, f"needs the verdict of check {report.awaited_checks[0].name}")
+    elif reason == "Soaking" and report.gate_from is not None:
+        yield Diagnosis(Health.PROGRESSING, "soaking", until=format_timestamp(report.gate_from))
+    elif reason in _BY_REASON:
+        yield _BY_REASON[reason]
+    else:
+        waits = _describe_awaited(evidence) if report.unproven else "the next pass opens its gate"
+        yield Diagnosis(Health.PROGRESSING, waits)
+    yield from _convergence(evidence)
+
+
+def _due_pass(report: WorkloadReport) -> Diagnosis:
+    state = report.state
+    is_abandoned = state is not None and state.offered is None and (state.rejected or state.candidate)
+    summary = "publish it" if report.previous_state is None else report.change_summary or "delete it"
+    return Diagnosis(Health.WARNING if is_abandoned else Health.PROGRESSING, f"next pass: {summary}")
+
+
+def _convergence(evidence: Evidence) -> Iterator[Diagnosis]:
+    """Yield a finding if the cluster lags behind the output: a warning once the progress deadline is over."""
+    state, sync = evidence.report.state, evidence.report.sync_status
+    is_unsynced = sync is not None and sync.answer is Answer.NO
+    lag = "not synced to the cluster" if is_unsynced else _describe_shortfall(evidence.revisions)
+    if state is None or not lag:
+        return
+    deadline = timedelta(seconds=state.accepted.parsed_policy.timeouts.progress)
+    is_late = evidence.now - parse_timestamp(state.since.changed) > deadline
+    # Under Manual proof a gate opens although the pods of the previous step are not ready.
+    invites_approval = state.candidate is not None and evidence.report.gate_branch and state.offered
+    yield Diagnosis(Health.WARNING if is_late or invites_approval else Health.PROGRESSING, lag)
+
+
+def _describe_awaited(evidence: Evidence) -> str:
+    fact = next(iter(evidence.report.unproven), None)
+    if fact is None:
+        return "returning to stable"
+    shortfall = _describe_shortfall(evidence.revisions)
+    if shortfall and fact.type in (FactType.ROUTABLE, FactType.UPDATED):
+        return f"waiting for pods: {shortfall}"
+    return f"waiting for {AWAITED_FACTS[fact.type]}"
+
+
+def _describe_shortfall(revisions: Sequence[RevisionRow]) -> str:
+    """Return `0/1 ready` for the candidate if it lacks ready pods, or else for stable; empty if neither."""
+    short = next((row for row in reversed(revisions) if row.is_short), None)
+    return f"{short.ready_pods}/{short.pods} ready" if short is not None else ""
+
+
+def describe_rejection(rejected: Rejected) -> str:
+    """Describe why a revision failed."""
+    if rejected.unhealthy:
+        return rejected.unhealthy.removeprefix("is unhealthy: ")
+    return f"failed check {rejected.said}" if rejected.said else "not serving at its progress deadline"
+
+
+def format_span(span: timedelta) -> str:
+    """Format a time span in one unit, as kubectl does: `45s`, `12m`, `3h`, `2d`."""
+    seconds = max(0, int(span.total_seconds()))
+    for unit, length in (("d", 86400), ("h", 3600), ("m", 60)):
+        if seconds >= 2 * length:
+            return f"{round(seconds / length)}{unit}"
+    return f"{seconds}s"

@@ -1,0 +1,113 @@
+"""The objects, pods, GPUs and traffic of each revision of a workload. No I/O."""
+
+from collections.abc import Iterator
+from dataclasses import dataclass
+
+from gitops_rollout.api.policy.policy import ReplicasFrom
+from gitops_rollout.api.workload import WHOLE, Thresholds
+from gitops_rollout.kinds.registry import kind_named
+from gitops_rollout.report.outline import RevisionOutline
+from gitops_rollout.report.pass_report import WorkloadReport
+from gitops_rollout.report.replica_counts import ComponentReplicas
+from gitops_rollout.rollout.state.model import State
+from gitops_rollout.rollout.strategies.candidate_size import component_sizes
+from gitops_rollout.rollout.strategies.graphs import graph_name_of
+from gitops_rollout.rollout.traffic import routing
+
+
+@dataclass(frozen=True, slots=True)
+class RevisionRow:
+    """One revision that has published replicas. An unknown number is None."""
+
+    role: str
+    """`stable` or `candidate`."""
+    id: str
+    object: str
+    """The name of its ModelServing or DynamoGraphDeployment."""
+    images: tuple[str, ...]
+    components: tuple[ComponentReplicas, ...]
+    """Published and ready replicas. Empty if only the cluster knows the counts, and it was not read."""
+    pods: int | None
+    """The published pods."""
+    ready_pods: int | None
+    """The pods of the replicas that serve. More than `pods` while old replicas are being replaced."""
+    gpus: int | None
+    """The GPUs that the published pods request."""
+    traffic: int | None
+    """Its weight in percent; None without a route, when traffic follows the replicas."""
+    header: bool = False
+    """Whether it also gets the requests with the canary header."""
+
+    @property
+    def is_short(self) -> bool:
+        """Return whether some component has fewer ready replicas than published."""
+        return any(part.routable is not None and part.routable < part.desired for part in self.components)
+
+
+def build_revision_rows(report: WorkloadReport, state: State) -> tuple[RevisionRow, ...]:
+    """Return the rows of stable and, if `state` has one, of the candidate."""
+    roles = (("stable", state.stable), ("candidate", state.candidate))
+    return tuple(_build_row(report, state, role, revision) for role, revision in roles if revision)
+
+
+def _build_row(report: WorkloadReport, state: State, role: str, revision: str) -> RevisionRow:
+    outline = report.outline.revisions.get(revision, RevisionOutline())
+    desired, ready = _desired_replicas(report, state, revision), report.seen.serving_replicas.get(revision)
+    graph, weight = state.graph(revision), state.published.weight or 0
+    sized = [part for part in outline.components if part.name in desired]
+    # A router-only revision uses the workers of stable, whose GPUs are counted there.
+    own = [part for part in sized if graph is None or graph_name_of(state, revision, part.name) == graph.name]
+    has_route = routing.published_route(state) is not None
+    return RevisionRow(
+        role,
+        revision,
+        graph.name if graph is not None else report.key.name,
+        outline.images,
+        tuple(
+            ComponentReplicas(name, count, None if ready is None else ready.get(name, 0))
+            for name, count in sorted(desired.items())
+        ),
+        sum(desired[part.name] * part.pods_per_replica for part in sized) if sized else None,
+        None if ready is None else sum(ready.get(part.name, 0) * part.pods_per_replica for part in sized),
+        sum(desired[part.name] * part.gpus_per_replica for part in own) if sized else None,
+        (100 - weight if role == "stable" else weight) if has_route else None,
+        role == "candidate" and bool(state.published.header),
+    )
+
+
+def _desired_replicas(report: WorkloadReport, state: State, revision: str) -> Thresholds:
+    """Return a revision's replicas by component: as observed if that is current, or else as published."""
+    observed, before = report.seen.desired_replicas.get(revision), report.previous_state or state
+    # The cluster was compared with the output as it was before this pass.
+    if observed is not None and _replica_inputs(before) == _replica_inputs(state):
+        return observed
+    if state.accepted.parsed_policy.replicas_from is ReplicasFrom.CLUSTER and not state.autoscaling:
+        return observed or {}
+    return dict(_published_replicas(report, state, revision))
+
+
+def _replica_inputs(state: State) -> object:
+    published = state.published.partition
+    return (
+        state.stable,
+        state.candidate,
+        state.offered is None,
+        published,
+        state.graphs,
+        state.accepted.controls,
+    )
+
+
+def _published_replicas(report: WorkloadReport, state: State, revision: str) -> Iterator[tuple[str, int]]:
+    kind = kind_named(report.key.kind)
+    if kind is None:
+        return
+    kind = kind.under(state.strategy)
+    counts, sizes = kind.counts(state.accepted.controls), component_sizes(kind, state)
+    for part in report.outline.revisions.get(revision, RevisionOutline()).components:
+        unit = part.name if part.name in counts else WHOLE
+        if unit not in sizes or not counts[unit]:
+            yield part.name, part.replicas if revision == state.stable else 0
+        else:
+            size = sizes[unit].stable if revision == state.stable else sizes[unit].candidate
+            yield part.name, part.replicas * size // counts[unit]

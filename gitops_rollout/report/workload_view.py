@@ -1,0 +1,179 @@
+"""The view model of one workload, which the terminal and the dashboard share. No I/O.
+
+`view_of` adds to a workload's status what an operator asks first: is it healthy, which step is it at, what is
+changing, and what runs. All texts are plain, and may contain users' text: escape them for the display.
+"""
+
+from collections.abc import Iterable
+from dataclasses import dataclass
+from datetime import datetime
+from enum import StrEnum
+
+from gitops_rollout.api.failures import Failure
+from gitops_rollout.api.text.wording import first_few
+from gitops_rollout.api.workload import WorkloadKey
+from gitops_rollout.report.check_rows import CheckRow, build_check_rows
+from gitops_rollout.report.health import Evidence, Health, diagnose, format_span
+from gitops_rollout.report.outline import RevisionOutline
+from gitops_rollout.report.pass_report import WorkloadReport
+from gitops_rollout.report.revision_rows import RevisionRow, build_revision_rows
+from gitops_rollout.report.workload_status import Tense, WorkloadStatus, status_of
+from gitops_rollout.rollout.state.model import State
+from gitops_rollout.rollout.state.timestamps import parse_timestamp
+
+
+class StepState(StrEnum):
+    """The state of one step."""
+
+    DONE = "done"
+    CURRENT = "current"
+    """It is published, and starting or soaking."""
+    WAITING = "waiting"
+    """It is the next to be published: its gate is open, or it is the first."""
+    STOPPED = "stopped"
+    """The revision failed, was aborted or was declined here."""
+    UPCOMING = "upcoming"
+
+
+@dataclass(frozen=True, slots=True)
+class StepView:
+    """One step, with the name that `promote --to` takes and a short label such as `10%`."""
+
+    name: str
+    label: str
+    state: StepState
+
+
+@dataclass(frozen=True, slots=True)
+class Position:
+    """Step `number`, counted from 1, of `steps`."""
+
+    number: int
+    steps: tuple[StepView, ...]
+
+    def __str__(self) -> str:
+        return f"{self.number}/{len(self.steps)}"
+
+
+@dataclass(frozen=True, slots=True)
+class Change:
+    """The change from stable to the new or rejected revision."""
+
+    revision: str
+    summary: str
+    """The images that change, such as `vllm 0.10.1 → 0.10.2`, or else the changed fields."""
+    commit: str
+    subject: str
+    """The subject of the source commit; empty if it is unknown."""
+
+
+@dataclass(frozen=True, slots=True)
+class WorkloadView:
+    """One workload as a status display shows it."""
+
+    key: WorkloadKey
+    health: Health
+    cause: str
+    """One line with its most important words first, so that it can be cut to fit."""
+    status: WorkloadStatus
+    position: Position | None
+    """None outside a rollout."""
+    change: Change | None
+    revisions: tuple[RevisionRow, ...]
+    checks: tuple[CheckRow, ...]
+    pull_request: str
+    since: str = ""
+    """When the cause began, in RFC 3339; empty if unknown."""
+    until: str = ""
+    """When the cause will end, such as a soak."""
+
+    def cause_at(self, now: datetime) -> str:
+        """Return the cause with its age or its remaining time."""
+        if self.until:
+            return f"{self.cause}, {format_span(parse_timestamp(self.until) - now)} left"
+        return (
+            f"{self.cause} for {format_span(now - parse_timestamp(self.since))}" if self.since else self.cause
+        )
+
+
+def view_of(
+    report: WorkloadReport,
+    now: datetime,
+    tense: Tense = Tense.DID,
+    options: str = "",
+    failures: Iterable[Failure] = (),
+) -> WorkloadView:
+    """Build a workload's view. `failures` are those of its pipeline; `options` are as for `status_of`."""
+    status = status_of(report, tense, options)
+    # Until a due pass has run, the state before it is the one in effect.
+    state = report.previous_state if status.reason == "PassDue" else report.state
+    revisions = build_revision_rows(report, state) if state is not None else ()
+    checks = build_check_rows(report)
+    own_failures = [failure for failure in failures if failure.affects(report.key.namespace, report.key.name)]
+    diagnosis = diagnose(Evidence(report, status.reason, revisions, checks, own_failures, now))
+    return WorkloadView(
+        report.key,
+        diagnosis.health,
+        diagnosis.cause,
+        status,
+        _position(report, state) if state is not None else None,
+        _change(report),
+        revisions,
+        checks,
+        report.pull_request_url,
+        diagnosis.since,
+        diagnosis.until,
+    )
+
+
+def _position(report: WorkloadReport, state: State) -> Position | None:
+    steps = report.outline.steps
+    names = [step.name for step in steps]
+    if not steps or not (state.offered or state.rejected):
+        return None
+    next_step = report.gate.base_step if report.gate is not None and report.gate_branch else None
+    if state.rejected is not None:
+        name, step_state = state.rejected.step, StepState.STOPPED
+    elif next_step in names and (next_step != state.published.step or state.candidate != state.offered):
+        name, step_state = next_step, StepState.WAITING
+    elif state.candidate == state.offered:
+        name, step_state = state.published.step, StepState.CURRENT
+    else:
+        name, step_state = None, StepState.WAITING
+    index = names.index(name) if name in names else 0
+    states = [*[StepState.DONE] * index, step_state, *[StepState.UPCOMING] * (len(steps) - index - 1)]
+    views = (StepView(step.name, step.label, shown) for step, shown in zip(steps, states, strict=True))
+    return Position(index + 1, tuple(views))
+
+
+def _change(report: WorkloadReport) -> Change | None:
+    state = report.state
+    revision = state and (state.offered or state.candidate or (state.rejected and state.rejected.revision))
+    if state is None or not revision:
+        return None
+    old, new = (report.outline.revisions.get(name, RevisionOutline()) for name in (state.stable, revision))
+    paths = [change.path for change in report.impact.changes] if report.impact is not None else []
+    fields = [path for path in paths if not path.endswith("/image")]
+    parts = [first_few(_describe_images(old.images, new.images), 2), first_few(fields, 2)]
+    return Change(revision, "; ".join(filter(None, parts)) or revision, new.commit, new.subject)
+
+
+def _describe_images(old: tuple[str, ...], new: tuple[str, ...]) -> list[str]:
+    """Describe each new image together with the one that it replaces."""
+    removed = [split_image(image) for image in old if image not in new] or list(map(split_image, old))
+    changes = []
+    for image in (image for image in new if image not in old):
+        name, version = split_image(image)
+        old_name, old_version = next((pair for pair in removed if pair[0] == name), (*removed, ("", ""))[0])
+        if (old_name, old_version) == (name, version):  # only the registry or the digest differs
+            changes.append(f"{name} → {image}")
+        else:
+            changes.append(f"{old_name} {old_version} → {f'{name} ' * (name != old_name)}{version}".strip())
+    return list(dict.fromkeys(changes))
+
+
+def split_image(image: str) -> tuple[str, str]:
+    """Return an image's name without its registry, and its tag or else the start of its digest."""
+    reference, _, digest = image.partition("@")
+    name, _, tag = reference.rpartition("/")[2].partition(":")
+    return name, tag or digest.rpartition(":")[2][:12] or "latest"
