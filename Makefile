@@ -1,4 +1,4 @@
-# Everything runs inside .venv, which is built again when pyproject.toml or the pins change.
+# Everything runs in virtual environments, which are built again when pyproject.toml or the pins change.
 
 PYTHON ?= $(shell command -v python3.11 || command -v python3)
 # Tests wait for git now and then: one more than the cores keeps both busy.
@@ -6,7 +6,9 @@ WORKERS ?= 3
 VENV := .venv
 BIN := $(VENV)/bin
 INSTALLED := $(VENV)/.installed
-# Programs that look at what we depend on. They have a place of their own, and pins of their own.
+# The demo's environment has only the runtime dependencies.
+RUNTIME := $(VENV)-demo
+# The tools that lock, list and audit our dependencies have their own environment and pins.
 TOOLS := $(VENV)-tools
 SECONDS := 60
 
@@ -15,7 +17,7 @@ SECONDS := 60
 .PHONY: test-upstream prometheus browser base bench manifests schemas codes docs lock sbom audit fuzz clean
 
 help:
-	@echo "make demo         run a rollout from the first commit to the last gate, with real Git repositories"
+	@echo "make demo         run a canary and an abort on real Git repositories; options: VERBOSE=1, DASHBOARD=1, PORT=8080"
 	@echo "make test         run the checks and the fast tests; needs only Python, git and make"
 	@echo "make check        run ruff, mypy and the import contracts"
 	@echo "make test-slow    run the long tests and those that use real servers"
@@ -37,8 +39,9 @@ help:
 	@echo "make fuzz         fuzz every parser of untrusted input, SECONDS=60 each"
 	@echo "make clean        remove what the other targets made"
 
-demo: $(INSTALLED)
-	@$(BIN)/python examples/demo.py
+demo: $(RUNTIME)/.installed
+	@$(RUNTIME)/bin/python examples/demo.py $(if $(filter-out 0,$(VERBOSE)),--verbose) \
+		$(if $(filter-out 0,$(DASHBOARD)),--dashboard) $(if $(PORT),--port $(PORT))
 
 check: $(INSTALLED)
 	$(BIN)/ruff check .
@@ -100,7 +103,7 @@ lock: $(TOOLS)/.installed
 	$(TOOLS)/bin/uv pip compile --quiet --python-version 3.11 --python-platform linux --generate-hashes --no-annotate \
 		--custom-compile-command "make lock" --constraint .ci/constraints.txt --extra image pyproject.toml --output-file .ci/image.lock
 
-# Told by what is installed: a requirements file knows no licences.
+# The list is made from installed packages, because a requirements file has no licences.
 sbom: $(TOOLS)/.installed
 	mkdir -p dist
 	$(PYTHON) -m venv --clear dist/image
@@ -111,7 +114,7 @@ sbom: $(TOOLS)/.installed
 		dist/image/bin/python
 	rm -rf dist/image
 
-# Strict: what nobody could look up is no good news.
+# With --strict, a package that cannot be looked up fails the audit.
 audit: $(TOOLS)/.installed
 	$(TOOLS)/bin/pip-audit --strict --require-hashes --disable-pip --requirement .ci/image.lock
 
@@ -121,15 +124,17 @@ fuzz: $(INSTALLED) $(TOOLS)/.installed
 	done
 
 clean:
-	rm -rf $(VENV) $(TOOLS) build dist demo *.egg-info .mypy_cache .pytest_cache .ruff_cache .hypothesis .import_linter_cache
+	rm -rf $(VENV) $(RUNTIME) $(TOOLS) build dist demo *.egg-info .mypy_cache .pytest_cache .ruff_cache .hypothesis .import_linter_cache
 	find gitops_rollout tests examples -type d -name __pycache__ -prune -exec rm -rf {} +
 
 # The stamp comes last, so that an installation that was cut short is done again.
-$(INSTALLED): pyproject.toml .ci/constraints.txt
-	$(PYTHON) -c 'import sys; sys.exit(sys.version_info < (3, 11) and "Python 3.11 or newer is needed: make PYTHON=python3.11")'
-	$(PYTHON) -m venv --clear $(VENV)
-	$(BIN)/python -m pip install --quiet --disable-pip-version-check --constraint .ci/constraints.txt --editable '.[test]'
-	touch $(INSTALLED)
+$(INSTALLED): EXTRAS := [test]
+$(INSTALLED) $(RUNTIME)/.installed: pyproject.toml .ci/constraints.txt
+	@$(PYTHON) -c 'import sys; sys.exit(sys.version_info < (3, 11) and "Python 3.11 or newer is needed: make PYTHON=python3.11")'
+	@echo "Installing into $(@D) ..."
+	@$(PYTHON) -m venv --clear $(@D)
+	@$(@D)/bin/python -m pip install --quiet --disable-pip-version-check --constraint .ci/constraints.txt --editable '.$(EXTRAS)'
+	@touch $@
 
 $(TOOLS)/.installed: .ci/tools.txt
 	$(PYTHON) -m venv --clear $(TOOLS)

@@ -17,6 +17,6 @@ spec:
     endpointPicker: {name: "{revision}-picker", port: 9002}
     implementation: istio
   adopt:
-    # What the pods that run today carry:
+    # The label of the pods that run today:
     # kubectl get pods -l modelserving.volcano.sh/name=chat -L modelserving.volcano.sh/revision
     revisionLabel: {key: modelserving.volcano.sh/revision, value: 6d8f9b7c5}

@@ -6,5 +6,5 @@ spec:
   strategy: Parallel
   renames: Accepted
   steps: [1, 50%, 100%]
-  # One group more than desired, no more: four GPUs and one.
+  # At most one extra group: five GPUs in all.
   capacity: {maxSurge: 1}

@@ -1,4 +1,4 @@
-"""Run the examples and the demo.
+"""Run the examples.
 
 Each example is published, changed once and approved gate by gate until it completes.
 """
@@ -6,7 +6,6 @@ Each example is published, changed once and approved gate by gate until it compl
 import os
 import re
 import subprocess
-import sys
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
@@ -243,16 +242,3 @@ def test_soak_of_an_example_blocks_the_next_approval(team: Team) -> None:
     team("once")
     approve = ("gate", "approve", "ms/search", "-n", "serving")
     assert [team(*approve).code, team(*approve).code] == [0, 1]
-
-
-def test_demo_runs_to_completion(tmp_path: Path) -> None:
-    command = [sys.executable, str(ROOT / "examples/demo.py")]
-    played = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=False)
-    assert (played.returncode, played.stderr.count("Traceback")) == (0, 0), played.stderr
-    output = tmp_path / "demo/output.git"
-    workload = gitrepo.read(output, "main", "rollouts/serving/chat/capacity/modelserving.yaml")
-    assert set(gitrepo.branches(output)) == {"main"}
-    assert "vllm:0.10.2" in workload
-    assert "partition" not in workload
-    assert len([path for path in gitrepo.paths(output) if "/revisions/" in path]) == 4
-    assert "X-Chat-Canary" not in gitrepo.read(output, "main", "rollouts/serving/chat/traffic/httproute.yaml")

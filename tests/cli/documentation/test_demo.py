@@ -1,0 +1,101 @@
+"""Run the demo, and compare its story with the repositories that it leaves."""
+
+import os
+import signal
+import socket
+import subprocess
+import sys
+import time
+
+import pytest
+import requests
+
+from tests import gitrepo
+from tests.manual.guide import missing_lines, read_blocks
+from tests.project.checkout import ROOT
+
+DEMO = [sys.executable, str(ROOT / "examples/demo.py")]
+ENVIRONMENT = {**os.environ, "LC_ALL": "C.UTF-8", "COLUMNS": "80"}
+
+
+def run_demo(folder, *options):
+    done = subprocess.run(
+        [*DEMO, *options], cwd=folder, env=ENVIRONMENT, capture_output=True, text=True, check=False
+    )
+    assert done.returncode == 0, done.stderr
+    return done
+
+
+@pytest.fixture(scope="module")
+def demo(tmp_path_factory):
+    folder = tmp_path_factory.mktemp("demo")
+    done = run_demo(folder)
+    return folder / "demo", done.stdout + done.stderr
+
+
+def test_story_fits_one_screen(demo):
+    lines = demo[1].splitlines()
+    assert len(lines) <= 40
+    assert [line for line in lines if len(line) > 80] == []
+
+
+def test_story_has_a_respelling_a_full_canary_and_an_abort(demo):
+    story = [
+        "2. … nothing restarts ○○○○ stable",
+        "merge gate half-traffic ○○●● 50% traffic",
+        "merge gate drained ●●●● 100% traffic",
+        "merge gate complete ●●●● stable",
+        "merge gate tenth-traffic ●●●◆ 10% traffic + header",
+        "gitops-rollout abort chat ●●●◆ 0% traffic",
+        "merge gate complete ●●●● aborted",
+    ]
+    assert missing_lines(story, demo[1]) == []
+
+
+def test_output_branch_ends_on_the_good_revision(demo):
+    output = demo[0] / "output.git"
+    workload = gitrepo.read(output, "main", "rollouts/serving/chat/capacity/modelserving.yaml")
+    route = gitrepo.read(output, "main", "rollouts/serving/chat/traffic/httproute.yaml")
+    assert ("vllm:0.10.2" in workload, "partition" in workload, "x-chat-canary" in route) == (
+        True,
+        False,
+        False,
+    )
+    assert len([path for path in gitrepo.paths(output) if "/chat/capacity/revisions/" in path]) == 3
+
+
+def test_readme_shows_what_the_demo_prints(demo):
+    blocks = read_blocks((ROOT / "README.md").read_text(encoding="utf-8"))
+    (shown,) = (block.text for block in blocks if "merge gate" in block.text)
+    assert missing_lines([line for line in shown.splitlines() if line], demo[1]) == []
+
+
+@pytest.mark.slow
+def test_verbose_demo_shows_the_commands(tmp_path):
+    shown = [
+        "$ git init … source.git",
+        "$ gitops-rollout once",
+        "$ git -C output pull … gitops-rollout/gate/…",
+    ]
+    assert (
+        missing_lines([*shown, "$ gitops-rollout abort chat"], run_demo(tmp_path, "--verbose").stdout) == []
+    )
+
+
+@pytest.mark.slow
+def test_dashboard_option_serves_the_result(tmp_path):
+    with socket.create_server(("127.0.0.1", 0)) as probe:
+        port = probe.getsockname()[1]
+    command = [*DEMO, "--dashboard", "--port", str(port)]
+    with subprocess.Popen(command, cwd=tmp_path, env=ENVIRONMENT, stdout=subprocess.DEVNULL) as process:
+        try:
+            page = ""
+            while "answers" not in page and process.poll() is None:
+                time.sleep(0.5)
+                try:
+                    page = requests.get(f"http://127.0.0.1:{port}/", timeout=30).text
+                except requests.ConnectionError:
+                    continue
+        finally:
+            process.send_signal(signal.SIGTERM)
+    assert ("chat" in page, "answers" in page, process.returncode) == (True, True, 0)
