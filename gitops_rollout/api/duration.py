@@ -24,7 +24,7 @@ _FORMS = (
 _MINUTES_OR_MONTHS = re.compile(r"[^HhTt]*[0-9] ?M")
 _LONGEST_WAIT = 1_000_000 * 86_400
 """A longer duration means "never" just as well, and is cut to this because dates end in the year 9999."""
-_EXAMPLES = "write it as 90s, 30m, 1h30m or 2d"
+_EXAMPLES = "write a duration such as 90s, 30m, 1h30m or 2d"
 
 DURATION_PATTERN = r"^\s*(0|[Pp][0-9.,A-Za-z]+|[0-9]+:[0-9]+:[0-9]+|[0-9.][0-9.,\sA-Za-z]*[A-Za-z])\s*$"
 """The pattern for the CRDs. It admits every duration, and leaves the units for `parse_duration` to check."""

@@ -55,21 +55,33 @@ DEFAULT_PROFILE = "gateway-api"
 KTHENA_ROUTER = "kthena-router"
 
 PROFILES: Mapping[str, GatewayProfile] = {
-    DEFAULT_PROFILE: GatewayProfile(evidence="core features of HTTPRoute"),
-    "agentgateway": GatewayProfile(weighted_pools=True, evidence="1.6.0 passes all of GAIE 1.6.2"),
+    DEFAULT_PROFILE: GatewayProfile(evidence="only the core features of HTTPRoute are assumed"),
+    "agentgateway": GatewayProfile(
+        weighted_pools=True,
+        evidence="agentgateway 1.6.0 passes the Inference Extension 1.6.2 conformance tests",
+    ),
     "envoy-gateway": GatewayProfile(
         honours_zero_weight=False,
-        evidence="ai-gateway 0.7 takes one InferencePool a rule (#2231, #2657); #2495 on weight 0",
+        evidence=(
+            "Envoy AI Gateway 0.7 accepts one InferencePool per rule: its issues #2231 and #2657, and #2495 "
+            "on weight 0"
+        ),
     ),
     "higress": GatewayProfile(
-        pool_per_rule=False, evidence="the last pool's picker serves all rules of a route (#4519, #4393)"
+        pool_per_rule=False,
+        evidence=(
+            "the last pool's endpoint picker serves all rules of a route: Higress issues #4519 and #4393"
+        ),
     ),
     "istio": GatewayProfile(
         weighted_pools=True,
         honours_zero_weight=False,
-        evidence="1.30 passes GAIE 1.5.0; take one with #61601; #31745 on weight 0",
+        evidence=(
+            "Istio 1.30 passes the Inference Extension 1.5.0 conformance tests; use a build that includes "
+            "its #61601, and see its #31745 on weight 0"
+        ),
     ),
-    "kgateway": GatewayProfile(evidence="two weighted pools answer 503 (#11667)"),
+    "kgateway": GatewayProfile(evidence="two weighted pools answer 503: kgateway issue #11667"),
     KTHENA_ROUTER: GatewayProfile(
         weighted_pools=True,
         headers=False,
@@ -78,9 +90,13 @@ PROFILES: Mapping[str, GatewayProfile] = {
         evidence="skips matches with headers, methods or queries, which a ModelRoute can match",
     ),
     "nginx-gateway-fabric": GatewayProfile(
-        weighted_pools=True, evidence="#4439; 2.7.0 passes it in GAIE 1.6.0"
+        weighted_pools=True,
+        evidence=(
+            "NGINX Gateway Fabric 2.7.0 passes the Inference Extension 1.6.0 test of weighted pools: its "
+            "#4439"
+        ),
     ),
-    "traefik": GatewayProfile(pools=False, evidence="an InferencePool gives InvalidKind (3.7)"),
+    "traefik": GatewayProfile(pools=False, evidence="Traefik 3.7 reports InvalidKind for an InferencePool"),
 }
 
 PROFILE_BY_DOMAIN: Mapping[str, str] = {

@@ -58,7 +58,9 @@ class SideReader:
             for location in locations
         ]
         if has_options and not any(are_charts):
-            raise BadSettings("--values and --release apply to a folder with a Chart.yaml, and none is named")
+            raise BadSettings(
+                "--values and --release apply to a folder with a Chart.yaml, but no such folder was given"
+            )
         limit = self.settings.limits.file_bytes
         files = [(str(path), read_values_file(path, locations, limit)) for path in values]
         return [

@@ -21,7 +21,7 @@ _MANIFEST_LIKE_NAME = re.compile(r"\.(ya?ml|json|libsonnet|cue|j2|jinja|tpl|tmpl
 _API_VERSION = re.compile(rb"""\bapiVersion["']?\s*:""")
 _FILE_SKIPPED = (
     "this looks like a manifest, but only *.yaml, *.yml and *.json files are read, and no name that starts "
-    "with a dot; rename it, or commit what it renders"
+    "with a dot; rename it, or commit its rendered output"
 )
 
 

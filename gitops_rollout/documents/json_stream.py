@@ -25,7 +25,7 @@ def load_json(raw: bytes, limits: Limits) -> tuple[Document, ...]:
     Each document's `raw` is re-emitted as YAML, because not every YAML parser accepts JSON's escapes.
     """
     if len(raw) > limits.file_bytes:
-        raise Unreadable(0, "LIMIT", f"more bytes than {limits.file_bytes} (limits.fileBytes)")
+        raise Unreadable(0, "LIMIT", f"more bytes than {limits.describe('file_bytes')}")
     try:
         text = raw.decode("utf-8").removeprefix(_BOM)
     except UnicodeDecodeError as error:
@@ -57,7 +57,7 @@ class _JsonReader:
             index += 1
             line = self.text.count("\n", 0, position) + 1
             if index > self.limits.documents:
-                raise Unreadable(index, "LIMIT", f"more than {self.limits.documents} (limits.documents)")
+                raise Unreadable(index, "LIMIT", f"more documents than {self.limits.describe('documents')}")
             value, position = self._decode_next(decoder, position, (index, line))
             self._check_limits(value, index)
             if value is not None:
@@ -92,17 +92,17 @@ class _JsonReader:
             children = [member for parent in level for member in _members(parent)]
             self.nodes += len(children)
             if self.nodes > self.limits.nodes:
-                raise Unreadable(index, "LIMIT", f"more values than {self.limits.nodes} (limits.nodes)")
+                raise Unreadable(index, "LIMIT", f"more values than {self.limits.describe('nodes')}")
             if children and depth > self.limits.depth:
                 raise self._too_deep(index)
             level = children
         if any(_SURROGATE.search(string) for string in iter_strings(value)):
             raise Unreadable(
-                index, "NOT_TEXT", "half of a surrogate pair (\\ud800 to \\udfff) is no character"
+                index, "NOT_TEXT", "half of a surrogate pair (\\ud800 to \\udfff) is not a valid character"
             )
 
     def _too_deep(self, index: int) -> Unreadable:
-        return Unreadable(index, "LIMIT", f"nested deeper than {self.limits.depth} (limits.depth)")
+        return Unreadable(index, "LIMIT", f"nested deeper than {self.limits.describe('depth')}")
 
 
 def _members(value: Json) -> Sequence[Json]:

@@ -21,7 +21,7 @@ from gitops_rollout.documents.load_errors import Unreadable, encoding_error, syn
 _MAX_DEPTH = 300
 """Values are walked recursively, so no setting allows more levels than fit on Python's stack."""
 _SETTING_NAMES = {"file_bytes": "fileBytes"}
-_TOO_MANY = "more values, with aliases written out, than"
+_TOO_MANY = "more values, after expanding aliases, than"
 _BOM = "\ufeff"
 _STANDARD_TAG_PREFIX = "tag:yaml.org,2002:"
 _MAPPING_TAGS = frozenset({"", _STANDARD_TAG_PREFIX + "map", _STANDARD_TAG_PREFIX + "set"})
@@ -39,7 +39,7 @@ _LONE_TAG = re.compile(r"(?:^|[\s\[{,])!(?=[\s,\]}]|$)")
 
 @dataclass(frozen=True, slots=True)
 class Limits:
-    """Size limits for one file. Error messages name a limit by its setting, such as `limits.nodes`."""
+    """Size limits for one file."""
 
     file_bytes: int = 4 * 2**20
     """Applies to the file, and to the total length of its strings after aliases are expanded."""
@@ -47,9 +47,16 @@ class Limits:
     nodes: int = 200_000
     """The number of values in all documents, after aliases are expanded."""
     documents: int = 1_000
+    from_settings: bool = False
+    """Whether users can raise these limits. Only then does an error name the setting."""
 
     def __post_init__(self) -> None:
         object.__setattr__(self, "depth", min(self.depth, _MAX_DEPTH))
+
+    def describe(self, limit: str) -> str:
+        """Format one limit for an error message: `64`, or `64 (limits.depth)`."""
+        setting = f" (limits.{_SETTING_NAMES.get(limit, limit)})" if self.from_settings else ""
+        return f"{getattr(self, limit)}{setting}"
 
 
 @dataclass(frozen=True, slots=True)
@@ -74,7 +81,7 @@ def load(raw: bytes, limits: Limits) -> tuple[Document, ...]:
     key overrides a merged one.
     """
     if len(raw) > limits.file_bytes:
-        raise Unreadable(0, "LIMIT", f"more bytes than {limits.file_bytes} (limits.fileBytes)")
+        raise Unreadable(0, "LIMIT", f"more bytes than {limits.describe('file_bytes')}")
     try:
         # Files that were concatenated on Windows have a BOM at the start of each part.
         text = raw.decode("utf-8").removeprefix(_BOM).replace(f"\n{_BOM}", "\n")
@@ -190,7 +197,7 @@ class _YamlReader:
         """Count a scalar before it is converted, which takes time and memory for each of its aliases."""
         self.size += len(node.value)
         if self.size > self.limits.file_bytes:
-            raise self._limit_error("more bytes, with aliases written out, than", "file_bytes")
+            raise self._limit_error("more bytes, after expanding aliases, than", "file_bytes")
 
     def _scalar(self, node: yaml.ScalarNode) -> Json:
         self._count_text(node)
@@ -215,7 +222,7 @@ class _YamlReader:
 
     def _key(self, node: yaml.Node) -> str:
         if not isinstance(node, yaml.ScalarNode):
-            message = "a key is a list or a mapping; keys are names"
+            message = "a key must be a string, not a list or a mapping"
             raise template_error_or(self.text, self.document, self._error_at(node, "BAD_KEY", message))
         self._count_text(node)
         if node.tag in _TEXT_TAGS:
@@ -250,7 +257,10 @@ class _YamlReader:
             for token in yaml.scan(self.text, Loader=Composer):
                 if isinstance(token, yaml.TagToken) and token.value in ((None, "!"), ("!", "")):
                     raise Unreadable(
-                        0, "BAD_TAG", "tag `!` is ambiguous; quote text", line=token.start_mark.line + 1
+                        0,
+                        "BAD_TAG",
+                        "tag `!` is ambiguous; remove it and quote the value",
+                        line=token.start_mark.line + 1,
                     )
         except yaml.YAMLError:
             return  # the composer reports syntax errors with a better message
@@ -263,8 +273,7 @@ class _YamlReader:
     ) -> Unreadable:
         """Build the error for an exceeded limit. `ahead` is 1 if the document has not been counted yet."""
         line = node.start_mark.line + 1 if node is not None else 0
-        option = _SETTING_NAMES.get(limit, limit)
-        message = f"{phrase} {getattr(self.limits, limit)} (limits.{option})"
+        message = f"{phrase} {self.limits.describe(limit)}"
         return Unreadable(self.document + ahead, "LIMIT", message, line=line)
 
 

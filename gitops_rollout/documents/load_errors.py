@@ -59,7 +59,10 @@ def _find_paste_damage(text: str, error_line: int) -> tuple[int, str] | None:
         if line.startswith("```"):
             return number, "a Markdown code fence is not YAML; remove the lines with ```"
         if space := _UNICODE_SPACE.search(line):
-            return number, f"U+{ord(space[1]):04X} looks like a space but is none; type a plain space"
+            return (
+                number,
+                f"U+{ord(space[1]):04X} looks like a space but is another character; type a plain space",
+            )
     return None
 
 
@@ -81,7 +84,8 @@ def _unknown_anchor_error(text: str, mark: yaml.Mark, document: int) -> Unreadab
     return Unreadable(
         document,
         "UNREADABLE",
-        f"unknown anchor `{name}`; an anchor holds within its own document (this is document {document})",
+        f"unknown anchor `{name}`; an anchor is valid only within its own document (this is document "
+        f"{document})",
         line=mark.line + 1,
     )
 

@@ -62,7 +62,7 @@ def parse_key(word: str) -> str:
         case None:
             raise NotJson("a key is null; write a name, or quote it")
         case _:
-            raise NotJson("a key is a fraction that readers print differently; quote it")
+            raise NotJson("a key is a decimal number, which YAML parsers read differently; quote it")
 
 
 def int_if_whole(number: float) -> int | float:

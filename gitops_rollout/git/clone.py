@@ -119,7 +119,7 @@ class Clone:
     def _claim_and_repair(self) -> None:
         intact = self._check_and_clean()
         if not intact and not self._is_disposable():
-            raise ForeignFolder(f"{self.path} holds other files: name a folder of its own for the clone")
+            raise ForeignFolder(f"{self.path} contains other files; choose an empty folder for the cache")
         os.pwrite(self._lock, _CLAIM, 0)
         if not intact:
             self.reset()

@@ -40,7 +40,7 @@ class CommitIdentity:
                 or not value.isprintable()
                 or set(value) & set("<>")
             ):
-                raise BadSettings(f"not fit for a commit's author: {value!r}")
+                raise BadSettings(f"not a valid commit author: {value!r}")
 
     def __str__(self) -> str:
         return f"{self.name} <{self.mail}>"
@@ -134,10 +134,10 @@ def checked_path(path: str) -> str:
             name if name.isascii() else "".join(char for char in name if unicodedata.category(char) != "Cf")
         )
         if name in ("", ".", "..") or _DOT_GIT.fullmatch(visible) or "\\" in name:
-            raise ValueError(f"not a path for a file of ours: {path!r}")
+            raise ValueError(f"not a path that may be published: {path!r}")
     # Cc are control characters, and Cs are surrogates, which stand for invalid UTF-8.
     if not path.isprintable() and any(unicodedata.category(char) in ("Cc", "Cs") for char in path):
-        raise ValueError(f"not a path for a file of ours: {path!r}")
+        raise ValueError(f"not a path that may be published: {path!r}")
     return path
 
 

@@ -49,7 +49,7 @@ def parse_push_error(
     if most_severe is PushRejected:
         return PushRejected(f"{refs} moved since it was read")
     why = server_message or "; ".join(sorted({match["why"] or match["by"] for match in refused}))
-    return most_severe(f"{refs} refuses our push: {why}")
+    return most_severe(f"{refs} refuses the push: {why}")
 
 
 def server_messages(stderr: str) -> str:

@@ -63,7 +63,7 @@ class HttpCredentials:
 
     def __post_init__(self) -> None:
         if not self.username or not self.username.isprintable() or ":" in self.username:
-            raise BadSettings("a user name is printable and has no colon")
+            raise BadSettings("a user name must be printable and have no colon")
 
 
 @dataclass(frozen=True, slots=True)
@@ -94,11 +94,11 @@ class Remote:
             raise BadSettings(f"{self}: the timeout must be above zero")
         kinds = {"http": HttpCredentials, "https": HttpCredentials, "ssh": SshCredentials}
         if self.credentials is not None and not isinstance(self.credentials, kinds.get(protocol, ())):
-            raise BadSettings(f"{self} takes no such credentials: they are for another protocol")
+            raise BadSettings(f"{self} cannot use these credentials, which are for another protocol")
         if isinstance(self.credentials, SshCredentials):
             for path in filter(None, (self.credentials.known_hosts, self.credentials.key)):
                 if not path.is_absolute() or not _PLAIN_PATH.fullmatch(str(path)):
-                    raise BadSettings(f"{path}: SSH files need an absolute path of plain characters")
+                    raise BadSettings(f"{path}: SSH files need an absolute path without special characters")
 
     def __str__(self) -> str:
         return _CONTROL.sub("?", _BEFORE_AT.sub("…@", self.url))
@@ -204,14 +204,14 @@ class Remote:
 
 def _checked_scheme(scheme: str, rest: str, shown: str) -> str:
     if scheme not in _SCHEMES:
-        raise BadSettings(f"{shown}: the protocol is none of {', '.join(_SCHEMES)}")
+        raise BadSettings(f"{shown}: the protocol must be one of {', '.join(_SCHEMES)}")
     authority = rest.partition("/")[0]
     userinfo = authority.rpartition("@")[0]
     if ":" in userinfo or (userinfo and scheme != "ssh"):
         raise BadSettings(f"{shown}: credentials do not belong in a URL; name a file or a variable")
     # A file URL must have no host, and every other URL must have a valid one.
     if (scheme == "file") == bool(authority) or (authority and not _AUTHORITY.fullmatch(authority)):
-        raise BadSettings(f"{shown}: not a host")
+        raise BadSettings(f"{shown}: the host name is not valid")
     return scheme
 
 
@@ -219,4 +219,4 @@ def _most_relevant_line(stderr: str) -> str:
     lines = [line for line in stderr.splitlines() if line.strip()]
     refusing = [line for line in lines if _ACCESS_DENIED.search(line)]
     fatal = [line for line in lines if line.startswith(("fatal:", "error:"))]
-    return (refusing or fatal or lines or ["git said nothing"])[0]
+    return (refusing or fatal or lines or ["git printed no error message"])[0]

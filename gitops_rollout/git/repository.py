@@ -269,7 +269,7 @@ class GitRepository:
         except CacheUnwritable:
             raise
         except CloneDamaged as error:
-            raise RemoteUnavailable(f"{self._transport.remote} gives nothing that can be used") from error
+            raise RemoteUnavailable(f"{self._transport.remote} returned no usable data") from error
 
     def _collect_garbage(self) -> None:
         self._objects.close()  # it has pack files open that gc will delete

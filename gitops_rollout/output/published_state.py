@@ -242,8 +242,8 @@ def _restore_from_history(location: WorkloadLocation, commit: str, why: str) -> 
         file=f"{location.folder}/{rollout_file.NAME}",
         code="RECORD_TAMPERED",
         message=(
-            f"{why}, and none of its last {MAX_FOLDER_VERSIONS} versions can be used; "
-            "restore the file by hand"
+            f"{why}, and none of its last {MAX_FOLDER_VERSIONS} versions can be used; restore the file by "
+            "hand"
         ),
     )
 

@@ -150,7 +150,9 @@ class _Search:
         """Add the objects that a live revision (one that runs or may come back) names or calls."""
         name, namespace = workload_ref(self.workload), self.workload.namespace
         for revision, names in self.needs.references_by_revision.items():
-            reason = f"{revision} of {name} names it, and may still run or come back"
+            reason = (
+                f"{revision} of {name} refers to it, and is still running or may be restored by a rollback"
+            )
             refs = (ref(kind, namespace, named) for kind, named in sorted(names))
             self._add((key, reason) for used in refs for key in self._providers(used))
         self._add(

@@ -168,7 +168,7 @@ def find_stranded(
             cause = f"selects {_missing_labels(labels, after.pods)}, which no pod of the new revision has"
             yield Stranded(sender, cause, _selector_remedy(labels, before, after))
         elif gone := sorted(sender.backends & before.generated - after.generated):
-            cause = f"sends requests to {' '.join(gone[0])}, which goes with the old revision"
+            cause = f"sends requests to {' '.join(gone[0])}, which is deleted with the old revision"
             remedy = (
                 "Name it under `route` in the RevisionRollout, or point it at a Service of your own that "
                 "selects labels of both revisions"

@@ -129,14 +129,14 @@ def open_watch(settings: Settings, pipeline: Pipeline) -> "KubernetesWatch":
     from gitops_rollout.cluster.client.watch import KubernetesWatch  # noqa: PLC0415
 
     if pipeline.cluster is None:
-        raise BadSettings("this pipeline names no cluster: write it under cluster")
+        raise BadSettings("this pipeline has no cluster; add `cluster:` to its settings")
     return KubernetesWatch(pipeline.cluster, pipeline_cache_folder(settings, pipeline) / "cluster")
 
 
 def open_cluster(settings: ClusterSettings | None, folder: Path, timeout: int) -> Cluster:
     """Create a client for reading the pipeline's cluster. Raises BadSettings if it has no cluster."""
     if settings is None:
-        raise BadSettings("this pipeline names no cluster: write it under cluster")
+        raise BadSettings("this pipeline has no cluster; add `cluster:` to its settings")
     # Imported lazily: the Kubernetes client is slow to load.
     from gitops_rollout.cluster.client.reader import KubernetesCluster  # noqa: PLC0415
 

@@ -87,8 +87,7 @@ def _parse(file: Path, raw: bytes) -> Iterator[tuple[str, CrdSchemas]]:
     try:
         documents = (load_json if file.suffix.lower() == ".json" else load)(raw, _LIMITS)
     except Unreadable as error:
-        # `limits` in the settings apply to the source, so raising them would not help here.
-        raise BadSettings(f"{file}: {error.problem.message.partition(' (limits.')[0]}") from None
+        raise BadSettings(f"{file}: {error.problem.message}") from None
     for value in _unpack_lists(document.value for document in documents):
         group, kind = text(at(value, "spec", "group")), text(at(value, "spec", "names", "kind"))
         if (group, kind) in KINDS:

@@ -30,9 +30,9 @@ def check_forge(connect: Callable[[], Forge], report: Report, *, grouped: bool) 
         with closing(connect()) as forge:
             branches_with_pull_request = {request.branch for request in forge.latest()}
     except (ForgeUnavailable, ForgeChanged) as error:
-        yield Problem(code="FORGE_UNAVAILABLE", message=f"the forge, asked from here: {error}")
+        yield Problem(code="FORGE_UNAVAILABLE", message=f"the forge, as reached from this machine: {error}")
     except RolloutError as error:
-        yield Problem(code="FORGE_REFUSED", message=f"the forge, asked from here: {error}")
+        yield Problem(code="FORGE_REFUSED", message=f"the forge, as reached from this machine: {error}")
     else:
         missing = sorted(
             {workload.gate_branch for workload in report.workloads if workload.gate_branch}

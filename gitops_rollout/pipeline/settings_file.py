@@ -23,12 +23,11 @@ def load_settings(config: Path | None) -> Settings:
     except OSError as error:
         where = f"{path}: {error.strerror}"
         raise BadSettings(
-            f"{where}; name one with --config, or give --source and --output. `gitops-rollout init` makes one"
+            f"{where}; name one with --config, or give --source and --output. `gitops-rollout init` creates "
+            "one"
         ) from None
     except Unreadable as error:
-        # `limits` in the settings apply to the source, so raising them would not help here.
-        message = error.problem.message.partition(" (limits.")[0]
-        raise BadSettings(f"{path}: {message}") from None
+        raise BadSettings(f"{path}: {error.problem.message}") from None
     if len(documents) != 1:
         raise BadSettings(f"{path}: one document with settings is expected, found {len(documents)}")
     try:

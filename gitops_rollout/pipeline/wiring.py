@@ -196,7 +196,7 @@ class PipelineParts:
         """Connect to the cluster for writing. Raises BadSettings if the pipeline names no cluster."""
         cluster = self.pipeline.cluster
         if cluster is None:
-            raise BadSettings(f"pipeline {self.pipeline.name} names no cluster: write it under cluster")
+            raise BadSettings(f"pipeline {self.pipeline.name} has no cluster; add `cluster:` to its settings")
         from gitops_rollout.cluster.client.applier import KubernetesApplier  # noqa: PLC0415
 
         return KubernetesApplier(cluster, self.pipeline.name, self._cluster_cache, self.settings.timeout)

@@ -139,7 +139,7 @@ class Reconciler:
                 if isinstance(last_error, BranchProtected):
                     raise
                 last_error = error
-        raise last_error or PushRejected("every race was lost")
+        raise last_error or PushRejected("another writer pushed first on every attempt; try again")
 
     def list_refs(self) -> RemoteRefs:
         """List the refs of both remotes. An idle pass makes no other request."""

@@ -206,7 +206,7 @@ def _from_unlisted_folders(
         reason = (
             "a folder that no kustomization lists cannot be built and may have published them"
             if unlisted is None
-            else "no kustomization lists their folder, and no gate would ask before they are deleted"
+            else "no kustomization lists their folder, and they would be deleted without a gate"
         )
         yield _Hold(reason, frozenset(items))
 

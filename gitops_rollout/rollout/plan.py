@@ -258,7 +258,7 @@ def _why_not_now(inputs: PlanInput, published: PublishedState, builder: PlanBuil
     if planned.closed and planned.closed == inputs.desired.awaited_fix:
         return f"{target.id} was not published, because it waits for {planned.closed}"
     obstacle = f"gate {planned.gate.step} comes first" if planned.gate is not None else "no step can be taken"
-    obstacle = f"the candidate {candidate} has to leave first" if candidate is not None else obstacle
+    obstacle = f"the candidate {candidate} must be removed first" if candidate is not None else obstacle
     return f"{target.id} cannot be published at once, because {obstacle}; nothing was done. Leave out --now"
 
 

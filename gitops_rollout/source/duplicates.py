@@ -220,7 +220,7 @@ def _refuse_competing_folder_policies(
             by_folder.setdefault(folder, []).append(name)
     for folder, names in by_folder.items():
         if len(names) > 1:
-            message = f"{', '.join(sorted(names))} are all for the folder {folder or '.'}; keep one"
+            message = f"{', '.join(sorted(names))} all apply to the folder {folder or '.'}; keep one"
             path = f"metadata.annotations[{FOLDER_ANNOTATION}]"
             problem = Problem(path=path, code="POLICY_INVALID", message=message)
             rollout_policies |= {name: _refuse(rollout_policies[name], problem) for name in names}

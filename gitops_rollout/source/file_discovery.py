@@ -204,5 +204,5 @@ def _unprintable_name(entry: Entry) -> Problem:
 
 
 def _too_large(entry: Entry, limit: int) -> Problem:
-    message = f"{entry.size} bytes are more than {limit} (limits.fileBytes)"
+    message = f"the file has {entry.size} bytes, more than {limit} (limits.fileBytes)"
     return Problem(file=entry.path, code="LIMIT", message=message)

@@ -79,7 +79,10 @@ class _CollisionCheck:
         names = self._created_object_names(workloads[first][0])
         for other in others:
             for name in sorted(names & self._created_object_names(workloads[other][0])):
-                message = f'{first.name} and {other.name} both make an object "{name}"; rename one of them'
+                message = (
+                    f'{first.name} and {other.name} both generate an object named "{name}"; rename one of '
+                    "them"
+                )
                 problem = Problem(path="metadata.name", code="DUPLICATE_NAME", message=message)
                 items |= {key: items[key].with_problem(problem) for key in (first, other)}
         return {key: [item] for key, item in items.items()}

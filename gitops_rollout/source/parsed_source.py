@@ -236,6 +236,8 @@ class Source:
     """
     charts: Mapping[WorkloadKey, str] = field(default_factory=dict)
     """The path of the chart of each spec that a Helm release renders."""
+    unreadable_files: tuple[str, ...] = ()
+    """The files that make the source `partly_unreadable`, for messages."""
 
     def without_irrelevant_warnings(self) -> "Source":
         """Return a copy without the spec warnings that do not apply under each workload's strategy."""
@@ -270,7 +272,12 @@ class Source:
         annotation = self.annotations.get(key, {}).get(POLICY_ANNOTATION)
         revision_rollout = self.policies.revision_rollouts.get(key)
         selection = PolicySelection(
-            self.specs.file(key), revision_rollout, annotation, default, self.defaults_to_cluster_proof
+            self.specs.file(key),
+            revision_rollout,
+            annotation,
+            default,
+            self.defaults_to_cluster_proof,
+            self.unreadable_files,
         )
         merged = self._resolve_route(
             merge_policy(selection, self.policies.rollout_policies), key, revision_rollout
@@ -376,6 +383,8 @@ class Source:
             route_kind,
             self.passthrough.router_objects if uses_router else RouterObjects(),
             kind.by_component(spec.controls),
+            route_is_refused=replaced in self.refused_objects,
+            unreadable_files=self.unreadable_files,
         )
         result = resolve_route(merged, route_input)
         if (gateway := result.policy.gateway) is not None and gateway.model_routing is not None:
@@ -409,9 +418,15 @@ class Source:
             message = f"{names} matches the same requests; only one of the two routes would get them"
             return Problem(revision_rollout.file, revision_rollout.document, path, "ROUTE_NOT_OWNED", message)
         if named and not self.publishes_passthrough:
-            message = "others: Ignore leaves that route to somebody else; write its terms under gateway"
+            message = (
+                "with others: Ignore, this pipeline does not publish that route and cannot replace it; "
+                "describe the route under `gateway` instead"
+            )
             if (replaced := self.replaced_route_key(key)) and replaced.kind == MODEL_ROUTE:
-                message = "others: Ignore leaves that ModelRoute to somebody else; write others: Publish"
+                message = (
+                    "with others: Ignore, this pipeline does not publish that ModelRoute and cannot replace "
+                    "it; write others: Publish"
+                )
             return Problem(revision_rollout.file, revision_rollout.document, path, "POLICY_INVALID", message)
         return None
 

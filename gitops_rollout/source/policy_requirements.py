@@ -5,9 +5,12 @@ from collections.abc import Iterator
 from gitops_rollout.api.policy.policy import Policy, Proof
 from gitops_rollout.api.problems import Problem
 
-NO_CLUSTER = "this pipeline observes no cluster: name one under `cluster:` in its settings, or write Manual"
+NO_CLUSTER = (
+    "this pipeline observes no cluster: name one under `cluster:` in its settings, or write proof: Manual"
+)
 NO_ROUTER_CREDENTIALS = (
-    "this pipeline has no credentials for routers: name `routerCredentials` under `cluster:` in its settings"
+    "this pipeline has no credentials for the experimental router management API: name `routerCredentials` "
+    "under `cluster:` in its settings"
 )
 
 

@@ -156,9 +156,9 @@ class SourceReader:
         ]
         specs, items = grouped.specs, grouped.items
         charts = {located.title: located.release.chart for located in releases.located}
-        partly_unreadable = bool(unreadable) or any(
-            item.category is ItemCategory.UNKNOWN for item in grouped.rest
-        )
+        unidentified = (item for item in grouped.rest if item.category is ItemCategory.UNKNOWN)
+        unreadable_files = tuple(sorted({entry.file for entry in (*unreadable, *unidentified)}))
+        partly_unreadable = bool(unreadable_files)
         warnings = {
             *(() if partly_unreadable else grouped.warn_of_unused_rollouts()),
             *releases.without_used(discovered.warnings),
@@ -179,6 +179,7 @@ class SourceReader:
             problems=tuple(sorted({*unreadable, *(problem for item in items for problem in item.problems)})),
             warnings=tuple(sorted(warnings)),
             partly_unreadable=partly_unreadable,
+            unreadable_files=unreadable_files,
             dry_commit=read_dry_commit(repository, commit, self.paths),
             kinds={kind.kind: kind for kind in self.parser.options.kinds.values()},
             allows_cluster_proof=self.allows_cluster_proof,
@@ -255,7 +256,7 @@ def make_reader(
         source,
         parse_options_of(pipeline, kinds_of(pipeline, schemas)),
         cache,
-        Limits(limits.file_bytes, limits.depth, limits.nodes, limits.documents),
+        Limits(limits.file_bytes, limits.depth, limits.nodes, limits.documents, from_settings=True),
         KustomizeRunner(binary, settings.timeout, limits.file_bytes) if binary else None,
         withholds_secrets=pipeline.publishes_passthrough and not pipeline.secrets,
     )

@@ -29,7 +29,7 @@ def resolve_symlink(repository: Trees, commit: str, link: Entry) -> Entry:
         path = _target_path(repository, entry)
         target = _find_entry(repository, commit, path)
         if target is None:
-            raise OutOfBounds("the link leads to nothing in the repository")
+            raise OutOfBounds("the link's target is not in the repository")
         if target.mode in REGULAR:
             return target
         if target.mode != SYMLINK:

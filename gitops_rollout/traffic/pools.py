@@ -168,8 +168,8 @@ def _model_server_pool(
 def _operator_pool(revision: Revision, gateway: Gateway, endpoint: Endpoint) -> Pool:
     if gateway.backend is not Backend.POOL:
         raise NoPool(
-            f"{gateway.component} picks endpoints, and {endpoint.pool} is made by its operator: write "
-            "backend: InferencePool"
+            f"{gateway.component} is an endpoint picker, and its operator creates the pool {endpoint.pool}: "
+            "write backend: InferencePool"
         )
     return Pool(endpoint.pool, revision.id, {}, gateway.port or next(iter(endpoint.ports)), gateway.backend)
 

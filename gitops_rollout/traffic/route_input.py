@@ -3,9 +3,11 @@
 from dataclasses import dataclass, field
 
 from gitops_rollout.api.json_values import Object
-from gitops_rollout.api.policy.gateway import HTTP_ROUTE, Header
+from gitops_rollout.api.policy.gateway import HTTP_ROUTE, MODEL_ROUTE, Header
 from gitops_rollout.api.policy.gateway_schema import header_from_model
 from gitops_rollout.api.policy.parsing import RouteFields
+from gitops_rollout.api.problems import Problem
+from gitops_rollout.api.text.wording import describe_absence
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.traffic.kthena.objects import RouterObjects
@@ -36,6 +38,10 @@ class RouteInput:
     """The ModelRoutes and ModelServers of the source, if Kthena's router serves the route."""
     rolls_by_component: bool = False
     """Whether the workload's components are replaced independently of each other."""
+    route_is_refused: bool = False
+    """Whether `route` is None because the route is invalid, or is defined twice."""
+    unreadable_files: tuple[str, ...] = ()
+    """Files of the source that cannot be read, and so may hold an object that is not found."""
 
     @property
     def component(self) -> str:
@@ -58,6 +64,16 @@ class RouteInput:
         """Return the key and value of `adopt.revisionLabel`, if it is set."""
         label = self.routing.adopt
         return (label.key, label.value) if label is not None else None
+
+    def unknown_route_problem(self) -> Problem:
+        """Explain why the route that `routing` references is not available."""
+        name = f"{self.routing.route} in namespace {self.key.namespace}"
+        if self.route_is_refused:
+            message = f"{self.route_kind} {name} is refused; correct it"
+        else:
+            kind = self.routing.route_kind or f"{HTTP_ROUTE} or {MODEL_ROUTE}"
+            message = f"{kind} {name} {describe_absence(self.unreadable_files)}"
+        return Problem(path="route", code="ROUTE_UNKNOWN", message=message)
 
     def origin_of(self, setting: object) -> str:
         """Name the origin of a value, given the user's setting for it, which is false if absent."""

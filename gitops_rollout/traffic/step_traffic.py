@@ -62,8 +62,8 @@ def step_traffic_problems(
             (
                 backend is Backend.POOL and traffic.header and not profile.pool_per_rule,
                 "header",
-                f"marked requests reach the wrong pool ({profile.evidence}); leave header out, "
-                "or use Services",
+                f"requests with the canary header reach the wrong pool ({profile.evidence}); leave header "
+                "out, or use Services",
             ),
             (
                 backend is Backend.POOL and not profile.weighted_pools and _uses_both_backends(traffic),
@@ -75,17 +75,19 @@ def step_traffic_problems(
             (
                 step.replicas.percent and weight > step.replicas.number,
                 "weight",
-                f"{weight} % of the requests for {step.replicas} of the replicas; lower it to that share",
+                f"{weight} % of the traffic is too much for {step.replicas} of the replicas; lower the "
+                "weight to that percentage",
             ),
             (
                 traffic.weight is not None and weight < highest,
                 "weight",
-                f"{weight} falls below {highest} of a step before it; shares only rise",
+                f"{weight} is below the weight {highest} of an earlier step; weights must not decrease",
             ),
             (
                 step.replicas.is_100_percent and weight != 100,
                 "weight",
-                "the last step gives everything: write weight: 100, or leave traffic out",
+                "the last step must send all traffic to the candidate: write weight: 100, or leave traffic "
+                "out",
             ),
         )
         highest = max(highest, weight)
@@ -116,5 +118,5 @@ def _uses_both_backends(traffic: Traffic) -> bool:
 
 def _describe_weight(step: Step, traffic: Traffic) -> str:
     if traffic.weight is None:
-        return f"its weight, the share of {step.replicas} of the replicas,"
+        return f"its default weight, for {step.replicas} of the replicas,"
     return f"its weight of {traffic.weight}"

@@ -39,7 +39,7 @@ def settings_problems(
         (
             bool(routing.route and inline_fields),
             f"gateway.{_first_in_camel_case(inline_fields)}",
-            "route already sets it; keep one of the two",
+            "the route named under `route` already sets this; keep one of the two",
         ),
         (
             not routing.route and settings.parent_refs is None,
@@ -50,11 +50,7 @@ def settings_problems(
     yield from (invalid_policy(path, message) for applies, path, message in violations if applies)
     yield from backend_problems(backend, profile)
     if routing.route and route_input.route is None:
-        message = (
-            f"there is no HTTPRoute {routing.route} in namespace {route_input.key.namespace} of the source"
-        )
-        message += "" if routing.route_kind else ", and no ModelRoute either"
-        yield Problem(path="route", code="ROUTE_UNKNOWN", message=message)
+        yield route_input.unknown_route_problem()
     yield from _component_problems(route_input)
     yield from _unsupported_field_problems(mapping(at(route_input.route, "spec")))
     yield from adopt_problems(route_input)
@@ -72,12 +68,12 @@ def backend_problems(backend: Backend, profile: GatewayProfile) -> Iterator[Prob
         (
             backend is Backend.POOL and not profile.pools,
             "gateway.backend",
-            f"this gateway has no InferencePools ({profile.evidence}); write Service",
+            f"this gateway does not support InferencePools ({profile.evidence}); write Service",
         ),
         (
             backend is Backend.SERVICE and not profile.services,
             "gateway.backend",
-            f"this gateway has no Service backends ({profile.evidence}); write InferencePool",
+            f"this gateway does not support Service backends ({profile.evidence}); write InferencePool",
         ),
     )
     yield from (invalid_policy(path, message) for applies, path, message in violations if applies)
@@ -87,7 +83,9 @@ def _component_problems(route_input: RouteInput) -> Iterator[Problem]:
     names = list(route_input.kind.components(route_input.source_text))
     component = route_input.component
     if not component:
-        yield invalid_policy("gateway.component", f"name the one that serves requests: {', '.join(names)}")
+        yield invalid_policy(
+            "gateway.component", f"name the role or component that serves requests: {', '.join(names)}"
+        )
     if component and component not in names:
         yield invalid_policy("gateway.component", f"there is no {component}; there are {', '.join(names)}")
 
@@ -121,7 +119,9 @@ def _unsupported_field_problems(spec: Object) -> Iterator[Problem]:
         ]
     for name in lost:
         yield invalid_policy(
-            "route", f"spec.{name} of it would be lost: an owned route has no such field; remove it"
+            "route",
+            f"the route's spec.{name} would be lost, because the generated route has no such field; "
+            "remove it",
         )
 
 

@@ -33,7 +33,7 @@ spec:
                   type: string
                 type: array
               chart:
-                description: 'A folder or .tgz archive: from this file, or with / from the root.'
+                description: Path of the chart's folder or .tgz archive, relative to this file. A leading / starts at the repository's root.
                 minLength: 1
                 type: string
               crds:
@@ -73,7 +73,7 @@ spec:
                 description: Values that override the files.
                 x-kubernetes-preserve-unknown-fields: true
               valuesFiles:
-                description: A later file overrides an earlier one.
+                description: Values files. A later file overrides an earlier one.
                 items:
                   minLength: 1
                   type: string

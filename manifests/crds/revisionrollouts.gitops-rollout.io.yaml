@@ -100,7 +100,7 @@ spec:
               checks:
                 description: 'Default metric checks of the steps: errors, ttft, itl, or {name, query, max, min}. Gates show the queries.'
                 items:
-                  description: A preset by its name, or the long form.
+                  description: The name of a preset, or a mapping with the check's fields.
                   x-kubernetes-preserve-unknown-fields: true
                 type: array
               compatibility:
@@ -137,14 +137,14 @@ spec:
                 minimum: 1
                 type: integer
               gate:
-                description: 'The gate of steps without their own. Automatic is refused under Manual proof. Values: Merge, Automatic.'
+                description: 'Default gate of the steps. Automatic is refused under Manual proof. Values: Merge, Automatic.'
                 pattern: ^([Mm][Ee][Rr][Gg][Ee]|[Aa][Uu][Tt][Oo][Mm][Aa][Tt][Ii][Cc])$
                 type: string
               gateway:
                 description: The settings of the route that gitops-rollout writes and owns for this workload.
                 properties:
                   backend:
-                    description: 'What each revision''s requests are sent to; InferencePool by default. Values: InferencePool, Service.'
+                    description: 'The kind of backend for each revision; InferencePool by default. Values: InferencePool, Service.'
                     pattern: ^([Ii][Nn][Ff][Ee][Rr][Ee][Nn][Cc][Ee][-_ ]?[Pp][Oo][Oo][Ll]|[Ss][Ee][Rr][Vv][Ii][Cc][Ee])$
                     type: string
                   canaryHeader:
@@ -171,7 +171,7 @@ spec:
                     description: The Service of an endpoint picker, in the workload's namespace.
                     properties:
                       name:
-                        description: Its name; {revision} in it stands for the pool's revision.
+                        description: Name of the endpoint picker; {revision} is replaced by the pool's revision.
                         maxLength: 253
                         minLength: 1
                         type: string
@@ -184,12 +184,12 @@ spec:
                     - port
                     type: object
                   hostnames:
-                    description: As in an HTTPRoute.
+                    description: The host names, as in an HTTPRoute.
                     items:
                       type: string
                     type: array
                   implementation:
-                    description: 'The gateway''s name, such as istio, or what it can do: {weightedPools: true}.'
+                    description: 'The gateway''s name, such as istio, or its capabilities: {weightedPools: true}.'
                     x-kubernetes-preserve-unknown-fields: true
                   matches:
                     description: Which requests this workload serves, as in an HTTPRoute; all by default.
@@ -198,7 +198,7 @@ spec:
                     minItems: 1
                     type: array
                   parentRefs:
-                    description: The Gateways, as in an HTTPRoute. Comes from `route` where that is written.
+                    description: The Gateways, as in an HTTPRoute. Taken from `route` if that is set.
                     items:
                       x-kubernetes-preserve-unknown-fields: true
                     minItems: 1
@@ -210,18 +210,18 @@ spec:
                     type: integer
                 type: object
               onNewRevision:
-                description: 'Replace: another revision takes the candidate''s place. Wait: it waits for the end. Values: Replace, Wait.'
+                description: 'What a new revision does during a rollout. Replace: it takes the candidate''s place. Wait: it waits until the rollout ends. Values: Replace, Wait.'
                 pattern: ^([Rr][Ee][Pp][Ll][Aa][Cc][Ee]|[Ww][Aa][Ii][Tt])$
                 type: string
               parking:
-                description: Write partition 100% while no rollout is on, so that an upgrade of Kthena restarts nothing. Needs a Kthena whose replaced groups keep their ordinals (not v0.4 or v1.0), and is refused under RoleRollingUpdate.
+                description: Write partition 100% between rollouts, so that an upgrade of Kthena restarts nothing. Needs a Kthena whose replaced groups keep their ordinals (not v0.4 or v1.0), and is refused under RoleRollingUpdate.
                 type: boolean
               policyRef:
                 description: Name of the RolloutPolicy for everything that is not written here.
                 minLength: 1
                 type: string
               proof:
-                description: 'Manual: people who merge attest what was published before. Cluster: it is observed. Values: Manual, Cluster.'
+                description: 'How a step is confirmed. Manual: merging the next gate confirms it. Cluster: the service observes the cluster. Values: Manual, Cluster.'
                 pattern: ^([Mm][Aa][Nn][Uu][Aa][Ll]|[Cc][Ll][Uu][Ss][Tt][Ee][Rr])$
                 type: string
               releaseGroups:
@@ -241,7 +241,7 @@ spec:
                       minLength: 1
                       type: string
                     revisionAffinity:
-                      description: 'No request is served by two revisions; there is no other affinity. Values: required.'
+                      description: 'required: no request is served by two revisions. This is the only value. Values: required.'
                       pattern: ^([Rr][Ee][Qq][Uu][Ii][Rr][Ee][Dd])$
                       type: string
                   required:
@@ -255,11 +255,11 @@ spec:
                 pattern: ^([Aa][Cc][Cc][Ee][Pp][Tt][Ee][Dd])$
                 type: string
               renamesGraph:
-                description: 'The same as renames, for graphs. Values: Accepted.'
+                description: 'An older spelling of renames. Values: Accepted.'
                 pattern: ^([Aa][Cc][Cc][Ee][Pp][Tt][Ee][Dd])$
                 type: string
               replicasFrom:
-                description: 'Cluster: an autoscaler owns the count, after a gate. Steps in place are percentages. Values: Source, Cluster.'
+                description: 'Cluster: an autoscaler owns the replica count, once a gate has confirmed that. InPlace steps must then be percentages. Values: Source, Cluster.'
                 pattern: ^([Ss][Oo][Uu][Rr][Cc][Ee]|[Cc][Ll][Uu][Ss][Tt][Ee][Rr])$
                 type: string
               retireDelay:
@@ -273,11 +273,11 @@ spec:
                 minimum: 0
                 type: integer
               rollbackWindow:
-                description: How many former stable revisions come back through one gate; 3 by default.
+                description: How many earlier stable revisions a rollback can restore with one gate; 3 by default.
                 minimum: 0
                 type: integer
               route:
-                description: The HTTPRoute or ModelRoute of the source that the owned route replaces, as NAME or KIND/NAME; in this namespace.
+                description: The HTTPRoute or ModelRoute of the source that the generated route replaces, as NAME or KIND/NAME; in this namespace.
                 maxLength: 317
                 minLength: 1
                 type: string
@@ -304,7 +304,7 @@ spec:
                         type: string
                     type: object
                   mode:
-                    description: 'Isolation: a router finds only workers of its revision. ManagementAPI: it gets a router policy. Values: Isolation, ManagementAPI.'
+                    description: 'Isolation: a router finds only workers of its revision. ManagementAPI (experimental): it gets a router policy. Values: Isolation, ManagementAPI.'
                     pattern: ^([Ii][Ss][Oo][Ll][Aa][Tt][Ii][Oo][Nn]|[Mm][Aa][Nn][Aa][Gg][Ee][Mm][Ee][Nn][Tt][-_ ]?[Aa][Pp][Ii])$
                     type: string
                   path:
@@ -321,7 +321,7 @@ spec:
                     description: How the service verifies a router's TLS certificate.
                     properties:
                       caFile:
-                        description: Name of the file with the authorities that are trusted (PEM); the system's by default.
+                        description: Name of the file with the trusted certificate authorities (PEM); the system's by default.
                         maxLength: 253
                         pattern: ^[A-Za-z0-9_]([-A-Za-z0-9._]*[A-Za-z0-9_])?$
                         type: string
@@ -335,23 +335,23 @@ spec:
                 - mode
                 type: object
               soak:
-                description: The soak of steps without their own, such as 30m.
+                description: Default soak of the steps, such as 30m.
                 maximum: 0
                 minimum: 0
                 pattern: ^\s*(0|[Pp][0-9.,A-Za-z]+|[0-9]+:[0-9]+:[0-9]+|[0-9.][0-9.,\sA-Za-z]*[A-Za-z])\s*$
                 x-kubernetes-int-or-string: true
               steps:
-                description: 'The steps in order, each a count or a percentage (1, 25%), or its long form {name, replicas, soak, gate}. Shares rise; the last is 100%. Without steps: one, named all.'
+                description: The steps in order, each a count or a percentage (1, 25%), or its long form {name, replicas, soak, gate}. Each step is larger than the one before, and the last is 100%. By default there is one step, named all.
                 items:
                   description: A count (1), a percentage (25%), or its long form.
                   x-kubernetes-preserve-unknown-fields: true
                 type: array
               strategy:
-                description: 'InPlace (default of a ModelServing): a partition moves. Whole (default of a DynamoGraphDeployment): all moves at once. Parallel: blue/green, with one object per revision. NewGraph: Parallel, for graphs. Values: Whole, Parallel, NewGraph, InPlace.'
+                description: 'InPlace (default of a ModelServing; experimental for a DynamoGraphDeployment): each step lowers a partition. Whole (default of a DynamoGraphDeployment): the operator updates everything in one step. Parallel: blue/green, with one object per revision. NewGraph is an older spelling of Parallel for graphs. Values: Whole, Parallel, NewGraph, InPlace.'
                 pattern: ^([Ww][Hh][Oo][Ll][Ee]|[Pp][Aa][Rr][Aa][Ll][Ll][Ee][Ll]|[Nn][Ee][Ww][-_ ]?[Gg][Rr][Aa][Pp][Hh]|[Ii][Nn][-_ ]?[Pp][Ll][Aa][Cc][Ee])$
                 type: string
               suspend:
-                description: 'Freeze: no gate is opened and no step is taken.'
+                description: 'Pause rollouts: no gate is opened and no step is taken.'
                 type: boolean
               timeouts:
                 description: How long to wait for the cluster. After its timeout, a rollback continues without confirmation.
@@ -387,10 +387,10 @@ spec:
                   description: 'One window: when it opens and for how long.'
                   properties:
                     cron:
-                      description: 'When it opens: minute, hour, day, month, weekday, such as "0 9 * * 1-5".'
+                      description: 'When the window opens, in cron syntax: minute, hour, day, month, weekday, such as "0 9 * * 1-5".'
                       type: string
                     duration:
-                      description: For how long it is open, such as 8h; at most 31d.
+                      description: How long the window stays open, such as 8h; at most 31d.
                       maximum: 0
                       minimum: 0
                       pattern: ^\s*(0|[Pp][0-9.,A-Za-z]+|[0-9]+:[0-9]+:[0-9]+|[0-9.][0-9.,\sA-Za-z]*[A-Za-z])\s*$
@@ -416,7 +416,7 @@ spec:
             description: Written by the service; never part of a source.
             properties:
               candidate:
-                description: The revision that is offered, or on its way in or out.
+                description: The revision that is being rolled out or rolled back.
                 type: string
               conditions:
                 items:
@@ -440,10 +440,10 @@ spec:
                 description: The gate that can be merged now.
                 type: string
               message:
-                description: The same in a sentence.
+                description: The state, described in a sentence.
                 type: string
               next:
-                description: What it waits for, who can move it, and with which command.
+                description: The cause of the current wait, the person or system that can end it, and the command to use.
                 type: string
               observedGeneration:
                 type: integer
@@ -451,7 +451,7 @@ spec:
                 description: State of the rollout, such as Stable or WaitingForGate.
                 type: string
               published:
-                description: How many replicas the output branch gives the candidate.
+                description: The candidate's replicas, as published on the output branch.
                 type: string
               pullRequest:
                 description: The pull request of that gate.
@@ -480,13 +480,13 @@ spec:
                   type: object
                 type: array
               stable:
-                description: The revision that serves.
+                description: The stable revision.
                 type: string
               step:
-                description: The step in force.
+                description: The current step.
                 type: string
               weight:
-                description: The candidate's percentage of the requests.
+                description: The candidate's percentage of the traffic.
                 type: integer
             type: object
         required:

@@ -40,7 +40,7 @@ spec:
               checks:
                 description: 'Default metric checks of the steps: errors, ttft, itl, or {name, query, max, min}. Gates show the queries.'
                 items:
-                  description: A preset by its name, or the long form.
+                  description: The name of a preset, or a mapping with the check's fields.
                   x-kubernetes-preserve-unknown-fields: true
                 type: array
               deletion:
@@ -52,18 +52,18 @@ spec:
                 minimum: 1
                 type: integer
               gate:
-                description: 'The gate of steps without their own. Automatic is refused under Manual proof. Values: Merge, Automatic.'
+                description: 'Default gate of the steps. Automatic is refused under Manual proof. Values: Merge, Automatic.'
                 pattern: ^([Mm][Ee][Rr][Gg][Ee]|[Aa][Uu][Tt][Oo][Mm][Aa][Tt][Ii][Cc])$
                 type: string
               onNewRevision:
-                description: 'Replace: another revision takes the candidate''s place. Wait: it waits for the end. Values: Replace, Wait.'
+                description: 'What a new revision does during a rollout. Replace: it takes the candidate''s place. Wait: it waits until the rollout ends. Values: Replace, Wait.'
                 pattern: ^([Rr][Ee][Pp][Ll][Aa][Cc][Ee]|[Ww][Aa][Ii][Tt])$
                 type: string
               parking:
-                description: Write partition 100% while no rollout is on, so that an upgrade of Kthena restarts nothing. Needs a Kthena whose replaced groups keep their ordinals (not v0.4 or v1.0), and is refused under RoleRollingUpdate.
+                description: Write partition 100% between rollouts, so that an upgrade of Kthena restarts nothing. Needs a Kthena whose replaced groups keep their ordinals (not v0.4 or v1.0), and is refused under RoleRollingUpdate.
                 type: boolean
               proof:
-                description: 'Manual: people who merge attest what was published before. Cluster: it is observed. Values: Manual, Cluster.'
+                description: 'How a step is confirmed. Manual: merging the next gate confirms it. Cluster: the service observes the cluster. Values: Manual, Cluster.'
                 pattern: ^([Mm][Aa][Nn][Uu][Aa][Ll]|[Cc][Ll][Uu][Ss][Tt][Ee][Rr])$
                 type: string
               renames:
@@ -71,11 +71,11 @@ spec:
                 pattern: ^([Aa][Cc][Cc][Ee][Pp][Tt][Ee][Dd])$
                 type: string
               renamesGraph:
-                description: 'The same as renames, for graphs. Values: Accepted.'
+                description: 'An older spelling of renames. Values: Accepted.'
                 pattern: ^([Aa][Cc][Cc][Ee][Pp][Tt][Ee][Dd])$
                 type: string
               replicasFrom:
-                description: 'Cluster: an autoscaler owns the count, after a gate. Steps in place are percentages. Values: Source, Cluster.'
+                description: 'Cluster: an autoscaler owns the replica count, once a gate has confirmed that. InPlace steps must then be percentages. Values: Source, Cluster.'
                 pattern: ^([Ss][Oo][Uu][Rr][Cc][Ee]|[Cc][Ll][Uu][Ss][Tt][Ee][Rr])$
                 type: string
               retireDelay:
@@ -89,27 +89,27 @@ spec:
                 minimum: 0
                 type: integer
               rollbackWindow:
-                description: How many former stable revisions come back through one gate; 3 by default.
+                description: How many earlier stable revisions a rollback can restore with one gate; 3 by default.
                 minimum: 0
                 type: integer
               soak:
-                description: The soak of steps without their own, such as 30m.
+                description: Default soak of the steps, such as 30m.
                 maximum: 0
                 minimum: 0
                 pattern: ^\s*(0|[Pp][0-9.,A-Za-z]+|[0-9]+:[0-9]+:[0-9]+|[0-9.][0-9.,\sA-Za-z]*[A-Za-z])\s*$
                 x-kubernetes-int-or-string: true
               steps:
-                description: 'The steps in order, each a count or a percentage (1, 25%), or its long form {name, replicas, soak, gate}. Shares rise; the last is 100%. Without steps: one, named all.'
+                description: The steps in order, each a count or a percentage (1, 25%), or its long form {name, replicas, soak, gate}. Each step is larger than the one before, and the last is 100%. By default there is one step, named all.
                 items:
                   description: A count (1), a percentage (25%), or its long form.
                   x-kubernetes-preserve-unknown-fields: true
                 type: array
               strategy:
-                description: 'InPlace (default of a ModelServing): a partition moves. Whole (default of a DynamoGraphDeployment): all moves at once. Parallel: blue/green, with one object per revision. NewGraph: Parallel, for graphs. Values: Whole, Parallel, NewGraph, InPlace.'
+                description: 'InPlace (default of a ModelServing; experimental for a DynamoGraphDeployment): each step lowers a partition. Whole (default of a DynamoGraphDeployment): the operator updates everything in one step. Parallel: blue/green, with one object per revision. NewGraph is an older spelling of Parallel for graphs. Values: Whole, Parallel, NewGraph, InPlace.'
                 pattern: ^([Ww][Hh][Oo][Ll][Ee]|[Pp][Aa][Rr][Aa][Ll][Ll][Ee][Ll]|[Nn][Ee][Ww][-_ ]?[Gg][Rr][Aa][Pp][Hh]|[Ii][Nn][-_ ]?[Pp][Ll][Aa][Cc][Ee])$
                 type: string
               suspend:
-                description: 'Freeze: no gate is opened and no step is taken.'
+                description: 'Pause rollouts: no gate is opened and no step is taken.'
                 type: boolean
               timeouts:
                 description: How long to wait for the cluster. After its timeout, a rollback continues without confirmation.
@@ -145,10 +145,10 @@ spec:
                   description: 'One window: when it opens and for how long.'
                   properties:
                     cron:
-                      description: 'When it opens: minute, hour, day, month, weekday, such as "0 9 * * 1-5".'
+                      description: 'When the window opens, in cron syntax: minute, hour, day, month, weekday, such as "0 9 * * 1-5".'
                       type: string
                     duration:
-                      description: For how long it is open, such as 8h; at most 31d.
+                      description: How long the window stays open, such as 8h; at most 31d.
                       maximum: 0
                       minimum: 0
                       pattern: ^\s*(0|[Pp][0-9.,A-Za-z]+|[0-9]+:[0-9]+:[0-9]+|[0-9.][0-9.,\sA-Za-z]*[A-Za-z])\s*$

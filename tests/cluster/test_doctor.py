@@ -41,7 +41,10 @@ def test_a_gateway_without_a_required_feature_is_reported(server: ApiServer, tmp
     stage = stage_example(server, tmp_path, "05-canary-by-requests")
     create_gateway(server, "traefik.io/another", stage.namespace, "inference-gateway")
     (message,) = failed_checks(stage).values()
-    assert f"it is traefik: ms/chat -n {stage.namespace}: this gateway has no InferencePools" in message
+    assert (
+        f"it is traefik: ms/chat -n {stage.namespace}: this gateway does not support InferencePools"
+        in message
+    )
 
 
 def test_a_kthena_version_that_differs_from_the_settings_is_reported(groups: Stage) -> None:

@@ -36,7 +36,7 @@ def test_aliases_of_a_long_scalar_are_refused_before_they_are_converted(anchor, 
     text = f"a: &a {anchor}{word * times}\nb: [{'*a,' * 20_000}]"
     command = [sys.executable, "-c", _LOAD_WITHIN_ONE_GIBIBYTE]
     result = subprocess.run(command, input=text, capture_output=True, text=True, check=True)
-    assert result.stdout == "more bytes, with aliases written out, than 4194304 (limits.fileBytes)\n"
+    assert result.stdout == "more bytes, after expanding aliases, than 4194304\n"
 
 
 def test_documents_keep_their_bytes_when_an_anchor_is_redefined():

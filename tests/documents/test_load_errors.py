@@ -108,7 +108,10 @@ MERGE_BOMB = "e: &e {}\nm: &m [" + "*e," * 999 + "*e]\nx:\n" + "- <<: *m\n" * 99
 def test_limits_hold_and_are_named(text: str, limit: str) -> None:
     problem = refusal(text)
     assert problem.code == "LIMIT"
-    assert f"{getattr(Limits(), LIMITS.get(limit, limit))} (limits.{limit})" in problem.message
+    value = getattr(Limits(), LIMITS.get(limit, limit))
+    assert problem.message.endswith(f" {value}")
+    with pytest.raises(Unreadable, match=rf"{value} \(limits\.{limit}\)"):
+        load(text.encode(), Limits(from_settings=True))
 
 
 def test_large_file_within_the_limits_is_read() -> None:

@@ -45,7 +45,7 @@ def test_most_severe_rejection_determines_the_error() -> None:
     )
     error = parse_push_error(output, "not today")
     assert isinstance(error, BranchProtected)
-    assert str(error) == "refs/heads/main refuses our push: not today"
+    assert str(error) == "refs/heads/main refuses the push: not today"
 
 
 def test_rejected_deletion_is_a_push_rejection() -> None:

@@ -74,4 +74,4 @@ def test_pipeline_without_a_cluster_is_told_what_autoscaled_steps_need(world):
     world.commit({"specs/policy.yaml": autoscaled, "specs/chat.yaml": serving(policy="parallel")})
     report = world.poll()
     problems = [*report.problems, *(problem for each in report.workloads for problem in each.problems)]
-    assert any("give the pipeline a `cluster:`" in problem.message for problem in problems)
+    assert any("add `cluster:` to the pipeline" in problem.message for problem in problems)

@@ -74,7 +74,7 @@ def short_id(value: str) -> str:
 @pytest.mark.parametrize(
     ("workload", "fields", "path", "words"),
     [
-        (GRAPH, "steps: [10%, 50%, 100%]", "steps", "write strategy: NewGraph"),
+        (GRAPH, "steps: [10%, 50%, 100%]", "steps", "write strategy: Parallel"),
         (GRAPH, "steps: [{replicas: 10%, checks: [errors]}, 100%]", "steps", "check errors of step 10pct"),
         (CHAT, "steps: [10%, 25%, 100%]", "steps[0]", "step 10pct is skipped for step 25pct"),
         (CHAT, "steps: [{replicas: 1, soak: 1h}, 25%, 100%]", "steps[0]", "the 1h soak of step 1"),

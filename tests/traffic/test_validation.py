@@ -34,11 +34,16 @@ def assert_refused(problems: list[Problem], path: str, code: str, word: str) -> 
 
 INVALID_GATEWAYS = [
     ("gateway: {targetPort: 8000}", "gateway.parentRefs", "POLICY_INVALID", "needs a Gateway"),
-    ("route: gone", "route", "ROUTE_UNKNOWN", "no HTTPRoute gone in namespace serving"),
+    ("route: gone", "route", "ROUTE_UNKNOWN", "gone in namespace serving is not in the source"),
     (gateway_spec("istoi"), "gateway.implementation", "POLICY_INVALID", "'istoi' is unknown"),
     (f"gateway: {{{EDGE}, component: ghost}}", "gateway.component", "POLICY_INVALID", "there are decode"),
-    (gateway_spec("traefik"), "gateway.backend", "POLICY_INVALID", "no InferencePools"),
-    (gateway_spec("kthena-router", "Service"), "gateway.backend", "POLICY_INVALID", "no Service backends"),
+    (gateway_spec("traefik"), "gateway.backend", "POLICY_INVALID", "not support InferencePools"),
+    (
+        gateway_spec("kthena-router", "Service"),
+        "gateway.backend",
+        "POLICY_INVALID",
+        "not support Service backends",
+    ),
     (gateway_spec("{pools: false}"), "gateway.backend", "POLICY_INVALID", "as written"),
     (gateway_spec("{services: false}", "Service"), "gateway.backend", "POLICY_INVALID", "as written"),
 ]
@@ -56,29 +61,29 @@ STEPS = [
     (f"{gateway_spec('{headers: false}')}\n{HEADER}", "steps[0].traffic.header", "leave header out"),
     (f"{GATEWAY}\n{SPLIT}", WEIGHT, "its weight of 10 needs two weighted InferencePools"),
     (f"{gateway_spec('kgateway')}\n{SPLIT}", WEIGHT, "#11667"),
-    (f"{gateway_spec('envoy-gateway')}\n{SPLIT}", WEIGHT, "ai-gateway"),
-    (f"{GATEWAY}\nsteps: [1, 100%]", WEIGHT, "the share of 1 of the replicas"),
+    (f"{gateway_spec('envoy-gateway')}\n{SPLIT}", WEIGHT, "Envoy AI Gateway"),
+    (f"{GATEWAY}\nsteps: [1, 100%]", WEIGHT, "default weight, for 1 of the replicas"),
     (f"{GATEWAY}\nsteps: [50%, 100%]", WEIGHT, "its weight of 50"),
     (
         f"{gateway_spec('istio')}\nsteps: [{{replicas: 10%, traffic: {{weight: 11}}}}, 100%]",
         WEIGHT,
-        "11 % of the requests for 10% of the replicas",
+        "11 % of the traffic is too much for 10% of the replicas",
     ),
     (
         f"{gateway_spec('istio')}\nsteps: [{{replicas: 50%, traffic: {{weight: 40}}}}, "
         "{replicas: 60%, traffic: {weight: 39}}, 100%]",
         "steps[1].traffic.weight",
-        "39 falls below 40",
+        "39 is below the weight 40",
     ),
     (
         f"{gateway_spec('istio')}\nsteps: [25%, {{replicas: 50%, traffic: {{header: true}}}}, 100%]",
         "steps[1].traffic.weight",
-        "0 falls below 25",
+        "0 is below the weight 25",
     ),
     (
         f"{gateway_spec('istio')}\nsteps: [{{replicas: 100%, traffic: {{weight: 99}}}}]",
         WEIGHT,
-        "the last step gives everything",
+        "the last step must send all traffic",
     ),
     ("steps: [{replicas: 1, traffic: {weight: 0}}, 100%]", "steps[0].traffic", "needs a route"),
 ]
@@ -129,7 +134,7 @@ def test_without_weighted_pools_a_header_and_all_or_nothing_are_taken() -> None:
 def test_gateway_may_not_repeat_fields_of_the_source_route(more: str, field: str) -> None:
     spec = f"route: chat\ngateway: {{{more}}}"
     assert_refused(
-        problems_of(spec, http_route({})), f"gateway.{field}", "POLICY_INVALID", "route already sets it"
+        problems_of(spec, http_route({})), f"gateway.{field}", "POLICY_INVALID", "already sets this"
     )
 
 
@@ -151,7 +156,7 @@ def test_component_is_required_with_several_roles() -> None:
 def test_the_kthena_router_matches_paths_alone(match: str, field: str) -> None:
     spec = gateway_spec("kthena-router", more=f", matches: [{match}]")
     problems = problems_of(spec)
-    assert_refused(problems, "gateway", "POLICY_INVALID", "match paths alone")
+    assert_refused(problems, "gateway", "POLICY_INVALID", "match only on paths")
     assert f"matches.{field}" in problems[0].message
 
 
@@ -167,7 +172,7 @@ def test_all_problems_are_reported_together() -> None:
 UNSOUND = [
     (f"{EDGE}, hostnames: [10.0.0.1]", "NAME", "no IP address"),
     (f"{EDGE}, hostnames: [Chat.example.com]", "NAME", "lower-case"),
-    (f"{EDGE}, matches: [{{path: {{value: v1}}}}]", "FORMAT", "starts with"),
+    (f"{EDGE}, matches: [{{path: {{value: v1}}}}]", "FORMAT", "must have a leading"),
     (f"{EDGE}, matches: [{{method: FETCH}}]", "ENUM", "FETCH"),
     (f"{EDGE}, canaryHeader: {{name: X-A, value: b}}, matches: [{{headers: [{{name: x-a, value: c}}]}}]",
      "DUPLICATE", "choose another canaryHeader"),

@@ -24,7 +24,7 @@ class Amount:
 
     def __post_init__(self) -> None:
         if self.number < self.least or (self.percent and self.number > 100):
-            message = f"a count from {self.least} up or a percentage from {self.least}% to 100%"
+            message = f"a count of at least {self.least} or a percentage from {self.least}% to 100%"
             raise ValueError(f"{self.noun} is {message}")
 
     @classmethod
@@ -37,8 +37,8 @@ class Amount:
         percentage = match_percentage(text(value))
         if percentage is None or not cls.least <= percentage <= 100:
             raise ValueError(
-                f"write a count from {cls.least} up, such as 2, or a percentage from {cls.least}% to 100%, "
-                'such as "25%"'
+                f"write a count of at least {cls.least}, such as 2, or a percentage from {cls.least}% to "
+                '100%, such as "25%"'
             )
         return cls(percentage, percent=True)
 

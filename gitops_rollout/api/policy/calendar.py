@@ -39,7 +39,7 @@ def check_cron(cron: str) -> str:
     try:
         next(CronSim(cron, _A_MONDAY))
     except StopIteration:
-        raise ValueError(f"{cron[:40]!r} never comes; write a day that exists") from None
+        raise ValueError(f"{cron[:40]!r} matches no date; write a day that exists") from None
     except (CronSimError, ValueError, AssertionError) as error:
         raise ValueError(f"{cron[:40]!r} is not a cron expression: {str(error)[:60].lower()}") from None
     return cron
@@ -53,7 +53,7 @@ def check_zone(tz: str) -> str:
 def check_length(duration: int) -> int:
     """Return `duration` if it is a valid window length; otherwise raise ValueError for the user."""
     if not 0 < duration <= LONGEST_WINDOW:
-        raise ValueError("a window is open for more than 0 seconds and at most 31d")
+        raise ValueError("a window must last more than 0 seconds and at most 31d")
     return duration
 
 
@@ -142,9 +142,9 @@ class Freeze:
     def __post_init__(self) -> None:
         for instant in (self.start, self.end):
             if instant is not None and instant.utcoffset() is None:
-                raise ValueError("an instant has an offset, such as 2026-12-20T00:00:00+01:00")
+                raise ValueError("a time needs an offset, such as 2026-12-20T00:00:00+01:00")
         if self.start is not None and self.end is not None and self.end <= self.start:
-            raise ValueError("until is after from")
+            raise ValueError("`until` must be later than `from`")
 
     def applies_to(self, namespace: str) -> bool:
         """Return whether the freeze applies to workloads in `namespace`."""

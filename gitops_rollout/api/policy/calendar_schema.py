@@ -35,7 +35,9 @@ def _check_namespaces(value: list[str]) -> list[str]:
 
 def _check_namespace(value: str) -> str:
     if not _NAMESPACE.fullmatch(value):
-        raise ValueError(f"{value[:40]!r} is not a namespace: at most 63 of a-z, 0-9 and inner dashes")
+        raise ValueError(
+            f"{value[:40]!r} is not a namespace name; use at most 63 characters: a-z, 0-9 and inner dashes"
+        )
     return value
 
 
@@ -50,9 +52,11 @@ class WindowModel(DocumentModel):
     """One window: when it opens and for how long."""
 
     cron: Annotated[str, AfterValidator(check_cron)] = Field(
-        description='When it opens: minute, hour, day, month, weekday, such as "0 9 * * 1-5".'
+        description=(
+            'When the window opens, in cron syntax: minute, hour, day, month, weekday, such as "0 9 * * 1-5".'
+        )
     )
-    duration: Length = Field(description="For how long it is open, such as 8h; at most 31d.")
+    duration: Length = Field(description="How long the window stays open, such as 8h; at most 31d.")
     tz: Annotated[str, AfterValidator(check_zone)] = Field(
         description="The time zone of the cron line, such as Europe/Berlin or UTC."
     )
@@ -95,6 +99,6 @@ def _validate_freeze(spec: Json) -> tuple[FreezeModel | None, tuple[Problem, ...
         problems = validation_problems(FreezeModel, error, "FREEZE_INVALID")
         return None, tuple(problem.under("spec") for problem in problems)
     if model.start is not None and model.until is not None and model.until <= model.start:
-        message = "until is not after from; write the first instant after the freeze"
+        message = "`until` must be later than `from`; write the time at which the freeze ends"
         return None, (Problem(path="spec.until", code="FREEZE_INVALID", message=message),)
     return model, ()

@@ -71,8 +71,15 @@ class PinnedVersion(DocumentModel):
 class ReleaseSpec(DocumentModel):
     """A Helm chart of the same repository, and the values with which it is rendered."""
 
-    chart: _Path = Field(description="A folder or .tgz archive: from this file, or with / from the root.")
-    values_files: list[_Path] = Field(default=[], description="A later file overrides an earlier one.")
+    chart: _Path = Field(
+        description=(
+            "Path of the chart's folder or .tgz archive, relative to this file. A leading / starts at the "
+            "repository's root."
+        )
+    )
+    values_files: list[_Path] = Field(
+        default=[], description="Values files. A later file overrides an earlier one."
+    )
     values: Annotated[Object, WithJsonSchema(ANY_FORM)] = Field(
         default={}, description="Values that override the files."
     )
@@ -84,9 +91,13 @@ class ReleaseSpec(DocumentModel):
         default=[], description="API versions that the chart sees besides helm's built-in ones."
     )
     hooks: Hooks = Field(
-        default=Hooks.REFUSE, strict=False, description="Hooks are never run. Skip accepts a chart with some."
+        default=Hooks.REFUSE,
+        strict=False,
+        description="Hooks are never run. Skip accepts a chart that has hooks.",
     )
-    crds: Crds = Field(default=Crds.PUBLISH, strict=False, description="What happens to the crds folders.")
+    crds: Crds = Field(
+        default=Crds.PUBLISH, strict=False, description="Whether the chart's crds folders are published."
+    )
     pinned_versions: list[PinnedVersion] = Field(
         default=[], description="Fixed chart versions, so that a new one does not restart pods."
     )

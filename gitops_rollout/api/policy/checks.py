@@ -103,7 +103,10 @@ class Check:
 
     def _faults(self) -> Iterator[str]:
         if not _NAME.fullmatch(self.name):
-            yield f"{self.name[:40]!r} is not a check name: at most 63 of a-z, 0-9 and inner dashes"
+            yield (
+                f"{self.name[:40]!r} is not a valid check name; use at most 63 characters: a-z, 0-9 and "
+                "inner dashes"
+            )
         yield from self._external_faults() if self.external else self._metric_faults()
 
     def _external_faults(self) -> Iterator[str]:
@@ -274,14 +277,16 @@ def check_query(query: str) -> str:
     unknown = next((name for name in _PLACEHOLDER.findall(query) if name not in PLACEHOLDERS), None)
     if unknown is not None:
         known = ", ".join(f"{{{name}}}" for name in PLACEHOLDERS)
-        raise ValueError(f"unknown placeholder {{{unknown[:40]}}}; there are {known}")
+        raise ValueError(f"unknown placeholder {{{unknown[:40]}}}; the placeholders are {known}")
     # The sample names contain a space, which becomes an escape sequence. That parses only inside quotes, so
     # an unquoted placeholder is rejected.
     parsed = _parse_promql(fill_placeholders(query, QuerySubject("a b", "a b", "a b"), 300))
     while isinstance(parsed, promql_parser.ParenExpr):
         parsed = parsed.expr
     if isinstance(parsed, _NON_NUMERIC):
-        raise ValueError("the query gives a string or a range; write one that gives numbers, as sum(rate(…))")
+        raise ValueError(
+            "the query returns a string or a range; write one that returns numbers, such as sum(rate(…))"
+        )
     return query
 
 
@@ -335,12 +340,12 @@ def _matchers_for(metric: str, subject: QuerySubject) -> str:
 def _parse_count(value: Json) -> int | None:
     if value is None or (isinstance(value, int) and not isinstance(value, bool) and value >= 0):
         return value
-    raise ValueError("warmup and minRequests are whole numbers, 0 or more")
+    raise ValueError("warmup and minRequests must be whole numbers, 0 or more")
 
 
 def _parse_limit(value: Json) -> float | None:
     if value is None:
         return None
     if isinstance(value, bool) or not isinstance(value, int | float) or abs(value) > 1e300:
-        raise ValueError("a limit is a number")
+        raise ValueError("a limit must be a number")
     return float(value)

@@ -58,9 +58,9 @@ def _parse_limit(value: object, info: ValidationInfo) -> object:
         return _parse_number(value, units, "a number, such as 0.5, 1%, 500ms or 2min")
     if MEASURES[Preset(preset)].unit:
         return _parse_number(value, (_from_duration,), "a time, such as 500ms or 2s")
-    share = _parse_number(value, (_from_percentage,), "a share, such as 1% or 0.01")
+    share = _parse_number(value, (_from_percentage,), "a rate, such as 1% or 0.01")
     if isinstance(share, int | float) and not 0 <= share < 1:
-        raise ValueError("a share is at least 0 and below 1, which is 100%; for one percent write 1% or 0.01")
+        raise ValueError("a rate must be at least 0 and below 1 (100%); for one percent write 1% or 0.01")
     return share
 
 
@@ -83,8 +83,10 @@ class CheckModel(DocumentModel):
     name: str | None = Field(None, description="Name of the check; the name of its preset by default.")
     query: Annotated[str, AfterValidator(check_query)] | None = Field(
         None,
-        description="PromQL that gives numbers; {namespace}, {workload}, {revision}, {window}, {pods} and"
-        " {stable} (the matchers of the candidate's and of stable's pods) are filled in.",
+        description=(
+            "A PromQL query that returns numbers; {namespace}, {workload}, {revision}, {window}, {pods} and "
+            "{stable} (the matchers of the candidate's and of stable's pods) are filled in."
+        ),
     )
     preset: Literal["errors", "ttft", "itl", "truncated"] | None = Field(
         None,
@@ -96,20 +98,26 @@ class CheckModel(DocumentModel):
     ) = Field(
         None, description="The engine whose metrics a preset reads; inferred from the workload by default."
     )
-    maximum: _Limit | None = Field(None, alias="max", description="The largest good answer.")
-    minimum: _Limit | None = Field(None, alias="min", description="The smallest good answer.")
+    maximum: _Limit | None = Field(None, alias="max", description="The highest value that passes.")
+    minimum: _Limit | None = Field(None, alias="min", description="The lowest value that passes.")
     no_data: Literal["Hold"] | None = Field(
         None, description="What missing data means. Hold: wait for data; the check never passes without it."
     )
     on_failure: Literal["Hold", "Rollback"] | None = Field(
-        None, description="What a failed check does. Hold (default): wait for a person. Rollback: go back."
+        None,
+        description=(
+            "What a failed check does. Hold (default): wait for a person. Rollback: return to stable."
+        ),
     )
     warmup: Duration | None = Field(None, description="How long metrics are ignored at the start of a step.")
     min_requests: Annotated[int, Field(ge=0, le=10**12)] | None = Field(
         None, description="How many requests the candidate must serve before the check has a verdict."
     )
     max_ratio: Annotated[Limit, BeforeValidator(_parse_ratio)] | None = Field(
-        None, description="At most this many times stable's share of failed, slow or truncated requests."
+        None,
+        description=(
+            "Limit on the candidate's rate of failed, slow or truncated requests, as a multiple of stable's."
+        ),
     )
     external: bool | None = Field(None, description="Your own evaluation reports the verdict.")
     before_traffic: bool | None = Field(
@@ -129,7 +137,9 @@ def _expand_short_form(value: object) -> object:
 CheckEntry = Annotated[
     CheckModel,
     BeforeValidator(_expand_short_form),
-    WithJsonSchema({"description": "A preset by its name, or the long form.", **ANY_FORM}),
+    WithJsonSchema(
+        {"description": "The name of a preset, or a mapping with the check's fields.", **ANY_FORM}
+    ),
 ]
 """An item of a policy's `checks`, in short or long form."""
 
@@ -161,5 +171,5 @@ def check_faults(checks: Iterable[Check]) -> Iterator[tuple[str, str]]:
     names: set[str] = set()
     for index, check in enumerate(checks):
         if check.name in names:
-            yield f"[{index}].name", f"a second check named {check.name!r}; names are unique"
+            yield f"[{index}].name", f"another check is already named {check.name!r}; rename one of them"
         names.add(check.name)

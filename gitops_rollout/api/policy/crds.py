@@ -71,14 +71,14 @@ def _build_crd(kind: str, plural: str, scope: str, schema: Object) -> Object:
 
 _STATUS_DESCRIPTIONS = {
     "phase": "State of the rollout, such as Stable or WaitingForGate.",
-    "message": "The same in a sentence.",
-    "stable": "The revision that serves.",
-    "candidate": "The revision that is offered, or on its way in or out.",
-    "step": "The step in force.",
-    "published": "How many replicas the output branch gives the candidate.",
+    "message": "The state, described in a sentence.",
+    "stable": "The stable revision.",
+    "candidate": "The revision that is being rolled out or rolled back.",
+    "step": "The current step.",
+    "published": "The candidate's replicas, as published on the output branch.",
     "gate": "The gate that can be merged now.",
     "pullRequest": "The pull request of that gate.",
-    "next": "What it waits for, who can move it, and with which command.",
+    "next": "The cause of the current wait, the person or system that can end it, and the command to use.",
 }
 
 
@@ -90,7 +90,7 @@ def _status_schema() -> Object:
         name: {"type": "string", "description": description}
         for name, description in _STATUS_DESCRIPTIONS.items()
     }
-    fields["weight"] = {"type": "integer", "description": "The candidate's percentage of the requests."}
+    fields["weight"] = {"type": "integer", "description": "The candidate's percentage of the traffic."}
     fields["revisions"] = _revisions_schema()
     fields["observedGeneration"] = {"type": "integer"}
     fields["conditions"] = {"type": "array", "items": {"type": "object", "properties": condition}}

@@ -51,7 +51,7 @@ class Traffic:
 
     def __post_init__(self) -> None:
         if self.weight is not None and not 0 <= self.weight <= 100:
-            raise ValueError("a weight is a percentage from 0 to 100")
+            raise ValueError("a weight must be a percentage from 0 to 100")
 
     def to_json(self) -> Object:
         """Return the form that is stored in the rollout file."""
@@ -190,7 +190,7 @@ class Gateway:
         header, adopt = mapping(fields.get("canaryHeader")), mapping(fields.get("adopt"))
         picker, model_routing = mapping(fields.get("endpointPicker")), mapping(fields.get("modelRouting"))
         if not text(fields.get("name")) or not sequence(fields.get("rules")):
-            raise ValueError("recorded terms of a route have a name and rules")
+            raise ValueError("a recorded route must have a name and rules")
         return cls(
             parents=tuple(map(mapping, sequence(fields.get("parentRefs")))),
             rules=tuple(map(mapping, sequence(fields.get("rules")))),

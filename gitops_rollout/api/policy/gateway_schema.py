@@ -57,7 +57,9 @@ class HeaderModel(DocumentModel):
 class PickerModel(DocumentModel):
     """The Service of an endpoint picker, in the workload's namespace."""
 
-    name: Name = Field(description="Its name; {revision} in it stands for the pool's revision.")
+    name: Name = Field(
+        description="Name of the endpoint picker; {revision} is replaced by the pool's revision."
+    )
     port: Port
 
 
@@ -81,7 +83,7 @@ def _parse_implementation(value: object) -> object:
     except ValidationError:
         features = ", ".join(to_camel(name) for name in ProfileModel.model_fields)
         raise ValueError(
-            f"write a gateway's name, or what it can do ({features}), each true or false"
+            f"write a gateway's name, or its capabilities ({features}), each true or false"
         ) from None
 
 
@@ -94,19 +96,21 @@ class GatewayModel(DocumentModel):
     """The settings of the route that gitops-rollout writes and owns for this workload."""
 
     parent_refs: Annotated[list[Opaque], Field(min_length=1)] | None = Field(
-        None, description="The Gateways, as in an HTTPRoute. Comes from `route` where that is written."
+        None, description="The Gateways, as in an HTTPRoute. Taken from `route` if that is set."
     )
-    hostnames: list[str] | None = Field(None, description="As in an HTTPRoute.")
+    hostnames: list[str] | None = Field(None, description="The host names, as in an HTTPRoute.")
     matches: Annotated[list[Opaque], Field(min_length=1)] | None = Field(
         None, description="Which requests this workload serves, as in an HTTPRoute; all by default."
     )
-    canary_header: HeaderModel | None = Field(None, description="What marks a request for the candidate.")
+    canary_header: HeaderModel | None = Field(
+        None, description="The header that sends a request to the candidate."
+    )
     component: Name | None = Field(
         None,
         description="The role or component that serves requests; optional if only one can.",
     )
     backend: Literal["InferencePool", "Service"] | None = Field(
-        None, description="What each revision's requests are sent to; InferencePool by default."
+        None, description="The kind of backend for each revision; InferencePool by default."
     )
     target_port: Port | None = Field(
         None, description="The pods' port; by default the container port of each revision."
@@ -115,7 +119,7 @@ class GatewayModel(DocumentModel):
         None, description="The pools' endpoint picker; needed before Gateway API Inference Extension 1.6."
     )
     implementation: Implementation | None = Field(
-        None, description="The gateway's name, such as istio, or what it can do: {weightedPools: true}."
+        None, description="The gateway's name, such as istio, or its capabilities: {weightedPools: true}."
     )
 
 

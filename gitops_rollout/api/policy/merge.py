@@ -37,6 +37,7 @@ from gitops_rollout.api.policy.policy import (
 from gitops_rollout.api.policy.router_settings import ISOLATION, RouterSettings
 from gitops_rollout.api.policy.strategy import Strategy
 from gitops_rollout.api.problems import Problem
+from gitops_rollout.api.text.wording import describe_absence
 
 Level: TypeAlias = tuple[str, PolicyFields]
 """One level of precedence: a description of the document, and the fields that it sets."""
@@ -52,6 +53,11 @@ class FieldOrigin:
     field: str
     value: str
     origin: str
+
+    @property
+    def label(self) -> str:
+        """Return the field's name for people. `field` keeps the older spelling that JSON output has."""
+        return "renames" if self.field == "renamesGraph" else self.field
 
 
 @dataclass(frozen=True, slots=True)
@@ -86,6 +92,8 @@ class PolicySelection:
     If so, steps are by default confirmed by observation (`proof: Cluster`) instead of by the person who
     merges.
     """
+    unreadable_files: tuple[str, ...] = ()
+    """Files of the source that cannot be read, and so may hold a policy that is not found."""
 
 
 def merge_policy(selection: PolicySelection, policies: Mapping[str, RolloutPolicy]) -> MergedPolicy:
@@ -108,7 +116,7 @@ def merge_policy(selection: PolicySelection, policies: Mapping[str, RolloutPolic
         if policy is not None and policy.fields is not None:
             levels.append((f"RolloutPolicy {name} ({selected_by})", policy.fields))
         else:
-            reason = "is refused" if policy else "is not in the source"
+            reason = "is refused" if policy else describe_absence(selection.unreadable_files)
             problems.append(
                 _unknown_policy_problem(selection, path, f"RolloutPolicy {name} ({selected_by}) {reason}")
             )
@@ -157,7 +165,7 @@ def _nearest_folder_policy(file: str, policies: Iterable[RolloutPolicy]) -> Roll
 
 
 def _unknown_policy_problem(selection: PolicySelection, path: str, reason: str) -> Problem:
-    message = f"{reason}; the last accepted policy stays in force. Without one, no rollout advances"
+    message = f"{reason}; the last accepted policy stays in effect. If there is none, no rollout advances"
     return Problem(file=selection.file, path=path, code="POLICY_UNKNOWN", message=message)
 
 
@@ -257,7 +265,7 @@ _SIMPLE_FIELDS = {
 }
 """Fields that are merged without conversion: attribute name to YAML name."""
 _DISPLAY_VALUES: Mapping[tuple[str, object], str] = {
-    ("strategy", None): "the kind's own",
+    ("strategy", None): "the kind's default",
     ("renames_graph", False): "not accepted",
     ("renames_graph", True): RENAMES_GRAPH,
     ("release_groups", ()): "none",

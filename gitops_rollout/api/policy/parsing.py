@@ -63,8 +63,8 @@ WORKLOAD_ONLY_FIELDS = (
 )
 """Fields that a RevisionRollout may have and a RolloutPolicy may not."""
 NO_AUTOMATIC = (
-    "Automatic needs proof: Cluster, not Manual proof. "
-    "Leave it out, or write Merge for a gate and Gate for deletion"
+    "Automatic needs proof: Cluster, but the proof is Manual. Write proof: Cluster (with `cluster:` in the "
+    "settings), or remove Automatic"
 )
 
 _Model = TypeVar("_Model", bound=PolicyModel)
@@ -194,7 +194,7 @@ def read_rollout(
 def _workload_fault(kinds: Mapping[str, str]) -> tuple[str, str]:
     """Return the code and message for an invalid `spec.workload`."""
     examples = " or ".join(f"{kind}/chat" for kind in sorted(set(kinds.values())))
-    return "POLICY_INVALID", f"write kind and name of a workload, such as {examples}"
+    return "POLICY_INVALID", f"write the kind and name of a workload, such as {examples}"
 
 
 def _policy_fields(model: PolicyModel) -> PolicyFields:

@@ -268,7 +268,9 @@ class Policy:
         window = fields.get("rollbackWindow", 3)
         threshold = fields.get("failureThreshold")
         if isinstance(limit, bool) or not isinstance(limit, int) or not isinstance(suspend, bool):
-            raise ValueError("a recorded policy has a revisionHistoryLimit (number) and suspend (boolean)")
+            raise ValueError(
+                "a recorded policy must have a revisionHistoryLimit (number) and suspend (boolean)"
+            )
         return cls(
             steps=tuple(_step_from_json(step) for step in sequence(fields.get("steps"))),
             soak=parse_duration(text(fields.get("soak"))),

@@ -68,7 +68,7 @@ class RouterSettings:
             return ISOLATION
         port, auth, tls = fields.get("port"), mapping(fields.get("auth")), mapping(fields.get("tls"))
         if isinstance(port, bool) or not isinstance(port, int):
-            raise ValueError("a recorded routerPolicy has the port of the management API")
+            raise ValueError("a recorded routerPolicy must have the port of the management API")
         return cls(
             mode,
             port,

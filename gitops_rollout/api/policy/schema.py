@@ -58,7 +58,7 @@ class ReleaseGroupModel(DocumentModel):
     name: Name
     components: Annotated[list[Name], Field(min_length=1)]
     revision_affinity: Literal["required"] | None = Field(
-        None, description="No request is served by two revisions; there is no other affinity."
+        None, description="required: no request is served by two revisions. This is the only value."
     )
 
 
@@ -126,7 +126,9 @@ class RouterTlsModel(DocumentModel):
 
     ca_file: File | None = Field(
         None,
-        description="Name of the file with the authorities that are trusted (PEM); the system's by default.",
+        description=(
+            "Name of the file with the trusted certificate authorities (PEM); the system's by default."
+        ),
     )
     server_name: Annotated[str, Field(min_length=1, max_length=253)] | None = Field(
         None, description="The name in the router's certificate; the service calls pods by IP address."
@@ -137,8 +139,10 @@ class RouterPolicyModel(DocumentModel):
     """How routers learn which workers to choose."""
 
     mode: Literal["Isolation", "ManagementAPI"] = Field(
-        description="Isolation: a router finds only workers of its revision. ManagementAPI: it gets a "
-        "router policy."
+        description=(
+            "Isolation: a router finds only workers of its revision. ManagementAPI (experimental): it gets "
+            "a router policy."
+        )
     )
     port: Port | None = Field(None, description="The port of the management API in every router's pod.")
     path: Annotated[str, Field(pattern=r"^/[!-~]*$", max_length=1024)] | None = Field(
@@ -148,7 +152,7 @@ class RouterPolicyModel(DocumentModel):
         None, description="Credentials of the service: {tokenFile}, or {certificateFile, keyFile}."
     )
     tls: RouterTlsModel | None = Field(
-        None, description="The API speaks TLS: {caFile, serverName}. Without it, plain HTTP."
+        None, description="TLS settings for the API: {caFile, serverName}. Without them, plain HTTP is used."
     )
 
 
@@ -219,14 +223,20 @@ class StepModel(DocumentModel):
         description="How much of the workload runs the candidate: a count or a percentage."
     )
     name: str | None = Field(None, description="Name of the step's gate; derived from its value by default.")
-    soak: Duration | None = Field(None, description="How long the candidate stays at this step at least.")
+    soak: Duration | None = Field(None, description="Minimum time that the candidate stays at this step.")
     gate: Literal["Merge", "Automatic"] | None = Field(
-        None, description="Merge: a person merges the step's pull request. Automatic: its proofs are enough."
+        None,
+        description=(
+            "Merge: a person merges the step's pull request. Automatic: the step is taken once its proofs "
+            "and checks pass."
+        ),
     )
     traffic: TrafficModel | None = Field(
         None,
-        description="The candidate's traffic: {header, weight}; its share of the replicas by default. Needs "
-        "a route.",
+        description=(
+            "The candidate's traffic: {header, weight}; by default, the weight equals its percentage of the "
+            "replicas. Needs a route."
+        ),
     )
     checks: list[CheckEntry] | None = Field(None, description="Metric checks of this step.")
 
@@ -266,27 +276,36 @@ class PolicyModel(DocumentModel):
 
     steps: list[StepEntry] | None = Field(
         None,
-        description="The steps in order, each a count or a percentage (1, 25%), or its long form"
-        " {name, replicas, soak, gate}. Shares rise; the last is 100%. Without steps: one, named all.",
+        description=(
+            "The steps in order, each a count or a percentage (1, 25%), or its long form {name, replicas, "
+            "soak, gate}. Each step is larger than the one before, and the last is 100%. By default there "
+            "is one step, named all."
+        ),
     )
-    soak: Duration | None = Field(None, description="The soak of steps without their own, such as 30m.")
+    soak: Duration | None = Field(None, description="Default soak of the steps, such as 30m.")
     gate: Literal["Merge", "Automatic"] | None = Field(
-        None, description="The gate of steps without their own. Automatic is refused under Manual proof."
+        None, description="Default gate of the steps. Automatic is refused under Manual proof."
     )
     proof: Literal["Manual", "Cluster"] | None = Field(
         None,
-        description="Manual: people who merge attest what was published before. Cluster: it is observed.",
+        description=(
+            "How a step is confirmed. Manual: merging the next gate confirms it. Cluster: the service "
+            "observes the cluster."
+        ),
     )
     strategy: Literal["Whole", "Parallel", "NewGraph", "InPlace"] | None = Field(
         None,
-        description="InPlace (default of a ModelServing): a partition moves. Whole (default of a "
-        "DynamoGraphDeployment): all moves at once. Parallel: blue/green, with one object per "
-        "revision. NewGraph: Parallel, for graphs.",
+        description=(
+            "InPlace (default of a ModelServing; experimental for a DynamoGraphDeployment): each step "
+            "lowers a partition. Whole (default of a DynamoGraphDeployment): the operator updates "
+            "everything in one step. Parallel: blue/green, with one object per revision. NewGraph is an "
+            "older spelling of Parallel for graphs."
+        ),
     )
     renames: Literal["Accepted"] | None = Field(
         None, description="Parallel: accept that no object has the workload's own name after a rollout."
     )
-    renames_graph: Literal["Accepted"] | None = Field(None, description="The same as renames, for graphs.")
+    renames_graph: Literal["Accepted"] | None = Field(None, description="An older spelling of renames.")
     capacity: CapacityModel | None = Field(
         None, description="Capacity limits for both revisions together: {maxSurge: 25%, maxUnavailable: 0}."
     )
@@ -296,11 +315,13 @@ class PolicyModel(DocumentModel):
     )
     parking: bool | None = Field(
         None,
-        description="Write partition 100% while no rollout is on, so that an upgrade of Kthena restarts"
-        " nothing. Needs a Kthena whose replaced groups keep their ordinals (not v0.4 or v1.0), and is"
-        " refused under RoleRollingUpdate.",
+        description=(
+            "Write partition 100% between rollouts, so that an upgrade of Kthena restarts nothing. Needs a "
+            "Kthena whose replaced groups keep their ordinals (not v0.4 or v1.0), and is refused under "
+            "RoleRollingUpdate."
+        ),
     )
-    suspend: bool | None = Field(None, description="Freeze: no gate is opened and no step is taken.")
+    suspend: bool | None = Field(None, description="Pause rollouts: no gate is opened and no step is taken.")
     deletion: Literal["Gate", "Automatic", "Keep"] | None = Field(
         None,
         description="What happens to a workload whose spec is gone. Automatic is refused under Manual proof.",
@@ -314,14 +335,22 @@ class PolicyModel(DocumentModel):
         " an hour, that roll the candidate back; 3 by default.",
     )
     rollback_window: Annotated[int, Field(ge=0)] | None = Field(
-        None, description="How many former stable revisions come back through one gate; 3 by default."
+        None,
+        description="How many earlier stable revisions a rollback can restore with one gate; 3 by default.",
     )
     on_new_revision: Literal["Replace", "Wait"] | None = Field(
-        None, description="Replace: another revision takes the candidate's place. Wait: it waits for the end."
+        None,
+        description=(
+            "What a new revision does during a rollout. Replace: it takes the candidate's place. Wait: it "
+            "waits until the rollout ends."
+        ),
     )
     replicas_from: Literal["Source", "Cluster"] | None = Field(
         None,
-        description="Cluster: an autoscaler owns the count, after a gate. Steps in place are percentages.",
+        description=(
+            "Cluster: an autoscaler owns the replica count, once a gate has confirmed that. InPlace steps "
+            "must then be percentages."
+        ),
     )
     checks: list[CheckEntry] | None = Field(
         None,
@@ -348,11 +377,12 @@ class RolloutModel(PolicyModel):
     )
     route: RouteReference | None = Field(
         None,
-        description="The HTTPRoute or ModelRoute of the source that the owned route replaces, as NAME or "
+        description="The HTTPRoute or ModelRoute of the source that the generated route replaces, as NAME or "
         "KIND/NAME; in this namespace.",
     )
     gateway: GatewayModel | None = Field(
-        None, description="Settings of the owned route; with `route`, only those that it lacks."
+        None,
+        description="Settings of the generated route. With `route`, only those that the named route lacks.",
     )
     adopt: AdoptModel | None = Field(
         None, description="How to select pods that ran before adoption: {revisionLabel}."
@@ -365,5 +395,8 @@ class RolloutModel(PolicyModel):
     )
     router_policy: RouterPolicyModel | None = Field(
         None,
-        description="How a graph's routers learn which workers they choose; {mode: Isolation} by default.",
+        description=(
+            "How a graph's routers select workers; {mode: Isolation} by default. Mode ManagementAPI is "
+            "experimental."
+        ),
     )

@@ -55,7 +55,7 @@ def step_faults(steps: Iterable[tuple[str, Share]]) -> Iterator[tuple[str, str]]
     """Yield (path below `steps`, message) for each invalid name or share in a list of steps."""
     steps = list(steps)
     if not steps or not steps[-1][1].is_100_percent:
-        yield "", "the last step is 100%: without it the rollout never ends"
+        yield "", "the last step must be 100%, or the rollout would never end"
     # Keyed by `share.percent`: counts and percentages cannot be compared, so each must rise on its own.
     highest: dict[bool, int | Decimal] = {}
     names: set[str] = set()
@@ -65,15 +65,18 @@ def step_faults(steps: Iterable[tuple[str, Share]]) -> Iterator[tuple[str, str]]
             yield f"[{index}].name", fault
         names.add(name)
         if share.number <= highest.get(share.percent, 0):
-            yield f"[{index}].replicas", f"{share} does not rise above the step before it"
+            yield f"[{index}].replicas", f"{share} must be larger than the step before it"
         highest[share.percent] = max(share.number, highest.get(share.percent, 0))
 
 
 def _name_fault(name: str, taken: set[str]) -> str:
     if len(name) > STEP_NAME_LIMIT or not _STEP_NAME.fullmatch(name):
-        return f"{name[:40]!r} is not a step name: at most {STEP_NAME_LIMIT} of a-z, 0-9 and inner dashes"
+        return (
+            f"{name[:40]!r} is not a valid step name; use at most {STEP_NAME_LIMIT} characters: a-z, 0-9 "
+            "and inner dashes"
+        )
     if name in RESERVED_STEPS or name.endswith(("-traffic", "-policy")):
         return f"{name!r} is a reserved step name; choose another"
     if name in taken:
-        return f"a second step named {name!r}; names are unique"
+        return f"another step is already named {name!r}; rename one of them"
     return ""

@@ -33,7 +33,9 @@ class Strategy(StrEnum):
 
 
 ZERO_AMOUNT = Amount(0)
-NO_HEADROOM_MESSAGE = "maxSurge and maxUnavailable are both zero: nothing could ever move; raise one of them"
+NO_HEADROOM_MESSAGE = (
+    "maxSurge and maxUnavailable are both zero, so no replica could be replaced; raise one of them"
+)
 
 
 def has_no_headroom(surge: Amount | None, unavailable: Amount) -> bool:
@@ -94,7 +96,7 @@ class ReleaseGroup:
         fields = mapping(value)
         name, components = text(fields.get("name")), tuple(map(text, sequence(fields.get("components"))))
         if not name or not components or not all(components):
-            raise ValueError("a recorded release group has a name and the names of its components")
+            raise ValueError("a recorded release group must have a name and the names of its components")
         return cls(name, components)
 
     def __str__(self) -> str:
@@ -135,7 +137,7 @@ class Contract:
         match [*map(text, sequence(fields.get("edge"))), text(fields.get("contract"))]:
             case [first, second, contract] if first and second and contract:
                 return cls.between(first, second, contract)
-        raise ValueError("a recorded contract has an edge with two ends and says what they keep to")
+        raise ValueError("a recorded contract must have a name and an edge with two ends")
 
     def __str__(self) -> str:
         return f"{' and '.join(self.edge)}: {self.contract}"

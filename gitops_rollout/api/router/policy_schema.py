@@ -43,13 +43,13 @@ class BindingModel(DocumentModel):
     @model_validator(mode="after")
     def _require_workers(self) -> "BindingModel":
         if not self.chooses:
-            raise ValueError("a binding names workerRevision, or prefillRevision and decodeRevision")
+            raise ValueError("a binding must name workerRevision, or prefillRevision and decodeRevision")
         return self
 
 
 def _require_unique(bindings: Sequence[BindingModel]) -> Sequence[BindingModel]:
     if len({binding.router_revision for binding in bindings}) < len(bindings):
-        raise ValueError("two bindings of one routerRevision; write one")
+        raise ValueError("two bindings have the same routerRevision; keep one")
     return bindings
 
 

@@ -109,5 +109,5 @@ def _revision_from_json(value: Json) -> RevisionStatus:
 
 def _parse_count(value: Json) -> int:
     if isinstance(value, bool) or not isinstance(value, int) or value < 0:
-        raise ValueError("a number of workers or requests is a whole number from 0 on")
+        raise ValueError("a number of workers or requests must be a whole number, 0 or more")
     return value

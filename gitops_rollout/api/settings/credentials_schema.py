@@ -39,9 +39,9 @@ class CredentialsModel(StrictModel):
         if (self.username_file and self.username_env) or (self.password_file and self.password_env):
             raise ValueError("a secret comes from a file or from an environment variable, not from both")
         if self.github_app and (self.password_file or self.password_env):
-            raise ValueError("githubApp makes its own password: leave the other one out")
+            raise ValueError("githubApp creates its own token; remove the password")
         if self.ssh_key_file and not self.known_hosts_file:
-            raise ValueError("sshKeyFile needs knownHostsFile: hosts are pinned")
+            raise ValueError("sshKeyFile needs knownHostsFile, to verify the server's host key")
         return self
 
 
@@ -96,7 +96,9 @@ class SigningModel(StrictModel):
         if bool(self.ssh_key_file) is bool(self.gpg_key_file):
             raise ValueError("name an sshKeyFile or a gpgKeyFile")
         if self.gpg_passphrase_file and not self.gpg_key_file:
-            raise ValueError("gpgPassphraseFile is for a gpgKeyFile; an SSH key that signs has no passphrase")
+            raise ValueError(
+                "gpgPassphraseFile is for a gpgKeyFile; an SSH signing key must have no passphrase"
+            )
         return self
 
     def settings(self) -> Signing:

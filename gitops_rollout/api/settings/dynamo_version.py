@@ -20,7 +20,9 @@ def parse_dynamo_version(name: str) -> str:
 def _major_and_minor(name: str) -> tuple[int, int]:
     release = _RELEASE.fullmatch(name.strip().lower())
     if release is None:
-        raise ValueError(f"{name} is not a Dynamo release; write the operator's, such as {NEWEST_DYNAMO}")
+        raise ValueError(
+            f"{name} is not a Dynamo release; write your operator's version, such as {NEWEST_DYNAMO}"
+        )
     return int(release[1]), int(release[2])
 
 

@@ -39,7 +39,7 @@ def _normalize_root(value: str) -> str:
 
 def _check_line(value: str) -> str:
     if not value.strip() or re.search(r"[\x00-\x1f\x7f<>]", value):
-        raise ValueError("one line without < and >")
+        raise ValueError("write one line of text without < or >")
     return value.strip()
 
 

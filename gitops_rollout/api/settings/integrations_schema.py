@@ -38,7 +38,7 @@ class PlaceModel(StrictModel):
     @model_validator(mode="after")
     def _require_one_cluster(self) -> "PlaceModel":
         if self.in_cluster is (self.context is not None) or (self.in_cluster and self.kubeconfig):
-            raise ValueError("name a context of a kubeconfig, or write inCluster: true, and not both")
+            raise ValueError("either name a kubeconfig context or write inCluster: true")
         return self
 
 
@@ -79,7 +79,7 @@ def _normalize_forge_url(value: str) -> str:
 
 def _normalize_repository(value: str) -> str:
     if not _REPOSITORY.fullmatch(value) or {".", ".."} & set(value.split("/")):
-        raise ValueError("write it as the forge does, such as platform/rollouts")
+        raise ValueError("write the repository's path on the forge, such as platform/rollouts")
     return value.removesuffix(".git")
 
 
@@ -101,7 +101,7 @@ class ForgeModel(StrictModel):
     @model_validator(mode="after")
     def _require_single_token(self) -> "ForgeModel":
         if sum(map(bool, (self.token_file, self.token_env, self.github_app))) > 1:
-            raise ValueError("a token comes from a file, from an environment variable or from a githubApp")
+            raise ValueError("set only one of tokenFile, tokenEnv and githubApp")
         return self
 
 
@@ -116,7 +116,7 @@ def forge_settings(
     parts = urlsplit(repository_url)
     is_http = parts.scheme in ("http", "https")
     if not is_http and not (model.url and model.repository):
-        raise ValueError("name url and repository of the forge: they cannot be inferred from the Git URL")
+        raise ValueError("set the forge's url and repository: they cannot be inferred from the Git URL")
     app = GitHubApp(model.github_app.id, model.github_app.key_file) if model.github_app else None
     token = app or optional_secret(model.token_file, model.token_env) or password
     if isinstance(token, GitHubApp) and model.type is not ForgeKind.GITHUB:
@@ -152,7 +152,8 @@ def _check_headers(value: dict[str, str]) -> dict[str, str]:
     for name, content in value.items():
         if not _HEADER_NAME.fullmatch(name) or not content.isprintable() or not content.isascii():
             raise ValueError(
-                f"{name[:40]!r} is not a valid header: name and value take one line of plain letters each"
+                f"{name[:40]!r} is not a valid header: its name and value must each be one line of "
+                "printable ASCII"
             )
         if name.lower() in _SECRET_HEADERS:
             raise ValueError(f"{name} holds a secret: name its file as tokenFile or passwordFile")
@@ -178,7 +179,7 @@ class MetricsModel(StrictModel):
         if any(file and env for file, env in self.secrets):
             raise ValueError("a secret comes from a file or from an environment variable, not from both")
         if any(username) is not any(password) or (any(token) and any(password)):
-            raise ValueError("sign in with a token, or with a user name and a password")
+            raise ValueError("use either a token, or a user name and a password")
         return self
 
     @property

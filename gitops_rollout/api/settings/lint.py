@@ -72,7 +72,7 @@ def _repository_rules(side: str, forge_field: str) -> Iterator[Rule[Pipeline]]:
         return host is not None and host.token == password(pipeline)
 
     over_http_only = (
-        f"git uses it only over HTTP(S), and {side}.url is no such URL; remove it, or change the URL"
+        f"git uses it only over HTTP(S), and {side}.url uses another protocol; remove it, or change the URL"
     )
     yield Rule(
         credentials("usernameFile", "usernameEnv"),
@@ -94,7 +94,7 @@ def _repository_rules(side: str, forge_field: str) -> Iterator[Rule[Pipeline]]:
     yield Rule(
         credentials("sshKeyFile", "knownHostsFile"),
         lambda pipeline: not uses_protocol(pipeline, "ssh"),
-        f"git uses it only over SSH, and {side}.url is no such URL; remove it, or change the URL",
+        f"git uses it only over SSH, and {side}.url uses another protocol; remove it, or change the URL",
     )
     yield Rule(
         (f"{side}.caFile",),
@@ -121,7 +121,7 @@ PIPELINE_RULES: tuple[Rule[Pipeline], ...] = (
     Rule(
         ("secrets",),
         lambda pipeline: not pipeline.publishes_passthrough,
-        "others: Ignore publishes no Secret either; write others: Publish, or remove it",
+        "with others: Ignore, no Secret is published; write others: Publish, or remove it",
     ),
     Rule(
         ("gateGroup",),
@@ -141,8 +141,8 @@ PIPELINE_RULES: tuple[Rule[Pipeline], ...] = (
     Rule(
         ("cluster.namespace",),
         lambda pipeline: not pipeline.apply,
-        "it only holds the inventory of apply: true, and limits nothing; remove it. For the workloads, write "
-        "defaultNamespace or allowedNamespaces",
+        "this namespace only stores the inventory of apply: true, and restricts nothing; remove it. For the "
+        "workloads, write defaultNamespace or allowedNamespaces",
     ),
     Rule(
         ("metrics.caFile",),
@@ -152,7 +152,8 @@ PIPELINE_RULES: tuple[Rule[Pipeline], ...] = (
     Rule(
         ("previews.labels", "previews.reviewers", "previews.remindAfter"),
         lambda _: True,
-        "a preview is a comment on somebody else's pull request; for gates, write it under forge",
+        "it has no effect on previews, which only comment on source pull requests; for gates, write it "
+        "under forge",
     ),
     *_repository_rules("source", "previews"),
     *_repository_rules("output", "forge"),

@@ -43,7 +43,7 @@ def check_url(value: str) -> str:
 def check_branch(value: str) -> str:
     """Accept a valid Git branch name without the `refs/heads/` prefix."""
     if not value or _NOT_IN_BRANCH.search(value) or value in ("@", "HEAD") or value.startswith("refs/"):
-        raise ValueError("this is not a branch name; write it short, such as main")
+        raise ValueError("this is not a branch name; write the short name, such as main")
     return value
 
 
@@ -52,14 +52,14 @@ def normalize_folder(value: str) -> str:
     parts = [part for part in value.split("/") if part not in ("", ".")]
     control = any(ord(letter) < 0x20 or ord(letter) == 0x7F for letter in value)
     if value.startswith("/") or "\\" in value or control or {"..", ".git"} & set(parts):
-        raise ValueError("write a folder of the repository, relative and without ..")
+        raise ValueError("write a folder of the repository as a relative path, without ..")
     return "/".join(parts)
 
 
 def check_dns_label(value: str) -> str:
     """Accept a DNS label."""
     if not _DNS_LABEL.fullmatch(value):
-        raise ValueError("at most 63 of a-z, 0-9 and inner dashes")
+        raise ValueError("use at most 63 characters: a-z, 0-9 and inner dashes")
     return value
 
 

@@ -125,7 +125,7 @@ class PipelineModel(StrictModel):
     @model_validator(mode="after")
     def _require_cluster_for_apply(self) -> "PipelineModel":
         if self.apply and self.cluster is None:
-            raise ValueError("apply needs a cluster: name one")
+            raise ValueError("apply: true needs a cluster; add `cluster:` to the pipeline")
         return self
 
     @model_validator(mode="after")
@@ -198,7 +198,7 @@ class SettingsModel(StrictModel):
     @model_validator(mode="after")
     def _check_cross_field_rules(self) -> "SettingsModel":
         if self.interval < 1 or self.timeout < 1:
-            raise ValueError("interval and timeout are at least 1s")
+            raise ValueError("interval and timeout must be at least 1s")
         names = [pipeline.name for pipeline in self.pipelines]
         if len(set(names)) < len(names):
             raise ValueError("pipeline names must be unique")
@@ -266,7 +266,7 @@ def _with_urls(pipeline: Object, source: str, output: str) -> Object:
 def _format_problem(problem: Problem) -> str:
     name = problem.path.rpartition(".")[2]
     if problem.code == "UNKNOWN_FIELD" and name in NOT_BUILT:
-        return f"{problem.path}: {name} is not built yet; leave it out"
+        return f"{problem.path}: {name} is not supported yet; remove it"
     return f"{problem.path}: {problem.message}" if problem.path else problem.message
 
 

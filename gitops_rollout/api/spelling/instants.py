@@ -37,21 +37,23 @@ def parse_instant(text: str) -> datetime:
     matches = (re.fullmatch(f"{date}(?:{_TIME})?", written, re.ASCII | re.IGNORECASE) for date in _DATES)
     match = next(filter(None, matches), None)
     if match is None:
-        raise ValueError(f"write an instant with the year first and its offset, such as {_EXAMPLE}")
+        raise ValueError(f"write a time with the year first and its offset, such as {_EXAMPLE}")
     if not match["zone"]:
         missing = "offset or time zone" if match["hour"] else "time of day and no offset"
-        raise ValueError(f"{written} has no {missing}; write an instant such as {_EXAMPLE}")
+        raise ValueError(f"{written} has no {missing}; write a time such as {_EXAMPLE}")
     try:
         zone = _parse_offset(match["zone"]) or ZoneInfo(parse_zone(match["zone"].strip("[]()")))
     except ValueError:
         raise ValueError(
-            f"{match['zone'][:40]!r} is no offset or time zone; write +01:00 or Europe/Berlin"
+            f"{match['zone'][:40]!r} is not an offset or a time zone; write +01:00 or Europe/Berlin"
         ) from None
     try:
         instant = _local_time(match).replace(tzinfo=zone)
         instant.astimezone(UTC)
     except (ValueError, OverflowError):
-        raise ValueError(f"there is no instant {written}; look at the day, the hour and the offset") from None
+        raise ValueError(
+            f"the time {written} does not exist; check the day, the hour and the offset"
+        ) from None
     offset = instant.utcoffset() or timedelta()
     if offset != instant.replace(fold=1).utcoffset():
         raise ValueError(

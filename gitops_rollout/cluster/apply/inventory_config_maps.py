@@ -179,7 +179,7 @@ def _parse_item(entry: Json) -> InventoryItem:
     """
     name = name_of({**mapping(entry), "metadata": entry}, "")
     if not name.kind or not _SEGMENT.fullmatch(name.name):
-        raise ValueError("this is no object")
+        raise ValueError("this entry does not name an object")
     uid = text(at(entry, "uid"))
     fingerprint = ObjectFingerprint(uid, text(at(entry, "writes"))) if uid else None
     version, file, oid = (text(at(entry, key)) for key in ("apiVersion", "file", "oid"))

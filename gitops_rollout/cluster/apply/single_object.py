@@ -135,7 +135,9 @@ def dry_run_object(
 ) -> PreparedApply | Problem:
     """Check an object's ownership and change number, and dry-run its apply. Nothing is written."""
     if not manifest.value:
-        return subject.problem("NOT_TAKEN", "it is listed here, and is missing or cannot be read")
+        return subject.problem(
+            "NOT_TAKEN", "it is listed in the folder's kustomization, but is missing or cannot be read"
+        )
     try:
         live = cluster.live(str(manifest.value.get("apiVersion")), manifest.name)
     except NotReadable as error:

@@ -53,7 +53,7 @@ def check_unfinished(
     except NotReadable:
         pass  # a read-only account may not see the inventory, which says nothing about the service
     except ClusterUnavailable as error:
-        return ApplyResult(problems=tuple(problems), unreachable_error=f"{error} (asked from here)")
+        return ApplyResult(problems=tuple(problems), unreachable_error=f"{error} (as seen from this machine)")
     return ApplyResult(problems=tuple(problems)) if problems else None
 
 

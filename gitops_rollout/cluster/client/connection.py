@@ -168,7 +168,7 @@ def api_errors(what: str) -> Iterator[None]:
     except ForbiddenError:
         raise NotReadable(f"our account may not get {what}") from None
     except UnauthorizedError:
-        raise ClusterUnavailable("it refuses our credentials") from None
+        raise ClusterUnavailable("it refuses the credentials") from None
     except DynamicApiError as error:
         raise ClusterUnavailable(f"it answers with {error.status}") from None
     except (HTTPError, OSError) as error:

@@ -46,7 +46,7 @@ class KubernetesAccess:
         """Return whether our account has a permission, by a SelfSubjectAccessReview."""
         resource, _, subresource = permission.resource.partition("/")
         attributes = {**asdict(permission), "resource": resource, "subresource": subresource}
-        with api_errors("its own rights"):
+        with api_errors("its own permissions"):
             body = {"spec": {"resourceAttributes": attributes}}
             response = self._server.dynamic.request("post", _REVIEWS, body, serialize=False)
             return at(json.loads(response.data), "status", "allowed") is True

@@ -78,6 +78,6 @@ class KubernetesWatch:
                 *lines, rest = (rest + chunk).split(b"\n")
                 yield from (mapping(json.loads(line)) for line in lines if line)
         except ReadTimeoutError:
-            raise ClusterUnavailable("it has been silent for too long") from None
+            raise ClusterUnavailable("it has sent no event for too long") from None
         finally:
             response.close()

@@ -26,7 +26,7 @@ class SyncStatus:
     message: str
 
 
-SYNCED = SyncStatus(Answer.YES, "Applied", "the cluster runs what is published")
+SYNCED = SyncStatus(Answer.YES, "Applied", "the cluster matches the output branch")
 _WORST_FIRST = (Answer.NO, Answer.UNKNOWN, Answer.YES)
 
 

@@ -9,8 +9,8 @@ from gitops_rollout.api.workload import Thresholds
 from gitops_rollout.kinds.values import without
 
 NEEDS_CLUSTER = (
-    "the steps of autoscaled parallel objects are sized from the replicas that run: give the pipeline a "
-    "`cluster:` in the settings and write proof: Cluster, or write replicasFrom: Source"
+    "an autoscaled Parallel rollout sizes its steps from the live replica count; add `cluster:` to the "
+    "pipeline's settings and write proof: Cluster, or write replicasFrom: Source"
 )
 _KEY = "observedReplicas"
 

@@ -188,7 +188,7 @@ class DynamoGraphKind(SingleControllerDefaults):
 
 @dataclass(frozen=True, slots=True)
 class NewGraphKind(DynamoGraphKind):
-    """Strategy NewGraph: each revision is a separate graph, scaled up component by component."""
+    """Strategy Parallel: each revision is a separate graph, scaled up component by component."""
 
     splits: bool = True
     parallel: ParallelObjects | None = PARALLEL

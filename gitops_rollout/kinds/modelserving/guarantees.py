@@ -113,7 +113,7 @@ def _why_no_parking(controller: KthenaBehavior, *, by_role: bool, assumed: bool)
     rows = (
         (
             by_role,
-            "under RoleRollingUpdate no partition is known to hold through an upgrade; leave it out",
+            "under RoleRollingUpdate parking is not known to prevent restarts in an upgrade; remove it",
         ),
         (
             controller.version is Kthena.V0_4,
@@ -144,30 +144,30 @@ def kthena_version_hint(controller: KthenaBehavior, *, assumed: bool) -> str:
     return f"If another Kthena runs, {other}"
 
 
-_NO_PARKING = "on Kthena {} no partition is known to hold through an upgrade: leave it out. {}"
+_NO_PARKING = "on Kthena {} parking is not known to prevent restarts in an upgrade; remove it. {}"
 _PARALLEL_HINT = (
-    "`strategy: Parallel` takes steps on every Kthena: each revision is then an object of its own."
+    "`strategy: Parallel` supports steps on every Kthena version, with a separate object for each revision."
 )
 PARKED_PARTITION = "100%"
 LABEL_PREFIX = "modelserving.volcano.sh/"
 _NO_PARTITIONS = (
-    "{} has no roles[].partition in its CRD, so no role can be held back: the revision comes in one step. A "
-    "rollback during that step is untested"
+    "{} has no roles[].partition in its CRD, so no role can be held back: the revision rolls out in one "
+    "step. A rollback during that step is untested"
 )
 _ORDINALS_MOVE = (
     "{} gives a replaced group a new, higher ordinal. A partition above 0 then restarts groups of stable, "
-    "too (observed: all of them), so the revision comes in one step"
+    "too (observed: all of them), so the revision rolls out in one step"
 )
 _COORDINATED = (
     "under roleCoordination Kthena paces the roles itself, and rejects partitions that are not the same "
-    "share of every role: the revision comes in one step. For steps, write `strategy: Parallel`"
+    "percentage of every role: the revision rolls out in one step. For steps, write `strategy: Parallel`"
 )
 _ROLE_ROLLBACK_UNTESTED = (
-    "rolling a role back in mid-rollout is untested on {}: the revision comes in one step"
+    "rolling a role back in mid-rollout is untested on {}: the revision rolls out in one step"
 )
 _ONE_ROLE = (
-    "with a single role, {} rolls nothing back before the rollout ends: the revision comes in one step. A "
-    "rollback during that step needs a restart of the replaced pods"
+    "with a single role, {} rolls nothing back before the rollout ends: the revision rolls out in one step. "
+    "A rollback during that step needs a restart of the replaced pods"
 )
 
 

@@ -369,7 +369,10 @@ class ParallelServingKind(ModelServingKind):
     def promises(self, controls: Object) -> ControllerGuarantees:  # noqa: ARG002
         """Return the guarantees for objects that run one revision each, and only have to scale."""
         return ControllerGuarantees(
-            no_parking_reason="each revision is an object of its own; leave it out",
+            no_parking_reason=(
+                "parking does not apply to strategy Parallel, where each revision is a separate object; "
+                "remove it"
+            ),
             growth_record=None if self.controller.role_replicas_recorded else RoleRecord(),
         )
 

@@ -47,7 +47,10 @@ def label_error(key: str, value: Json) -> str:
     """Explain why the API server would reject a label's key or value."""
     prefix, slash, name = key.rpartition("/")
     if not _LABEL_NAME.fullmatch(name) or len(name) > LABEL_LENGTH:
-        return f'label key "{key}": the name part takes 1 to {LABEL_LENGTH} of letters, digits, "-", "_", "."'
+        return (
+            f'label key "{key}": the name part must have 1 to {LABEL_LENGTH} characters: letters, digits, '
+            '"-", "_", "."'
+        )
     if slash and not (_SUBDOMAIN.fullmatch(prefix) and len(prefix) <= 253):
         return f'label key "{key}": the part before "/" must be a lower-case DNS name'
     if isinstance(value, str) and not (_LABEL_VALUE.fullmatch(value) and len(value) <= LABEL_LENGTH):

@@ -135,7 +135,7 @@ def _check_volumes(pod: PodToCreate) -> Iterator[Problem]:
             yield problem(f"{path}.name", "NAME", why)
         sources = sorted(field for field, part in volume.items() if field != "name" and part is not None)
         if len(sources) > 1:
-            message = f"a volume has one source, and this one has {' and '.join(sources)}; keep one"
+            message = f"a volume must have one source, but this one has {' and '.join(sources)}; keep one"
             yield problem(path, "VOLUME", message)
 
 
@@ -162,7 +162,7 @@ def _check_env(path: str, container: Object) -> Iterator[Problem]:
     """Check that each environment variable has a valid name and takes its value from one source."""
     for index, entry in enumerate(sequence(container.get("env"))):
         if not _ENV_NAME.fullmatch(text(at(entry, "name"))):
-            message = 'the name of a variable takes printable ASCII without "="'
+            message = 'a variable\'s name must be printable ASCII without "="'
             yield problem(f"{path}.env[{index}].name", "NAME", message)
         source = at(entry, "valueFrom")
         if isinstance(source, dict):
@@ -170,7 +170,9 @@ def _check_env(path: str, container: Object) -> Iterator[Problem]:
             yield from _check_single_source(f"{entry_path}.valueFrom", source)
             if text(at(entry, "value")):
                 yield problem(
-                    f"{entry_path}.valueFrom", "STRATEGY", "there is a value already; keep one of them"
+                    f"{entry_path}.valueFrom",
+                    "STRATEGY",
+                    "a variable cannot have both value and valueFrom; keep one of them",
                 )
     for index, entry in enumerate(sequence(container.get("envFrom"))):
         refs: Object = {key: part for key, part in mapping(entry).items() if key != "prefix"}
@@ -198,7 +200,9 @@ def _check_probes(path: str, container: Object, *, needs_action: bool) -> Iterat
         yield from _check_not_negative(f"{path}.{field}", probe, _PROBE_NUMBERS)
         # Liveness and startup probes must succeed after one attempt. 0 is replaced by the default, 1.
         if field != "readinessProbe" and probe.get("successThreshold") not in (None, 0, 1):
-            yield problem(f"{path}.{field}.successThreshold", "RANGE", "it must be 1 here")
+            yield problem(
+                f"{path}.{field}.successThreshold", "RANGE", "it must be 1 for a liveness or startup probe"
+            )
 
 
 def _check_port_protocols(path: str, container: Object) -> Iterator[Problem]:

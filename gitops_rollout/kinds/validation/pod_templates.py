@@ -135,7 +135,9 @@ def _check_port_name(path: str, name: str) -> Iterator[Problem]:
     if name.isdigit():
         yield problem(path, "PORT", f'"{name}" is a name without a letter; remove the quotes')
     elif not _PORT_NAME.fullmatch(name) or name.endswith("-") or len(name) > _PORT_NAME_LENGTH:
-        message = f'"{name}": a port name takes at most {_PORT_NAME_LENGTH} of a-z, 0-9 and single "-"'
+        message = (
+            f'"{name}": a port name may have at most {_PORT_NAME_LENGTH} characters: a-z, 0-9 and single "-"'
+        )
         yield problem(path, "PORT", message)
     elif not any(character.isalpha() for character in name):
         yield problem(path, "PORT", f'"{name}" is a name without a letter')

@@ -164,4 +164,4 @@ def warn_unpublished_metadata(manifest: Object) -> Iterator[Problem]:
     """Warn about metadata fields that are not copied to the output branch."""
     for field in _UNPUBLISHED_METADATA:
         if mapping(manifest.get("metadata")).get(field):
-            yield problem(f"metadata.{field}", "NOT_PUBLISHED", "it is not carried into the output")
+            yield problem(f"metadata.{field}", "NOT_PUBLISHED", "it is not published to the output branch")

@@ -35,7 +35,7 @@ class StalledObject:
 
     @property
     def problem(self) -> Problem:
-        effect = ", so an abort cannot give it its groups back" if self.is_stable else ""
+        effect = ", so an abort cannot restore its groups" if self.is_stable else ""
         remedy = "Run" if self.is_observed else "Unless you have done so since that change, run"
         message = (
             f"the replicas or limits of a role changed after the controller recorded {self.name}. It creates "

@@ -125,7 +125,7 @@ class ServerDryRun:
         except NotReadable as error:
             return _Verdict(now + MAX_AGE, error=str(error))
         except (ClusterUnavailable, BadSettings) as error:
-            self._errors[kind] = f"cannot ask the cluster: {error}"
+            self._errors[kind] = f"cannot reach the cluster: {error}"
             return _Verdict(now, error=self._errors[kind])
         return _Verdict(now + MAX_AGE)
 

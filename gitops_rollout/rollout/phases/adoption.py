@@ -72,8 +72,10 @@ _CLUSTER_NOT_CHECKED = Problem(
 )
 _LIVE_SPEC_DIFFERS = Problem(
     code="ADOPTED_OTHER",
-    message="the running workload differs from the source: its pods stay, and a gate offers the source's "
-    "spec next",
+    message=(
+        "the running workload differs from the source: its pods stay, and the source's spec is rolled out "
+        "through the next gate"
+    ),
 )
 
 

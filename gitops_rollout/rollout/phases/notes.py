@@ -21,7 +21,7 @@ STEPS_COLLAPSE_MESSAGE = "its steps become one gate, `all`: {}"
 
 NO_AFFINITY_MESSAGE = (
     "under strategy Whole, the default, the operator updates the graph itself, and one request may reach "
-    "pods of both revisions. Write strategy: NewGraph"
+    "pods of both revisions. Write strategy: Parallel"
 )
 
 
@@ -80,8 +80,8 @@ def _warn_of_mid_update_rollback(inputs: PlanInput, builder: PlanBuilder) -> Pla
 _MID_UPDATE_ROLLBACK = "if the update to {} has not ended, {}"
 
 _UNSERVED = (
-    "the route sends {} % of the requests to {}, which has no replica left: merge the gate that moves them, "
-    "or abort the rollout"
+    "the route sends {} % of the traffic to {}, which has no replica left: merge the gate that moves the "
+    "traffic, or abort the rollout"
 )
 
 

@@ -147,7 +147,7 @@ def parse_rollout_file(key: WorkloadKey, files: Mapping[str, bytes]) -> RolloutF
         raise BadRolloutFile(f"it cannot be read: {_first_line(error)}") from error
     sealed = compute_seal(state)
     if text(document.get("seal")) != sealed or state.workload.kind != key.kind:
-        raise BadRolloutFile("its seal does not match its state")
+        raise BadRolloutFile("its content does not match its checksum (seal)")
     return RolloutFile(key, fence, _parse_approval(document.get("approved")), state, sealed, files)
 
 

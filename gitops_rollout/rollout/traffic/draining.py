@@ -146,7 +146,7 @@ def _override_by_observation(inputs: PlanInput, builder: PlanBuilder) -> PlanBui
     if observation.answer_to(Fact(FactType.GONE, state.stable)) is Answer.YES:
         # A bad candidate is better than no backend at all.
         return builder.note(
-            "STABLE_EMPTY", "stable has no pods: requests stay with the candidate until it has some"
+            "STABLE_EMPTY", "stable has no pods: traffic stays on the candidate until it has some"
         )
     serving = observation.serving_replicas.get(state.candidate or "", {})
     if sizing.is_unrouted(inputs.kind, state) and any(serving.values()):
@@ -156,7 +156,7 @@ def _override_by_observation(inputs: PlanInput, builder: PlanBuilder) -> PlanBui
         observation.answer_to(Fact(FactType.ROUTABLE, state.candidate or "")) is Answer.NO
         and not stable_unbound
     ):
-        message = "the candidate is not serving: its requests go to stable at once"
+        message = "the candidate is not serving: its traffic goes to stable at once"
         return remove_candidate_traffic(inputs, builder).note("CANDIDATE_UNROUTABLE", message)
     return None
 

@@ -305,8 +305,8 @@ def unserved_share(kind: Kind, history: History, state: State) -> int:
 ANY_WORKLOAD = WorkloadKey("any", "any", "any")
 """A placeholder key for comparing two pools of one workload, where the workload's name is irrelevant."""
 _OTHER_ROLES_CHANGED = (
-    "under RoleRollingUpdate requests can follow only a change of {} alone: change one role at a time, "
-    "use ServingGroupRollingUpdate, or detach the route first"
+    "under RoleRollingUpdate, traffic can be split only if {} is the only role that changes: change one "
+    "role at a time, use ServingGroupRollingUpdate, or detach the route first"
 )
 """Refusal: under RoleRollingUpdate, the change is not limited to the route's role, or leaves it out."""
 _OVERLAP = "the pods of {} and {} carry the same labels, so no pool can separate them"

@@ -149,7 +149,7 @@ def classify_document(document: Document, file: str, options: ParseOptions) -> t
         return _with_warning(replace(blank, category=ItemCategory.NOTHING), "JSON_SKIPPED", message), b""
     if not isinstance(value, dict):
         return blank.with_problem(
-            _not_an_object("", "a document is a mapping with apiVersion, kind and metadata")
+            _not_an_object("", "a document must be a mapping with apiVersion, kind and metadata")
         ), b""
     intended = find_intended_kind(text(value.get("apiVersion")), text(value.get("kind")), options.read_kinds)
     intended = intended or find_kind_by_content(value, options.read_kinds)
@@ -355,7 +355,7 @@ def _check_shape(value: Object) -> Problem | None:
     metadata = mapping(value.get("metadata"))
     if "generateName" in metadata and not metadata.get("name"):
         return _not_an_object(
-            "metadata.generateName", "an object without a fixed name cannot be followed; name it"
+            "metadata.generateName", "an object without a fixed name cannot be tracked; write metadata.name"
         )
     if not text(metadata.get("name")):
         message = (
@@ -374,9 +374,14 @@ def _check_names(value: Object, metadata: Object) -> Problem | None:
     rules = (
         ("apiVersion", version, version_pattern, "write group/version, such as apps/v1"),
         ("apiVersion", group or "core", _DNS_SUBDOMAIN, "the group is not a DNS name"),
-        ("kind", value["kind"], _KIND, "a kind is letters and digits, the first a capital"),
-        ("metadata.name", metadata["name"], name_pattern, "at most 253 of a-z, 0-9, inner dashes and dots"),
-        ("metadata.namespace", namespace, _DNS_LABEL, "at most 63 of a-z, 0-9 and inner dashes"),
+        ("kind", value["kind"], _KIND, "a kind must consist of letters and digits, and start with a capital"),
+        (
+            "metadata.name",
+            metadata["name"],
+            name_pattern,
+            "use at most 253 characters: a-z, 0-9, inner dashes and dots",
+        ),
+        ("metadata.namespace", namespace, _DNS_LABEL, "use at most 63 characters: a-z, 0-9 and inner dashes"),
     )
     for path, actual, pattern, rule in rules:
         if not isinstance(actual, str) or not pattern.fullmatch(actual):
@@ -423,7 +428,7 @@ def _bad_character_hint(actual: object) -> str:
     return (
         f"; here stands {bad_character}"
         if bad_character.isascii() and bad_character.isprintable()
-        else f"; here stands U+{ord(bad_character):04X}"
+        else f"; it contains U+{ord(bad_character):04X}"
     )
 
 

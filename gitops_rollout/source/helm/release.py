@@ -20,7 +20,7 @@ from gitops_rollout.source.items import SourceItem
 
 _INVALID = "HELM_RELEASE_INVALID"
 _RELEASE_NAME = re.compile(r"(?=.{1,53}$)[a-z0-9]([-.a-z0-9]*[a-z0-9])?")
-_NAME_RULE = "a release name has at most 53 of a-z, 0-9, inner dashes and dots"
+_NAME_RULE = "a release name must have at most 53 characters: a-z, 0-9, inner dashes and dots"
 
 
 class NotRendered(Exception):

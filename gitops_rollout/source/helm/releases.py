@@ -207,7 +207,7 @@ class Releases:
                 raise NotRendered(error.problem.code, f"{path}: {error.problem.message}") from None
             # Helm 3 reads only the first document, and Helm 4 merges them all.
             if len(documents) > 1 or not all(isinstance(document.value, dict) for document in documents):
-                raise NotRendered("HELM_VALUES", f"{path}: a values file holds one mapping")
+                raise NotRendered("HELM_VALUES", f"{path}: a values file must contain one mapping")
             if documents and at(documents[0].value, "sops", "mac"):
                 message = f"{path} is encrypted, and nothing is decrypted here; refer to a Secret instead"
                 raise NotRendered("HELM_VALUES", message)

@@ -47,7 +47,7 @@ def decouple_from_version(
     reported only for charts that the user has not listed in `pinned_charts`.
     """
     if pinned is None or [found.template for found in objects] != [found.template for found in pinned]:
-        message = "the chart decides by its own version what to render, so a new version may restart pods"
+        message = "the chart's output depends on its own version, so a new version may restart pods"
         return objects, [Problem(code=_RESTARTS, message=message)]
     pairs = list(zip(objects, pinned, strict=True))
     checksums_are_real = any(

@@ -93,7 +93,7 @@ def read_kustomization(raw: bytes, folder: str, limits: Limits) -> Kustomization
     """Parse the kustomization file of `folder`. Raises NotBuilt if it cannot be parsed."""
     values = load_values(raw, limits)
     if len(values) != 1 or not isinstance(values[0], dict):
-        message = "a kustomization is one mapping" if values else "it is empty; write `resources: []`"
+        message = "a kustomization must be one mapping" if values else "it is empty; write `resources: []`"
         raise NotBuilt("KUSTOMIZE_FAILED", message)
     value = values[0]
     resources = [reference for field in _RESOURCE_FIELDS for reference in _strings(value, field)]
@@ -162,7 +162,7 @@ def _plugin_references(configurations: Sequence[Json], field: str) -> list[tuple
         if configuration.get("apiVersion") != "builtin":
             message = (
                 f"{kind or 'an entry'} is not a builtin plugin (apiVersion: builtin), and no others run "
-                "here; commit what it produces"
+                "here; commit its output instead"
             )
             raise NotBuilt("KUSTOMIZE_FORBIDDEN", message, field)
         if kind.startswith("Helm"):

@@ -71,7 +71,7 @@ class KustomizeRunner:
         if finished.timed_out:
             raise NotBuilt("KUSTOMIZE_FAILED", f"the build took longer than {self.timeout:g} s (timeout)")
         if len(finished.output) > self.max_output_bytes:
-            message = f"the build gives more than {self.max_output_bytes} bytes (limits.fileBytes)"
+            message = f"the build produces more than {self.max_output_bytes} bytes (limits.fileBytes)"
             raise NotBuilt("LIMIT", message)
         if finished.status:
             raise NotBuilt("KUSTOMIZE_FAILED", _format_failure(finished.errors, root))

@@ -82,7 +82,7 @@ def _setup_reasons(forecast: StepForecast, check: Check, context: LintContext) -
             "proof: Cluster, with `cluster:` in the settings"
         )
     if proof is Proof.CLUSTER and context.has_metrics is False:
-        yield "without Prometheus it holds every rollout; name one under `metrics:` in the settings"
+        yield "without Prometheus this check blocks every rollout; name one under `metrics:` in the settings"
     # Where only changed roles get a new label, the pods have no label for the revision as a whole.
     by_role = kind.labels_by_component(spec.controls) and not strategy_traits(kind).is_in_place
     if by_role and REVISION_LABEL in (check.query or ""):

@@ -135,7 +135,7 @@ def _has_operator_pool(use: PolicyUse) -> bool:
     return endpoint is not None and bool(endpoint.pool)
 
 
-_PARALLEL_ONLY = "it applies only to parallel graphs; write strategy: NewGraph, or remove it"
+_PARALLEL_ONLY = "it applies only to parallel rollouts; write strategy: Parallel, or remove it"
 _WHOLE = "under strategy Whole, the default, the operator updates the whole graph at once"
 _MANUAL = "the cluster is not watched under Manual proof; write proof: Cluster, or remove it"
 _OWN_VALUES = "every step has its own, which replaces this one; remove it here, or from the steps"
@@ -182,14 +182,14 @@ RULES: tuple[Rule, ...] = (
         "release_groups",
         # A group with affinity gets AFFINITY_NOT_KEPT.
         lambda use: use.moves_as_whole and not any(group.affine for group in use.policy.release_groups),
-        f"{_WHOLE}; write strategy: NewGraph, or remove it",
+        f"{_WHOLE}; write strategy: Parallel, or remove it",
     ),
     Rule(
         "compatibility",
         "contracts",
         # A contract also permits release groups that separate prefill from decode.
         lambda use: use.moves_as_whole and not _has_release_groups(use),
-        f"{_WHOLE}; write strategy: NewGraph, or remove it",
+        f"{_WHOLE}; write strategy: Parallel, or remove it",
     ),
     Rule("soak", "soak", lambda use: use.policy.soak and _every_step_sets(use, "soak"), _OWN_VALUES),
     Rule("gate", "gate", lambda use: _every_step_sets(use, "gate"), _OWN_VALUES),

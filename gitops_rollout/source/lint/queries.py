@@ -48,14 +48,15 @@ def _query_reasons(check: Check, query: str) -> Iterator[str]:
     fallback = _value_without_series(expression)
     if fallback is not None and _accepts(check, fallback, fallback):
         yield (
-            f"its query gives {fallback:g}, a pass, when Prometheus has no series of the candidate; "
-            "instead of vector(…) write a fallback that needs them, such as `or 0 * sum(metric{{pods}})`"
+            f"its query returns {fallback:g}, which passes, when Prometheus has no series of the candidate; "
+            "instead of vector(…) write a fallback that depends on those series, such as `or 0 * "
+            "sum(metric{{pods}})`"
         )
     low, high = _value_range(expression)
     if _accepts(check, low, high):
         yield (
-            f"its query gives values from {low:g} to {high:g}, all within its limits; tighten the limit (one "
-            "percent is 1% or 0.01), and leave comparisons to max and min"
+            f"its query returns values from {low:g} to {high:g}, all within its limits; tighten the limit "
+            "(one percent is 1% or 0.01), and leave comparisons to max and min"
         )
 
 

@@ -27,7 +27,7 @@ from gitops_rollout.rollout.traffic.routing import ReplicaSplit
 
 _WHOLE_GRAPH = (
     "under strategy Whole, the default, the operator updates the whole graph. For steps, write strategy: "
-    "NewGraph with a route"
+    "Parallel with a route"
 )
 
 
@@ -112,7 +112,7 @@ def step_warnings(forecast: StepForecast) -> Iterator[Problem]:
     """Warn about steps that are skipped, or get less traffic, because there are too few replicas."""
     steps, size = forecast.policy.steps, _describe_size(forecast.counts)
     if 1 in forecast.routed_counts.values() and not strategy_traits(forecast.kind).object_per_revision:
-        message = f"a route cannot split a single replica in place ({size}), so a change to it is held"
+        message = f"a route cannot split a single replica in place ({size}), so no rollout can start"
         yield _warn("steps", f"{message}. Scale it to 2, or write strategy: Parallel")
         return
     if why_one_step(forecast.kind, forecast.spec.controls):

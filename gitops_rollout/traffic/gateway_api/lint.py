@@ -47,7 +47,10 @@ def _check_weights(rule: Object) -> Iterator[Problem]:
         yield problem("backendRefs", "REQUIRED", "a rule without backends answers with errors; write one")
     with_traffic = [ref for ref in refs if _gets_traffic(mapping(ref))]
     if refs and not with_traffic:
-        message = "all weights are 0: gateways answer with errors, or as they like; give one a weight"
+        message = (
+            "all weights are 0: gateways answer with errors or behave unpredictably; give one backend a "
+            "weight"
+        )
         yield problem("backendRefs", "WEIGHTS", message)
     if len({_identity(ref) for ref in with_traffic}) > MAX_REVISIONS:
         message = f"more than {MAX_REVISIONS} revisions with weight > 0; stable and candidate are enough"

@@ -66,10 +66,15 @@ def _header_problems(gateway: Gateway) -> Iterator[Problem]:
     """Yield a problem if the canary header is `Host`, or a production match already uses it."""
     canary_header = gateway.header.name.lower()
     if canary_header == "host":
-        yield Problem(path="canaryHeader", code="CONFLICT", message="Host names the server; choose another")
+        yield Problem(
+            path="canaryHeader", code="CONFLICT", message="Host cannot be the canary header; choose another"
+        )
     headers = [header for match in gateway.matches for header in sequence(match.get("headers"))]
     if any(text(at(header, "name")).lower() == canary_header for header in headers):
-        message = f"a production match names {gateway.header.name}; choose another canaryHeader"
+        message = (
+            f"one of the route's own matches uses the header {gateway.header.name}; choose another "
+            "canaryHeader"
+        )
         yield Problem(path="canaryHeader", code="DUPLICATE", message=message)
 
 
@@ -94,7 +99,7 @@ _ANY_REVISION = "r0123456789"
 def _unsupported_match_problems(gateway: Gateway, profile: GatewayProfile) -> list[Problem]:
     """Return a problem for each type of match that a gateway with only path matching would ignore."""
     skipped = sorted({field for match in gateway.matches for field in _NON_PATH_FIELDS if match.get(field)})
-    message = f"this gateway {profile.evidence}; match paths alone"
+    message = f"this gateway {profile.evidence}; match only on paths"
     return [Problem(path=f"matches.{field}", code="POLICY_INVALID", message=message) for field in skipped]
 
 

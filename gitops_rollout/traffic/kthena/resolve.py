@@ -6,10 +6,11 @@ from pydantic.alias_generators import to_camel
 
 from gitops_rollout.api.gateway_profiles import KTHENA_ROUTER, GatewayProfile
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
-from gitops_rollout.api.policy.gateway import MODEL_ROUTE, Backend, Gateway, ModelRouting
+from gitops_rollout.api.policy.gateway import Backend, Gateway, ModelRouting
 from gitops_rollout.api.policy.merge import FieldOrigin
 from gitops_rollout.api.policy.policy import Step
 from gitops_rollout.api.problems import Problem
+from gitops_rollout.api.text.wording import describe_absence
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.kinds.modelserving.schema import KIND as MODEL_SERVING
 from gitops_rollout.kinds.observation.endpoint import Endpoint
@@ -93,9 +94,7 @@ def _settings_problems(route_input: RouteInput, steps: Sequence[Step]) -> Iterat
     if key.kind != MODEL_SERVING:
         yield invalid_policy("route", f"a ModelRoute can split only a {MODEL_SERVING}; name an HTTPRoute")
     if route_input.route is None:
-        name = route_input.routing.route
-        message = f"there is no {MODEL_ROUTE} {name} in namespace {key.namespace} of the source"
-        yield Problem(path="route", code="ROUTE_UNKNOWN", message=message)
+        yield route_input.unknown_route_problem()
     for name in _DERIVED_SETTINGS:
         if getattr(settings, name) is not None:
             message = "it applies only to an HTTPRoute; your ModelRoute and ModelServer set this. Remove it"
@@ -114,7 +113,8 @@ def _why_no_template(route_input: RouteInput, servers: Mapping[str, Object], own
             f"{route} reaches {workload} through several ModelServers ({', '.join(own)}), but a revision "
             "gets only one. Let its rules target the same one"
         )
-    targets = ", ".join(name if spec else f"{name} (not in the source)" for name, spec in servers.items())
+    absence = describe_absence(route_input.unreadable_files)
+    targets = ", ".join(name if spec else f"{name} (which {absence})" for name, spec in servers.items())
     return (
         f"{route} targets no ModelServer that selects the entry pods of {workload}; its targets are "
         f"{targets or 'none'}. Add one to the source, or correct its workloadSelector.matchLabels"

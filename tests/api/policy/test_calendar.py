@@ -160,7 +160,7 @@ def test_minimum_and_maximum_dates_are_closed(now: datetime) -> None:
         ("0 9 * * 1#2/3", HOUR, "UTC", "bad day-of-week"),
         ("*/0 9 * * *", HOUR, "UTC", "not a cron expression"),
         ("0 0 30 2 *", HOUR, "UTC", "bad day-of-month"),
-        ("0 0 */29 2 SUN#5", HOUR, "UTC", "never comes"),
+        ("0 0 */29 2 SUN#5", HOUR, "UTC", "matches no date"),
         ("0 9 * * *", 0, "UTC", "more than 0"),
         ("0 9 * * *", -1, "UTC", "more than 0"),
         ("0 9 * * *", 31 * 86_400 + 1, "UTC", "31d"),

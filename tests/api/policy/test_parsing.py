@@ -120,7 +120,7 @@ def test_all_problems_are_reported_and_typos_get_a_suggestion() -> None:
 
 def test_refusal_of_an_automatic_gate_mentions_manual_proof() -> None:
     _, problems = read_policy(document("{gate: Automatic}"))
-    assert "Manual proof" in problems[0].message
+    assert "the proof is Manual" in problems[0].message
 
 
 @pytest.mark.parametrize("word", ["ms", "ModelServing", "modelserving", "MS"])

@@ -53,7 +53,7 @@ def test_invalid_amount_is_refused(value: Json) -> None:
 
 @pytest.mark.parametrize("none", [Amount(0), Amount(0, percent=True)])
 def test_capacity_refuses_zero_surge_with_zero_unavailable(none: Amount) -> None:
-    with pytest.raises(ValueError, match="nothing could ever move"):
+    with pytest.raises(ValueError, match="no replica could be replaced"):
         Capacity(none, none)
 
 

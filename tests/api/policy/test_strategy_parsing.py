@@ -99,7 +99,7 @@ def test_component_fields_are_refused_in_a_shared_policy(field: str) -> None:
 
 
 SHOWN = [
-    ("suspend: false", "strategy", "the kind's own"),
+    ("suspend: false", "strategy", "the kind's default"),
     ("suspend: false", "renamesGraph", "not accepted"),
     ("suspend: false", "capacity", "maxSurge no limit, maxUnavailable 0"),
     ("suspend: false", "releaseGroups", "none"),

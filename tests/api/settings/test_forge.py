@@ -68,13 +68,13 @@ def test_api_url_is_normalized_to_the_server_url() -> None:
     ("terms", "output", "password", "said"),
     [
         ({"githubApp": {"id": "1", "keyFile": "/k"}}, WEB, None, "only with GitHub"),
-        ({"githubApp": {"id": "1", "keyFile": "/k"}, "tokenEnv": "B"}, WEB, None, "or from a githubApp"),
+        ({"githubApp": {"id": "1", "keyFile": "/k"}, "tokenEnv": "B"}, WEB, None, "tokenEnv and githubApp"),
         ({"type": "bitbucket"}, WEB, "/secrets/token", "type"),
-        ({}, "git@git.example.com:platform/rollouts.git", None, "name url and repository"),
+        ({}, "git@git.example.com:platform/rollouts.git", None, "url and repository"),
         ({}, WEB, None, "name a tokenFile"),
-        ({"tokenFile": "a", "tokenEnv": "B"}, WEB, None, "a token comes from a file"),
+        ({"tokenFile": "a", "tokenEnv": "B"}, WEB, None, "set only one of tokenFile"),
         ({"url": "https://bot:secret@git.example.com"}, WEB, "/secrets/token", "credentials"),
-        ({"repository": "../admin"}, WEB, "/secrets/token", "as the forge does"),
+        ({"repository": "../admin"}, WEB, "/secrets/token", "path on the forge"),
     ],
 )
 def test_invalid_forge_settings_are_refused_with_their_path(

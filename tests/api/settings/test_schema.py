@@ -61,7 +61,7 @@ def test_two_urls_are_enough() -> None:
 def test_the_limits_are_those_of_the_loader() -> None:
     reading_limits, loader_limits = ReadingLimits(), Limits()
     assert [(name, getattr(reading_limits, name)) for name in ReadingLimits.__slots__] == [
-        (name, getattr(loader_limits, name)) for name in Limits.__slots__
+        (name, getattr(loader_limits, name)) for name in Limits.__slots__ if name != "from_settings"
     ]
 
 
@@ -137,14 +137,14 @@ def test_every_fault_has_a_line_of_its_own() -> None:
 
 
 def test_promoter_setting_is_refused_as_unimplemented() -> None:
-    with pytest.raises(BadSettings, match=r"pipelines\[0\]\.promoter: promoter is not built yet"):
+    with pytest.raises(BadSettings, match=r"pipelines\[0\]\.promoter: promoter is not supported yet"):
         parse_settings(pipeline_yaml(", promoter: true"))
 
 
 def test_applying_needs_a_cluster() -> None:
     (parsed,) = parse_settings(pipeline_yaml(", apply: true, cluster: {inCluster: true}")).pipelines
     assert (parsed.apply, parsed.cluster and parsed.cluster.namespace) == (True, "gitops-rollout")
-    with pytest.raises(BadSettings, match="apply needs a cluster"):
+    with pytest.raises(BadSettings, match="apply: true needs a cluster"):
         parse_settings(pipeline_yaml(", apply: true"))
 
 

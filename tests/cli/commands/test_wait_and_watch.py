@@ -50,4 +50,4 @@ def test_watch_reports_again_after_a_source_commit(stable: Team) -> None:
 
 def test_a_wrong_timeout_is_one_clear_error(stable: Team) -> None:
     result = stable("wait", *CHAT, "--timeout", "soon")
-    assert (result.code, "write it as 90s" in result.err) == (2, True)
+    assert (result.code, "write a duration such as 90s" in result.err) == (2, True)

@@ -52,7 +52,7 @@ def run_doctor_upgrade(team: Team, *words: str) -> tuple[int, str, int, str]:
     [
         ("v1.0", "main", (4, "yes", 4), "`partition: 100%` in its spec"),
         ("main", "main", (4, "maybe", 4), "`parking: true`"),
-        ("v0.4", "v1.0", (4, "maybe", 4), "no partition is known to hold"),
+        ("v0.4", "v1.0", (4, "maybe", 4), "parking is not known to prevent restarts"),
         ("v1.0", "v1.0.0", (0, "no", 0), "runs already"),
         ("main", "proposal", (0, "no", 0), "by meaning"),
     ],

@@ -73,7 +73,7 @@ def test_a_watch_recovers_from_an_expired_version_and_ends_after_silence(
     assert events.get(timeout=60) == "changed"  # an expired resourceVersion counts as a change
     create_pod(server)
     assert events.get(timeout=60) == "changed"
-    assert events.get(timeout=60) == "it has been silent for too long"
+    assert events.get(timeout=60) == "it has sent no event for too long"
 
 
 def test_a_pipeline_is_woken_only_while_it_waits_for_the_cluster(server: ApiServer, tmp_path: Path) -> None:

@@ -69,18 +69,18 @@ def test_supported_policies_are_accepted(policy: Policy, value: Object) -> None:
 ROUTER_POLICY = RouterSettings(RouterMode.MANAGEMENT_API, 9090)
 AT_WORKERS = replace(ROUTE, component="decode")
 NEEDS = [
-    (replace(WHOLE, router_policy=ROUTER_POLICY), "routerPolicy", "one revision to choose"),
+    (replace(WHOLE, router_policy=ROUTER_POLICY), "routerPolicy", "needs two revisions to choose from"),
     (replace(IN_PLACE, router_policy=ROUTER_POLICY), "routerPolicy", "write route or gateway"),
     (
         replace(NEW_GRAPH, gateway=AT_WORKERS, router_policy=ROUTER_POLICY),
         "routerPolicy",
         "decode is not a router",
     ),
-    (replace(NEW_GRAPH, gateway=None), "strategy", "NewGraph needs a route"),
-    (replace(NEW_GRAPH, renames_graph=False), "strategy", "write renamesGraph: Accepted"),
-    (replace(NEW_GRAPH, strategy=None, steps=(STEP_ALL,)), "gateway", "write strategy: NewGraph"),
-    (replace(WHOLE, gateway=replace(ROUTE, replaces="chat")), "route", "write strategy: NewGraph"),
-    (replace(WHOLE, steps=STEPS), "steps", "cannot be split"),
+    (replace(NEW_GRAPH, gateway=None), "strategy", "Parallel needs a route"),
+    (replace(NEW_GRAPH, renames_graph=False), "strategy", "write renames: Accepted"),
+    (replace(NEW_GRAPH, strategy=None, steps=(STEP_ALL,)), "gateway", "write strategy: Parallel"),
+    (replace(WHOLE, gateway=replace(ROUTE, replaces="chat")), "route", "write strategy: Parallel"),
+    (replace(WHOLE, steps=STEPS), "steps", "updates the graph in one step"),
     (replace(IN_PLACE, proof=Proof.MANUAL), "strategy", "needs an observed cluster"),
 ]
 

@@ -42,7 +42,7 @@ def test_a_protected_branch_opens_no_gate_and_heals_by_itself(world: World, scen
     gitrepo.install_hook(world.output, "update", REJECT_MAIN_HOOK)
     for _ in range(3):
         pushes = PushCounter()
-        with pytest.raises(BranchProtected, match="refs/heads/main refuses our push: changes need a review"):
+        with pytest.raises(BranchProtected, match="refs/heads/main refuses the push: changes need a review"):
             world.poll(around=pushes)
         assert pushes.pushes == 2
         assert world.refs() == before

@@ -108,8 +108,12 @@ BY_ROLE = with_spec(
     in_place(disaggregated(EXAMPLE)), "chat.yaml", rolloutStrategy={"type": "RoleRollingUpdate"}
 )
 REFUSED = {
-    "no ModelRoute chat": {name: text for name, text in EXAMPLE.items() if name != "route.yaml"},
-    "chat (not in the source)": {name: text for name, text in EXAMPLE.items() if name != "server.yaml"},
+    "chat in namespace serving is not in the source": {
+        name: text for name, text in EXAMPLE.items() if name != "route.yaml"
+    },
+    "chat (which is not in the source)": {
+        name: text for name, text in EXAMPLE.items() if name != "server.yaml"
+    },
     "no ModelServer that selects": with_selector(app="other"),
     "not all pods of chat share": with_selector(**{f"{LABELS}/name": "chat", f"{LABELS}/revision": "abc"}),
     "several ModelServers": with_copy(
@@ -218,7 +222,7 @@ def test_refusal_of_the_smallest_policy_names_all_that_is_missing():
     (problem,) = resolve(in_place(EXAMPLE), Kthena.V1_0).problems
     assert "Write strategy: Parallel and renames: Accepted" in problem.message
     (problem,) = resolve(with_spec(EXAMPLE, "rollout.yaml", renames=None), Kthena.V1_0).problems
-    assert problem.message.endswith("Write renames: Accepted")
+    assert problem.message.endswith("write renames: Accepted")
 
 
 @pytest.mark.slow

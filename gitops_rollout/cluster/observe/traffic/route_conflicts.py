@@ -36,7 +36,7 @@ def check_route_uncontested(route_settings: Gateway, namespace: str, routes: Lis
         # If adding the other routes changes where a request goes, one of them serves it.
         if route_request([*replaced, *others], request) != route_request(replaced, request):
             other = next(route for route in others if route_request([route], request) is not None)
-            message = f"HTTPRoute {'/'.join(_route_key(other))} serves {request.host}{request.path} today"
+            message = f"HTTPRoute {'/'.join(_route_key(other))} serves {request.host}{request.path} already"
             return Finding(Answer.NO, message)
     return Finding(Answer.YES)
 

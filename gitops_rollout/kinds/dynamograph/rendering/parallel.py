@@ -1,4 +1,4 @@
-"""Strategy NewGraph: each revision runs as a separate DynamoGraphDeployment.
+"""Strategy Parallel: each revision runs as a separate DynamoGraphDeployment.
 
 Each graph has its own Dynamo namespace, the scope in which routers discover workers. A revision's routers
 therefore reach only its own workers, with no further configuration. This module names the graphs and computes

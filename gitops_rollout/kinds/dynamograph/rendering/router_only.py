@@ -1,6 +1,6 @@
 """Router-only updates: a new graph of frontends that uses the workers of an existing graph.
 
-Under strategy NewGraph, a change to the routers alone would otherwise duplicate all GPU workers. If a
+Under strategy Parallel, a change to the routers alone would otherwise duplicate all GPU workers. If a
 compatibility contract (the user's declaration that two components work together across revisions) allows it,
 the new graph contains only the changed routers.
 
@@ -164,7 +164,7 @@ def _binding_obstacles(
             if applies(graph, router):
                 yield f"{router.name} {why}"
         if router.name in autoscaled:
-            yield f"{router.name} has a scaling adapter, which would keep the one of stable"
+            yield f"{router.name} has a scaling adapter, which would keep scaling stable's"
 
 
 def _sets_own_namespace(graph: GraphManifest, router: Component) -> bool:
@@ -178,7 +178,7 @@ def _sets_own_namespace(graph: GraphManifest, router: Component) -> bool:
 _ROUTER_OBSTACLES: tuple[tuple[Callable[[GraphManifest, Component], bool], str], ...] = (
     (
         lambda _, router: router.type == "epp",
-        "picks endpoints of a pool that the operator makes of the workers in its own graph",
+        "is an endpoint picker, whose pool contains only the workers of its own graph",
     ),
     (
         lambda _, router: router.type not in ("frontend", "epp"),

@@ -1,6 +1,6 @@
 """The strategy-specific protocols of `Kind`, implemented for DynamoGraphDeployment.
 
-`ParallelGraphs` serves strategy NewGraph (one graph per revision) and `PartitionedGraph` serves strategy
+`ParallelGraphs` serves strategy Parallel (one graph per revision) and `PartitionedGraph` serves strategy
 InPlace (both revisions in one graph). Both only delegate; the methods are documented on the protocols.
 
 `text` is the part of a manifest that defines a revision, and `controls` is the rest, such as replicas. A
@@ -41,7 +41,7 @@ class GroupedGraph:
 
 @dataclass(frozen=True, slots=True)
 class ParallelGraphs(GroupedGraph):
-    """The `ParallelObjects` implementation for strategy NewGraph."""
+    """The `ParallelObjects` implementation for strategy Parallel."""
 
     def name(self, key: WorkloadKey, digest: str, others: Collection[str]) -> str:
         return parallel.graph_name(key, digest, others)

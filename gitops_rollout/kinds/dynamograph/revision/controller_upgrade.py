@@ -39,5 +39,8 @@ def predict_dynamo_upgrade(mode: Dynamo | None, version: str, kind: Kind, manife
     )
     how = next(description for applies, description in explanations if applies)
     return UpgradeImpact(
-        "maybe", total, f"if {version} renders other pods, {how}. Graphs do not park: try it in staging"
+        "maybe",
+        total,
+        f"if {version} renders other pods, {how}. Parking is not available for graphs, so try the "
+        "upgrade in staging",
     )

@@ -180,7 +180,7 @@ def _update_warnings(
         message = "under Grove, pods change only when you delete them"
         yield problem(f"metadata/annotations[{GROVE_STRATEGY}]", "NOT_APPLIED_TO_RUNNING_PODS", message)
     if changes.revision and not restart:
-        message = "this is a revision of its own, but no running pod sees it"
+        message = "this is a new revision, but it changes no running pod"
         yield problem("", "NO_POD_RESTARTS", message)
     for change in changes.inactive:
         yield problem(change.path, "INACTIVE", "inactive: the operator does not read it")
@@ -191,7 +191,7 @@ def _restart_warnings(
 ) -> Iterator[Problem]:
     name = component.name
     if not effect.pods:
-        message = "it has no replicas: nothing restarts, and pods that come later follow"
+        message = "it has no replicas: nothing restarts, and later pods use the new revision"
         yield problem(name, "NOT_APPLIED_TO_RUNNING_PODS", message)
     elif graph.uses_recreate_strategy(component):
         message = f"all {effect.pods} pods stop before new ones start: it does not serve meanwhile"
@@ -240,5 +240,7 @@ def _combined_change_warnings(
     scale: tuple[ComponentImpact, ...], restart: tuple[ComponentImpact, ...]
 ) -> Iterator[Problem]:
     if scale and restart:
-        message = "counts and templates change together; two commits show what each of them does"
+        message = (
+            "replica counts and pod templates change together; use two commits to see the effect of each"
+        )
         yield problem("", "COMBINED_CHANGE", message)

@@ -63,10 +63,12 @@ def check_endpoint_picker(graph: GraphManifest) -> Iterator[Problem]:
         if component.replicas != 1:
             # The picker without an eppConfig is the newer one, written in Rust.
             which, versions = ("before v1.6", BEFORE_1_6) if config is None else ("with an eppConfig", None)
-            message = f"an endpoint picker {which} has exactly 1 replica, not {component.replicas}"
+            message = f"an endpoint picker {which} must have exactly 1 replica, not {component.replicas}"
             yield webhook_problem(f"{component.path}.replicas", "RANGE", message, versions)
         if component.multinode:
-            yield problem(f"{component.path}.multinode", "STRATEGY", "an endpoint picker takes one node")
+            yield problem(
+                f"{component.path}.multinode", "STRATEGY", "an endpoint picker must run on one node"
+            )
         yield from _check_picker_config(path, config)
 
 
@@ -83,7 +85,9 @@ def _check_picker_config(path: str, config: Json) -> Iterator[Problem]:
             )
     for field in ("plugins", "schedulingProfiles"):
         if isinstance(inline, dict) and inline.get(field) is None:
-            yield schema_problem(f"{path}.config.{field}", "REQUIRED", "an endpoint picker needs it")
+            yield schema_problem(
+                f"{path}.config.{field}", "REQUIRED", "an endpoint picker's config requires this field"
+            )
 
 
 @webhook_rule()
@@ -95,7 +99,9 @@ def check_references(graph: GraphManifest) -> Iterator[Problem]:
             yield schema_problem(f"{path}.modelRef.name", "REQUIRED", "name the model")
         cache = value.get("compilationCache")
         if isinstance(cache, dict) and not graph.is_v1alpha1 and not text(cache.get("pvcName")):
-            yield schema_problem(f"{path}.compilationCache.pvcName", "REQUIRED", "name the claim")
+            yield schema_problem(
+                f"{path}.compilationCache.pvcName", "REQUIRED", "write the name of the PersistentVolumeClaim"
+            )
         if (
             isinstance(cache, dict)
             and component.type in _TYPES_WITHOUT_ENGINE
@@ -127,7 +133,9 @@ def _check_frontend_sidecar(graph: GraphManifest, component: Component) -> Itera
     for group in component.pod_groups if isinstance(name, str) else ():
         if name not in (names := _container_names(group.template.get("spec"))):
             where = f" of the role {group.role}" if group.role else ""
-            yield problem(path, "REQUIRED", f'"{name}" is none of the containers {", ".join(names)}{where}')
+            yield problem(
+                path, "REQUIRED", f'"{name}" is not one of the containers {", ".join(names)}{where}'
+            )
 
 
 def _container_names(pod_spec: Json) -> list[str]:
@@ -151,7 +159,9 @@ def check_storage_and_ingress(graph: GraphManifest) -> Iterator[Problem]:
         if not graph.is_v1alpha1:
             if quantity_in_nanos(component.as_v1beta1.get("sharedMemorySize")) < 0:
                 yield problem(
-                    f"{component.path}.sharedMemorySize", "RANGE", "the size is negative; 0 is none"
+                    f"{component.path}.sharedMemorySize",
+                    "RANGE",
+                    "the size is negative; write 0 to disable it",
                 )
             continue
         shared = component.as_written.get("sharedMemory")
@@ -165,9 +175,11 @@ def check_storage_and_ingress(graph: GraphManifest) -> Iterator[Problem]:
         for index, mount in enumerate(sequence(component.as_written.get("volumeMounts"))):
             path, written = f"{component.path}.volumeMounts[{index}]", mapping(mount)
             if not text(written.get("name")):
-                yield problem(f"{path}.name", "REQUIRED", "name the claim")
+                yield problem(f"{path}.name", "REQUIRED", "write the name of the PersistentVolumeClaim")
             if not written.get("useAsCompilationCache") and not text(written.get("mountPoint")):
-                yield problem(f"{path}.mountPoint", "REQUIRED", "say where the claim is mounted")
+                yield problem(
+                    f"{path}.mountPoint", "REQUIRED", "write the path at which the claim is mounted"
+                )
         ingress = mapping(component.as_written.get("ingress"))
         if ingress.get("enabled") is True and not text(ingress.get("host")):
             yield problem(f"{component.path}.ingress.host", "REQUIRED", "an ingress needs a host")

@@ -53,7 +53,7 @@ def _check_client_containers(component: Component, service: Object, path: str) -
     ]
     for index, client in enumerate(clients):
         if text(client) not in names:
-            message = f'"{text(client)}" is none of the containers {", ".join(names)}'
+            message = f'"{text(client)}" is not one of the containers {", ".join(names)}'
             yield problem(f"{path}.extraClientContainers[{index}]", "REQUIRED", message)
         elif clients.index(client) < index:
             yield problem(

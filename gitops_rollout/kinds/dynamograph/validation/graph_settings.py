@@ -57,7 +57,7 @@ def check_restart(graph: GraphManifest) -> Iterator[Problem]:
     if not isinstance(restart, dict):
         return
     if not text(restart.get("id")):
-        yield schema_problem("spec.restart.id", "REQUIRED", "a restart needs an id of its own")
+        yield schema_problem("spec.restart.id", "REQUIRED", "a restart needs a unique id")
     strategy = mapping(restart.get("strategy"))
     strategy_type, order = strategy.get("type"), sequence(strategy.get("order"))
     path = "spec.restart.strategy"
@@ -94,7 +94,7 @@ def check_topology(graph: GraphManifest) -> Iterator[Problem]:
     ]
     path, constraint = "spec.topologyConstraint", graph.topology()
     if constrained and not isinstance(constraint, dict):
-        message = f"{constrained[0].name} has one, so the graph needs one"
+        message = f"{constrained[0].name} has a topologyConstraint, so the graph needs one, too"
         yield problem(path, "REQUIRED", message)
     for component in constrained:
         domain = at(component.as_v1beta1, "topologyConstraint", "packDomain")
@@ -134,7 +134,7 @@ def check_kv_transfer_policy(graph: GraphManifest) -> Iterator[Problem]:
             f'"{enforcement}" is not one of required, preferred',
         )
     if (enforcement == "preferred") != (weight is not None):
-        message = "a weight goes with enforcement: preferred, and only with it"
+        message = "a weight is required with enforcement: preferred, and not allowed otherwise"
         yield problem(f"{_TRANSFER_POLICY_PATH}.preferredWeight", "STRATEGY", message)
     elif weight is not None and not _is_fraction(weight):
         yield schema_problem(
@@ -178,7 +178,7 @@ def _check_power_limit(path: str, entries: Object, component: Component) -> Iter
     if not parse_natural(watts):
         yield problem(f"{path}[{POWER_LIMIT}]", "RANGE", f'"{watts}" is not a whole number of watts above 0')
     if component.feature("gpuMemoryService") is not None:
-        message = "a power limit cannot be counted for GPUs that are claimed; remove one of the two"
+        message = "a power limit cannot be combined with GPUs from resource claims; remove one of the two"
         yield problem(f"{path}[{POWER_LIMIT}]", "STRATEGY", message)
 
 
@@ -194,7 +194,7 @@ def check_volume_claims(graph: GraphManifest) -> Iterator[Problem]:
     for index, entry in enumerate(sequence(graph.spec.get("pvcs")) if graph.is_v1alpha1 else ()):
         claim, path = mapping(entry), f"spec.pvcs[{index}]"
         if not text(claim.get("name")):
-            yield problem(f"{path}.name", "REQUIRED", "name the claim")
+            yield problem(f"{path}.name", "REQUIRED", "write the name of the PersistentVolumeClaim")
         for field in _REQUIRED_CLAIM_FIELDS if claim.get("create") is True else ():
             if claim.get(field) is None:
-                yield problem(f"{path}.{field}", "REQUIRED", "a claim that is created needs it")
+                yield problem(f"{path}.{field}", "REQUIRED", "this field is required with create: true")

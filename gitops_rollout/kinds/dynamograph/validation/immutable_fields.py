@@ -100,11 +100,11 @@ def _check_component_set(before: GraphManifest, after: GraphManifest) -> Iterato
 
 def _check_component(old: Component, new: Component) -> Iterator[Problem]:
     if old.multinode != new.multinode:
-        yield _immutable(f"{new.path}.multinode", "one node or several; ")
+        yield _immutable(f"{new.path}.multinode", "a component cannot switch between one node and several; ")
     elif old.nodes != new.nodes:
         yield _immutable(f"{new.path}.multinode.nodeCount", f"{old.nodes} -> {new.nodes}; ", SINCE_1_6)
     if old.is_lpx != new.is_lpx:
-        yield _immutable(new.path, "to or from the type lpx; ")
+        yield _immutable(new.path, "the type cannot change to or from lpx; ")
     yield from _check_roles(old, new)
     forms = (
         canonicalize(
@@ -120,7 +120,9 @@ def _check_component(old: Component, new: Component) -> Iterator[Problem]:
         )
         # Only a switch to or from the inter-pod layout is forbidden. An intra-pod feature may come and go.
         if (old_mode == INTER_POD) != (new_mode == INTER_POD):
-            yield _immutable(f"{new.feature_path(feature)}.{field}", "the layout over several pods; ")
+            yield _immutable(
+                f"{new.feature_path(feature)}.{field}", "the inter-pod layout cannot be turned on or off; "
+            )
     if _scales_as_group(old) != _scales_as_group(new):
         yield _immutable(f"{new.feature_path('grove')}.forceScalingGroup")
     before, after = (side.as_v1beta1.get("providerOverride") for side in (old, new))
@@ -167,7 +169,7 @@ def _check_power_limit(old: Component, new: Component) -> Iterator[Problem]:
         _gpu_limit_and_request(new),
         new.nodes,
     ):
-        yield _immutable(new.path, "GPUs and nodes under a power limit; ")
+        yield _immutable(new.path, "GPUs and nodes cannot change under a power limit; ")
 
 
 def _gpu_limit_and_request(component: Component) -> tuple[str, str]:

@@ -40,7 +40,7 @@ def check_components(graph: GraphManifest) -> Iterator[Problem]:
     if not members:
         yield problem(graph.components_path, "REQUIRED", "at least one component is needed")
     if len(members) > _MAX_COMPONENTS:
-        message = f"{len(members)} components: the CRD takes at most {_MAX_COMPONENTS}"
+        message = f"{len(members)} components: the CRD allows at most {_MAX_COMPONENTS}"
         yield schema_problem(graph.components_path, "RANGE", message)
     first: dict[str, Component] = {}
     for component in members:
@@ -48,8 +48,8 @@ def check_components(graph: GraphManifest) -> Iterator[Problem]:
         name = component.name.lower()
         if name and name in first:
             message = (
-                f'component "{component.name}" and "{first[name].name}" at {first[name].path} have one name: '
-                "names must differ in more than upper and lower case"
+                f'component "{component.name}" and "{first[name].name}" at {first[name].path} have the same '
+                "name; names must differ in more than case"
             )
             yield problem(_name_path(graph, component), "DUPLICATE_NAME", message)
         first.setdefault(name, component)
@@ -80,7 +80,7 @@ def _check_component_types(graph: GraphManifest, members: list[Component]) -> It
     """Allow at most one endpoint picker, and only known types in v1beta1. v1alpha1 accepts any type."""
     pickers = [component for component in members if component.type == "epp"]
     for component in pickers[1:]:
-        message = f"{pickers[0].name} is the endpoint picker already; a graph takes one"
+        message = f"{pickers[0].name} is the endpoint picker already; a graph can have only one"
         yield webhook_problem(f"{component.path}.{_type_field(graph)}", "DUPLICATE_TYPE", message)
     for component in () if graph.is_v1alpha1 else members:
         if component.type and component.type not in COMPONENT_TYPES:
@@ -135,8 +135,8 @@ def warn_grove_name_length(graph: GraphManifest) -> Iterator[Problem]:
         length = len(graph.name[:SHORTEST_GRAPH_NAME]) + len(component.name)
         if not component.multinode and length > GROVE_NAME_LIMIT:
             message = (
-                f'"{component.name}" and the shortened name of the graph have {length} characters, and Grove '
-                f"takes {GROVE_NAME_LIMIT}; shorten it, or let Grove not run the graph"
+                f'"{component.name}" and the shortened name of the graph have {length} characters, but '
+                f"Grove allows {GROVE_NAME_LIMIT}; shorten it, or run the graph without Grove"
             )
             yield problem(_name_path(graph, component), "GROVE_ONLY", message)
 
@@ -179,8 +179,7 @@ def warn_name_shortened(graph: GraphManifest) -> Iterator[Problem]:
 def _too_long_message(graph_name: str, component: Component) -> str:
     name, length = component.name.lower(), grove_name_length(graph_name, component)
     return (
-        f'"{graph_name}", "{name}" and "{name}{LEADER_SUFFIX}" have {length} characters '
-        f"together, and Grove takes {GROVE_NAME_LIMIT} of a component of several nodes; shorten "
-        "metadata.name or the component's name, or, where LWS runs it, write the annotation "
-        f'{ENABLE_GROVE}: "false"'
+        f'"{graph_name}", "{name}" and "{name}{LEADER_SUFFIX}" have {length} characters together, but Grove '
+        f"allows {GROVE_NAME_LIMIT} for a multinode component; shorten metadata.name or the component's "
+        f'name, or, where LWS runs it, write the annotation {ENABLE_GROVE}: "false"'
     )

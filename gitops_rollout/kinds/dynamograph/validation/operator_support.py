@@ -27,7 +27,7 @@ def warn_restart_on_create(graph: GraphManifest) -> Iterator[Problem]:
 def warn_grove_only_fields(graph: GraphManifest) -> Iterator[Problem]:
     """Warn about Grove-only fields if it is unknown whether Grove runs the graph."""
     if runs_on_grove(graph) is None:
-        message = "only where Grove runs the graph; elsewhere the operator refuses it"
+        message = "this field works only if Grove runs the graph; otherwise the operator refuses it"
         yield from (problem(path, "GROVE_ONLY", message) for path in _grove_only_paths(graph))
 
 

@@ -3,7 +3,7 @@
 Each strategy has its own requirements, listed in `_RULES`:
 
 - Whole: the operator updates the graph in one step, so neither replicas nor traffic can be split.
-- NewGraph (also called Parallel): each revision is a separate graph, which needs a route and a longer name.
+- Parallel (also spelt NewGraph): each revision is a separate graph, which needs a route and a longer name.
 - InPlace: one graph runs both revisions, which needs operator support for `spec.rollout`.
 
 Problem paths are relative to the RevisionRollout's `spec`, and each message suggests a fix.
@@ -53,9 +53,9 @@ def _check_in_place_route(policy: Policy) -> Iterator[Problem]:
     """
     if policy.gateway is not None and not policy.router_policy.managed:
         message = (
-            "in an InPlace graph every router sees the workers of both revisions, and mode Isolation sends "
-            "no router policy. Write routerPolicy: {mode: ManagementAPI, port: ...}, remove the route, or "
-            "write strategy: NewGraph"
+            "in an InPlace graph (experimental) every router sees the workers of both revisions, and mode "
+            "Isolation sends no router policy. Write routerPolicy: {mode: ManagementAPI, port: ...}, remove "
+            "the route, or write strategy: Parallel"
         )
         yield problem("route" if policy.gateway.replaces else "gateway", "POLICY_INVALID", message)
 
@@ -65,9 +65,9 @@ def _check_in_place_affinity(spec: Spec, policy: Policy) -> Iterator[Problem]:
     if policy.router_policy.managed:
         return
     message = (
-        "revisionAffinity: required needs a router policy: in an InPlace graph every router sees the "
-        "workers of both revisions. Write a route and routerPolicy: {mode: ManagementAPI, port: ...}, or "
-        "strategy: NewGraph, or remove revisionAffinity"
+        "revisionAffinity: required needs a router policy: in an InPlace graph (experimental) every router "
+        "sees the workers of both revisions. Write a route and routerPolicy: {mode: ManagementAPI, port: "
+        "...}, or strategy: Parallel, or remove revisionAffinity"
     )
     for index, group in enumerate(policy.release_groups):
         if group.affine:
@@ -164,15 +164,21 @@ def _check_whole(inputs: _PolicyInput) -> Iterator[Problem]:
     """Reject routes, router policies and several steps, which a graph that rolls as a whole cannot use."""
     gateway = inputs.policy.gateway
     if gateway is not None:
-        message = "a graph that moves as a whole cannot split traffic; write strategy: NewGraph"
+        message = "strategy Whole, the default, cannot split traffic; write strategy: Parallel"
         yield _invalid("route" if gateway.replaces else "gateway", message)
     # Without an explicit strategy, the steps may come from a policy shared by many workloads. They then
     # collapse into the graph's single gate.
     if inputs.policy.strategy is not None and len(inputs.policy.steps) > 1:
-        message = "a graph that moves as a whole cannot be split; write one step, or strategy: NewGraph"
+        message = (
+            "strategy Whole, the default, updates the graph in one step; write one step, or strategy: "
+            "Parallel"
+        )
         yield _invalid("steps", message)
     if inputs.policy.router_policy.managed:
-        message = "a graph that moves as a whole has one revision to choose; write strategy: NewGraph"
+        message = (
+            "a router policy (experimental) needs two revisions to choose from, and strategy Whole has one; "
+            "write strategy: Parallel"
+        )
         yield _invalid("routerPolicy", message)
 
 
@@ -182,7 +188,7 @@ def _check_router_policy(inputs: _PolicyInput) -> Iterator[Problem]:
     if not inputs.policy.router_policy.managed:
         return
     if gateway is None:
-        yield _invalid("routerPolicy", "a router policy needs a route; write route or gateway")
+        yield _invalid("routerPolicy", "a router policy (experimental) needs a route; write route or gateway")
     elif manifest.request_roles(inputs.spec.text).get(gateway.component, ROUTER) != ROUTER:
         message = f"{gateway.component} is not a router; send requests to a frontend or an endpoint picker"
         yield _invalid("routerPolicy", f"{message}, or write mode: Isolation")
@@ -190,7 +196,7 @@ def _check_router_policy(inputs: _PolicyInput) -> Iterator[Problem]:
 
 def _require_route(inputs: _PolicyInput) -> Iterator[Problem]:
     if inputs.policy.gateway is None:
-        message = "NewGraph needs a route to split traffic between two graphs; write route or gateway"
+        message = "Parallel needs a route to split traffic between two graphs; write route or gateway"
         yield _invalid("strategy", f"{message}, or strategy: Whole")
 
 
@@ -198,8 +204,8 @@ def _require_rename_accepted(inputs: _PolicyInput) -> Iterator[Problem]:
     if not inputs.policy.renames_graph:
         name = inputs.spec.key.name
         message = (
-            f"with NewGraph every revision is a graph of its own, named r<10 hex>-{name}: after the first "
-            f"rollout nothing is called {name} any more; write renamesGraph: Accepted"
+            f"with Parallel, each revision is a separate graph named r<10 hex>-{name}, so after the first "
+            f"rollout no graph is called {name} any more. To accept that, write renames: Accepted"
         )
         yield _invalid("strategy", message)
 
@@ -213,8 +219,8 @@ def _require_cluster_proof(inputs: _PolicyInput) -> Iterator[Problem]:
     """Require cluster access for InPlace, to verify that the live CRD does not prune `spec.rollout`."""
     if inputs.policy.proof is Proof.MANUAL:
         message = (
-            "InPlace needs an observed cluster, to check that the live CRD keeps spec.rollout; write Whole, "
-            "or NewGraph with a route"
+            "InPlace is experimental for graphs, and needs an observed cluster, to check that the live CRD "
+            "keeps spec.rollout; write Whole, or Parallel with a route"
         )
         yield _invalid("strategy", message)
 
@@ -239,7 +245,7 @@ def _check_splittable(inputs: _PolicyInput) -> Iterator[Problem]:
 
 def _reasons_to_roll_whole(graph: GraphManifest, component: Component) -> Iterator[tuple[bool, str]]:
     """Yield (applies, reason) for each feature that forces a component to roll as a whole."""
-    yield component.multinode, "runs on several nodes, and moves as a whole"
+    yield component.multinode, "runs on several nodes, and cannot be updated in part"
     yield component.is_lpx, "is of type lpx, whose pods Grove replaces in its own order"
     yield graph.uses_recreate_strategy(component), "has the strategy Recreate, which stops all pods first"
     yield (
@@ -299,7 +305,7 @@ def _check_routed_component_grouped(inputs: _PolicyInput) -> Iterator[Problem]:
     if gateway is None or not groups or any(gateway.component in members for members in groups.values()):
         return
     message = (
-        f"no release group holds {gateway.component}, which receives the requests; add it to one of "
+        f"no release group contains {gateway.component}, which receives the requests; add it to one of "
         f"{', '.join(sorted(groups))}"
     )
     yield _invalid("gateway.component", message)

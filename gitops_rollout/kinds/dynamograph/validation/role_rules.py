@@ -99,7 +99,7 @@ def check_lpx(graph: GraphManifest) -> Iterator[Problem]:
         value, path = component.as_v1beta1, component.path
         if not component.is_lpx:
             if value.get("lpx") is not None:
-                yield problem(f"{path}.lpx", "STRATEGY", f"only a component of type {LPX} has it")
+                yield problem(f"{path}.lpx", "STRATEGY", f"only a component of type {LPX} can have it")
             continue
         if value.get("lpx") is None:
             yield problem(f"{path}.lpx.buildId", "REQUIRED", "name the compiled model")

@@ -31,7 +31,7 @@ def check_component_entries(graph: GraphManifest) -> Iterator[Problem]:
     for path, entry in _entries(graph, "components"):
         name = entry.get("name")
         if name is None or name == "":
-            yield problem(f"{path}.name", "REQUIRED", "name the component that this is about")
+            yield problem(f"{path}.name", "REQUIRED", "write the component's name")
         if not isinstance(name, str) or not name:
             continue
         if name in seen:
@@ -51,7 +51,7 @@ def _check_partition(
     path: str, partition: Json, graph: GraphManifest, component: Component
 ) -> Iterator[Problem]:
     if isinstance(partition, str):
-        message = f'"{partition}": a partition of a component is a whole number of replicas'
+        message = f'"{partition}": a component\'s partition must be a whole number of replicas'
         yield problem(path, "TYPE", message)
     if isinstance(partition, bool) or not isinstance(partition, int | float):
         return
@@ -63,7 +63,9 @@ def _check_partition(
         message = "Recreate stops all pods first, so no replica can be kept; remove one of the two"
         yield problem(path, "STRATEGY", message)
     if component.multinode:
-        yield problem(path, "STRATEGY", "a component of several nodes moves as a whole; remove the partition")
+        yield problem(
+            path, "STRATEGY", "a multinode component cannot be updated in part; remove the partition"
+        )
 
 
 def check_release_groups(graph: GraphManifest) -> Iterator[Problem]:
@@ -78,9 +80,11 @@ def check_release_groups(graph: GraphManifest) -> Iterator[Problem]:
             yield problem(f"{path}.name", "DUPLICATE_NAME", message)
         names.setdefault(name, path)
         if not sequence(group.get("components")):
-            yield problem(f"{path}.components", "REQUIRED", "name the components that move together")
+            yield problem(f"{path}.components", "REQUIRED", "list the components that are updated together")
         if (affinity := text(group.get("revisionAffinity"))) not in ("", "required"):
-            yield problem(f"{path}.revisionAffinity", "ENUM", f'"{affinity}" is not one of required')
+            yield problem(
+                f"{path}.revisionAffinity", "ENUM", f'"{affinity}" is not valid; the only value is required'
+            )
         for index, member in enumerate(sequence(group.get("components"))):
             member_path = f"{path}.components[{index}]"
             yield from _check_group_member(member_path, text(member), components, members)
@@ -127,7 +131,7 @@ def check_contracts(graph: GraphManifest) -> Iterator[Problem]:
     for path, entry in _entries(graph, "compatibility"):
         edge = sequence(entry.get("edge"))
         if len(edge) != 2:
-            yield problem(f"{path}.edge", "REQUIRED", "an edge has two ends, such as [prefill, decode]")
+            yield problem(f"{path}.edge", "REQUIRED", "an edge must have two ends, such as [prefill, decode]")
         for index, end in enumerate(edge):
             if isinstance(end, str) and end not in components and end not in _EDGE_ROLES:
                 message = (
@@ -149,7 +153,7 @@ def warn_holds_whole_graph(graph: GraphManifest) -> Iterator[Problem]:
             if entry.get(field):
                 message = (
                     "under strategy Whole, the default, this holds the whole graph: no gate opens until you "
-                    "remove it. Strategy NewGraph holds only this component"
+                    "remove it. Strategy Parallel holds only this component"
                 )
                 yield problem(f"{path}.{field}", "HOLDS_WHOLE_GRAPH", message)
 
@@ -160,7 +164,7 @@ def warn_affinity_not_kept(graph: GraphManifest) -> Iterator[Problem]:
         if group.get("revisionAffinity") == "required":
             message = (
                 "under strategy Whole, the default, the operator updates the graph itself, and one request "
-                "may reach pods of both revisions. Write strategy: NewGraph"
+                "may reach pods of both revisions. Write strategy: Parallel"
             )
             yield problem(f"{path}.revisionAffinity", "AFFINITY_NOT_KEPT", message)
 

@@ -120,7 +120,7 @@ class ServingObserver:
         current, update = (
             as_string(at(live, "status", field)) for field in ("currentRevision", "updateRevision")
         )
-        return "" if current == update else f"Kthena moves it from {current} to {update}"
+        return "" if current == update else f"Kthena is updating it from {current} to {update}"
 
     def keeps_partitions(self, definition: Object, live: Object) -> bool:  # noqa: ARG002
         """Check the CRD for `roles[].partition`. Kthena's status gives no further evidence."""

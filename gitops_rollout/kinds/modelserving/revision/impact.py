@@ -60,13 +60,13 @@ def _is_plugin_change(change: FieldChange) -> bool:
 
 
 _PLUGINS_MESSAGE = (
-    "Kthena {} compares roles, not plugins: our revision label restarts the pods. Until the rollout ends, a "
-    "re-created group of stable gets the new plugins"
+    "Kthena {} compares roles, not plugins, so it is the new revision label that restarts the pods. Until "
+    "the rollout ends, a re-created group of stable gets the new plugins"
 )
 _NO_GROUPS_MESSAGE = (
     "Kthena {} cannot update its record of these roles, so it creates no more groups of this revision. A "
     "lost group stays missing, and a scale-up does nothing (observedGeneration stays behind). Change the "
-    "template, or run this at rest: `kubectl delete controllerrevisions -n {} -l "
+    "template, or run this between rollouts: `kubectl delete controllerrevisions -n {} -l "
     "modelserving.volcano.sh/name={}`"
 )
 
@@ -179,8 +179,8 @@ def _combined_change_warnings(
 ) -> Iterator[Problem]:
     if scale and restart:
         message = (
-            "counts and templates change together: pods may be made in outdated groups and thrown away; "
-            "two commits avoid it"
+            "replica counts and pod templates change together, so pods may be created in outdated groups "
+            "and then deleted; use two commits to avoid that"
         )
         yield problem("", "COMBINED_CHANGE", message)
 

@@ -176,7 +176,8 @@ def _surge_warning(
     pods, gpus = sum(role.pods for role in totals), sum(role.gpus for role in totals)
     message = (
         f"maxSurge starts {subject} on the new revision while the old ones still run: up to "
-        f"{plural(pods * extra // count, 'pod')} and {plural(gpus * extra // count, 'GPU')} are ADDED during "
-        "each step. If they cannot be scheduled, only maxUnavailable lets the update go on"
+        f"{plural(pods * extra // count, 'pod')} and {plural(gpus * extra // count, 'GPU')} are ADDED "
+        "during each step. If they cannot be scheduled, the update continues only as far as maxUnavailable "
+        "allows"
     )
     return problem(path, "SURGE", message)

@@ -116,8 +116,8 @@ def check_coordinated_route(spec: Spec, policy: Policy) -> Iterator[Problem]:
     """Reject a route under role coordination, where no partition can keep stable serving."""
     if policy.gateway is not None and coordination_in(spec.controls) is not None:
         message = (
-            "a route needs partitions to keep stable serving, but under roleCoordination a revision comes in "
-            "one step. Write strategy: Parallel, or leave the route out"
+            "a route needs partitions to keep stable serving, but under roleCoordination a revision rolls "
+            "out in one step. Write strategy: Parallel, or leave the route out"
         )
         yield problem("route" if policy.gateway.replaces else "gateway", "POLICY_INVALID", message)
 

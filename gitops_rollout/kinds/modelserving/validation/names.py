@@ -26,7 +26,7 @@ def check_roles(manifest: ServingManifest) -> Iterator[Problem]:
     if roles is None or roles == []:
         yield problem(ROLES_PATH, "REQUIRED", "at least one role is needed")
     if isinstance(roles, list) and len(roles) > MAX_ROLES:
-        yield schema_problem(ROLES_PATH, "RANGE", f"{len(roles)} roles: the CRD takes at most {MAX_ROLES}")
+        yield schema_problem(ROLES_PATH, "RANGE", f"{len(roles)} roles: the CRD allows at most {MAX_ROLES}")
     first: dict[str, int] = {}
     for index, (path, role) in enumerate(manifest.roles()):
         yield from _check_role_name(f"{path}.name", role.get("name"))
@@ -47,7 +47,7 @@ def _check_role_name(path: str, name: Json) -> Iterator[Problem]:
     if why := dns_1035_error(name):
         yield webhook_problem(path, "NAME", why)
     if len(name) > MAX_ROLE_NAME_LENGTH:
-        message = f'"{name}" has {len(name)} characters; a role name takes at most {MAX_ROLE_NAME_LENGTH}'
+        message = f'"{name}" has {len(name)} characters; a role name may have at most {MAX_ROLE_NAME_LENGTH}'
         yield schema_problem(path, "NAME_TOO_LONG", message)
 
 

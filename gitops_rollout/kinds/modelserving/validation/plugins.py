@@ -46,8 +46,8 @@ def warn_of_plugins(manifest: ServingManifest, controller: KthenaBehavior) -> It
 
 
 ENTRY_ADDRESS_REMEDY = (
-    f"add `plugins: [{{name: {HEADLESS_SERVICE}, type: BuiltIn}}]`. An existing object cannot take a plugin, "
-    "so roll that out with `strategy: Parallel`"
+    f"add `plugins: [{{name: {HEADLESS_SERVICE}, type: BuiltIn}}]`. Plugins cannot be added to an existing "
+    "object, so roll that out with `strategy: Parallel`"
 )
 
 

@@ -87,8 +87,8 @@ def _all_containers(manifest: ServingManifest) -> Iterator[tuple[str, Object]]:
 
 
 _ENTRY_ADDRESS_NOTE = (
-    f". From v1.1 it has one without the plugin {HEADLESS_SERVICE}, but a change of it alone is still not "
-    "rolled out: use another name"
+    f". From v1.1 the entry takes effect without the plugin {HEADLESS_SERVICE}, but a change to it alone is "
+    "still not rolled out: use another name"
 )
 
 

@@ -18,10 +18,10 @@ from gitops_rollout.kinds.validation.names import REVISION_PREFIX
 from gitops_rollout.kinds.values import problem
 
 _UNSUPPORTED_STRATEGY = (
-    "a ModelServing is InPlace, where its partition moves, or Parallel; write one, or leave strategy out"
+    "a ModelServing supports the strategies InPlace (the default) and Parallel; write one of them"
 )
 _GRAPHS_ONLY = "it applies only to Dynamo graphs; remove it"
-_PARALLEL_ONLY = "it applies only to parallel objects; write strategy: Parallel, or remove it"
+_PARALLEL_ONLY = "it applies only to parallel rollouts; write strategy: Parallel, or remove it"
 
 
 def check_policy(policy: Policy) -> Iterator[Problem]:
@@ -49,8 +49,8 @@ def check_parallel_policy(spec: Spec, policy: Policy) -> Iterator[Problem]:
     name = spec.key.name
     if not policy.renames_graph:
         message = (
-            f"with Parallel every revision is a ModelServing of its own, named r<10 hex>-{name}: after the "
-            f"first rollout nothing is called {name} any more. Write renames: Accepted"
+            f"with Parallel, each revision is a separate ModelServing named r<10 hex>-{name}, so after the "
+            f"first rollout none is called {name} any more. To accept that, write renames: Accepted"
         )
         # The ModelServers that are generated for a ModelRoute follow the new names.
         if policy.gateway is None or policy.gateway.model_routing is None:

@@ -145,7 +145,7 @@ def check_settings_match_strategy(manifest: ServingManifest) -> Iterator[Problem
     for path, message in misplaced_settings(manifest):
         yield webhook_problem(path, "STRATEGY", message, _BEFORE_V1_1)
     if manifest.by_role and manifest.spec.get("recoveryPolicy") == "ServingGroupRecreate":
-        message = f"ServingGroupRecreate undoes {ROLE_ROLLING_UPDATE}; use RoleRecreate"
+        message = f"ServingGroupRecreate cannot be combined with {ROLE_ROLLING_UPDATE}; use RoleRecreate"
         yield webhook_problem("spec.recoveryPolicy", "STRATEGY", message)
 
 
@@ -246,5 +246,7 @@ def warn_paused_by_partition(manifest: ServingManifest) -> Iterator[Problem]:
 
 def _warn_if_paused(path: str, partition: Json, replicas: int) -> Iterator[Problem]:
     if is_int_or_percent(partition) and 0 < replicas <= resolve_up(partition, replicas):
-        message = f"paused by partition: {partition} of {replicas} replicas leaves no ordinal that may move"
+        message = (
+            f"paused by partition: {partition} of {replicas} replicas leaves no replica that can be updated"
+        )
         yield problem(path, "PAUSED_BY_PARTITION", message)

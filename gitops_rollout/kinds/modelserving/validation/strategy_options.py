@@ -86,7 +86,7 @@ def _check_eviction_budget(manifest: ServingManifest) -> Iterator[Problem]:
     field = "roleMinAvailable" if level == "Role" else "minAvailable"
     path, budget = f"{EVICTION_PATH}.{field}", eviction.get(field)
     if budget in (None, {}):
-        yield problem(path, "REQUIRED", f"protectionLevel {level} needs it")
+        yield problem(path, "REQUIRED", f"protectionLevel {level} requires this field")
     elif level != "Role":
         yield from _check_budget(path, budget, _written_groups(manifest))
     else:
@@ -122,8 +122,8 @@ def _check_coordination(manifest: ServingManifest, coordination: Object) -> Iter
     partitions = {role_name(role): role.get("partition") for _, role in manifest.roles()}
     if common_share(partitions, {name: replicas[name] for name in selected}) is None:
         message = (
-            f"the partitions of {', '.join(selected)} must be the same share of their replicas; write the "
-            "same percentage on each"
+            f"the partitions of {', '.join(selected)} must be the same proportion of their replicas; write "
+            "the same percentage on each"
         )
         yield problem(COORDINATION_PATH, "STRATEGY", message)
 

@@ -118,7 +118,7 @@ def _why_not_abort(inputs: PlanInput, builder: PlanBuilder, _command: Command) -
         "; to return to the previous stable: "
         f"gitops-rollout rollback {workload_ref(inputs.key)} --to {previous_stable}"
     )
-    return f"there is nothing to abort: no revision is offered{rollback_hint if previous_stable else ''}"
+    return f"there is nothing to abort: no rollout is in progress{rollback_hint if previous_stable else ''}"
 
 
 def _why_not_retry(inputs: PlanInput, builder: PlanBuilder, _command: Command) -> str:
@@ -146,7 +146,10 @@ def _why_not_decline(inputs: PlanInput, builder: PlanBuilder, _command: Command)
     if gate is not None and gate.route_digest:
         return "the open gate is about the route: change the route in the source instead"
     if gate is not None and gate.step == gates.REPLICAS:
-        return "the open gate asks who owns the replicas: leave it open, or write replicasFrom: Source"
+        return (
+            "the open gate hands the replica count over to an autoscaler: leave it open, or write "
+            "replicasFrom: Source"
+        )
     if is_offering and gate is not None:
         return ""
     return "there is nothing to decline: no gate of a step is open"
@@ -161,7 +164,7 @@ def _why_not_promote(inputs: PlanInput, builder: PlanBuilder, command: Command) 
     if why := strategy_of(inputs.kind).withheld(inputs.observation, state, gate):  # not even a merge counts
         return why
     if gate is None or not names:
-        return "there is nothing to promote: no step is ahead"
+        return "there is nothing to promote: no step remains"
     if due_gate.find_remaining_gate(inputs.kind, builder.history, state, command.step) is None:
         return f"{command.step} is not a remaining step; choose one of {names}"
     if command.skip_soak:

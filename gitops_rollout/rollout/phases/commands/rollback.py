@@ -130,7 +130,7 @@ def why_refused(inputs: PlanInput, builder: PlanBuilder, command: Command) -> st
     if target.id == state.stable and state.offered is None:
         if builder.rolling_back:
             return f"it is rolling back to {target.id} already"
-        return f"{target.id} is stable, and nothing else is offered"
+        return f"{target.id} is stable, and no rollout is in progress"
     window = builder.policy.rollback_window
     if command.immediate and target.id not in (state.stable, *state.stables[:window]):
         return (

@@ -22,7 +22,7 @@ from gitops_rollout.rollout.strategies import autoscaling, graphs
 from gitops_rollout.rollout.strategies.registry import strategy_of
 
 _COUNT_UNKNOWN = (
-    "its steps are sized from the replicas that run, which are not known yet: no gate opens until the "
+    "its steps are sized from the live replica count, which is not known yet: no gate opens until the "
     "cluster has been read"
 )
 _SURGE = (

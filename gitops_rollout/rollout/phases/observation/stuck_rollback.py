@@ -100,7 +100,7 @@ def give_up(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
 def warn_of_early_end(inputs: PlanInput, builder: PlanBuilder, gate: Gate) -> PlanBuilder:
     """Warn of the pods or differences that remain when a rollback ends with facts still missing."""
     obstacles = _describe_obstacles(inputs, builder, gate) if _ends_rollback(builder, gate) else ""
-    message = f"the rollback ends unfinished, to let the next revision in: {obstacles}"
+    message = f"the rollback ends unfinished, so that the next revision can start: {obstacles}"
     return builder.note("ROLLBACK_UNFINISHED", message) if obstacles else builder
 
 
@@ -111,8 +111,8 @@ def warn_if_stuck(inputs: PlanInput, builder: PlanBuilder, gate: Gate | None) ->
     if inputs.observation.answer_to(LIVE) is Answer.NO:
         resume = f"gitops-rollout resume {workload_ref(inputs.key)}"
         remedy = (
-            "The cluster has not taken the rollback: look for a refusal where the output is applied. If it "
-            f"cannot take it, merge a corrected revision and run `{resume}`"
+            "The rollback has not been applied to the cluster: look for an error in the tool that applies "
+            f"the output branch. If it cannot be applied, merge a corrected revision and run `{resume}`"
         )
     else:
         gone = inputs.observation.findings.get(Fact(FactType.GONE, builder.state.candidate or ""))

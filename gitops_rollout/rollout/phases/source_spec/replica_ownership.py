@@ -248,7 +248,10 @@ def _note_source_ownership(kind: Kind, builder: PlanBuilder) -> PlanBuilder:
     counts = kind.written_counts(builder.state.accepted.controls)
     if not counts:
         return builder
-    message = f"its policy says Source again: {_format_counts(counts)} replaces the count of any autoscaler"
+    message = (
+        f"its policy has replicasFrom: Source again: {_format_counts(counts)} replaces the count of any "
+        "autoscaler"
+    )
     return builder.note("REPLICAS_WRITTEN", message)
 
 

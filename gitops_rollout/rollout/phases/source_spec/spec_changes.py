@@ -262,11 +262,11 @@ def _move_towards(inputs: PlanInput, builder: PlanBuilder, wanted: Revision) -> 
     # A candidate with its own object cannot be replaced in place, so it is rolled back first.
     if separate_objects and state.candidate and not waits:
         message = (
-            "the source wants another revision: the candidate drains first, then a gate offers the new one"
+            "the source wants another revision: the candidate drains first, then a gate opens for the new one"
         )
         return end_attempt(builder).note("DRAINS_FIRST", message)
     if waits:
-        return builder.note("WAITING_FOR_ROLLOUT", "the new revision is offered when this rollout has ended")
+        return builder.note("WAITING_FOR_ROLLOUT", "the new revision starts when this rollout has ended")
     return offer_revision(builder, wanted)
 
 

@@ -40,8 +40,8 @@ _RAISED = "the partition was raised in the source: stable keeps {}, and the cand
 _PAUSED = "paused in the source: its whole release group waits until you end the pause"
 """The end of the note that names the paused components."""
 FIELD_NOT_KEPT_MESSAGE = (
-    "the live CRD and status do not confirm spec.rollout. Without it the operator updates all pods at once, "
-    "so {} gets no replicas"
+    "the live CRD and status do not confirm spec.rollout, which the experimental strategy InPlace needs. "
+    "Without it the operator updates all pods at once, so {} gets no replicas"
 )
 """Why the rollout waits while `spec.rollout` is unconfirmed. Takes the offered revision."""
 

@@ -98,7 +98,10 @@ def add_offered_graph(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
     } | inputs.desired.other_dynamo_namespaces
     name = parallel.name(key, offered.digest, taken_scopes)
     if not name:
-        message = "no name is free for it: every Dynamo namespace would share a prefix with another one's"
+        message = (
+            "no usable name is left for the new graph: its Dynamo namespace would always share a prefix "
+            "with another graph's"
+        )
         return builder.note("NAMESPACE_SHARED", message)
     restart = parallel.restart(state.accepted.controls)
     # An adapter's count that is never published has nothing to hand over when this graph becomes stable.

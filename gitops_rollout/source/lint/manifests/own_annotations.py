@@ -93,6 +93,6 @@ def _describe_unknown(name: str, *, in_annotations: bool) -> str:
     if not in_annotations or word.startswith(_GENERATED):
         return ""
     return (
-        f"this annotation is not read; those that are: {', '.join(sorted(_READ_ON))}. Steps and "
-        "other rollout settings belong in a RolloutPolicy"
+        f"this annotation is not read; the known ones are {', '.join(sorted(_READ_ON))}. Steps and other "
+        "rollout settings belong in a RolloutPolicy"
     )

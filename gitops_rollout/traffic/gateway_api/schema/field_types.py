@@ -24,7 +24,7 @@ _KIND = StringFormat(
 )
 _HOST = StringFormat(
     re.compile(rf"^(\*\.)?{_DNS}$"),
-    'a hostname: a lower-case DNS name, no IP address and no port; "*." may stand in front',
+    'a hostname: a lower-case DNS name, no IP address and no port; "*." is allowed as a prefix',
     forbidden=_IP,
 )
 _PRECISE_HOST = StringFormat(
@@ -33,7 +33,7 @@ _PRECISE_HOST = StringFormat(
     forbidden=_IP,
 )
 _TOKEN = StringFormat(
-    re.compile(r"^[A-Za-z0-9!#$%&'*+\-.^_\x60|~]+$"), "a token of HTTP: letters, digits and !#$%&'*+-.^_`|~"
+    re.compile(r"^[A-Za-z0-9!#$%&'*+\-.^_\x60|~]+$"), "an HTTP token: letters, digits and !#$%&'*+-.^_`|~"
 )
 _LABEL_VALUE = StringFormat(
     re.compile(r"^(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])?$"),

@@ -109,12 +109,14 @@ def _check_path_modifier(path: Object) -> Iterator[Problem]:
 def _check_wildcard_alone(items: list[Json]) -> Iterator[Problem]:
     """Forbid other entries next to "*"."""
     if "*" in items and len(items) > 1:
-        yield problem("", "CONFLICT", '"*" allows everything and stands alone; remove it or the others')
+        yield problem(
+            "", "CONFLICT", '"*" allows everything and must be the only entry; remove it or the others'
+        )
 
 
 def _check_percent_or_fraction(mirror: Object) -> Iterator[Problem]:
     if "percent" in mirror and "fraction" in mirror:
-        yield problem("fraction", "CONFLICT", "percent is written too; remove one")
+        yield problem("fraction", "CONFLICT", "percent is set, too; keep either percent or fraction")
 
 
 def _check_fraction(fraction: Object) -> Iterator[Problem]:

@@ -71,7 +71,9 @@ def _check_parents(refs: list[Json]) -> Iterator[Problem]:
     for index in named:
         if not sections[index] and parents[index] in sectioned:
             other_index = sectioned[parents[index]]
-            message = f"[{other_index}] names a section of the same parent, so this one names its own too"
+            message = (
+                f"[{other_index}] names a section of the same parent, so this one needs a sectionName, too"
+            )
             yield problem(f"[{index}].sectionName", "REQUIRED", message)
 
 
@@ -103,7 +105,9 @@ def _check_redirect_has_no_backends(rule: Object) -> Iterator[Problem]:
         if "requestRedirect" in mapping(rule_filter)
     ]
     if redirects and sequence(rule.get("backendRefs")):
-        message = f"a rule that redirects (filters[{redirects[0]}]) has no backends; remove one of the two"
+        message = (
+            f"a rule that redirects (filters[{redirects[0]}]) cannot have backends; remove one of the two"
+        )
         yield problem("backendRefs", "CONFLICT", message)
 
 

@@ -24,7 +24,7 @@ METHODS = ("GET", "HEAD", "POST", "PUT", "DELETE", "CONNECT", "OPTIONS", "TRACE"
 
 _CHARACTERS = re.compile(r"(?:[-A-Za-z0-9/._~!$&'()*+,;=:@]|[%][0-9a-fA-F]{2})+")
 _PATH_RULES: tuple[tuple[Callable[[str], bool], str], ...] = (
-    (lambda path: not path.startswith("/"), 'it starts with "/"'),
+    (lambda path: not path.startswith("/"), 'a leading "/"'),
     (lambda path: "//" in path, 'no "//"'),
     (lambda path: "/./" in path, 'no "/./"'),
     (lambda path: "/../" in path, 'no "/../"'),
@@ -47,7 +47,9 @@ def _check_literal_path(path: Object) -> Iterator[Problem]:
     violated = [rule for is_violated, rule in _PATH_RULES if is_violated(value)]
     if violated:
         yield problem(
-            "value", "FORMAT", f"{quote_value(value)} matches no request; a path: {', '.join(violated)}"
+            "value",
+            "FORMAT",
+            f"{quote_value(value)} matches no request; a path must have {', '.join(violated)}",
         )
 
 

@@ -245,4 +245,4 @@ class Fields:
     def _unknown(self, name: str) -> str:
         near = get_close_matches(name[:_MAX_QUOTED_LENGTH], self.fields, n=1)
         advice = f"did you mean {near[0]}?" if near else "remove it"
-        return f"not a field of the standard channel: the API server drops it silently; {advice}"
+        return f"not a field of Gateway API's standard channel: the API server drops it silently; {advice}"

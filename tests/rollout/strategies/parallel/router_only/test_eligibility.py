@@ -218,7 +218,7 @@ def test_changed_endpoint_picker_forces_a_full_graph() -> None:
         for name in ("epp:1", "epp:2")
     )
     stage = attached(wanted=before).source(after).settle()
-    assert "Epp picks endpoints of a pool" in full_graph_reason(stage)
+    assert "Epp is an endpoint picker" in full_graph_reason(stage)
 
 
 def test_changed_router_outside_the_route_forces_a_full_graph() -> None:
