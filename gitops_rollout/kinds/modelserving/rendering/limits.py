@@ -13,7 +13,7 @@ from gitops_rollout.kinds.modelserving.schema import (
     DEFAULT_REPLICAS,
     ROLE_ROLLING_UPDATE,
 )
-from gitops_rollout.kinds.values import read_count, without
+from gitops_rollout.kinds.values import read_count, with_field, without
 
 
 def fit_limits(manifest: Object, *, caps_unavailable: bool = False) -> Object:
@@ -32,9 +32,9 @@ def fit_limits(manifest: Object, *, caps_unavailable: bool = False) -> Object:
         strategy = _fit_role_budgets(strategy, counts)
         # Without `replicas`, the count is the default that the source was validated with, or an autoscaler's.
         groups = spec.get("replicas")
-        spec["rolloutStrategy"] = (
-            _fit_group_limits(strategy, groups, cap=caps_unavailable) if isinstance(groups, int) else strategy
-        )
+        if isinstance(groups, int):
+            strategy = _fit_group_limits(strategy, groups, cap=caps_unavailable)
+        spec = with_field(spec, "rolloutStrategy", strategy or None)
     return {**manifest, "spec": spec}
 
 
@@ -64,10 +64,10 @@ def _fit_role_budgets(strategy: Object, counts: Thresholds) -> Object:
     """Cap the eviction budgets of roles, and drop those of roles that only another revision has."""
     eviction = mapping(strategy.get("evictionStrategy"))
     budgets = mapping(eviction.get("roleMinAvailable"))
-    if not budgets:
-        return strategy
     fitted: Object = {name: _cap(budgets, name, counts[name])[name] for name in budgets if name in counts}
-    return {**strategy, "evictionStrategy": {**eviction, "roleMinAvailable": fitted}}
+    if not fitted and eviction.get("protectionLevel") == "Role":
+        return without(strategy, ("evictionStrategy",))  # this level needs at least one budget
+    return {**strategy, "evictionStrategy": {**eviction, "roleMinAvailable": fitted}} if budgets else strategy
 
 
 def _fit_gang_policy(template: Object, counts: Thresholds) -> Object:

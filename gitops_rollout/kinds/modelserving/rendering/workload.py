@@ -6,13 +6,12 @@ the injected revision labels and the partition of the current step.
 
 from gitops_rollout.api.json_values import Json, Object, mapping, sequence
 from gitops_rollout.api.workload import WHOLE, Thresholds
-from gitops_rollout.kinds.modelserving.revision.canonical_form import role_name, role_names
+from gitops_rollout.kinds.modelserving.revision.canonical_form import role_name
 from gitops_rollout.kinds.modelserving.revision.controls import is_autoscaled, rolls_by_role, unit_counts
 from gitops_rollout.kinds.modelserving.revision.coordination import coordination_in, with_idle_roles
 from gitops_rollout.kinds.modelserving.schema import ROLE_ROLLING_UPDATE, SPEC_CONTROLS, TEMPLATE_FIELDS
 from gitops_rollout.kinds.rendering.injection import Injection
 from gitops_rollout.kinds.rendering.metadata import with_labels
-from gitops_rollout.kinds.values import with_field
 
 
 def render_model_serving(
@@ -47,19 +46,11 @@ def render_model_serving(
 
 
 def _strategy_for(source_text: Object, strategy: Object) -> Object:
-    """Fit the current rollout strategy to a revision, which may be older and have other roles."""
-    if (coordination := coordination_in(source_text.get("spec"))) is not None:
-        strategy = {**strategy, "type": ROLE_ROLLING_UPDATE, "roleCoordination": coordination}
-    eviction = mapping(strategy.get("evictionStrategy"))
-    if eviction.get("protectionLevel") != "Role":
+    """Add the revision's own role coordination to the current rollout strategy."""
+    coordination = coordination_in(source_text.get("spec"))
+    if coordination is None:
         return strategy
-    budgets: Object = {
-        name: minimum
-        for name, minimum in mapping(eviction.get("roleMinAvailable")).items()
-        if name in role_names(source_text)
-    }
-    fitted = {**eviction, "roleMinAvailable": budgets} if budgets else None
-    return with_field(strategy, "evictionStrategy", fitted)
+    return {**strategy, "type": ROLE_ROLLING_UPDATE, "roleCoordination": coordination}
 
 
 def cap_partition(partition: Thresholds, controls: Object) -> Thresholds:
