@@ -157,7 +157,7 @@ def _rollout_faults(evidence: Evidence) -> Iterator[Diagnosis]:
 def _cluster_faults(evidence: Evidence) -> Iterator[Diagnosis]:
     report, sync = evidence.report, evidence.report.sync_status
     live = report.seen.findings.get(LIVE)
-    if any(seen and seen.answer is Answer.UNKNOWN for seen in (sync, live)):
+    if report.seen.read_error or any(seen and seen.answer is Answer.UNKNOWN for seen in (sync, live)):
         yield Diagnosis(Health.WARNING, "the cluster cannot be read")
     for failure in evidence.failures:
         if failure.workload and failure.component is Component.APPLY:

@@ -190,6 +190,7 @@ class FactEvaluator:
             ),
             stable_recorded=self._stable_recorded.answer is Answer.YES,
             observed_pods=self._observed_pods(),
+            read_error=replicas.why if isinstance(replicas, Unreadable) else "",
         )
 
     def _observed_pods(self) -> tuple[ObservedPod, ...] | None:

@@ -134,7 +134,7 @@ class ClusterObserver:
         # `under` selects the variant of the kind that implements this strategy.
         kind = location.kind.under(state.strategy)
         if mismatch := self._check_controller_version(kind):
-            return Observation(findings={LIVE: Finding(Answer.UNKNOWN, mismatch)})
+            return Observation(findings={LIVE: Finding(Answer.UNKNOWN, mismatch)}, read_error=mismatch)
         object_pairs = tuple(
             (manifest, self.live(manifest)) for manifest in workload_objects(published.file.files)
         )

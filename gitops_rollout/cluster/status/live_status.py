@@ -50,6 +50,7 @@ class LiveStatus:
             desired_replicas=observed.desired_replicas,
             serving_replicas=observed.serving_replicas,
             observed_pods=observed.observed_pods,
+            read_error=observed.read_error,
         )
         return replace(report, seen=seen)
 

@@ -198,6 +198,8 @@ class Observation:
     """While parking is postponed: whether the controller has recorded the revision that runs."""
     observed_pods: tuple[ObservedPod, ...] | None = None
     """All pods of the workload; None if they were not listed."""
+    read_error: str = ""
+    """Why the replicas could not be counted. Only reports use it."""
 
     def answer_to(self, fact: Fact) -> Answer:
         """Return the answer to a fact."""
@@ -216,6 +218,7 @@ class Observation:
             uid=self.uid,
             desired_replicas=self.desired_replicas,
             observed_pods=self.observed_pods,
+            read_error=self.read_error,
         )
 
     def merged_with(self, other: "Observation") -> "Observation":
@@ -237,6 +240,7 @@ class Observation:
             numberings=self.numberings or other.numberings,
             stable_recorded=self.stable_recorded or other.stable_recorded,
             observed_pods=other.observed_pods if self.observed_pods is None else self.observed_pods,
+            read_error=self.read_error or other.read_error,
         )
 
     def missing(self, facts: tuple[Fact, ...]) -> tuple[Fact, ...]:

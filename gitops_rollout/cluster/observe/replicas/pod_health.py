@@ -58,6 +58,11 @@ def _pod_state(pod: Object, restarts: list[Restarts], not_serving: Collection[st
     # A pod in a crash loop has no waiting reason while its container runs between two crashes.
     if restarts:
         return PodState.FAILING, last_exit or "Restarting"
+    # A container's first crash is no restart yet, and an evicted pod is never restarted.
+    ended = (at(status, "state", "terminated") for status in sequence(at(pod, "status", "containerStatuses")))
+    crash = next((end for end in ended if at(end, "exitCode")), None)
+    if crash is not None or at(pod, "status", "phase") == "Failed":
+        return PodState.FAILING, text(at(pod, "status", "reason")) or text(at(crash, "reason")) or "Failed"
     return PodState.STARTING, "" if reason in _STARTUP_REASONS else reason
 
 
