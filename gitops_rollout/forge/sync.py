@@ -55,7 +55,7 @@ from gitops_rollout.reconcile.publisher import GATE_REF_PATTERN
 from gitops_rollout.report.pass_report import Report
 
 _REMINDER_MARK = "<!-- reminded -->"
-_REMINDER_ADVICE = "Pods and GPUs stay as they are until somebody merges it, or comments `/rollout abort`."
+_REMINDER_ADVICE = "Its pods and GPUs stay allocated until you merge it or comment `/rollout abort`."
 _MAX_ROUNDS = 6
 """Commands change the gates, and new pull requests must be linked from old ones, so one round is too few."""
 
@@ -293,12 +293,16 @@ class PullRequestSync:
         """Note on a closed pull request that its gate is declined, or reopen it if it cannot be declined."""
         if outcome.done:
             note = (
-                f"Declined by {closing.login}. `/rollout retry` reopens the gate, `/rollout abort` goes back "
-                "to stable."
+                f"Declined by {closing.login}. Comment `/rollout retry` to reopen the gate, or "
+                "`/rollout abort` to return to stable."
             )
             self.forge.revise(closing.request, with_closing_note(closing.request, note))
         elif not outcome.pending and self.forge.reopen(closing.request):
-            self.forge.comment(closing.request, f"This stays open: {escape_markdown(outcome.message)}.")
+            self.forge.comment(
+                closing.request,
+                "This pull request was reopened, because its gate cannot be declined: "
+                f"{escape_markdown(outcome.message)}.",
+            )
 
     @contextmanager
     def _refusals_as_warnings(self) -> Iterator[None]:

@@ -44,10 +44,11 @@ def test_the_next_gate_shows_the_check_results_of_the_soak(world: World, tmp_pat
         world.later(minutes=20)
         (report,) = world.settle().workloads
     message = gate_message(world)
-    assert "Look before you merge: ttft went beyond the limits." in message
-    assert f"Metrics of {revision} at step 1," in message
-    assert "- good: errors: share of failed requests 0 (" in message
-    assert "- bad: ttft: p95 time to first token 4." in message
+    assert "- Checks: ttft failed; errors passed; " in message
+    assert "Check before you merge: ttft failed." in message
+    assert f"Checks of {revision} at step 1," in message
+    assert "- passed: errors: share of failed requests 0 (" in message
+    assert "- failed: ttft: p95 time to first token 4." in message
     assert [(name, finding.answer) for name, finding in report.checks.items()] == [
         ("errors", Answer.YES),
         ("ttft", Answer.NO),
@@ -69,8 +70,8 @@ def test_an_open_gate_is_rewritten_once_when_a_check_turns_bad(world: World, tmp
             world.later(minutes=minutes)
             world.settle()
             texts.append(gate_message(world))
-    assert "- good: errors" in texts[0]
-    assert "- bad: errors" in texts[2]
+    assert "- passed: errors" in texts[0]
+    assert "- failed: errors" in texts[2]
     assert (texts[0], texts[2]) == (texts[1], texts[3])
 
 
@@ -81,5 +82,5 @@ def test_an_unreachable_prometheus_does_not_block_a_manual_gate(world: World) ->
     world.later(minutes=20)
     world.settle()
     message = gate_message(world)
-    assert message.count("- unknown: ") == 2
+    assert message.count("- undecided: ") == 2
     assert "Prometheus: it does not answer (ConnectionError)" in message

@@ -72,7 +72,9 @@ def test_preview_shows_restarts_and_the_simulated_rollout(team: SourceOnForge) -
     number = team.asked(team.want("engine:2"))
     preview = team.notice(number)
     assert "**Merging this restarts 4 pods.**" in preview
-    assert "under Kthena main 4 merges (`1`, `50pct`, `100pct`, `complete`); at least 3 of 4" in preview
+    assert (
+        "with Kthena main, it takes 4 merges (`1`, `50pct`, `100pct`, `complete`); at least 3 of 4" in preview
+    )
     assert "line [4, 3, 3, 2, 2, 1, 0, 0]\n    line [0, 0, 1, 1, 2, 2, 3, 4]" in preview
     assert "engine:1 → engine:2" in preview
     assert team.status(number) == ("success", "restarts 4 pods")
@@ -87,13 +89,13 @@ def test_preview_starts_with_the_rollout_that_a_merge_would_abandon(team: Source
     first = preview.splitlines()[2]
     assert first.startswith("**Merging this abandons the rollout of `ms/chat -n serving` to r")
     assert "(engine:2, commit" in first
-    assert "at step 1/3.** It goes on to r" in first
+    assert "at step 1/3.** The workload continues with r" in first
 
 
 def test_invalid_spec_is_reported_with_its_line_even_from_a_fork(team: SourceOnForge) -> None:
     number = team.asked(team.want("engine:2", extra="  bad: 1\n"), fork=True)
     assert "- `specs/chat.yaml:9` `spec.bad`: " in team.notice(number)
-    assert team.status(number) == ("failure", "restarts nothing, and brings 1 problem")
+    assert team.status(number) == ("failure", "restarts nothing, and introduces 1 problem")
 
 
 def test_single_preview_comment_is_updated_as_the_pull_request_changes(team: SourceOnForge) -> None:
@@ -105,7 +107,7 @@ def test_single_preview_comment_is_updated_as_the_pull_request_changes(team: Sou
     gitrepo.commit_files(team.source, BRANCH, team.want("engine:3"))
     assert "engine:1 → engine:3" in team.notice(number)
     team.commit(team.want("engine:4"))
-    assert "conflicts with the branch" in team.notice(number)
+    assert "conflicts with its base branch" in team.notice(number)
 
 
 def test_preview_shows_the_lines_of_a_versioned_config_map(team: SourceOnForge) -> None:

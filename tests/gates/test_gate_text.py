@@ -105,7 +105,7 @@ def test_the_gate_after_an_abort_names_the_person_and_the_reason(canary):
     line = first_line(canary)
     assert line.startswith("- Rollback: engine 2 was aborted by `Mel`: `p99 is 9s")
     assert "hf_abc" not in line
-    assert title(canary) == "serving/chat (test) rollback complete: everything runs engine 1"
+    assert title(canary) == "serving/chat (test) rollback complete: all replicas run engine 1"
     gitrepo.point(canary.output, canary.gate(), None)
     canary.replica().poll()
     assert first_line(canary) == line
@@ -119,14 +119,14 @@ def test_the_gate_after_an_abort_by_manual_edit_names_the_commit(canary):
 
 def test_the_gate_after_a_reverted_source_blames_nobody(canary):
     offer(canary, 1)
-    assert first_line(canary) == "- Rollback: the source no longer asks for engine 2"
+    assert first_line(canary) == "- Rollback: the source no longer specifies engine 2"
 
 
 def test_the_gate_of_a_rollback_command_names_the_person_and_the_reason(canary):
     stable = yaml.safe_load(canary.read("rollouts/serving/chat/rollout.yaml"))["state"]["stable"]
     merge_all(canary)
     canary.poll(Command(CommandKind.ROLLBACK, revision=stable, by="Mel <mel@example.test>", reason="slow"))
-    assert first_line(canary) == "- Rollback: to engine 1, ordered by `Mel`: `slow`"
+    assert first_line(canary) == "- Rollback: to engine 1, requested by `Mel`: `slow`"
 
 
 def test_an_edit_that_came_with_a_merged_gate_is_reported_and_reverted(resting):
@@ -146,6 +146,13 @@ def test_a_credential_in_a_changed_spec_is_not_in_the_gate(resting):
     resting.poll()
     assert "HF_TOKEN" in message(resting)
     assert secret not in message(resting)
+
+
+def test_a_change_without_a_new_image_is_summarized_by_its_field(resting):
+    spec = serving(image="engine:1", policy="steps") + "            args: [--fast]\n"
+    resting.commit({"specs/chat.yaml": spec})
+    resting.poll()
+    assert re.search(r"^- Change: `\S+/args\[0\]`$", message(resting), re.MULTILINE)
 
 
 def test_a_credential_in_a_route_filter_is_not_in_the_gate(world):
@@ -178,6 +185,7 @@ def test_a_group_leads_with_the_weakened_policy_and_lists_what_to_check(world):
         "all of them.", "all of them. To approve only one, merge its own branch."
     )
     assert render_pull_request(replace(group, message=released), 0) == pull_request
+    assert "To abort it: `gitops-rollout abort ms/search -n serving --pipeline test`" in pull_request.body
     assert "-n serving --pipeline test --together" in group.message
 
 

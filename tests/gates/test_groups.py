@@ -56,7 +56,7 @@ def test_merging_a_group_gate_approves_each_member(fleet: World, how: str) -> No
 def test_a_group_gate_shows_a_table_and_lists_a_shared_change_once(fleet: World) -> None:
     message = group_message(fleet)
     assert message.startswith("3 workloads (test), step 1: vllm 2\n")
-    assert "| serving/b | 1/3: 1 of 4 groups → vllm 2 | 1 pod; 4 pods over the whole rollout |" in message
+    assert "| serving/b | 1/3: 1 of 4 groups → vllm 2 | restarts 1 pod (whole rollout: 4 pods) |" in message
     assert message.count("image: vllm:1 → vllm:2") == 1
 
 

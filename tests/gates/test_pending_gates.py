@@ -39,7 +39,7 @@ def changed_files(world: World, gate: str) -> str:
 
 def test_the_next_gate_is_an_empty_draft_while_the_step_soaks(soaking: World) -> None:
     message = gitrepo.git(soaking.output, "log", "-1", "--format=%B", soaking.gate())
-    assert "- Waits: step 1 soaks until 2026-05-01T12:30:00Z" in message
+    assert "- Waiting: step 1 soaks until 2026-05-01T12:30:00Z" in message
     assert changed_files(soaking, soaking.gate()) == ""
 
 

@@ -27,7 +27,10 @@ _LEGACY_MARKER = re.compile(r"^<!-- heard (\d+) -->\r?$", re.MULTILINE)
 _REPLY_TEXT = re.compile(
     r"`/rollout (?P<word>[\w.-]*)` of (?P<author>\S*): (?:\*\*Not done.*?\*\* )?(?P<words>.*)"
 )
-"""Splits the TEXT of a reply line, such as: `/rollout abort` of alice: **Not done:** MESSAGE."""
+"""Splits the TEXT of a reply line, such as: `/rollout abort` of alice: **Not done:** MESSAGE.
+
+Do not reword it: a replica or a command-line client of an earlier release must recognize the reply.
+"""
 _ESCAPE = re.compile(r"\\([`\[\]\\])|\u2060")
 """Matches the backslashes and invisible word joiners that `escape_markdown` inserts."""
 _MAX_REPLY_CHARS = 1500

@@ -157,7 +157,7 @@ class CommandExecutor:
             raise Refused("merging this gate approves all of its workloads; comment without naming one")
         # The forge and Git show different heads. Wait until they agree.
         if action.request.commit != open_gate.commit:
-            return CommandOutcome(False, "it is not merged yet: its branch has just moved", pending=True)
+            return CommandOutcome(False, "it is not merged yet: its branch was just updated", pending=True)
         if self.failure is not None:
             return _pending_outcome(self.failure)  # a failed check that closes this gate may be unrecorded
         if blocker := self.merge(action.request, open_gate):

@@ -25,7 +25,9 @@ _STOP_VERBS = ("abort", "decline", "rollback")
 _EXPIRY = timedelta(days=1)
 _COMMANDS_PER_REPLY = 20
 """Keeps a reply below every forge's size limit. A comment's remaining commands are handled next time."""
-_NOT_A_WRITER = Reply(ReplyResult.REFUSED, "only people with write access to this repository can do that")
+_NOT_A_WRITER = Reply(
+    ReplyResult.REFUSED, "only people with write access to this repository can use commands"
+)
 
 
 @dataclass
@@ -77,7 +79,7 @@ class CommentCommandHandler:
             self.missed_stop_command = self.missed_stop_command or command.verb in _STOP_VERBS
             return None
         except ForgeRefused as error:
-            reply = Reply(ReplyResult.REFUSED, f"the forge refuses it: {error}")
+            reply = Reply(ReplyResult.REFUSED, f"the forge refused the request: {error}")
         if reply.result is not ReplyResult.PENDING:
             # Save the reply before posting it, so that a crash in between does not repeat the command.
             self.cache.unposted_replies[command.key] = reply
@@ -93,7 +95,9 @@ class CommentCommandHandler:
         if command.author not in self._refusals:
             self._refusals[command.author] = self._check_author(command.author)
         if self._refusals[command.author] is None and _has_expired(command, self.now):
-            return Reply(ReplyResult.REFUSED, "it is more than a day old; comment again if you still want it")
+            return Reply(
+                ReplyResult.REFUSED, "the comment is more than a day old; comment again if you still want it"
+            )
         return self._refusals[command.author]
 
     def _check_author(self, author: str) -> Reply | None:
@@ -103,7 +107,10 @@ class CommentCommandHandler:
                 return None if allowed else _NOT_A_WRITER
         except ForgeRefused as error:
             # Without permission to check authors, every command is refused; the rest of the sync continues.
-            return Reply(ReplyResult.REFUSED, f"our account may not check your permissions: {error}")
+            return Reply(
+                ReplyResult.REFUSED,
+                f"the service's account is not allowed to check your permissions: {error}",
+            )
 
     def _execute(self, action: UserAction) -> Reply:
         open_gate = action.open_gate
@@ -111,7 +118,7 @@ class CommentCommandHandler:
         if not outcome.pending:
             return Reply(ReplyResult.DONE if outcome.done else ReplyResult.REFUSED, outcome.message)
         gate = gate_identity(open_gate) if open_gate is not None and action.verb == PROMOTE else ""
-        return Reply(ReplyResult.PENDING, f"{outcome.message.rstrip('.')}. Every pass tries again", gate)
+        return Reply(ReplyResult.PENDING, f"{outcome.message.rstrip('.')}. It is retried in every pass", gate)
 
     def _post(self, request: PullRequest, replies: Sequence[tuple[CommentCommand, Reply]]) -> None:
         # Malformed commands and users without write access must not use up the reserved rate limit.

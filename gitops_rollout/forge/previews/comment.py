@@ -25,13 +25,13 @@ MAX_COMMENT_CHARS = 50_000
 _MAX_ROWS, _MAX_NAMES = 50, 10
 _VERBS = ((Action.REMOVED, "removes"), (Action.CHANGED, "changes"), (Action.ADDED, "adds"))
 _VERDICT_TEXT = {
-    Verdict.NO_CHANGE: "nothing happens to it",
+    Verdict.NO_CHANGE: "no change",
     Verdict.CONTROL_ONLY: "nothing restarts",
-    Verdict.SCALE_ONLY: "scales at once",
-    Verdict.RESTART: "restarts, gate by gate",
-    Verdict.TOPOLOGY: "is re-created, gate by gate",
-    Verdict.NEW: "starts at once",
-    Verdict.DELETED: "is deleted, after its gates",
+    Verdict.SCALE_ONLY: "is scaled without a gate",
+    Verdict.RESTART: "restarts, step by step as gates are merged",
+    Verdict.TOPOLOGY: "is re-created, step by step as gates are merged",
+    Verdict.NEW: "starts without a gate",
+    Verdict.DELETED: "is deleted after its gates are merged",
     Verdict.REJECT: "is refused: the last accepted spec stays",
     Verdict.BLOCK: "is blocked",
 }
@@ -113,9 +113,9 @@ class MergePreview:
     def headline(self) -> str:
         """Summarize the merge in a phrase that completes "Merging this ..."."""
         if self.conflicts:
-            return "conflicts with the branch, so it has no preview yet"
+            return "conflicts with its base branch, so it has no preview yet"
         count = len(self.new_problems)
-        problems = f", and brings {plural(count, 'problem')}" if count else ""
+        problems = f", and introduces {plural(count, 'problem')}" if count else ""
         pods, gpus = _count_pods_and_gpus(
             workload.impact for workload in self.changed_workloads if workload.impact.restarts
         )
@@ -146,7 +146,7 @@ def preview_marker(pipeline: str) -> str:
 def render_preview_comment(preview: MergePreview) -> str:
     """Render the comment: weakened policies, abandoned rollouts, restarts, problems, then the details."""
     if preview.conflicts:
-        return f"{preview_marker(preview.pipeline)}\nThis {preview.headline}."
+        return f"{preview_marker(preview.pipeline)}\nThis pull request {preview.headline}."
     notable = [workload for workload in preview.changed_workloads if not workload.has_nothing_to_report]
     pipeline = f" (pipeline {code_span(preview.pipeline_label)})" if preview.pipeline_label else ""
     parts = [
@@ -177,12 +177,12 @@ def _weakened_policy_lines(weakened: Mapping[WorkloadKey, tuple[str, ...]]) -> I
 
 def _object_lines(changes: Sequence[ObjectChange]) -> Iterator[str]:
     if changes:
-        yield from ("", "Other objects (no gate asks about these):", "", *markdown_lines(changes, _MAX_ROWS))
+        yield from ("", "Other objects (published without a gate):", "", *markdown_lines(changes, _MAX_ROWS))
 
 
 def _workload_table(notable: Sequence[WorkloadComparison]) -> Iterator[str]:
     if notable:
-        yield from ("", "| workload | what happens | pods |", "|---|---|---|")
+        yield from ("", "| workload | effect | pods |", "|---|---|---|")
         yield from map(_workload_row, notable[:_MAX_ROWS])
     if len(notable) > _MAX_ROWS:
         yield f"\n… and {len(notable) - _MAX_ROWS} more."
@@ -190,7 +190,7 @@ def _workload_table(notable: Sequence[WorkloadComparison]) -> Iterator[str]:
 
 def _problem_lines(problems: Sequence[LocatedProblem]) -> Iterator[str]:
     if problems:
-        yield from ("", "Refused (the last accepted spec stays in force):", "")
+        yield from ("", "Refused (the last accepted spec stays in effect):", "")
         yield from (problem_item(located.problem, located.line) for located in problems[:_MAX_ROWS])
 
 
@@ -209,7 +209,7 @@ def _simulation_lines(simulations: Mapping[WorkloadKey, SimulatedRollout]) -> It
         )
     for key, rollout in simulations.items():
         if rollout.chart:
-            yield from ("", f"<details><summary>{_workload_label(key)}, drawn</summary>", "")
+            yield from ("", f"<details><summary>Chart of {_workload_label(key)}</summary>", "")
             yield from ("```mermaid", rollout.chart, "```", "</details>")
 
 
@@ -221,9 +221,11 @@ def _abandoned_line(rollout: AbandonedRollout) -> str:
     subject = f"the rollout of {code_span(workload_ref(rollout.key))} to {escape_markdown(rollout.revision)}"
     position = f" at step {rollout.step_position}" if rollout.step_position else " before its first step"
     next_move = (
-        f"goes on to {escape_markdown(rollout.replacement)}" if rollout.replacement else "goes back to stable"
+        f"continues with {escape_markdown(rollout.replacement)}"
+        if rollout.replacement
+        else "returns to stable"
     )
-    return f"\n**Merging this abandons {subject}{position}.** It {next_move}."
+    return f"\n**Merging this abandons {subject}{position}.** The workload {next_move}."
 
 
 def _workload_row(workload: WorkloadComparison) -> str:
@@ -264,6 +266,6 @@ def _truncate(text: str, command: str) -> str:
     if len(text) <= MAX_COMMENT_CHARS:
         return text
     return (
-        f"{text[:MAX_COMMENT_CHARS].rpartition(chr(10))[0]}\n\n… there is more: "
-        f"{code_span(command, 1000)} shows all of it."
+        f"{text[:MAX_COMMENT_CHARS].rpartition(chr(10))[0]}\n\n… truncated. "
+        f"{code_span(command, 1000)} shows the full diff."
     )

@@ -52,7 +52,8 @@ def simulate_rollout(
     controller = kthena or (f"Dynamo ({pipeline.dynamo})" if pipeline.dynamo else "Dynamo")
     change_tick = next((row.tick for row in run.timeline.rows if row.actor == "source"), 0)
     return SimulatedRollout(
-        f"under {controller} {_summary(run, change_tick)}", render_replica_chart(run.timeline, change_tick)
+        f"with {controller}, it takes {_summary(run, change_tick)}",
+        render_replica_chart(run.timeline, change_tick),
     )
 
 
@@ -67,7 +68,7 @@ def _summary(run: SimulationResult, change_tick: int) -> str:
     ready_before = [ready for tick, ready in ready_by_tick if tick <= change_tick][-1:]
     fewest_ready = min((ready for tick, ready in ready_by_tick if tick > change_tick), default=0)
     served = (
-        f"; at least {fewest_ready} of {ready_before[0]} replicas always serve"
+        f"; at least {fewest_ready} of {ready_before[0]} replicas stay ready"
         if ready_before and ready_before[0]
         else ""
     )

@@ -44,16 +44,16 @@ class GateStatuses:
         The service respects the status even if branch protection does not require it.
         """
         if request.commit != gate.commit:
-            return "its branch has just moved"
+            return "its branch was just updated"
         outcome, description = self._evaluate(gate, request)
         self._write(gate.commit, outcome, description)
         return "" if outcome is CommitState.SUCCESS else f"{GATE_STATUS_NAME}: {description}"
 
     def _evaluate(self, gate: GateBranch, request: PullRequest) -> tuple[CommitState, str]:
         if gate.edited:
-            return CommitState.FAILURE, "Edited by hand: the diff no longer matches the description"
+            return CommitState.FAILURE, "Edited manually: the diff no longer matches the description"
         if gate.draft:
-            return CommitState.PENDING, f"Waits: {waits_for(gate.message)}"
+            return CommitState.PENDING, f"Waiting: {waits_for(gate.message)}"
         try:
             missing = self.approval.describe_missing(gate, request) if self.approval is not None else ""
         except (ForgeRefused, ForgeChanged, RemoteUnavailable, CredentialsRefused, Refused) as error:
@@ -73,7 +73,8 @@ class GateStatuses:
         except (ForgeRefused, ForgeChanged) as error:
             self._refused = True
             message = (
-                f"the status {GATE_STATUS_NAME} cannot be set: {error}; let our account write commit statuses"
+                f"the status {GATE_STATUS_NAME} cannot be set: {error}; "
+                "allow the service's account to write commit statuses"
             )
             self.problems.append(Problem(code="FORGE_REFUSED", message=message))
 

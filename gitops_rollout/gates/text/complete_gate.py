@@ -64,14 +64,14 @@ def complete_gate_lines(key: WorkloadKey, context: GateContext, gate: Gate) -> l
     if pod_commands:
         return [*_complete_by_pod_count(context, pod_commands), *image_lines]
     return [
-        "By merging you confirm that, in the cluster:",
-        f"- every replica runs {gate.revision}, is updated and available;",
+        "By merging you confirm that:",
+        f"- every replica runs {gate.revision} and is updated and available;",
         "- no replica of another revision is left.",
         *image_lines,
         *leftover_cleanup_lines(key, context),
-        "Then the source's partition applies again, and the other revision is retired."
+        "After the merge, the partition in the source applies again, and the other revision is retired."
         if context.kind.splits
-        else "Then the other revision is retired.",
+        else "After the merge, the other revision is retired.",
     ]
 
 
@@ -100,31 +100,32 @@ def _complete_by_pod_count(context: GateContext, pod_commands: list[str]) -> lis
     retired = state.candidate if is_rollback else state.stable
     abort_again = f"run `gitops-rollout abort {context.cli_target}` again"
     lines = [
-        "By merging you confirm the points below. Count pods, and ignore the object's status:",
-        "this Kthena may report a revision as current before it runs everywhere.",
+        "By merging you confirm that:",
         "- all pods are ready;",
-        f"- no pod of {retired} is left, so this lists nothing:",
+        f"- no pod of {retired} is left, so this command lists nothing:",
         *[f"  {command}" for command in pod_commands],
+        "Count the pods instead of reading the object's status: this Kthena version may report a revision as "
+        "current before all pods run it.",
     ]
     # This Kthena notices a rollback only when stable's roles are reordered.
     if is_rollback and guarantees.rollback_needs_reorder:
-        lines.append(f"If pods stay for long, Kthena's controller has restarted: {abort_again}.")
+        lines.append(f"If pods remain for long, Kthena's controller has restarted: {abort_again}.")
     # An empty partition, unlike None, means that the rollback was published without one.
     no_partition = is_rollback and state.partition == {}
     if is_rollback and not no_partition:
         lines.append(
             "If a group below the partition was re-created, it may run that revision until the partition "
-            "falls."
+            "is lowered."
         )
     ending = (
         "no partition is written and nothing restarts"
         if no_partition
-        else "the source's partition applies again"
+        else "the partition in the source applies again"
     )
     # Parking keeps the partition at 100% between rollouts, so that upgrading Kthena restarts nothing.
     if state.accepted.parsed_policy.parking and not state.unparked:
         ending = "the parking partition of 100% returns without a restart"
-    return [*lines, f"Then {ending}, and {retired} is retired."]
+    return [*lines, f"After the merge, {ending}, and {retired} is retired."]
 
 
 def parallel_complete_lines(context: GateContext) -> list[str]:
@@ -135,12 +136,15 @@ def parallel_complete_lines(context: GateContext) -> list[str]:
     if retiring:
         names, many = " and ".join(retiring), len(retiring) > 1
         facts = (
-            f"{names} without prune protection {'have' if many else 'has'} been applied",
+            f"{names} no longer {'have' if many else 'has'} prune protection in the cluster",
             f"none of {'their' if many else 'its'} pods is left",
             f"every replica of {_remaining_object(context)} is updated, ready and serving",
         )
         file = "their files are" if many else "its file is"
-        return confirmation_lines(*facts, then=f"Then {file} removed, and the next sync deletes it.")
+        return confirmation_lines(
+            *facts,
+            then=f"After the merge, {file} removed, and the next sync deletes {'them' if many else 'it'}.",
+        )
     # No object is removed: the remaining revision has only routers, and uses the workers in the retired
     # revision's object. Only the components that the two do not share have to be gone.
     retired, remaining = (
@@ -152,7 +156,9 @@ def parallel_complete_lines(context: GateContext) -> list[str]:
     fact = f"none of the pods of {', '.join(map(component_display_name, components))} is left in {name}"
     all_serving = f"every replica of {_remaining_object(context)} is updated, ready and serving"
     return confirmation_lines(
-        fact, all_serving, then=f"Then {remaining} serves alone. It keeps using the workers of {name}."
+        fact,
+        all_serving,
+        then=f"After the merge, {remaining} serves alone. It keeps using the workers of {name}.",
     )
 
 

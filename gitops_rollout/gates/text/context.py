@@ -11,6 +11,7 @@ from gitops_rollout.rollout.state.facts import EMPTY_OBSERVATION, Observation
 from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.traffic import routing
 
+STEP_HEADING = "In this step:"
 ROUTE_ACCEPTED = "each of its Gateways reports Accepted and ResolvedRefs for the newest generation"
 
 
@@ -55,13 +56,11 @@ def describe_acceptance(state: State) -> str:
     route = routing.effective_route(state)
     if route is None or route.model_routing is None:
         return ROUTE_ACCEPTED
-    return "its ModelServers exist, and no older ModelRoute of somebody else matches its requests"
+    return "its ModelServers exist, and no older ModelRoute matches the same requests"
 
 
-def confirmation_lines(*facts: str, then: str) -> list[str]:
-    """Format the facts that a reviewer confirms by merging, followed by the sentence on what
-    happens `then`.
-    """
+def confirmation_lines(*facts: str, then: str = "") -> list[str]:
+    """Format the facts that a reviewer confirms by merging, followed by the sentence `then`, if any."""
     last = len(facts) - 1
     listed = [f"- {fact}{'.' if index == last else ';'}" for index, fact in enumerate(facts)]
-    return ["By merging you confirm that:", *listed, then]
+    return ["By merging you confirm that:", *listed, *([then] if then else [])]

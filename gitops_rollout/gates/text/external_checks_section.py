@@ -16,7 +16,7 @@ AWAITING_VERDICT = frozenset({CheckState.STARTING, CheckState.READY, CheckState.
 _STATE_TEXT = {
     CheckState.EARLY: "not due yet",
     CheckState.STARTING: "due when the cluster serves the candidate",
-    CheckState.READY: "waits for a verdict",
+    CheckState.READY: "waiting for a result",
 }
 
 

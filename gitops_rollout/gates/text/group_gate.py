@@ -1,7 +1,8 @@
 """The text of a group gate, which approves the same step for several workloads.
 
 It has a table row per workload and lists shared changes once. It is assembled by extracting sections from the
-members' own messages, so the patterns here must match the wording of single gates.
+members' own messages, so the patterns here must match the wording of single gates, including those that
+an earlier release opened.
 """
 
 import re
@@ -15,15 +16,19 @@ from gitops_rollout.gates.text.message_layout import (
     command_target,
     in_pipeline,
 )
+from gitops_rollout.gates.text.title_and_summary import STAYS
 
 GROUP, COMMIT = "_group", "Commit"
 """Placeholders for the namespace and kind in a group's `Rollout-Workload` trailer.
 
 No namespace can have this name.
 """
-_RESTARTS = re.compile(r"^- Restarts: (.*)$", re.MULTILINE)
+_PODS = re.compile(r"^- (?:Pods: |(?=Restarts: ))(.*)$", re.MULTILINE)
+_ABORT = re.compile(r"^- To (?:abort|stop): .*(`gitops-rollout abort [^`]*`)", re.MULTILINE)
 _CHANGES = re.compile(r"^What changes over the whole rollout:\n\n((?:- .*\n?)+)", re.MULTILINE)
-_CHECKLIST = re.compile(r"^(?:By merging you confirm|Look before you merge).*\n(?:.+\n)*", re.MULTILINE)
+_CHECKLIST = re.compile(
+    r"^(?:By merging you confirm|(?:Check|Look) before you merge).*\n(?:.+\n)*", re.MULTILINE
+)
 """Matches a paragraph that tells the reviewer what to check, up to the next blank line."""
 
 
@@ -34,22 +39,24 @@ def render_group_message(members: Sequence[GateBranch]) -> str:
     common = [line for line in changes[0] if all(line in others for others in changes)]
     subject = in_pipeline(f"{len(members)} workloads", first.pipeline)
     decline = f"gitops-rollout gate decline {command_target(first.key, first.pipeline)} --together"
+    can_abort = any(_ABORT.search(member.message) for member in members)
     lines = [
         f"{subject}, step {first.step}: {_common_target([member.message for member in members])}",
         "",
         *_notices(members),
-        f"- Merge: each of the {len(members)} workloads below takes its step, as if its own gate were merged",
-        "- Then: each continues on its own; a stuck one does not block the others",
-        f"- To stop: `{decline}` stays here",
+        f"- On merge: each of the {len(members)} workloads below takes the step in its row",
+        "- Next: each workload continues on its own, so one that is stuck does not block the others",
+        *(["- To abort: run the command listed for each workload below"] if can_abort else []),
+        f"- To decline: run `{decline}`; {STAYS}",
         "",
-        "| workload | what merging does | what restarts |",
+        "| workload | step | pods |",
         "|---|---|---|",
         *map(_row, members),
         "",
         *(["What changes over the whole rollout, in each of them:", "", *common, ""] if common else []),
         *_individual_changes(members, changes, common),
         *_checklists(members),
-        "Merge this to approve all of them.",
+        "Merge this gate to approve all of them.",
         "",
         f"Rollout-Workload: {GROUP}/{COMMIT}/{first.source_commit[:10]}",
         "Rollout-Members: "
@@ -74,9 +81,10 @@ def _notices(members: Sequence[GateBranch]) -> Iterator[str]:
 
 
 def _checklists(members: Sequence[GateBranch]) -> Iterator[str]:
-    """Yield what each member's own gate asks its reviewer to check."""
+    """Yield each member's checklists and its abort command."""
     for member in members:
-        if sections := _CHECKLIST.findall(member.message):
+        aborts = [f"To abort it: {command}" for command in _ABORT.findall(member.message)]
+        if sections := [*_CHECKLIST.findall(member.message), *aborts]:
             yield from (f"For {_name(member)}:", "", *(section.rstrip() + "\n" for section in sections))
 
 
@@ -87,8 +95,8 @@ def _name(member: GateBranch) -> str:
 def _row(member: GateBranch) -> str:
     title = member.message.partition("\n")[0]
     effect = title.removeprefix(in_pipeline(_name(member), member.metadata.pipeline)).strip()
-    restarts = _RESTARTS.search(member.message)
-    cells = (_name(member), effect, restarts[1] if restarts else "nothing")
+    pods = _PODS.search(member.message)
+    cells = (_name(member), effect, pods[1] if pods else "")
     return f"| {' | '.join(cell.replace('|', '/') for cell in cells)} |"
 
 

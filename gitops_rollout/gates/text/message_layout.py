@@ -1,7 +1,7 @@
 """Assemble a gate's commit message from its sections, and read values back from it.
 
 The message is also the text of the gate's pull request. In order, it has the title, notices (weakened policy,
-rollback, waiting), the summary, the revision, the body, external checks, the changes, how to respond, and
+rollback, waiting), the summary, the revisions, the body, external checks, the changes, how to respond, and
 trailers for programs. The notices, the closing instructions and the trailers are worded here.
 
 Approvals are never read from a message, because a forge may rewrite it. The `Gate-Base` trailer only makes
@@ -23,6 +23,7 @@ from gitops_rollout.gates.text.title_and_summary import gate_title, summary_line
 from gitops_rollout.gates.text.what_changes_section import what_changes_section
 from gitops_rollout.kinds.registry import workload_ref
 from gitops_rollout.output.commit_message import shorten_line
+from gitops_rollout.revision.describe import describe_revision_by_id
 from gitops_rollout.rollout.state.facts import Answer, Fact, FactType
 from gitops_rollout.rollout.state.gate import REPLICAS, Gate, is_automatic
 from gitops_rollout.rollout.transitions import required_facts
@@ -30,7 +31,8 @@ from gitops_rollout.rollout.transitions import required_facts
 _BASE_TRAILER, OUTPUT_TRAILER = "Gate-Base", "Rollout-Output"
 WEAKENED_PREFIX = "- Policy weakened: "
 WARNING_PREFIX = "- Warning: "
-_WAITS_LINE = re.compile(r"^- Waits: (.*)$", re.MULTILINE)
+_WAITS_LINE = re.compile(r"^- Wait(?:ing|s): (.*)$", re.MULTILINE)
+"""Earlier releases wrote "Waits". Their drafts must still match, or an upgrade would push each again."""
 _DRAFT_TRAILERS = re.compile(r"^Rollout-(?:Revision|Step|Attempt|Effect|Checks|Gate): .*$", re.MULTILINE)
 
 
@@ -48,12 +50,11 @@ def render_gate_message(
     says why it cannot be merged yet.
     """
     name, impact = in_pipeline(f"{key.namespace}/{key.name}", context.pipeline), context.impact
-    opening = [*_notices(context, gate, wait_reason), *summary_lines(key, context, gate)]
-    source_line = [shorten_line(context.source_description)] if context.source_description else []
+    summary = summary_lines(key, context, gate, is_draft=bool(wait_reason))
+    opening = [*_notices(context, gate, wait_reason), *summary]
     lines = [shorten_line(gate_title(name, gate, context)), "", *opening, *([""] if opening else [])]
     lines += [
-        context.revision_description,
-        *source_line,
+        *_revision_lines(context, gate),
         *([] if wait_reason else ["", *gate_body_lines(key, context, gate)]),
     ]
     running = context.state.offered is not None
@@ -101,11 +102,26 @@ def _notices(context: GateContext, gate: Gate, wait_reason: str) -> Iterator[str
     # Warn if the step depends on stable serving and the cluster shows that it does not.
     stable_serves = Fact(FactType.ROUTABLE, state.stable)
     if wait_reason:
-        yield f"- Waits: {wait_reason}"
+        yield f"- Waiting: {wait_reason}"
     elif context.observation.answer_to(stable_serves) is Answer.NO and stable_serves in required_facts(
         state, gate
     ):
         yield f"{WARNING_PREFIX}stable is unhealthy, so an abort would not restore full service."
+
+
+def _revision_lines(context: GateContext, gate: Gate) -> Iterator[str]:
+    """List the revisions that the rest of the text refers to by name, and the author of the gate's own."""
+    state = context.state
+    authorship = f", {shorten_line(context.source_description)}" if context.source_description else ""
+    roles = {state.candidate: "candidate", state.stable: "stable"}
+    yield "Revisions:"
+    for revision in filter(None, dict.fromkeys((state.stable, state.candidate, gate.revision))):
+        description = (
+            f"{context.revision_description}{authorship}"
+            if revision == gate.revision
+            else describe_revision_by_id(context.history, revision)
+        )
+        yield f"- {roles.get(revision, 'new revision')}: {description}"
 
 
 def waits_for(message: str) -> str:
@@ -123,15 +139,17 @@ def is_same_draft(message: str, other_message: str) -> bool:
 def _instructions(key: WorkloadKey, context: GateContext, gate: Gate, wait_reason: str) -> list[str]:
     """Return the closing instructions: how to approve, and only such alternatives as work for this gate."""
     how_to_approve = (
-        "Merge this to approve." if not wait_reason else "You can merge this when it is no longer a draft."
+        "Merge this gate to approve it."
+        if not wait_reason
+        else "You can merge this gate when it is no longer a draft."
     )
     state = context.state
     if context.needs_no_merge:
         how_to_approve = (
-            "This needs no merge: when its checks have passed, it closes and the rollout continues."
+            "This gate needs no merge: when its checks have passed, it closes and the rollout continues."
         )
     if not wait_reason and is_automatic(context.kind, state, gate):
-        how_to_approve = "It merges itself as soon as the rules of the branch allow."
+        how_to_approve = "This gate is merged automatically as soon as the branch protection rules allow."
     if state.withdraw is not None:  # the workload is being deleted
         return [f"{how_to_approve} To keep the workload, put its spec back in the source."]
     # These gates change the route or the owner of the replica counts, and roll out no revision.
@@ -140,7 +158,7 @@ def _instructions(key: WorkloadKey, context: GateContext, gate: Gate, wait_reaso
     if state.offered is None:  # no new revision is proposed: a rollback to stable
         retry = ["", f"    gitops-rollout gate retry {context.cli_target}"]
         return (
-            [f"{how_to_approve} To try the other revision again:", *retry]
+            [f"{how_to_approve} To try the aborted revision again:", *retry]
             if state.rejected
             else [how_to_approve]
         )

@@ -26,24 +26,20 @@ from gitops_rollout.rollout.state.metric_window import (
 )
 
 CHECK_RESULT_LABELS = {Answer.YES: "good", Answer.NO: "bad", Answer.UNKNOWN: "unknown"}
+_RESULTS = {Answer.NO: "failed", Answer.UNKNOWN: "undecided", Answer.YES: "passed"}
+_NOT_FAILED = re.compile(
+    r"^- (?:passed|undecided|not evaluated|good|unknown|check yourself): ([-a-z0-9]+): .*\n  `", re.MULTILINE
+)
+"""Matches a check's line and the start of its query. The last three labels are those of earlier releases."""
 
 
 def metric_check_lines(key: WorkloadKey, context: GateContext) -> list[str]:
     """Return the section on the current step's checks: their results, or the queries if they have not run."""
-    state = context.state
-    step = current_step(context.kind, state)
-    is_advancing = state.candidate == state.offered and state.withdraw is None
-    if (
-        step is None
-        or not is_advancing
-        or context.history.get(state.candidate) is None
-        or not metric_checks(step)
-    ):
+    step = _checked_step(context)
+    if step is None:
         return []
-    subject = subject_of(key, context.history, state, kind=context.kind)
-    evaluated = {check.name for check in metric_checks(step)} & {
-        fact.subject for fact in context.observation.findings
-    }
+    subject = subject_of(key, context.history, context.state, kind=context.kind)
+    evaluated = _is_evaluated(step, context.observation)
     return [
         "",
         *(
@@ -54,6 +50,37 @@ def metric_check_lines(key: WorkloadKey, context: GateContext) -> list[str]:
     ]
 
 
+def summarize_metric_checks(context: GateContext) -> list[str]:
+    """Return a phrase for each result among the current step's checks, the failures first."""
+    step = _checked_step(context)
+    if step is None:
+        return []
+    names = [check.name for check in metric_checks(step)]
+    if not _is_evaluated(step, context.observation):
+        return [f"{', '.join(names)} not evaluated"]
+    answers = {name: context.observation.answer_to(Fact(FactType.PASSED, name)) for name in names}
+    return [
+        f"{', '.join(matching)} {result}"
+        for answer, result in _RESULTS.items()
+        if (matching := [name for name in names if answers[name] is answer])
+    ]
+
+
+def _checked_step(context: GateContext) -> Step | None:
+    """Return the published step if the rollout is advancing and the step has metric checks."""
+    state = context.state
+    step = current_step(context.kind, state)
+    is_advancing = state.candidate == state.offered and state.withdraw is None
+    is_recorded = context.history.get(state.candidate) is not None
+    return step if step is not None and is_advancing and is_recorded and metric_checks(step) else None
+
+
+def _is_evaluated(step: Step, observation: Observation) -> bool:
+    return not {check.name for check in metric_checks(step)}.isdisjoint(
+        fact.subject for fact in observation.findings
+    )
+
+
 def upcoming_checks(context: GateContext, gate: Gate) -> list[str]:
     """List the checks of the step that a gate begins."""
     state = context.state
@@ -61,13 +88,12 @@ def upcoming_checks(context: GateContext, gate: Gate) -> list[str]:
     if step is None or step.name == state.published.step or not metric_checks(step):
         return []
     lines = [f"- {checks.describe_check(check, _soak_seconds(step))}" for check in metric_checks(step)]
-    return ["", f"Checks of step {step.name}, after the merge:", *lines]
+    return ["", f"Checks that run after the merge, at step {step.name}:", *lines]
 
 
 def hides_failure(message: str, observation: Observation) -> bool:
-    """Check whether a gate's message shows a check as good, unknown or unchecked that has since failed."""
-    # Matches a line such as "- good: error-rate: ...", followed by the indented line with its query.
-    names = re.findall(r"^- (?:good|unknown|check yourself): ([-a-z0-9]+): .*\n  `", message, re.MULTILINE)
+    """Check whether a check has failed that a gate's message does not show as failed."""
+    names = _NOT_FAILED.findall(message)
     return any(observation.answer_to(Fact(FactType.PASSED, name)) is Answer.NO for name in names)
 
 
@@ -81,10 +107,13 @@ def _result_lines(subject: QuerySubject, step: Step, observation: Observation) -
     facts = {check: Fact(FactType.PASSED, check.name) for check in metric_checks(step)}
     bad = [check.name for check, fact in facts.items() if observation.answer_to(fact) is Answer.NO]
     if bad:
-        yield f"Look before you merge: {' and '.join(bad)} went beyond the limits."
-    yield f"Metrics of {subject.revision} at step {step.name}, as of this commit (`status` has the latest):"
+        yield f"Check before you merge: {' and '.join(bad)} failed."
+    yield (
+        f"Checks of {subject.revision} at step {step.name}, as of this commit "
+        "(`gitops-rollout status` shows the latest):"
+    )
     for check, fact in facts.items():
-        label = CHECK_RESULT_LABELS[observation.answer_to(fact)]
+        label = _RESULTS[observation.answer_to(fact)]
         yield f"- {label}: {check.name}: {observation.findings.get(fact, '')}"
         yield _query_line(
             check, subject, _soak_seconds(step) if check.preset else query_window_seconds(_soak_seconds(step))
@@ -93,9 +122,9 @@ def _result_lines(subject: QuerySubject, step: Step, observation: Observation) -
 
 def _manual_query_lines(subject: QuerySubject, step: Step) -> Iterator[str]:
     """Yield queries for the reviewer to run. Each returns a single result that covers the whole soak."""
-    yield f"Look before you merge: these checks have not run for {subject.revision} at step {step.name} yet."
+    yield f"Check before you merge: run these queries for step {step.name}; gitops-rollout has no results."
     for check in metric_checks(step):
-        yield f"- check yourself: {checks.describe_check(check, _soak_seconds(step))}"
+        yield f"- not evaluated: {checks.describe_check(check, _soak_seconds(step))}"
         yield _query_line(check, subject, _soak_seconds(step))
 
 

@@ -1,17 +1,12 @@
 """Reformat a gate's commit message as the title and Markdown body of its pull request.
 
-Almost none of a gate's wording is here, so that a user who merges with plain Git sees what a reviewer on the
-forge sees. Look for it in these modules of this package:
+Almost none of a gate's wording is here, so that a user who merges with plain Git sees the same text as a
+reviewer on the forge; the package's docstring says where it is. This module adds the forge's ways to abort
+and decline, the warning on an edited branch, links and Markdown formatting. It hides the `Rollout-` trailers
+in an HTML comment, from which `gate_of` reads them back.
 
-- `title_and_summary`: the title, and the "Merge", "Then" and "Restarts" lines.
-- `step_gates` and the other `*_gate` and `*_gates` modules: the body, such as "By merging you confirm ...".
-- The `*_section` modules: metric checks, external checks and "What changes".
-- `message_layout` and `rollback_notice`: the notices at the top, and the closing instructions.
-
-This module words only the forge's version of the "To stop" line, the warning on an edited branch, the "Before
-this" link and the truncation notice. Callers supply the text of closing notes. It also adds Markdown
-formatting and links, and hides the `Rollout-` trailers in an HTML comment, from which `gate_of` reads them
-back.
+An open gate keeps its commit across an upgrade, so the patterns here also match the messages of earlier
+releases.
 """
 
 import re
@@ -21,23 +16,32 @@ from gitops_rollout.api.pull_request import PullRequest, PullRequestContent
 from gitops_rollout.api.text.markdown import escape_markdown
 from gitops_rollout.gates.metadata import GateBranch
 from gitops_rollout.gates.text.external_checks_section import AWAITING_VERDICT
+from gitops_rollout.gates.text.title_and_summary import STAYS
 
 MAX_BODY_CHARS = 60_000
 """Bodies are truncated to this length, which every forge accepts."""
 _MAX_TITLE_CHARS = 200
-_LABEL = re.compile(r"^- (Policy weakened|Rollback|Waits|Merge|Then|Restarts|To stop):", re.MULTILINE)
-_STOP = re.compile(r"^- To stop: .*$", re.MULTILINE)
-_STOP_ON_FORGE = "- To stop: close this to stay here, comment `/rollout abort` to go back to stable"
-"""Replaces the commit message's "To stop" line, which names CLI commands."""
-_COMMIT = re.compile(r"\bcommit ([0-9a-f]{10})\b")
+_LABEL = re.compile(
+    r"^- (Policy weakened|Rollback|Warning|Waiting|On merge|Change|Pods|Checks|Next|To abort|To decline"
+    r"|Waits|Merge|Then|Restarts|To stop):",
+    re.MULTILINE,
+)
+_FORGE_ALTERNATIVES = (
+    (r"^- To abort: (?=run )", "- To abort: comment `/rollout abort`, or "),
+    (r"^- To decline: .*$", f"- To decline: close this pull request; {STAYS}"),
+    (r"^- To stop: .*$", "- To stop: close this to stay here, comment `/rollout abort` to go back to stable"),
+)
+"""Patterns for the summary lines that name CLI commands, and their replacements on a forge."""
+_COMMIT = re.compile(r"^((?:- [a-z ]+: )?\w+ \([^`\n]*?\bcommit )([0-9a-f]{10})\b", re.MULTILINE)
+"""Matches the source commit in the description of a revision."""
 _AFTER_LIST = re.compile(r"^((?:- |  ).*\n)(?=\w)", re.MULTILINE)
 """Without a blank line, Markdown treats a sentence after a list as part of the last item."""
 _REPORT = re.compile(r"^  Report: `(https?://[^\s<>`]+)`$", re.MULTILINE)
 _KEPT_COMMITS = 5
 """Of the commits that awaited a verdict, a pull request lists this many oldest and this many newest."""
 _EDITED_WARNING = (
-    "**Edited: the diff no longer matches this description.** Somebody changed this gate's branch by hand. "
-    "Read the diff, or delete the branch to get the original gate back. Changes belong in the source."
+    "**Edited: the diff no longer matches this description.** This gate's branch has manual commits. "
+    "Read the diff, or delete the branch to restore the original gate. Changes belong in the source."
 )
 _APPROVE_ONE = " To approve only one, merge its own branch."
 """Earlier releases ended a group's message with this.
@@ -58,15 +62,17 @@ def render_pull_request(
     """
     title, _, rest = gate.message.partition("\n")
     text, _, trailers = rest.strip().rpartition("\n\n")
-    text = _STOP.sub(_STOP_ON_FORGE, escape_markdown(_truncate(text)), count=1)
+    text = escape_markdown(_truncate(text))
+    for pattern, replacement in _FORGE_ALTERNATIVES:
+        text = re.sub(pattern, replacement, text, count=1, flags=re.MULTILINE)
     text = _LABEL.sub(r"- **\1:**", text)
     text = text.removesuffix(_APPROVE_ONE)
     text = _AFTER_LIST.sub(r"\1\n", text)
     text = _REPORT.sub(r"  Report: <\1>", text)
     if source_url:
-        text = _COMMIT.sub(rf"commit [\1]({source_url}/commit/\1)", text, count=1)
+        text = _COMMIT.sub(rf"\1[\2]({source_url}/commit/\2)", text)
     hidden_trailers = [line for line in trailers.splitlines() if line.startswith("Rollout-")]
-    predecessor = [f"Before this: #{previous_number}.", ""] if previous_number else []
+    predecessor = [f"Previous gate: #{previous_number}.", ""] if previous_number else []
     hidden_trailers += [f"Rollout-Follows: {previous_number}"] if previous_number else []
     if gate.commit not in awaiting_commits and any(
         state in AWAITING_VERDICT for _, state in gate.metadata.checks

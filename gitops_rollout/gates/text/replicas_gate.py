@@ -24,13 +24,13 @@ def replicas_gate_lines(key: WorkloadKey, context: GateContext, gate: Gate) -> l
     with_scaling_adapter = context.kind.adapted(context.state.accepted.controls) & gate.counts.keys()
     managers = "(Flux: kustomize-controller, Argo CD: argocd-controller)"
     lines = [
-        "By merging you confirm that another field manager owns these counts. They leave the output:",
+        "By merging you confirm that another field manager owns these counts.:",
         *(
             f"- {replica_ownership.replicas_path(name)}: {replica_ownership.describe_reset(count)}"
             for name, count in sorted(gate.counts.items())
         ),
         "",
-        f"Without another owner, {_effect_of_default(key, context, gate)}. Check first: "
+        f"Without another owner, {describe_fallback_to_default(key, context, gate)}. Check first: "
         "the list of field managers has",
         f"to name one besides your GitOps tool {managers}:",
         f"    kubectl -n {key.namespace} get {_resource(context)} {_object_name(key, context)} -o yaml "
@@ -46,24 +46,24 @@ def replicas_gate_lines(key: WorkloadKey, context: GateContext, gate: Gate) -> l
         if with_scaling_adapter
         else "write `replicasFrom: Source`"
     )
-    return [*lines, "", f"To keep the count in Git, {how_to_keep}, or leave this open."]
+    return [*lines, "", f"To keep the count in Git, {how_to_keep}, or leave this gate open."]
 
 
 _AUTOSCALER_ADVICE = (
     "An autoscaler owns the count only after it changes it, and the next sync reverts such a change.",
-    "So hand the count over before you merge. This moves no pod:",
+    "So hand the count over before you merge. This changes no pod:",
 )
 
 
 def _adapter_advice(names: Collection[str]) -> tuple[str, ...]:
     return (
-        f"{', '.join(sorted(names))}: a scaling adapter owns the count; Dynamo lets nobody else change it.",
+        f"{', '.join(sorted(names))}: a scaling adapter owns the count; Dynamo rejects other changes to it.",
         "Until the adapter scales once, only Git owns the field, and Dynamo refuses the graph",
-        "without it. So hand the count over before you merge. This moves no pod:",
+        "without it. So hand the count over before you merge. This changes no pod:",
     )
 
 
-def _effect_of_default(key: WorkloadKey, context: GateContext, gate: Gate) -> str:
+def describe_fallback_to_default(key: WorkloadKey, context: GateContext, gate: Gate) -> str:
     """Describe how many pods and GPUs would be removed or added if the counts fell back to their default.
 
     The counts are among the controls, which are the spec's fields that restart nothing.
@@ -75,7 +75,7 @@ def _effect_of_default(key: WorkloadKey, context: GateContext, gate: Gate) -> st
     )
     pods = sum(component.pods for component in before) - sum(component.pods for component in after)
     gpus = sum(component.gpus for component in before) - sum(component.gpus for component in after)
-    verb = "go" if pods > 0 else "are added"
+    verb = "are removed" if pods > 0 else "are added"
     amounts = f"{plural(abs(pods), 'pod')} and {plural(abs(gpus), 'GPU')}"
     return f"{amounts} {verb}"
 

@@ -43,7 +43,7 @@ def rollback_line(state: State, cause: RollbackCause, version: str) -> str:
     rejected = state.rejected
     # A former stable revision returns: by a `rollback` command (`held`), or by a revert in the source.
     if not is_abandoning_candidate(state):
-        return f"to {version}, ordered{by}{reason}" if state.held else f"the source returns to {version}"
+        return f"to {version}, requested{by}{reason}" if state.held else f"the source returns to {version}"
     # `unhealthy` describes how the pods failed; otherwise `said` has the failed check and its measurements.
     if rejected is not None and rejected.why == "failed":
         return (
@@ -52,4 +52,4 @@ def rollback_line(state: State, cause: RollbackCause, version: str) -> str:
         )
     if cause.by or (rejected is not None and rejected.why == "aborted"):
         return f"{version} was aborted{by}{reason}"
-    return f"the source no longer asks for {version}"
+    return f"the source no longer specifies {version}"

@@ -25,7 +25,9 @@ def attach_gate_lines(_key: WorkloadKey, context: GateContext, gate: Gate) -> li
     route_lines = _route_lines(published_route, wanted_route, gate.revision)
     if wanted_route is not None and adds_only_rate_limit(published_route, wanted_route):
         fact = f"the source's ModelRoute {wanted_route.replaces} is no longer in the cluster"
-        then = f"Then {wanted_route.name} gets its rate limit. Until then, the router applies none."
+        then = (
+            f"After the merge, {wanted_route.name} gets its rate limit. Until then, the router applies none."
+        )
         return [*confirmation_lines(fact, then=then), *route_lines]
     stable_pool = pool_of_gate(context, gate)
     name = stable_pool.name if stable_pool is not None else gate.revision
@@ -38,10 +40,8 @@ def attach_gate_lines(_key: WorkloadKey, context: GateContext, gate: Gate) -> li
         f"{name} is applied and selects the serving pods of {gate.revision}: `{labels}`",
         *(["its endpoint picker runs"] if stable_pool is not None and stable_pool.picker is not None else []),
     ]
-    requests = (
-        "its requests for this workload" if stable_pool and stable_pool.server else "all of its requests"
-    )
-    then = f"Then the route {gate.allows.get('route')} is written: {requests} go to {name}."
+    traffic = "its traffic for this workload" if stable_pool and stable_pool.server else "all of its traffic"
+    then = f"After the merge, the route {gate.allows.get('route')} sends {traffic} to {name}."
     is_alone = context.state.routed is not None and context.state.routed.stage == "alone"
     already_replaced = published_route.replaces if published_route is not None and is_alone else ""
     if wanted_route is None or wanted_route.replaces in ("", already_replaced):
@@ -90,7 +90,7 @@ def take_over_gate_lines(_key: WorkloadKey, context: GateContext, gate: Gate) ->
     wanted_route = routing.wanted_route(context.state)
     replaced_route = wanted_route.replaces if wanted_route is not None else ""
     fact = f"the route {gate.allows.get('route')} is applied, and {describe_acceptance(context.state)}"
-    then = f"Then the source's route {replaced_route} is removed, and this one takes all traffic."
+    then = f"After the merge, the source's route {replaced_route} is removed from the output branch."
     lines = confirmation_lines(fact, then=then)
     if _has_rate_limit(context.state.accepted.parsed_policy.gateway):
         lines.append("The router drops the rate limit with that route. One more gate, `attach`, restores it.")
@@ -112,19 +112,19 @@ def _rate_limit_advice(key: WorkloadKey, context: GateContext) -> list[str]:
         return []
     command = f"kubectl annotate -n {key.namespace} modelroute/{route.replaces} --overwrite reload=$RANDOM"
     return [
-        f"The router drops the rate limit when {route.name} is deleted. To restore it, then run `{command}`."
+        f"The router drops the rate limit when {route.name} is deleted. "
+        f"To restore it afterwards, run `{command}`."
     ]
 
 
-def detach_gate_lines(key: WorkloadKey, context: GateContext, gate: Gate) -> list[str]:
+def detach_gate_lines(key: WorkloadKey, context: GateContext, _gate: Gate) -> list[str]:
     """Return the body of the first gate that removes the managed route: it drops the prune protection."""
-    fact = "another route for these requests is applied and accepted, or none is needed"
-    then = f"Then the route {gate.allows.get('route')} loses its prune protection. It still serves."
-    return [*confirmation_lines(fact, then=then), *_rate_limit_advice(key, context)]
+    fact = "another route for this traffic is applied and accepted, or none is needed"
+    return [*confirmation_lines(fact), *_rate_limit_advice(key, context)]
 
 
 def route_unprotected_gate_lines(key: WorkloadKey, context: GateContext, gate: Gate) -> list[str]:
     """Return the body of the second gate that removes the managed route: it deletes the route."""
-    fact = f"the route {gate.allows.get('route')} without prune protection has been applied"
-    then = "The next commit removes it, and the next sync deletes it."
+    fact = f"the route {gate.allows.get('route')} no longer has prune protection in the cluster"
+    then = "After the merge, its file is removed, and the next sync deletes it."
     return [*confirmation_lines(fact, then=then), *_rate_limit_advice(key, context)]

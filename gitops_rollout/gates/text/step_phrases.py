@@ -8,24 +8,30 @@ from collections.abc import Iterator
 
 from gitops_rollout.api.duration import format_duration
 from gitops_rollout.api.impact import ComponentImpact, Impact, Verdict
-from gitops_rollout.api.policy.policy import Proof
+from gitops_rollout.api.policy.policy import GateMode, Proof
 from gitops_rollout.api.text.wording import plural
 from gitops_rollout.api.workload import WHOLE
 from gitops_rollout.gates.text.context import GateContext
 from gitops_rollout.revision.describe import list_images
 from gitops_rollout.rollout.state.gate import COMPLETE, Gate, rollout_steps
 
+COMPLETE_COMES_NEXT = f"the gate `{COMPLETE}` ends the rollout"
 _MAX_TITLE_CHARS = 72
 """The preferred limit for a commit subject. A long workload name may exceed it."""
 
 
 def step_position(context: GateContext, gate: Gate) -> str:
     """Return the step's position, such as `2/3`; empty if the gate is not for a step."""
+    return position_of_step(context, gate.base_step)
+
+
+def position_of_step(context: GateContext, name: str) -> str:
+    """Return the position of the step with this name; empty if the rollout has none."""
     names = [step.name for step in rollout_steps(context.kind, context.state)]
-    if gate.base_step not in names:
+    if name not in names:
         return ""
     # A kind that does not `split` is updated all at once, whatever steps the policy lists.
-    return f"{names.index(gate.base_step) + 1}/{len(names)}" if context.kind.splits else "1/1"
+    return f"{names.index(name) + 1}/{len(names)}" if context.kind.splits else "1/1"
 
 
 def version_names(context: GateContext, revision: str) -> list[str]:
@@ -66,14 +72,18 @@ def describe_next_gate(context: GateContext, gate: Gate) -> str:
     steps = rollout_steps(context.kind, context.state)
     names = [step.name for step in steps]
     index = names.index(gate.base_step) if gate.base_step in names else len(names) - 1
-    is_last = index == len(names) - 1
-    next_gate = COMPLETE if is_last else names[index + 1]
-    purpose = " asks whether everything runs it" if is_last else " is asked"
+    is_last = index == len(names) - 1 or not context.kind.splits
     soak = steps[index].soak
     soak_phrase = f"this step soaks for {format_duration(soak)}, then " if soak else ""
     if is_last and context.state.accepted.parsed_policy.proof is Proof.CLUSTER:
-        return f"{soak_phrase}the rollout completes by itself"
-    return f"{soak_phrase}`{next_gate}`{purpose}"
+        return f"{soak_phrase}the rollout completes automatically"
+    if is_last:
+        return f"{soak_phrase}{COMPLETE_COMES_NEXT}"
+    is_automatic = steps[index + 1].gate is GateMode.AUTOMATIC
+    next_step = f"step {index + 2} (`{names[index + 1]}`)"
+    return soak_phrase + (
+        f"{next_step} follows automatically" if is_automatic else f"{next_step} gets its own gate"
+    )
 
 
 def describe_step_restarts(context: GateContext, gate: Gate) -> str:
@@ -83,7 +93,7 @@ def describe_step_restarts(context: GateContext, gate: Gate) -> str:
     for (all_pods, all_gpus), moved, count in _moving_components(
         context, gate, replaces_candidate=replaces_candidate
     ):
-        # Add the share moved/count of the component's pods and GPUs, rounded up.
+        # Add the fraction moved/count of the component's pods and GPUs, rounded up.
         pods += -(-all_pods * moved // count)
         gpus += -(-all_gpus * moved // count)
         exact = exact and all_pods * moved % count == 0

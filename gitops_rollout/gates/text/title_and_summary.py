@@ -1,7 +1,7 @@
 """The title of a gate, and the summary at the top of its text.
 
-The summary has four lines: "Merge" (what the merge does), "Then" (what follows), "Restarts" and "To stop". It
-is meant to be enough for a reviewer who reads no further.
+The summary is meant to be enough for a reviewer who reads no further. Its lines are "On merge", "Change",
+"Pods", "Checks", "Next", "To abort" and "To decline"; a gate leaves out those that do not apply to it.
 
 A gate's partition is the number of replicas that stay on stable after its merge; the others run the
 candidate, which is the new revision. A gate without a partition moves no replicas.
@@ -9,21 +9,22 @@ candidate, which is the new revision. A gate without a partition moves no replic
 
 from collections.abc import Mapping
 
-from gitops_rollout.api.impact import Verdict
 from gitops_rollout.api.json_values import text
 from gitops_rollout.api.policy.gateway import Traffic
 from gitops_rollout.api.policy.policy import Proof
-from gitops_rollout.api.workload import WHOLE, Spec, Thresholds, WorkloadKey
+from gitops_rollout.api.workload import Thresholds, WorkloadKey
 from gitops_rollout.gates.text.context import GateContext
+from gitops_rollout.gates.text.gate_effects import GateEffect, describe_gate_effect
+from gitops_rollout.gates.text.metric_checks_section import summarize_metric_checks
+from gitops_rollout.gates.text.pod_impact import describe_moved_pods
 from gitops_rollout.gates.text.rollback_notice import is_rollback
 from gitops_rollout.gates.text.step_phrases import (
     describe_next_gate,
-    describe_step_restarts,
     fit_title,
-    format_pods_and_gpus,
     step_position,
     version_names,
 )
+from gitops_rollout.gates.text.what_changes_section import describe_change
 from gitops_rollout.rollout.state.external_checks import checks_blocking_weight
 from gitops_rollout.rollout.state.gate import (
     ATTACH,
@@ -41,12 +42,15 @@ from gitops_rollout.rollout.state.gate import (
     rollout_steps,
 )
 from gitops_rollout.rollout.state.partition_math import build_stages
-from gitops_rollout.rollout.strategies import graphs
 from gitops_rollout.rollout.strategies.bounds import replica_bounds
 from gitops_rollout.rollout.strategies.candidate_size import describe_candidate_size, describe_size_at
 from gitops_rollout.rollout.strategies.parallel import sizing
 from gitops_rollout.rollout.strategies.traits import strategy_traits
 from gitops_rollout.rollout.traffic import routing
+from gitops_rollout.rollout.transitions import required_facts
+
+STAYS = "the rollout then stays at its current step"
+_ALL_REPLICAS = "all replicas"
 
 
 def gate_title(name: str, gate: Gate, context: GateContext) -> str:
@@ -55,68 +59,78 @@ def gate_title(name: str, gate: Gate, context: GateContext) -> str:
     if is_rollback(context.state):
         name = f"{name} rollback"
     titles: Mapping[str, str] = {
-        COMPLETE: fit_title(f"{name} complete: everything runs ", versions),
-        DELETE: f"{name} delete: its spec has left the source",
-        UNPROTECTED: f"{name} delete{' the route' if gate.route_digest else ''}: its protection is off",
+        COMPLETE: fit_title(f"{name} complete: all replicas run ", versions),
+        DELETE: f"{name} delete 1/2: remove its prune protection",
+        UNPROTECTED: f"{name} detach 2/2: delete its route"
+        if gate.route_digest
+        else f"{name} delete 2/2: delete the workload",
         ATTACH: f"{name} attach: publish its route",
-        TAKE_OVER: f"{name} attach: let its route take over",
-        DETACH: f"{name} detach: remove its route",
+        TAKE_OVER: f"{name} attach: move traffic to its new route",
+        DETACH: f"{name} detach 1/2: remove its route's prune protection",
         TRAFFIC_TO_STABLE: f"{name}: return traffic to stable",
-        REPLICAS: f"{name} replicas: hand them over to the cluster",
+        REPLICAS: f"{name} replicas: hand the counts over to an autoscaler",
         PROMOTE: f"{name} routers: remove stable from their policy",
         DRAINED: f"{name} drained: remove the drained pods",
     }
     if gate.step in titles:
         return titles[gate.step]
     moves = _describe_traffic(gate) if gate.partition is None else _short_replica_share(context, gate)
-    if (traffic := _included_traffic(context, gate)) is not None and traffic.weight and moves != "everything":
-        moves += f", {traffic.weight} % of requests"
+    if (
+        (traffic := _included_traffic(context, gate)) is not None
+        and traffic.weight
+        and moves != _ALL_REPLICAS
+    ):
+        moves += f", {traffic.weight}% of traffic"
     return fit_title(f"{name} {step_position(context, gate)}: {moves} → ", versions)
 
 
-def summary_lines(key: WorkloadKey, context: GateContext, gate: Gate) -> list[str]:
-    """Return the summary of a gate that advances a rollout. Other gates are short and have none."""
-    # `offered` is None during a rollback to stable, whose last gates get no summary.
-    if gate.step in (COMPLETE, DRAINED) and context.state.offered is not None:
-        merge, then, restarts = _summarize_ending(key, context, gate)
-    elif step_position(context, gate):
-        merge, then, restarts = _summarize_step(key, context, gate)
-    else:
+def summary_lines(key: WorkloadKey, context: GateContext, gate: Gate, *, is_draft: bool = False) -> list[str]:
+    """Return the summary of a gate. A draft has no "Checks" line, because nothing is to be confirmed yet."""
+    is_step = bool(step_position(context, gate))
+    effect = _describe_step(key, context, gate) if is_step else describe_gate_effect(key, context, gate)
+    if effect is None:
         return []
-    stop = (
-        f"`gitops-rollout gate decline {context.cli_target}` stays here, "
-        f"`gitops-rollout abort {context.cli_target}` goes back to stable"
-    )
-    lines = {"Merge": merge, "Then": then, "Restarts": restarts, "To stop": stop}
+    # `offered` is None after an abort, when nothing is left to abort or decline.
+    advances = is_step or (gate.step in (COMPLETE, DRAINED) and context.state.offered is not None)
+    lines = {
+        "On merge": effect.on_merge,
+        "Change": describe_change(context, gate) if advances else "",
+        "Pods": effect.pods,
+        "Checks": "" if is_draft else _describe_checks(context, gate),
+        "Next": effect.next,
+        "To abort": f"run `gitops-rollout abort {context.cli_target}`" if advances else "",
+        "To decline": f"run `gitops-rollout gate decline {context.cli_target}`; {STAYS}" if advances else "",
+    }
     return [f"- {label}: {value}" for label, value in lines.items() if value]
 
 
-def _summarize_step(key: WorkloadKey, context: GateContext, gate: Gate) -> tuple[str, str, str]:
-    """Return the "Merge", "Then" and "Restarts" texts of a step gate."""
-    version, then = version_names(context, gate.revision)[0], _describe_follow_up(context, gate)
+def _describe_step(key: WorkloadKey, context: GateContext, gate: Gate) -> GateEffect:
+    step = f"step {step_position(context, gate).replace('/', ' of ')}"
+    version, follow_up = version_names(context, gate.revision)[0], _describe_follow_up(context, gate)
     if gate.partition is None:
-        return f"{version} serves {_describe_traffic(gate)}", then, "nothing"
-    so_far = describe_candidate_size(context.kind, context.state)
-    merge = f"{version} runs {_replicas_after_merge(context, gate)}" + (
-        f" ({so_far} so far)" if so_far else ""
-    )
+        return GateEffect(f"{step} sends {_describe_traffic(gate)} to {version}", next=follow_up)
+    on_merge = f"{step} runs {version} on {_replicas_after_merge(context, gate)}"
+    # A candidate that this gate replaces runs another revision, so its replicas are no progress.
+    if context.state.candidate == gate.revision and (
+        so_far := describe_candidate_size(context.kind, context.state)
+    ):
+        on_merge += f" (so far: {_in_replicas(so_far)})"
     if _approved_partition(context, gate) != gate.partition:
         at_once = describe_size_at(context.kind, context.state, gate.counts, gate.partition)
-        merge += f": first {at_once}, then the rest as `capacity` allows, without another gate"
-    return merge, then, _describe_restarts(key, context, gate)
+        on_merge += f": first {at_once}, then the rest as `capacity` allows, without another gate"
+    return GateEffect(on_merge, describe_moved_pods(key, context, gate), follow_up)
 
 
-def _summarize_ending(key: WorkloadKey, context: GateContext, gate: Gate) -> tuple[str, str, str]:
-    """Return the "Merge", "Then" and "Restarts" texts of a `drained` or `complete` gate."""
+def _describe_checks(context: GateContext, gate: Gate) -> str:
+    """State whether the service or the reviewer checks the cluster, and the results of the checks."""
     state = context.state
-    new, old = (version_names(context, revision)[0] for revision in (gate.revision, state.stable))
-    if gate.step == COMPLETE:
-        return f"{new} becomes stable", f"the rollout is over; a rollback brings {old} back", "nothing"
-    # A `drained` gate either moves stable's last replicas, or only lets its surplus pods stop.
-    if gate.partition is not None:
-        then = f"`{COMPLETE}` asks whether everything runs it"
-        return f"{new} replaces the last of {old}", then, _describe_restarts(key, context, gate)
-    return f"you confirm that {old} has drained", "its surplus pods stop", "nothing"
+    is_verified = state.accepted.parsed_policy.proof is Proof.CLUSTER and required_facts(state, gate)
+    cluster = (
+        "gitops-rollout checked the cluster before it opened this gate"
+        if is_verified
+        else "gitops-rollout has not checked the cluster, so confirm the list below before you merge"
+    )
+    return "; ".join([*summarize_metric_checks(context), cluster])
 
 
 def _included_traffic(context: GateContext, gate: Gate) -> Traffic | None:
@@ -134,9 +148,9 @@ def _included_traffic(context: GateContext, gate: Gate) -> Traffic | None:
 
 
 def _describe_traffic(gate: Gate | Traffic) -> str:
-    marked = ["marked requests"] if gate.header else []
-    weighted = [f"{gate.weight} % of the requests"] if gate.weight else []
-    return " and ".join([*marked, *weighted]) or "no requests"
+    marked = ["canary-header requests"] if gate.header else []
+    weighted = [f"{gate.weight}% of traffic"] if gate.weight else []
+    return " and ".join([*marked, *weighted]) or "no traffic"
 
 
 def _short_replica_share(context: GateContext, gate: Gate) -> str:
@@ -145,14 +159,18 @@ def _short_replica_share(context: GateContext, gate: Gate) -> str:
     # A comma means a list of components. That is too long for a title, so use the step's own size instead.
     if "," not in after:
         return after
-    return (
-        f"{share.removesuffix('%')} % of the replicas" if share.endswith("%") else f"{share} replica of each"
-    )
+    return f"{share} of replicas" if share.endswith("%") else f"{share} of each component"
 
 
 def _replicas_after_merge(context: GateContext, gate: Gate) -> str:
     """Describe how much of the workload runs the candidate after the merge, such as `2 of 8 groups`."""
-    return describe_size_at(context.kind, context.state, gate.counts, _approved_partition(context, gate))
+    partition = _approved_partition(context, gate)
+    return _in_replicas(describe_size_at(context.kind, context.state, gate.counts, partition))
+
+
+def _in_replicas(size: str) -> str:
+    """Reword a size so that it can follow "runs on"."""
+    return {"everything": _ALL_REPLICAS, "nothing more": "no more replicas"}.get(size, size)
 
 
 def _approved_partition(context: GateContext, gate: Gate) -> Thresholds:
@@ -182,68 +200,20 @@ def _describe_follow_up(context: GateContext, gate: Gate) -> str:
     includes its traffic shift; a step followed by a separate traffic gate; and any other step without a
     route.
     """
+    next_gate = describe_next_gate(context, gate)
     if gate.partition is None:
-        return describe_next_gate(context, gate)
+        return next_gate
     if strategy_traits(context.kind).object_per_revision and sizing.is_unrouted(context.kind, context.state):
-        return "traffic follows the replicas, if your selectors match both revisions"
+        return f"traffic follows the replicas if your Services select both revisions; then {next_gate}"
     if (traffic := _included_traffic(context, gate)) is not None:
-        share = "its share of the requests" if traffic.weight is None else _describe_traffic(traffic)
+        share = (
+            "traffic in proportion to its replicas" if traffic.weight is None else _describe_traffic(traffic)
+        )
         passed = "".join(
             f" and check {name} has passed" for name in checks_blocking_weight(context.state, gate.step)
         )
-        when = f"when its replicas are ready{passed}"
-        return f"{when}, it gets {share} without another gate; {describe_next_gate(context, gate)}"
+        when = f"when the new replicas are ready{passed}"
+        return f"{when}, the candidate gets {share} without another gate; then {next_gate}"
     if routing.published_route(context.state) is not None:
-        return f"`{gate.step}{TRAFFIC_SUFFIX}` shifts traffic when its replicas are ready"
-    return describe_next_gate(context, gate)
-
-
-def _describe_restarts(key: WorkloadKey, context: GateContext, gate: Gate) -> str:
-    """Describe the pods and GPUs that restart or are added, now and in total; empty if unknown."""
-    if context.impact is None or "COUNT_UNKNOWN" in {warning.code for warning in context.impact.warnings}:
-        return ""
-    if strategy_traits(context.kind).object_per_revision:
-        return _describe_added_pods(key, context, gate)
-    restarting = [
-        component for component in context.impact.components if component.verdict is Verdict.RESTART
-    ]
-    total = format_pods_and_gpus(
-        sum(component.pods for component in restarting), sum(component.gpus for component in restarting)
-    )
-    this_step = describe_step_restarts(context, gate) or total
-    return this_step if this_step == total else f"{this_step}; {total} over the whole rollout"
-
-
-def _describe_added_pods(key: WorkloadKey, context: GateContext, gate: Gate) -> str:
-    """Describe the pods that a Parallel step adds next to stable, and the peak GPU use of both revisions."""
-    state = context.state
-    graph = state.graph(gate.revision)
-    current = (graph.replicas or {}) if graph is not None else {}
-    after = {name: count - (gate.partition or {}).get(name, 0) for name, count in gate.counts.items()}
-    pods_before, gpus_before = _pods_and_gpus(key, context, gate, gate.revision, current)
-    pods_after, gpus_after = _pods_and_gpus(key, context, gate, gate.revision, after)
-    _, stable_gpus = _pods_and_gpus(
-        key, context, gate, state.stable, {**gate.counts, **graphs.replicas_of(state, state.stable)}
-    )
-    pods, gpus = pods_after - pods_before, gpus_after - gpus_before
-    if pods <= 0:
-        return "nothing"
-    peak = f"; {stable_gpus + gpus_after} GPUs at the peak, {stable_gpus + gpus_before} now" if gpus else ""
-    return f"nothing; it adds {format_pods_and_gpus(pods, gpus)}{peak}"
-
-
-def _pods_and_gpus(
-    key: WorkloadKey, context: GateContext, gate: Gate, revision: str, replicas: Thresholds
-) -> tuple[int, int]:
-    """Return the pods and GPUs that the given replicas of a revision use."""
-    spec_text, pods, gpus = context.history[revision].text, 0, 0
-    for component in context.kind.footprint(
-        Spec(key, spec_text, context.state.accepted.controls), Verdict.NEW
-    ):
-        name = component.name if component.name in gate.counts else WHOLE
-        count, running = gate.counts.get(name, 0), replicas.get(name, 0)
-        if count:
-            # Add the share running/count of the component's pods and GPUs, rounded up.
-            pods += -(-component.pods * running // count)
-            gpus += -(-component.gpus * running // count)
-    return pods, gpus
+        return f"the gate `{gate.step}{TRAFFIC_SUFFIX}` shifts traffic to the new replicas"
+    return next_gate

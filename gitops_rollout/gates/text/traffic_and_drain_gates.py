@@ -24,10 +24,12 @@ def stable_traffic_gate_lines(_key: WorkloadKey, context: GateContext, _gate: Ga
     state = context.state
     limit = format_duration(state.accepted.parsed_policy.timeouts.rollback)
     fact = f"the restored pods of {state.stable} are ready and serving"
-    then = (
-        f"Then all requests leave {state.candidate}. Without a merge, that happens {limit} after the commit."
-    )
+    then = f"After the merge, {state.candidate} gets no traffic. {_without_merge(limit)}"
     return confirmation_lines(fact, then=then)
+
+
+def _without_merge(limit: str) -> str:
+    return f"If nobody merges, that happens automatically {limit} after the last commit."
 
 
 def drained_gate_lines(_key: WorkloadKey, context: GateContext, gate: Gate) -> list[str]:
@@ -48,9 +50,7 @@ def drained_gate_lines(_key: WorkloadKey, context: GateContext, gate: Gate) -> l
             *facts, then=f"The merge moves the last replicas of {draining} to {gate.revision}."
         )
     limit = format_duration(state.accepted.parsed_policy.timeouts.drain)
-    return confirmation_lines(
-        *facts, then=f"Then its pods stop. Without a merge, that happens {limit} after the commit."
-    )
+    return confirmation_lines(*facts, then=f"After the merge, its pods stop. {_without_merge(limit)}")
 
 
 def traffic_gate_lines(_key: WorkloadKey, context: GateContext, gate: Gate) -> list[str]:
@@ -67,13 +67,25 @@ def traffic_gate_lines(_key: WorkloadKey, context: GateContext, gate: Gate) -> l
     ]
     header = f"{route.header.name}: {route.header.value}" if route is not None else ""
     possible_effects = (
-        (gate.header and not state.published.header, f"Then requests with `{header}` reach {gate.revision}."),
-        (gate.weight == 100, f"Then every request reaches {gate.revision}."),
-        (not gate.header and bool(state.published.header), f"The rule for `{header}` is removed."),
-        (0 < (gate.weight or 0) < 100, f"Then {gate.weight} % of all other requests reach {gate.revision}."),
+        (
+            gate.header and not state.published.header,
+            f"Requests with the header `{header}` then go to {gate.revision}.",
+        ),
+        (gate.weight == 100, f"All traffic then goes to {gate.revision}."),
+        (
+            not gate.header and bool(state.published.header),
+            f"The routing rule for the header `{header}` is removed.",
+        ),
+        (
+            0 < (gate.weight or 0) < 100,
+            f"{gate.weight}% of {'other' if gate.header else 'all'} traffic then goes to {gate.revision}.",
+        ),
     )
     effects = [sentence for applies, sentence in possible_effects if applies]
-    return [*confirmation_lines(*facts, then=effects[0] if effects else "Then nothing moves."), *effects[1:]]
+    return [
+        *confirmation_lines(*facts, then=effects[0] if effects else "The merge moves no traffic."),
+        *effects[1:],
+    ]
 
 
 def parallel_drained_lines(context: GateContext, stable_replicas: Thresholds) -> list[str]:
@@ -112,16 +124,18 @@ def parallel_drained_lines(context: GateContext, stable_replicas: Thresholds) ->
         )
         names = _names_with_verb(losing, "keeps", "keep")
         return confirmation_lines(
-            *facts, then=f"Then {names} only the replicas that its traffic needs: {changes}."
+            *facts, then=f"After the merge, {names} only the replicas that its traffic needs: {changes}."
         )
     shared = graphs.shared_graph_names(state, state.stable)
     retiring = [graph.name for graph in graphs.graphs_of(state, state.stable) if graph.name not in shared]
     if retiring:
         names = _names_with_verb(retiring, "is", "are")
         last = "; components that others depend on stop last" if WHOLE not in stable_replicas else ""
-        return confirmation_lines(*facts, then=f"Then {names} scaled to zero{last}.")
+        return confirmation_lines(*facts, then=f"After the merge, {names} scaled to zero{last}.")
     name = next((graph.name for graph in graphs.graphs_of(state, state.stable)), state.stable)
-    return confirmation_lines(*facts, then=f"Then {name} keeps its workers, which serve both: {changes}.")
+    return confirmation_lines(
+        *facts, then=f"After the merge, {name} keeps its workers, which serve both: {changes}."
+    )
 
 
 def _names_with_verb(names: Sequence[str], singular: str, plural: str) -> str:

@@ -1,16 +1,28 @@
-"""The "What changes" section of a step gate, which lists the semantic diff of the revision."""
+"""The semantic diff of a revision in a gate: the "Change" line and the "What changes" section."""
 
 import re
 
 from gitops_rollout.api.impact import Impact
-from gitops_rollout.api.text.markdown import break_autolinks
+from gitops_rollout.api.text.markdown import break_autolinks, code_span
+from gitops_rollout.api.text.wording import first_few, plural
 from gitops_rollout.api.workload import Spec, WorkloadKey
 from gitops_rollout.gates.text.context import GateContext
+from gitops_rollout.gates.text.step_phrases import version_names
 from gitops_rollout.kinds.config_map_diff import compare_specs
 from gitops_rollout.output.render.diff_text import impact_lines
-from gitops_rollout.rollout.state.gate import unconfirmed_candidate
+from gitops_rollout.rollout.state.gate import Gate, unconfirmed_candidate
 
 _MENTION = re.compile(r"(?<!\w)@\w|[#!]\d")
+
+
+def describe_change(context: GateContext, gate: Gate) -> str:
+    """Summarize the revision's change: the old and new image, or else the first changed fields."""
+    paths = [change.path for change in context.impact.changes] if context.impact is not None else []
+    other_paths = [*dict.fromkeys(path for path in paths if not path.endswith("/image"))]
+    if paths and not any(path.endswith("/image") for path in paths):
+        return first_few([_inert(code_span(path)) for path in other_paths], 2)
+    old, new = (version_names(context, revision)[0] for revision in (context.state.stable, gate.revision))
+    return f"{old} → {new}" + (f", and {plural(len(other_paths), 'other field')}" if other_paths else "")
 
 
 def what_changes_section(key: WorkloadKey, context: GateContext, impact: Impact) -> list[str]:
@@ -45,5 +57,9 @@ def what_changes_section(key: WorkloadKey, context: GateContext, impact: Impact)
 
 
 def _inert_lines(impact: Impact) -> list[str]:
-    """Format the diff for a commit message, where `@name` and `#1` take effect even inside code."""
-    return [break_autolinks(line) if _MENTION.search(line) else line for line in impact_lines(impact)]
+    return [_inert(line) for line in impact_lines(impact)]
+
+
+def _inert(line: str) -> str:
+    """Escape a line for a commit message, where `@name` and `#1` take effect even inside code."""
+    return break_autolinks(line) if _MENTION.search(line) else line

@@ -21,7 +21,7 @@ def test_without_admin_access_gates_work_but_comment_commands_are_refused(
     ground.comment(MEL, request.number, "/rollout abort")
     site.settle()
     (answer,) = [comment for comment in ground.forge.comments(request) if comment.ours]
-    assert "our account may not check your permissions" in answer.body
+    assert "the service's account is not allowed to check your permissions" in answer.body
     ground.merge(MEL, request.number)
     site.settle()
     assert (image(site), len(site.requests())) == ("vllm:2", 1)

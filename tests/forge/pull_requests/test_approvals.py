@@ -55,7 +55,7 @@ def test_the_status_follows_the_gate_and_is_written_once(asked):
     assert status(asked) == (CommitState.SUCCESS, "The diff matches the description")
     asked.on.merge(MEL, asked.request().number)
     asked.poll()
-    assert status(asked) == (CommitState.PENDING, "Waits: step 1 soaks until 2026-05-01T12:30:00Z")
+    assert status(asked) == (CommitState.PENDING, "Waiting: step 1 soaks until 2026-05-01T12:30:00Z")
     before = len(asked.on.speaker.asked)
     asked.poll()
     assert [call for call in asked.on.speaker.asked[before:] if "/statuses/" in call and "POST" in call] == []

@@ -142,7 +142,7 @@ def test_next_gate_closes_the_previous_one_and_links_both() -> None:
     forge.settle(gate_branch("100pct"))
     assert forge.opened() == [gate_branch("100pct").branch]
     assert "Replaced by #2" in forge.requests[1].content.body
-    assert "Before this: #1" in forge.requests[2].content.body
+    assert "Previous gate: #1" in forge.requests[2].content.body
 
 
 def test_pull_request_closed_without_a_decline_is_reopened() -> None:

@@ -37,12 +37,15 @@ def test_a_long_subject_says_only_the_new_tag() -> None:
 
 def test_summary_lists_effect_next_step_restarts_and_how_to_stop() -> None:
     message = body(offered(soak=1800).through("1").settle()).splitlines()
-    assert message[2:6] == [
-        "- Merge: vllm 2 runs 2 of 4 groups (1 of 4 groups so far)",
-        "- Then: this step soaks for 30m, then `100pct` is asked",
-        "- Restarts: 1 pod; 4 pods over the whole rollout",
-        "- To stop: `gitops-rollout gate decline ms/chat -n serving` stays here, "
-        "`gitops-rollout abort ms/chat -n serving` goes back to stable",
+    assert message[2:9] == [
+        "- On merge: step 2 of 3 runs vllm 2 on 2 of 4 groups (so far: 1 of 4 groups)",
+        "- Change: vllm 1 → vllm 2",
+        "- Pods: restarts 1 pod (whole rollout: 4 pods)",
+        "- Checks: gitops-rollout has not checked the cluster, so confirm the list below before you merge",
+        "- Next: this step soaks for 30m, then step 3 (`100pct`) gets its own gate",
+        "- To abort: run `gitops-rollout abort ms/chat -n serving`",
+        "- To decline: run `gitops-rollout gate decline ms/chat -n serving`; "
+        "the rollout then stays at its current step",
     ]
 
 
@@ -52,7 +55,7 @@ def test_a_soak_is_named_only_where_there_is_one() -> None:
 
 
 def test_the_last_step_says_that_complete_comes_next() -> None:
-    assert "`complete` asks" in body(offered().through("1", "50pct").settle())
+    assert "- Next: the gate `complete` ends the rollout" in body(offered().through("1", "50pct").settle())
 
 
 def test_body_names_the_author_of_the_revision() -> None:
@@ -65,6 +68,12 @@ def test_deletion_gate_suggests_neither_decline_nor_abort() -> None:
     assert "put its spec back" in message
     assert "gate decline" not in message
     assert "abort" not in message
+
+
+def test_deletion_gates_say_which_of_them_stops_the_pods() -> None:
+    stage = Stage(groups("vllm:1")).settle().source(None).settle()
+    assert "- Pods: no pod stops yet\n" in body(stage)
+    assert "- Pods: stops all of its pods (in its spec: 4 pods)\n" in body(stage.through("delete").settle())
 
 
 def test_rollback_gate_suggests_retry_but_not_decline() -> None:

@@ -81,7 +81,7 @@ def test_no_warning_before_the_merge_or_after_completion() -> None:
 
 
 def test_no_rollback_warning_under_grove() -> None:
-    assert "If you roll back" not in gate_text(offered(graph(A), graph(B)), Dynamo.GROVE)
+    assert "If you abort" not in gate_text(offered(graph(A), graph(B)), Dynamo.GROVE)
 
 
 def test_multinode_without_grove_warns_about_leftover_workers() -> None:

@@ -31,12 +31,12 @@ def step_checklist(key: WorkloadKey, context: GateContext, gate: Gate) -> list[s
         _FACT_TEXT[fact.type].format(fact.subject, accepted=describe_acceptance(state)) for fact in facts
     ]
     if state.accepted.parsed_policy.proof is Proof.CLUSTER:
-        points = [f"{point} (checked against the cluster)" for point in points]
+        points = [f"{point} (already verified in the cluster)" for point in points]
     already_runs = state.candidate == gate.revision
     points.append(
         f"{gate.revision} has behaved well so far" if already_runs else "the changes below are intended"
     )
     resource = f"{context.kind.kind.lower()}/{key.name}"
     return confirmation_lines(
-        *points, then=f"Inspect it with `kubectl describe -n {key.namespace} {resource}`."
+        *points, then=f"Inspect the workload with `kubectl describe -n {key.namespace} {resource}`."
     )

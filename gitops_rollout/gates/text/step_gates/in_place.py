@@ -6,7 +6,8 @@ the number of its replicas that stay on stable.
 
 from collections.abc import Iterator
 
-from gitops_rollout.gates.text.context import GateContext
+from gitops_rollout.api.text.wording import plural
+from gitops_rollout.gates.text.context import STEP_HEADING, GateContext
 from gitops_rollout.rollout.state.gate import Gate
 
 
@@ -18,7 +19,7 @@ def in_place_lines(context: GateContext, gate: Gate) -> list[str]:
     if replaces_candidate:
         lines.append(f"- {state.candidate} is abandoned: its pods restart")
     nothing = f"- no pod moves: {gate.revision} continues from its current step"
-    return lines or [nothing]
+    return [STEP_HEADING, *(lines or [nothing])]
 
 
 def _component_lines(context: GateContext, gate: Gate, *, replaces_candidate: bool) -> Iterator[str]:
@@ -32,6 +33,6 @@ def _component_lines(context: GateContext, gate: Gate, *, replaces_candidate: bo
             count - partition_after.get(name, count),
         )
         if updated_after != updated_before:
-            yield f"- {name}: {updated_before} → {updated_after} of {count} replicas to {gate.revision}"
+            yield f"- {name}: {updated_before} → {updated_after} of {count} replicas on {gate.revision}"
         elif not updated_after and count:
-            yield f"- {name}: none of {count} yet, all of it stays on {state.stable}"
+            yield f"- {name}: stays on {state.stable} for now ({plural(count, 'replica')})"

@@ -9,7 +9,7 @@ from collections.abc import Iterator
 
 from gitops_rollout.api.impact import Impact
 from gitops_rollout.api.workload import WHOLE, Thresholds
-from gitops_rollout.gates.text.context import GateContext
+from gitops_rollout.gates.text.context import STEP_HEADING, GateContext
 from gitops_rollout.gates.text.step_phrases import format_pods_and_gpus, restarting_components
 from gitops_rollout.kinds.guarantees import OrdinalScope
 from gitops_rollout.rollout.phases.notes import downtime_warnings
@@ -29,7 +29,7 @@ def ordinal_lines(context: GateContext, gate: Gate) -> list[str]:
     if replaces_candidate:
         lines.append(f"- {state.candidate} is abandoned: its pods restart")
     nothing = f"- no pod moves: {gate.revision} continues from its current step"
-    lines = lines or [nothing]
+    lines = [STEP_HEADING, *(lines or [nothing])]
     scopes = context.kind.reach(state.accepted.controls)
     lines += [
         f"- WARN NONE_READY: {warning}" for warning in downtime_warnings(scopes, partition_before, gate)
@@ -71,7 +71,7 @@ def _moved_lines(
         untouched_end = min((lowest or {}).get(name, end), end)
         parts = [_ordinals(first, untouched_end)] if first < untouched_end else []
         parts += (
-            [f"of {_range(max(first, untouched_end), end)} what is not there yet"]
+            [f"{_ordinals(max(first, untouched_end), end)} (unless already updated)"]
             if untouched_end < end
             else []
         )
@@ -85,10 +85,6 @@ def _ordinals(first: int, end: int) -> str:
     return f"ordinal {first}" if first == end - 1 else f"ordinals {first} to {end - 1}"
 
 
-def _range(first: int, end: int) -> str:
-    return f"{first}" if first == end - 1 else f"{first} to {end - 1}"
-
-
 def _over_groups(moved: int, scope: OrdinalScope, name: str) -> str:
     """Return a suffix with the total number of instances, if a role's ordinals move in several groups."""
     if name == WHOLE or scope.groups == 1:
@@ -98,8 +94,8 @@ def _over_groups(moved: int, scope: OrdinalScope, name: str) -> str:
 
 def _percent_range(first: int, end: int) -> str:
     """Describe a range of ordinals in percent, for a workload whose replica count only the cluster knows."""
-    upper_end = "the last ordinal" if end == 100 else f"where {end} % of the groups end"
-    return f"the groups from {first} % of the ordinals (rounded up) to {upper_end} move"
+    upper_end = "the last ordinal" if end == 100 else f"where {end}% of the groups end"
+    return f"the groups from {first}% of the ordinals (rounded up) to {upper_end} move"
 
 
 def _single_step_lines(context: GateContext) -> list[str]:
@@ -117,7 +113,7 @@ def _unavailability_limit(name: str, scope: OrdinalScope) -> str:
     if scope.restarts_all_at_once:
         where = "one group at a time" if scope.group_by_group else "every group"
         return f"all {scope.max_unavailable} of {name} unavailable at once in {where} (no maxUnavailable)"
-    unavailable = f"{scope.max_unavailable} %" if scope.in_percent else str(scope.max_unavailable)
+    unavailable = f"{scope.max_unavailable}%" if scope.in_percent else str(scope.max_unavailable)
     noun = "group" if scope.max_unavailable == 1 else "groups"
     groups = "of the groups" if scope.in_percent else noun
     unit = groups if name == WHOLE else f"of {name} in each group"

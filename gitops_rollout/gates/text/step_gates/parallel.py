@@ -8,7 +8,12 @@ count minus the gate's partition.
 from gitops_rollout.api.impact import Verdict
 from gitops_rollout.api.policy.policy import Proof
 from gitops_rollout.api.workload import WHOLE, Spec, WorkloadKey
-from gitops_rollout.gates.text.context import GateContext, confirmation_lines, describe_acceptance
+from gitops_rollout.gates.text.context import (
+    STEP_HEADING,
+    GateContext,
+    confirmation_lines,
+    describe_acceptance,
+)
 from gitops_rollout.kinds.autoscalers.counts import observed_counts
 from gitops_rollout.output.render.diff_text import component_display_name
 from gitops_rollout.rollout.state.gate import REPLICAS, Gate
@@ -18,7 +23,7 @@ from gitops_rollout.rollout.strategies.parallel import sizing
 
 
 def parallel_lines(context: GateContext, gate: Gate) -> list[str]:
-    """List the preconditions of a step, and the replicas that its merge adds to the candidate."""
+    """List the replicas that a step adds to the candidate, and the step's preconditions."""
     state, partition = context.state, gate.partition or {}
     graph = state.graph(gate.revision)
     name, current = (graph.name, graph.replicas or {}) if graph is not None else (gate.revision, {})
@@ -32,7 +37,7 @@ def parallel_lines(context: GateContext, gate: Gate) -> list[str]:
         for component, count in target.items()
         if is_new or count != current.get(component, 0)
     ]
-    start_line = f"- {name} starts in parallel to {context.state.stable}, which keeps all of its replicas"
+    start_line = f"- {name} starts next to stable, which keeps all of its replicas"
     # Without a route, traffic follows the replicas, so stable shrinks and does not keep all of them.
     shrink_lines = _stable_scale_down_lines(context, gate) if sizing.is_unrouted(context.kind, state) else []
     start_line = start_line.partition(", which")[0] if shrink_lines else start_line
@@ -43,12 +48,19 @@ def parallel_lines(context: GateContext, gate: Gate) -> list[str]:
     ]
     if is_new:
         growth_lines += _autoscaled_component_lines(context, gate)
-    lines = [*([start_line] if is_new else [f"{name} grows:"]), *shared_workers, *growth_lines, *shrink_lines]
+    lines = [
+        *([start_line] if is_new else [f"- {name} is scaled up"]),
+        *shared_workers,
+        *growth_lines,
+        *shrink_lines,
+    ]
     return [
-        *confirmation_lines(*_preconditions(context), then=""),
+        STEP_HEADING,
         *lines,
         *_partial_step_note(context, gate),
         *_observed_count_note(context),
+        "",
+        *confirmation_lines(*_preconditions(context)),
     ]
 
 
@@ -123,7 +135,10 @@ def _autoscaled_component_lines(context: GateContext, gate: Gate) -> list[str]:
 def _preconditions(context: GateContext) -> list[str]:
     """Return the facts to confirm before a step: the output is synced, and the running revisions serve."""
     state = context.state
-    facts = [f"the output is synced, and every replica of {state.stable} is ready and serving"]
+    facts = [
+        "the output branch is synced to the cluster",
+        f"every replica of {state.stable} is ready and serving",
+    ]
     # The revision that the rollout is heading for (`offered`) has no replicas to check yet.
     if state.candidate is None or state.candidate != state.offered:
         return facts

@@ -6,7 +6,7 @@ the operator does not delete.
 """
 
 from gitops_rollout.api.workload import WorkloadKey
-from gitops_rollout.gates.text.context import GateContext
+from gitops_rollout.gates.text.context import STEP_HEADING, GateContext
 from gitops_rollout.kinds.guarantees import MidUpdateEffects
 from gitops_rollout.rollout.state.gate import Gate, unconfirmed_candidate
 
@@ -15,12 +15,13 @@ def whole_lines(context: GateContext, gate: Gate) -> list[str]:
     """Describe the single step, with a confirmation if it interrupts an update that is not known to
     be done.
     """
-    moves = [f"- the operator updates the whole graph to {gate.revision}"]
+    moves = [STEP_HEADING, f"- the operator updates the whole graph to {gate.revision}"]
     unconfirmed = unconfirmed_candidate(context.kind, context.state)
     if not unconfirmed:
         return moves
     return [
-        f"{unconfirmed} is published but not confirmed complete. By merging you confirm that:",
+        f"{unconfirmed} is published but not confirmed complete.",
+        "By merging you confirm that:",
         f"- the update to {unconfirmed} has ended, or you want to interrupt it:",
         "  new pods may then restart again, and three revisions may run at once.",
         "",
@@ -36,7 +37,7 @@ def mid_update_rollback_lines(key: WorkloadKey, context: GateContext) -> list[st
     cleanup_commands = effects.cleanup_notes[1:]  # the first item describes the leftovers
     return [
         "",
-        f"If you roll back in mid-update, {effects.rollback_effect}.",
+        f"If you abort during the update, {effects.rollback_effect}.",
         *_indent_commands(cleanup_commands),
     ]
 

@@ -178,7 +178,7 @@ def test_cluster_owned_count_changes_only_by_a_merge(moves: list[tuple[Policy, i
 def test_gate_names_the_default_the_loss_and_how_to_check_the_owner() -> None:
     text = gate_text(switched_to_cluster())
     assert "- replicas: 4 → 1, the default, unless another manager owns it" in text
-    assert "3 pods and 0 GPUs go" in text
+    assert "3 pods and 0 GPUs are removed" in text
     assert (
         "kubectl -n serving get modelserving.workload.serving.volcano.sh chat -o yaml --show-managed-fields"
         in text

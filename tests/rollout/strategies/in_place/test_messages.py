@@ -53,21 +53,21 @@ def conditions(stage: InPlaceStage) -> dict[str, tuple[str, str]]:
 def test_a_gate_says_how_many_replicas_of_each_component_it_gives() -> None:
     stage = mid_rollout("1")
     new = stage.revision_of(NEW)
-    assert f"- Decode: 1 → 2 of 4 replicas to {new}" in gate_text(stage)
-    assert "Frontend:" not in gate_text(stage).partition("after this")[0].partition(f"to {new}")[0]
+    assert f"- Decode: 1 → 2 of 4 replicas on {new}" in gate_text(stage)
+    assert "Frontend:" not in gate_text(stage).partition("after this")[0].partition(f"replicas on {new}")[0]
     assert "ordinal" not in gate_text(stage)
 
 
 def test_a_gate_says_what_waits_for_the_last_step() -> None:
     small = {"Frontend": 1, "Decode": 4, "Prefill": 4}
     stage = resting(wanted=graph(OLD, small)).source(graph(NEW, small)).settle()
-    assert f"- Frontend: none of 1 yet, all of it stays on {stage.state.stable}" in gate_text(stage)
+    assert f"- Frontend: stays on {stage.state.stable} for now (1 replica)" in gate_text(stage)
 
 
 def test_a_gate_of_a_third_revision_says_what_it_takes_over() -> None:
     stage = mid_rollout("1", "50pct").source(graph(NEXT)).settle()
     text = gate_text(stage)
-    assert f"- Decode: 0 → 2 of 4 replicas to {stage.revision_of(NEXT)}" in text
+    assert f"- Decode: 0 → 2 of 4 replicas on {stage.revision_of(NEXT)}" in text
     assert f"- {stage.revision_of(NEW)} is abandoned: its pods restart" in text
 
 

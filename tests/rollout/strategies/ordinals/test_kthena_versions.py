@@ -208,8 +208,8 @@ def test_gate_names_the_right_ordinals_after_scaling() -> None:
     stage = (
         start_rollout(Stage(groups("engine:a"), STEPS), "1", "50pct").source(groups("engine:b", 6)).settle()
     )
-    assert "ordinals 0 to 1 and of 2 to 5 what is not there yet move" in gate_body(stage)
-    assert "ordinals 0 to 1 and of 2 what is not there yet" in gate_body(
+    assert "ordinals 0 to 1 and ordinals 2 to 5 (unless already updated) move" in gate_body(stage)
+    assert "ordinals 0 to 1 and ordinal 2 (unless already updated)" in gate_body(
         stage.source(groups("engine:b", 3)).settle()
     )
 

@@ -93,8 +93,8 @@ def test_a_gate_says_what_stable_keeps_and_that_requests_follow() -> None:
     message = rolling("1").said
     assert "- groups: 1 → 2 of 4 replicas\n- chat" in message
     assert "- chat then keeps 3 of its 4 replicas" in message
-    assert "- Then: traffic follows the replicas" in message
-    assert "- Restarts: nothing; it adds 1 pod" in message
+    assert "- Next: traffic follows the replicas" in message
+    assert "- Pods: adds 1 pod and restarts none" in message
     assert "route" not in message
 
 

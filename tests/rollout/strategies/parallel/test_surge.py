@@ -48,8 +48,8 @@ def test_routed_rollout_ends_when_a_replica_is_no_whole_percentage():
 @pytest.mark.parametrize(
     ("proof", "title", "merge"),
     [
-        (Proof.MANUAL, "3 of 4 groups", "runs 3 of 4 groups (2 of 4 groups so far)"),
-        (Proof.CLUSTER, "everything", "runs everything (2 of 4 groups so far): first 3 of 4 groups, then"),
+        (Proof.MANUAL, "3 of 4 groups", "on 3 of 4 groups (so far: 2 of 4 groups)"),
+        (Proof.CLUSTER, "all replicas", "on all replicas (so far: 2 of 4 groups): first 3 of 4 groups, then"),
     ],
 )
 def test_gate_names_all_groups_that_its_merge_approves(proof, title, merge):

@@ -53,37 +53,38 @@ def test_full_graph_is_not_described_as_router_only() -> None:
 
 def test_drain_gate_says_that_the_workers_stay() -> None:
     body = gate_body(mid_rollout(*ROUTER_GATES[:6]))
-    assert "Then chat keeps its workers, which serve both: Frontend 1 → 0." in body
+    assert "After the merge, chat keeps its workers, which serve both: Frontend 1 → 0." in body
 
 
 def test_last_gate_asks_to_confirm_only_that_the_old_routers_are_gone() -> None:
     stage = mid_rollout(*ROUTER_GATES[:7])
     assert "- none of the pods of Frontend is left in chat;" in gate_body(stage)
-    assert f"Then {stage.revision_of(NEW)} serves alone. It keeps using the workers of chat." in gate_body(
-        stage
+    assert (
+        f"After the merge, {stage.revision_of(NEW)} serves alone. It keeps using the workers of chat."
+        in gate_body(stage)
     )
 
 
 def test_gates_say_that_the_previous_router_graph_is_removed() -> None:
     stage = promoted().source(graph(NEWER)).settle().through(*ROUTER_GATES[:6])
-    assert f"Then {name_of(stage, NEW)} is scaled to zero" in gate_body(stage)
+    assert f"After the merge, {name_of(stage, NEW)} is scaled to zero" in gate_body(stage)
     stage.merge()
-    assert f"- {name_of(stage, NEW)} without prune protection has been applied;" in gate_body(stage)
+    assert f"- {name_of(stage, NEW)} no longer has prune protection in the cluster;" in gate_body(stage)
 
 
 def test_rollback_gate_says_that_the_original_graph_grows() -> None:
     stage = promoted().source(graph(OLD)).settle()
-    assert "chat grows:" in gate_body(stage)
+    assert "- chat is scaled up" in gate_body(stage)
     assert "- it has routers only: the workers of chat serve both" in gate_body(stage)
 
 
 def test_full_revision_names_both_retiring_graphs() -> None:
     stage = promoted().source(graph(NEWER, OTHERS)).settle().through(*ALL_GATES[:7])
-    assert f"Then {name_of(stage, NEW)} and chat are scaled to zero" in gate_body(stage)
+    assert f"After the merge, {name_of(stage, NEW)} and chat are scaled to zero" in gate_body(stage)
     stage.through("drained", "drained")
     both = {name_of(stage, NEW), "chat"}
     assert any(
-        f"{names} without prune protection have been applied;" in gate_body(stage)
+        f"{names} no longer have prune protection in the cluster;" in gate_body(stage)
         for names in both_orders(both)
     )
 
@@ -95,16 +96,20 @@ def both_orders(names: set[str]) -> list[str]:
 
 def test_drain_gate_names_both_graphs_of_stable() -> None:
     stage = promoted().source(graph(NEWER, OTHERS)).settle().through(*ALL_GATES[:4])
-    assert f"Then chat and {name_of(stage, NEW)} keep only the replicas that its traffic needs" in gate_body(
-        stage
+    assert (
+        f"After the merge, chat and {name_of(stage, NEW)} keep only the replicas that its traffic needs"
+        in gate_body(stage)
     )
 
 
 def test_gates_of_full_graphs_describe_removing_the_whole_graph() -> None:
     stage = going_whole(*ALL_GATES[:7])
-    assert "Then chat is scaled to zero; components that others depend on stop last." in gate_body(stage)
+    assert (
+        "After the merge, chat is scaled to zero; components that others depend on stop last."
+        in gate_body(stage)
+    )
     stage.through("drained", "drained")
-    assert "- chat without prune protection has been applied;" in gate_body(stage)
+    assert "- chat no longer has prune protection in the cluster;" in gate_body(stage)
     assert "- none of its pods is left;" in gate_body(stage)
 
 
@@ -126,7 +131,7 @@ def test_first_gate_asks_to_confirm_that_stable_serves() -> None:
     stage = going_whole()
     stable = stage.revision_of("engine:1.0.0")
     body = gate_body(stage)
-    assert f"- the output is synced, and every replica of {stable} is ready and serving." in body
+    assert f"synced to the cluster;\n- every replica of {stable} is ready and serving." in body
     assert "Accepted" not in body
 
 

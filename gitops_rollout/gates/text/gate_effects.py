@@ -1,0 +1,96 @@
+"""The effect of merging each gate that is not one of the policy's steps, for the summary."""
+
+from dataclasses import dataclass
+
+from gitops_rollout.api.workload import WorkloadKey
+from gitops_rollout.gates.text.context import GateContext
+from gitops_rollout.gates.text.pod_impact import (
+    NO_RESTART,
+    describe_deleted_pods,
+    describe_moved_pods,
+    describe_stopped_pods,
+)
+from gitops_rollout.gates.text.replicas_gate import describe_fallback_to_default
+from gitops_rollout.gates.text.step_phrases import COMPLETE_COMES_NEXT, position_of_step, version_names
+from gitops_rollout.rollout.state.gate import (
+    ATTACH,
+    COMPLETE,
+    DELETE,
+    DETACH,
+    DRAINED,
+    REPLICAS,
+    TAKE_OVER,
+    TRAFFIC_TO_STABLE,
+    UNPROTECTED,
+    Gate,
+)
+
+
+@dataclass(frozen=True, slots=True)
+class GateEffect:
+    """The "On merge", "Pods" and "Next" lines of a summary. An empty line is left out."""
+
+    on_merge: str
+    pods: str = NO_RESTART
+    next: str = ""
+
+
+_DELETION_COMES_NEXT = "a second gate deletes it"
+_FIXED_EFFECTS = {
+    DELETE: GateEffect("the workload loses its prune protection", "no pod stops yet", _DELETION_COMES_NEXT),
+    TRAFFIC_TO_STABLE: GateEffect("all traffic returns to stable"),
+}
+_ROUTE_EFFECTS = {
+    ATTACH: GateEffect("is published with the settings below"),
+    TAKE_OVER: GateEffect("replaces the route in the source and takes all of its traffic"),
+    DETACH: GateEffect("loses its prune protection and keeps serving", next=_DELETION_COMES_NEXT),
+    UNPROTECTED: GateEffect("is deleted from the output branch"),
+}
+
+
+def describe_gate_effect(key: WorkloadKey, context: GateContext, gate: Gate) -> GateEffect | None:
+    """Describe the merge of a gate with a reserved name; None for any other gate."""
+    if gate.route_digest and (effect := _ROUTE_EFFECTS.get(gate.step)):
+        return GateEffect(f"the route {gate.allows.get('route')} {effect.on_merge}", next=effect.next)
+    if gate.step == REPLICAS:
+        return GateEffect(
+            "the replica counts are removed from the output branch, so that an autoscaler can own them",
+            "unchanged if another field manager owns the counts; "
+            f"otherwise {describe_fallback_to_default(key, context, gate)}",
+        )
+    if gate.step == UNPROTECTED:
+        return GateEffect("the workload is deleted", describe_deleted_pods(key, context))
+    if gate.step == DRAINED:
+        return _describe_drain(key, context, gate)
+    if gate.step == COMPLETE:
+        return _describe_completion(context, gate)
+    return _FIXED_EFFECTS.get(gate.step)
+
+
+def _describe_completion(context: GateContext, gate: Gate) -> GateEffect:
+    stable = version_names(context, context.state.stable)[0]
+    if context.state.offered is None:  # the rollout was aborted
+        return GateEffect(f"the aborted rollout ends, and {stable} remains the stable revision")
+    return GateEffect(
+        f"the rollout ends, and {version_names(context, gate.revision)[0]} becomes the stable revision",
+        next=f"returning to {stable} then takes a rollback instead of an abort",
+    )
+
+
+def _describe_drain(key: WorkloadKey, context: GateContext, gate: Gate) -> GateEffect:
+    state = context.state
+    if state.offered is None:  # the rollout was aborted
+        candidate = version_names(context, state.candidate or "")[0]
+        return GateEffect(f"{candidate}, which gets no more traffic, is removed", "the candidate's pods stop")
+    stable = version_names(context, state.stable)[0]
+    if gate.partition is not None:
+        on_merge = f"{version_names(context, gate.revision)[0]} replaces the last replicas of {stable}"
+        return GateEffect(on_merge, describe_moved_pods(key, context, gate), COMPLETE_COMES_NEXT)
+    pods = (
+        describe_stopped_pods(key, context, gate.stable_replicas)
+        if gate.stable_replicas is not None
+        else "the drained pods of stable stop"
+    )
+    position = position_of_step(context, state.published.step or "")
+    after = f"after step {position.replace('/', ' of ')}, " if position else ""
+    return GateEffect(f"{after}the replicas of {stable} that traffic no longer needs are removed", pods)

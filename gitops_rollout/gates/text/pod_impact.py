@@ -1,0 +1,97 @@
+"""The "Pods" line of a gate's summary: the pods and GPUs that its merge restarts, adds or stops."""
+
+from gitops_rollout.api.impact import Verdict
+from gitops_rollout.api.policy.policy import ReplicasFrom
+from gitops_rollout.api.workload import WHOLE, Spec, Thresholds, WorkloadKey
+from gitops_rollout.gates.text.context import GateContext
+from gitops_rollout.gates.text.step_phrases import describe_step_restarts, format_pods_and_gpus
+from gitops_rollout.rollout.state.gate import Gate
+from gitops_rollout.rollout.strategies import graphs
+from gitops_rollout.rollout.strategies.parallel import sizing
+from gitops_rollout.rollout.strategies.traits import strategy_traits
+
+NO_RESTART = "no pod restarts"
+
+
+def describe_moved_pods(key: WorkloadKey, context: GateContext, gate: Gate) -> str:
+    """Describe the pods and GPUs that a gate with a partition restarts or adds."""
+    is_parallel = strategy_traits(context.kind).object_per_revision
+    if context.impact is None or "COUNT_UNKNOWN" in {warning.code for warning in context.impact.warnings}:
+        verb = "adds" if is_parallel else "restarts"
+        return f"{verb} pods; their number is unknown, because the spec does not set the replica count"
+    if is_parallel:
+        return _describe_added_pods(key, context, gate)
+    restarting = [
+        component for component in context.impact.components if component.verdict is Verdict.RESTART
+    ]
+    total = format_pods_and_gpus(
+        sum(component.pods for component in restarting), sum(component.gpus for component in restarting)
+    )
+    this_step = describe_step_restarts(context, gate) or total
+    return f"restarts {this_step}" + ("" if this_step == total else f" (whole rollout: {total})")
+
+
+def describe_stopped_pods(key: WorkloadKey, context: GateContext, stable_replicas: Thresholds) -> str:
+    """Describe the pods and GPUs that stop when a Parallel rollout scales stable to `stable_replicas`."""
+    kind, state = context.kind, context.state
+    counts = kind.counts(state.accepted.controls)
+    current = {**counts, **graphs.replicas_of(state, state.stable)}
+    (pods_before, gpus_before), (pods_after, gpus_after) = (
+        _pods_and_gpus(key, context, counts, state.stable, replicas)
+        for replicas in (current, {**current, **stable_replicas})
+    )
+    amount = format_pods_and_gpus(pods_before - pods_after, gpus_before - gpus_after)
+    autoscaled = sizing.cluster_scaled_components(
+        kind, context.history[state.stable].text, state.accepted.controls
+    )
+    return f"stops {'at least ' if autoscaled else ''}{amount} of stable"
+
+
+def describe_deleted_pods(key: WorkloadKey, context: GateContext) -> str:
+    """Describe the pods of a deleted workload, with their number if its stable spec determines it."""
+    state = context.state
+    if state.candidate is not None or state.accepted.parsed_policy.replicas_from is not ReplicasFrom.SOURCE:
+        return "stops all of its pods"
+    spec = Spec(key, context.history[state.stable].text, state.accepted.controls)
+    components = context.kind.footprint(spec, Verdict.NEW)
+    amount = format_pods_and_gpus(
+        sum(component.pods for component in components), sum(component.gpus for component in components)
+    )
+    return f"stops all of its pods (in its spec: {amount})"
+
+
+def _describe_added_pods(key: WorkloadKey, context: GateContext, gate: Gate) -> str:
+    """Describe the pods that a Parallel step adds next to stable, and the peak GPU use of both revisions."""
+    state, counts = context.state, gate.counts
+    graph = state.graph(gate.revision)
+    current = (graph.replicas or {}) if graph is not None else {}
+    after = {name: count - (gate.partition or {}).get(name, 0) for name, count in counts.items()}
+    pods_before, gpus_before = _pods_and_gpus(key, context, counts, gate.revision, current)
+    pods_after, gpus_after = _pods_and_gpus(key, context, counts, gate.revision, after)
+    _, stable_gpus = _pods_and_gpus(
+        key, context, counts, state.stable, {**counts, **graphs.replicas_of(state, state.stable)}
+    )
+    pods, gpus = pods_after - pods_before, gpus_after - gpus_before
+    if pods <= 0:
+        return NO_RESTART
+    peak = (
+        f"; GPUs in use rise from {stable_gpus + gpus_before} to {stable_gpus + gpus_after}" if gpus else ""
+    )
+    return f"adds {format_pods_and_gpus(pods, gpus)} and restarts none{peak}"
+
+
+def _pods_and_gpus(
+    key: WorkloadKey, context: GateContext, counts: Thresholds, revision: str, replicas: Thresholds
+) -> tuple[int, int]:
+    """Return the pods and GPUs that `replicas` of a revision use, where `counts` is its full size."""
+    spec_text, pods, gpus = context.history[revision].text, 0, 0
+    for component in context.kind.footprint(
+        Spec(key, spec_text, context.state.accepted.controls), Verdict.NEW
+    ):
+        name = component.name if component.name in counts else WHOLE
+        count, running = counts.get(name, 0), replicas.get(name, 0)
+        if count:
+            # Add the fraction running/count of the component's pods and GPUs, rounded up.
+            pods += -(-component.pods * running // count)
+            gpus += -(-component.gpus * running // count)
+    return pods, gpus
