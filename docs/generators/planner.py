@@ -1,15 +1,16 @@
-"""Generate docs/internals/planner.md from the planner's tables and from simulated rollouts. Run by `make
-docs`.
+"""Generate the planner's page and state diagrams from its tables and from simulated rollouts.
+
+`make docs` runs this. The page's prose is in the template planner.md.in beside this file.
 """
 
-import ast
-import inspect
-from collections.abc import Iterable, Iterator, Mapping
+import csv
+import io
+from collections.abc import Iterable, Mapping
 from itertools import groupby
 from pathlib import Path
+from string import Template
 from typing import TypeVar
 
-from gitops_rollout.rollout.state.facts import FactType
 from gitops_rollout.rollout.transitions import NEEDS_APPROVAL, REQUIRED_FACTS, Transition
 from tests.rollout.support.walks import (
     MANUAL,
@@ -35,7 +36,21 @@ from tests.rollout.support.walks import (
 
 _Key = TypeVar("_Key")
 
-PAGE = Path(__file__).parents[2] / "docs/internals/planner.md"
+TEMPLATE = Path(__file__).with_name("planner.md.in")
+PAGE = Path(__file__).parents[1] / "internals/planner.md"
+DIAGRAMS = PAGE.with_name("diagrams")
+WALKS = {
+    "model-serving": model_serving,
+    "model-serving-with-route": routed_serving,
+    "parallel": parallel_graphs,
+    "routers-only": router_only_graph,
+    "parallel-with-router-policy": router_policy_graphs,
+    "in-place": graph_in_place,
+    "in-place-with-router-policy": in_place_routed,
+    "route": route_lifecycle,
+    "replica-ownership": owned_replicas,
+}
+"""The configurations that are explored, by the name of their diagram."""
 COLOURS = {
     Phase.REST: "#e8e8e8",
     Phase.ROUTE: "#e6e0f8",
@@ -44,66 +59,23 @@ COLOURS = {
     Phase.DOWN: "#fbe3c8",
     Phase.DELETE: "#f7d4d4",
 }
-HEAD = """\
-# Planner state diagrams
-
-Do not edit this page. `make docs` generates it from the planner's tables
-(`gitops_rollout/rollout/transitions.py`) and from simulated rollouts that try every event in every state.
-A test checks that it is up to date.
-
-Each box shows the next transition of a workload. Every transition requires some [facts](#facts) about the
-cluster. Under Manual proof it opens a gate, and by merging the gate you confirm those facts. Under Cluster
-proof gitops-rollout observes them, and then takes the transition unless it needs approval.
-
-An arrow without a label means that the transition was taken. A label names another event that leads to the
-next box; a label that starts with "or" means that either does.
-
-The colours show the phase: grey for no rollout (`rest`), green for advancing (`up`), blue for retiring the
-stable revision (`retire`), orange for a rollback (`down`), violet for a change of the route (`route`) and red
-for deletion (`delete`). A rollout does not advance while its policy is suspended, a component is paused or a
-step is declined. None of these blocks a rollback.
-
-In the headings, a graph is a DynamoGraphDeployment. "Beside each other" is the Parallel strategy, with one
-graph per revision, and "in place" is the InPlace strategy, with both revisions in one graph.
-"""
-DELETION = """\
-Deletion takes priority over every other transition. If the spec is restored before the workload's folder is
-removed, the workload continues from its previous state.
-"""
-TRANSITIONS = """\
-Under Manual proof every transition is a gate. Under Cluster proof, "is asked" means that the transition opens
-a gate and waits for approval, and "follows" means that it is taken as soon as its facts are observed.
-
-A step with `gate: Automatic` needs no approval either. Traffic moves automatically only once its step is
-approved, so a step that moves no replicas opens a gate for its traffic. Under the InPlace strategy, every
-transition that advances the candidate also requires RolloutFieldKept.
-"""
-STATUS = """\
-The reasons that `status` can report in each state. A cell is empty if the state cannot occur under that
-proof: for example, router policies require Cluster proof.
-"""
-CONDITIONS = """\
-A running rollout reports these conditions in addition to Ready, Progressing and Stalled.
-"""
-FACTS = """\
-A fact is true, false or unknown. An unknown fact never lets a transition proceed.
-"""
 
 
-def render_page(walks: Mapping[str, Walk]) -> str:
-    """Render the whole page."""
+def render_files(walks: Mapping[str, Walk]) -> dict[Path, str]:
+    """Render the page, the diagrams and the table of status reasons."""
     deletion = {arrow for walk in walks.values() for arrow in _in_phase(walk.arrows, Phase.DELETE)}
-    pictures = {title: render_diagram(walk.arrows - deletion) for title, walk in walks.items()}
-    pictures["Deletion"] = (
-        f"{DELETION}\n{render_diagram(_collapse_other_phases(deletion), 'any other state')}"
+    diagrams = {name: render_diagram(walk.arrows - deletion) for name, walk in walks.items()}
+    diagrams["deletion"] = render_diagram(_collapse_other_phases(deletion), "any other state")
+    page = Template(TEMPLATE.read_text(encoding="utf-8")).substitute(
+        transitions=transitions_table(walks),
+        diagrams="\n".join(f"- [{name}](diagrams/{name}.mmd)" for name in diagrams),
+        conditions=conditions_list(walks),
     )
-    tables = {
-        "Transitions": f"{TRANSITIONS}\n{transitions_table(walks)}",
-        "Facts": f"{FACTS}\n{facts_table()}",
-        "Status reasons": f"{STATUS}\n{status_table(walks)}",
-        "Conditions": f"{CONDITIONS}\n{conditions_table(walks)}",
+    return {
+        PAGE: page,
+        DIAGRAMS / "status-reasons.csv": status_csv(walks),
+        **{DIAGRAMS / f"{name}.mmd": text for name, text in diagrams.items()},
     }
-    return "\n".join([HEAD, *(f"## {title}\n\n{text}" for title, text in {**pictures, **tables}.items())])
 
 
 def _in_phase(arrows: Iterable[Arrow], part: Phase) -> set[Arrow]:
@@ -127,12 +99,12 @@ def render_diagram(arrows: Iterable[Arrow], rest: str = "stable, no rollout") ->
     """Draw arrows as a Mermaid state diagram."""
     drawn = sorted(arrows, key=_order)
     places = sorted({end for arrow in drawn for end in _ends(arrow)} - {REMOVED}, key=_rank)
-    lines = ["```mermaid", "stateDiagram-v2"]
+    lines = ["stateDiagram-v2"]
     lines += [f"    classDef {part} fill:{colour},color:#111" for part, colour in COLOURS.items()]
     lines += [f'    state "{node.due or rest}" as {node_id(node)}' for node in places]
     lines += [f"    class {node_id(node)} {node.part}" for node in places]
     lines += [_line(*ends, [arrow.move for arrow in parallel]) for ends, parallel in groupby(drawn, _ends)]
-    return "\n".join([*lines, "```", ""])
+    return "\n".join([*lines, ""])
 
 
 def _order(arrow: Arrow) -> tuple[object, ...]:
@@ -161,57 +133,35 @@ def _line(before: Node, after: Node, moves: list[Move]) -> str:
 # Tables
 
 
-def table(head: Iterable[str], rows: Iterable[Iterable[str]]) -> str:
-    """Render a Markdown table."""
-    lines = [f"| {' | '.join(row)} |" for row in ([*head], *rows)]
-    lines.insert(1, "|" + "---|" * len([*head]))
-    return "\n".join([*lines, ""])
-
-
 def transitions_table(walks: Mapping[str, Walk]) -> str:
-    """Render each transition's gates, required facts and need for approval, and its diagrams."""
-    rows = []
+    """Render each transition's gates and required facts. Those that need approval are bold."""
+    lines = ["| transition | gate | required facts |", "|---|---|---|"]
     for transition in Transition:
         gates = {gate for walk in walks.values() for gate in walk.gates.get(transition, ())}
+        name = f"**{transition}**" if transition in NEEDS_APPROVAL else transition
         required = ", ".join(map(str, REQUIRED_FACTS[transition])) or "none"
-        drawn = [title for title, walk in walks.items() if transition in walk.gates]
-        approval = "is asked" if transition in NEEDS_APPROVAL else "follows"
-        rows.append([transition, _words(gates), required, approval, ", ".join(drawn) or "no picture yet"])
-    return table(["transition", "gate", "required facts", "under Cluster proof", "diagrams"], rows)
+        lines.append(f"| {name} | {_words(gates)} | {required} |")
+    return "\n".join(lines)
 
 
-def facts_table() -> str:
-    """Render the table of facts."""
-    return table(["fact", "meaning"], [(fact, doc.rstrip(".")) for fact, doc in _documented(FactType)])
-
-
-def _documented(enum: type[FactType]) -> Iterator[tuple[str, str]]:
-    """Yield each enum member with its docstring."""
-    (tree,) = (node for node in ast.parse(inspect.getsource(enum)).body if isinstance(node, ast.ClassDef))
-    docs = {
-        ast.unparse(name.targets[0]): ast.literal_eval(doc.value)
-        for name, doc in zip(tree.body, tree.body[1:], strict=False)
-        if isinstance(name, ast.Assign) and isinstance(doc, ast.Expr)
-    }
-    return ((member, " ".join(docs[member.name].split())) for member in enum)
-
-
-def status_table(walks: Mapping[str, Walk]) -> str:
+def status_csv(walks: Mapping[str, Walk]) -> str:
     """Render the reasons that `status` reports at each node, per kind of proof."""
     reasons = _joined(walk.said for walk in walks.values())
     proofs = (MANUAL, UNSEEN, SEEN)
-    rows = [
-        [place.part, place.due or "none", *(_words(reasons.get((place, proof), ())) for proof in proofs)]
-        for place in sorted({place for place, _ in reasons}, key=_rank)
-    ]
-    return table(["phase", "next transition", *proofs], rows)
+    text = io.StringIO()
+    writer = csv.writer(text, lineterminator="\n")
+    writer.writerow(["phase", "next transition", *proofs])
+    for place in sorted({place for place, _ in reasons}, key=_rank):
+        cells = (" ".join(sorted(reasons.get((place, proof), ()))) for proof in proofs)
+        writer.writerow([place.part, place.due or "none", *cells])
+    return text.getvalue()
 
 
-def conditions_table(walks: Mapping[str, Walk]) -> str:
+def conditions_list(walks: Mapping[str, Walk]) -> str:
     """Render the conditions of a running rollout, with their reasons."""
     reasons = _joined(walk.conditions for walk in walks.values())
     own = sorted(reasons.keys() - {"Ready", "Progressing", "Stalled"})
-    return table(["condition", "status and reason"], [[f"`{name}`", _words(reasons[name])] for name in own])
+    return "\n".join(f"- `{name}`: {_words(reasons[name])}" for name in own)
 
 
 def _joined(many: Iterable[Mapping[_Key, set[str]]]) -> dict[_Key, set[str]]:
@@ -228,18 +178,10 @@ def _words(words: Iterable[str]) -> str:
 
 def run_walks() -> dict[str, Walk]:
     """Run all simulations. This takes minutes."""
-    return {
-        "A ModelServing without a route": model_serving().all(),
-        "A ModelServing with a route": routed_serving().all(),
-        "Graphs beside each other": parallel_graphs().all(),
-        "A graph whose routers change alone": router_only_graph().all(),
-        "Graphs with a router policy": router_policy_graphs().all(),
-        "A graph in place": graph_in_place().all(),
-        "A graph in place with a router policy": in_place_routed().all(),
-        "The route": route_lifecycle().all(),
-        "Replicas that the cluster owns": owned_replicas().all(),
-    }
+    return {name: walk().all() for name, walk in WALKS.items()}
 
 
 if __name__ == "__main__":
-    PAGE.write_text(render_page(run_walks()), encoding="utf-8")
+    DIAGRAMS.mkdir(exist_ok=True)
+    for path, content in render_files(run_walks()).items():
+        path.write_text(content, encoding="utf-8")

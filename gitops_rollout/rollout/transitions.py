@@ -59,10 +59,10 @@ class Transition(StrEnum):
     ATTACH = "attach the route"
     TAKE_OVER = "let the route take over"
     DETACH = "detach the route"
-    UNPROTECTED = "remove what lost its protection"
-    FIRST_STEP = "make the candidate"
-    STEP = "give the candidate more capacity"
-    REQUESTS = "give the candidate requests"
+    UNPROTECTED = "remove unprotected objects"
+    FIRST_STEP = "start the candidate"
+    STEP = "scale the candidate up"
+    REQUESTS = "shift traffic to the candidate"
     STABLE_SHARE = "scale stable down to its traffic"
     BACK = "return traffic to stable"
     DRAINED = "remove drained replicas"
@@ -108,7 +108,7 @@ def classify_gate(state: State, gate: Gate) -> Transition:
 
 
 # Placeholders in the table below, which `_resolve_placeholder` replaces with revisions.
-_CANDIDATE, _STABLE, _OUTGOING = "candidate", "stable", "what goes"
+_CANDIDATE, _STABLE, _OUTGOING = "candidate", "stable", "outgoing"
 _ACKNOWLEDGED = Fact(FactType.ACKNOWLEDGED, "version")
 REQUIRED_FACTS: Mapping[Transition, tuple[Fact, ...]] = {
     Transition.ATTACH: (LIVE, Fact(FactType.ROUTABLE, _STABLE)),

@@ -25,49 +25,37 @@ class Faults:
     as `bad_answers` and `pruned_field`, are drawn once per revision or run.
     """
 
-    lag: float = _fault(0.5, "Argo CD or Flux syncs late, commit by commit", some=True)
+    lag: float = _fault(0.5, "Argo CD or Flux syncs late", some=True)
     skip: float = _fault(0.5, "a late sync skips commits", some=True)
-    reorder: float = _fault(0.5, "objects of one sync are applied in any order", some=True)
-    retry_old: float = _fault(0.1, "a sync of an older commit is tried again, as Argo CD does")
-    partial: float = _fault(0.3, "a sync applies some of its objects and stops", some=True)
-    crash: float = _fault(0.1, "the service dies between two pushes and forgets everything", some=True)
+    reorder: float = _fault(0.5, "a sync applies objects in any order", some=True)
+    retry_old: float = _fault(0.1, "a sync of an older commit is retried")
+    partial: float = _fault(0.3, "a sync stops halfway", some=True)
+    crash: float = _fault(0.1, "the service crashes between two pushes", some=True)
     two_services: float = _fault(0.5, "a second service writes, too", some=True)
-    clock_jumps: float = _fault(0.02, "the clock is set, by up to three days in either direction")
-    late_people: float = _fault(0.4, "people merge days later, looking once more before", some=True)
-    careless: float = _fault(0.2, "people merge by habit, whatever is true")
-    stale_merges: float = _fault(0.1, "an old gate is merged by force, over conflicts")
-    orders: float = _fault(0.1, "people abort, decline and retry", some=True)
-    changes: float = _fault(0.1, "the source changes again: back, or to a third revision", some=True)
+    clock_jumps: float = _fault(0.02, "the clock jumps by up to three days")
+    late_people: float = _fault(0.4, "reviewers merge days later", some=True)
+    careless: float = _fault(0.2, "reviewers merge without checking")
+    stale_merges: float = _fault(0.1, "a stale gate is merged by force")
+    orders: float = _fault(0.1, "users abort, decline and retry", some=True)
+    changes: float = _fault(0.1, "the source reverts or gets a third revision", some=True)
     scaling: float = _fault(0.1, "the source changes replicas", some=True)
     reverts: float = _fault(0.1, "a merged gate is reverted")
     edits: float = _fault(0.1, "the output is edited by hand")
-    force_push: float = _fault(0.03, "the output branch is set back by force")
+    force_push: float = _fault(0.03, "the output branch is rewound")
     refuse_push: float = _fault(0.2, "the server refuses every push", some=True)
-    scaler: float = _fault(0.1, "an autoscaler changes replicas, where the policy lets it", some=True)
-    unknown_facts: float = _fault(
-        0.3, "some kinds of facts, drawn once, are never known (proof: Cluster)", some=True
-    )
-    stale_facts: float = _fault(0.3, "the service sees stale cluster state (proof: Cluster)", some=True)
-    flapping: float = _fault(
-        0.1, "facts are denied or unknown for one look, whatever is true (proof: Cluster)"
-    )
-    bad_answers: float = _fault(
-        0.3, "a candidate answers badly, so that its checks fail (proof: Cluster)", some=True
-    )
-    router_restarts: float = _fault(0.1, "routers restart and lose their policy (ManagementAPI)", some=True)
-    paused_puts: float = _fault(
-        0.5, "the service stalls while it sends a router policy (ManagementAPI)", some=True
-    )
-    pruned_field: float = _fault(
-        0.5, "the live CRD prunes spec.rollout until the faults are over (strategy: InPlace)", some=True
-    )
-    controller_upgrade: float = _fault(
-        0.05, "Kthena is upgraded and hashes every revision differently (the versions before v1.1)"
-    )
-    pod_deaths: float = _fault(0.1, "pods die by themselves", some=True)
-    crash_loop: float = _fault(0.5, "the pods of a candidate crash every few minutes")
-    readiness_blip: float = _fault(0.1, "one pod of a candidate is unready for a moment")
-    broken_stable: float = _fault(0.3, "the pods of stable that the change replaces are down")
+    scaler: float = _fault(0.1, "an autoscaler changes replicas", some=True)
+    unknown_facts: float = _fault(0.3, "some facts are never known", some=True)
+    stale_facts: float = _fault(0.3, "the service sees stale cluster state", some=True)
+    flapping: float = _fault(0.1, "facts are briefly false or unknown")
+    bad_answers: float = _fault(0.3, "the candidate fails its checks", some=True)
+    router_restarts: float = _fault(0.1, "routers restart and lose their policy", some=True)
+    paused_puts: float = _fault(0.5, "sending a router policy stalls", some=True)
+    pruned_field: float = _fault(0.5, "the CRD prunes spec.rollout", some=True)
+    controller_upgrade: float = _fault(0.05, "an upgrade changes Kthena's hashes (before v1.1)")
+    pod_deaths: float = _fault(0.1, "pods die", some=True)
+    crash_loop: float = _fault(0.5, "candidate pods crash every few minutes")
+    readiness_blip: float = _fault(0.1, "one candidate pod is briefly unready")
+    broken_stable: float = _fault(0.3, "the stable pods to be replaced are down")
 
     @property
     def pod_fault_rates(self) -> Mapping[str, float]:

@@ -1,4 +1,4 @@
-"""docs/internals/planner.md matches the planner's behaviour."""
+"""docs/internals/planner.md and its diagrams match the planner's behaviour."""
 
 import re
 from collections.abc import Callable, Iterator
@@ -9,11 +9,11 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from docs.generators import planner
-from docs.generators.planner import PAGE, facts_table, node_id, render_page
+from docs.generators.planner import DIAGRAMS, PAGE, WALKS, node_id, render_files, run_walks
+from gitops_rollout.rollout.state.facts import FactType
 from gitops_rollout.rollout.transitions import NEEDS_APPROVAL, REQUIRED_FACTS, Transition
 from tests.drawn import drawn
-from tests.rollout.support import graphs, routed, walk_stages, walks
+from tests.rollout.support import graphs, routed, walk_stages
 from tests.rollout.support.routed import RoutedStage
 from tests.rollout.support.walk_stages import IMAGES
 from tests.rollout.support.walks import Move, node_of
@@ -25,7 +25,7 @@ TEXT = PAGE.read_text(encoding="utf-8")
 
 def arrows(title: str) -> set[tuple[str, str]]:
     """Return the arrows of a diagram as pairs of node ids."""
-    drawn = TEXT.partition(f"## {title}\n")[2].partition("\n## ")[0]
+    drawn = (DIAGRAMS / f"{title}.mmd").read_text(encoding="utf-8")
     return set(re.findall(r"^    (\S+) --> ([^:\s]+)", drawn, re.M))
 
 
@@ -45,27 +45,29 @@ def serving_on_its_way() -> RoutedStage:
 
 
 @pytest.mark.slow
-def test_page_is_up_to_date() -> None:
-    assert render_page(planner.run_walks()) == TEXT
+def test_page_and_diagrams_are_up_to_date() -> None:
+    written = {path: path.read_text(encoding="utf-8") for path in (PAGE, *DIAGRAMS.iterdir())}
+    assert render_files(run_walks()) == written
 
 
-@pytest.mark.parametrize("one", Transition)
-def test_every_transition_is_listed_with_its_required_facts(one: Transition) -> None:
-    (row,) = [line for line in TEXT.splitlines() if line.startswith(f"| {one} |")]
-    assert f"| {', '.join(map(str, REQUIRED_FACTS[one]))}" in row
-    assert f"| {'is asked' if one in NEEDS_APPROVAL else 'follows'} |" in row
-    assert "no picture yet" not in row
+@pytest.mark.parametrize("transition", Transition)
+def test_every_transition_is_listed_with_its_required_facts(transition: Transition) -> None:
+    name = f"**{transition}**" if transition in NEEDS_APPROVAL else transition
+    (row,) = [line for line in TEXT.splitlines() if line.startswith(f"| {name} |")]
+    assert row.endswith(f"` | {', '.join(map(str, REQUIRED_FACTS[transition])) or 'none'} |")
+    assert any(f'"{transition}"' in path.read_text(encoding="utf-8") for path in DIAGRAMS.glob("*.mmd"))
 
 
-def test_facts_table_is_up_to_date() -> None:
-    assert facts_table() in TEXT
+def test_every_fact_is_explained() -> None:
+    pages = TEXT + (PAGE.parents[1] / "reference/cluster.md").read_text(encoding="utf-8")
+    assert [fact for fact in FactType if f"`{fact}`" not in pages] == []
 
 
 @pytest.mark.parametrize(
     ("title", "stage", "gates"),
     [
-        ("Graphs beside each other", graph_on_its_way, graphs.ALL_GATES),
-        ("A ModelServing with a route", serving_on_its_way, routed.ALL_GATES),
+        ("parallel", graph_on_its_way, graphs.ALL_GATES),
+        ("model-serving-with-route", serving_on_its_way, routed.ALL_GATES),
     ],
 )
 def test_diagrams_contain_a_rollout_and_a_rollback(title: str, stage: Going, gates: tuple[str, ...]) -> None:
@@ -84,19 +86,6 @@ def start_rollback(stage: RoutedStage) -> RoutedStage:
     )
 
 
-WALKS = {
-    "A ModelServing without a route": walks.model_serving,
-    "A ModelServing with a route": walks.routed_serving,
-    "Graphs beside each other": walks.parallel_graphs,
-    "A graph whose routers change alone": walks.router_only_graph,
-    "Graphs with a router policy": walks.router_policy_graphs,
-    "A graph in place": walks.graph_in_place,
-    "A graph in place with a router policy": walks.in_place_routed,
-    "The route": walks.route_lifecycle,
-    "Replicas that the cluster owns": walks.owned_replicas,
-}
-
-
 @pytest.mark.slow
 @pytest.mark.parametrize("title", WALKS)
 @drawn(8)
@@ -112,7 +101,7 @@ def test_diagrams_contain_every_random_sequence_of_moves(title: str, chosen: lis
             assert (node_id(before), node_id(node_of(stage))) in arrows(title)
 
 
-@pytest.mark.parametrize("title", [title for title in WALKS if title != "The route"])
+@pytest.mark.parametrize("title", [title for title in WALKS if title != "route"])
 def test_every_node_leads_back_to_the_idle_state(title: str) -> None:
     drawn = arrows(title)
     boxes = {end for pair in drawn for end in pair}

@@ -1,6 +1,7 @@
 """The `simulate` command: it takes two manifests and prints a timeline and a verdict."""
 
 import json
+import re
 from pathlib import Path
 from xml.etree import ElementTree
 
@@ -56,11 +57,11 @@ def test_canary_example_violates_no_invariant(files: Path, words: tuple[str, ...
 
 def test_docs_list_every_fault_and_invariant() -> None:
     page = (ROOT / "docs/internals/simulator.md").read_text(encoding="utf-8")
-    rows = [
-        f"| `{invariant.id}` | {invariant.sentence} |"
+    listed = re.findall(r"`([a-z]+(?:-[a-z]+)+)`(†?)", page.partition("## Invariants")[2])
+    assert sorted(listed) == sorted(
+        (invariant.id, "†" if invariant.needs_careful_users else "")
         for invariant in (*INVARIANTS, *PASS_AND_RUN_INVARIANTS)
-    ]
-    assert [row for row in rows if row not in page] == []
+    )
     assert [name for name, what in fault_descriptions().items() if name not in page or what not in page] == []
 
 

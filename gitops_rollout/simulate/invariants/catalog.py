@@ -2,7 +2,7 @@
 
 An entry ties an ID and a sentence for users to a check function and to the workloads that it applies to. The
 docstring of each check function states its rule in full. To add an invariant, write its check, list it here
-and add its row to docs/internals/simulator.md.
+and add its ID to docs/internals/simulator.md.
 """
 
 from collections.abc import Iterator

@@ -1,8 +1,7 @@
 """Explore the planner's state machine by making every move from every reachable state.
 
-The diagrams in docs/internals/planner.md are drawn from the result. States that differ only in replica counts
-within
-one step are visited once.
+The diagrams in docs/internals/diagrams are drawn from the result. States that differ only in replica counts
+within one step are visited once.
 """
 
 from collections.abc import Callable, Iterator
