@@ -9,5 +9,5 @@ validate user input.
 
 Sub-packages: `policy` (rollout policies), `settings` (the settings file), `metrics` (built-in checks),
 `router` (the routers' management API), `spelling` (values as people type them) and `text` (masking and
-escaping). Nothing here does I/O, except that `codes` reads its bundled codes.json.
+escaping). Nothing here does I/O, except that `codes` reads its bundled data files.
 """

@@ -1,58 +1,107 @@
-"""Test `explain`, and check that the on-call page has a command for every state and alert."""
+"""Test `explain`, and check that it knows every state and alert."""
 
 import ast
 import re
 
+import pytest
 import yaml
 
-from docs.generators.codes import DATA, ON_CALL, entries, render_json
+from docs.generators.codes import ALERTS_DATA, render_alerts
+from gitops_rollout.api.codes import load_explanations, load_topics
 from tests.cli.shell import Team, run
 from tests.project.checkout import ROOT
 
 
-def test_explain_data_matches_the_docs() -> None:
-    assert DATA.read_text(encoding="utf-8") == render_json(), "run make codes"
+def explained(*words):
+    return list(run("explain", *words, "-o", "json").json)
 
 
-def test_only_alerts_have_empty_fields_in_their_explanation() -> None:
-    alerts = {name for name in entries() if name.startswith("Rollout")}
-    empty = [(name, key) for name, entry in entries().items() for key, value in entry.items() if not value]
-    assert {name for name, _ in empty} == alerts
+def test_alerts_match_their_page():
+    assert ALERTS_DATA.read_text(encoding="utf-8") == render_alerts(), "run make codes"
 
 
-def test_explain_accepts_a_code_in_brackets_as_printed(team: Team) -> None:
+def test_only_alerts_have_no_effect_on_pods_listed():
+    known = load_explanations()
+    empty = {(name, key) for name, entry in known.items() for key, value in entry.items() if not value}
+    assert empty == {(name, "pods") for name in known if name.startswith("Rollout")}
+
+
+def test_explain_accepts_a_code_in_brackets_as_printed(team: Team):
     team.commit({"chat.yaml": "a: [\n"})
-    (code,) = re.findall(r"\[\w+\]", team("once").err)
+    (code,) = re.findall(r"\[[A-Z_]+\]", team("once").err)
     output = run("explain", code).out
-    assert output.startswith("UNREADABLE\n  meaning     no valid YAML")
-    assert "\n  pods        nothing changes" in output
-    assert "\n  what to do  fix the line" in output
+    assert output.startswith("UNREADABLE\n  meaning     The file is not valid YAML.")
+    assert "\n  pods        No pod changes." in output
+    assert "\n  what to do  Fix the line" in output
 
 
-def test_unknown_code_exits_2_and_suggests_the_closest() -> None:
-    result = run("explain", "CHEK_FAILED")
+@pytest.mark.parametrize(
+    ("words", "names"),
+    [
+        (["check_failed"], ["CHECK_FAILED"]),
+        (["check-failed"], ["CHECK_FAILED"]),
+        (["CheckFailed"], ["CHECK_FAILED"]),
+        (["[CHECK_FAILED]."], ["CHECK_FAILED"]),
+        (["check", "failed"], ["CHECK_FAILED"]),
+        (["waiting for gate"], ["WaitingForGate"]),
+        (["ROLLOUT_STUCK"], ["RolloutStuck"]),
+        (["soaking", "limit"], ["Soaking", "LIMIT"]),
+        (["KEPT"], ["KEPT"]),
+        (["[KEPT]"], ["KEPT"]),
+        (["Kept"], ["Kept"]),
+        (["kept"], ["Kept", "KEPT"]),
+    ],
+)
+def test_any_spelling_finds_the_name(words, names):
+    assert explained(*words) == names
+
+
+def test_refused_is_explained_as_a_state_and_as_an_error():
+    meaning = run("explain", "Refused", "-o", "json").json["Refused"]["what"]
+    assert "As a state" in meaning
+    assert "As an error" in meaning
+
+
+def test_every_explanation_fits_80_columns_and_keeps_commands_on_one_line():
+    lines = run("explain", *load_explanations()).out.splitlines()
+    assert [line for line in lines if line[:1].strip()] == list(load_explanations())
+    assert [line for line in lines if len(line) > 80 or line.count("`") % 2] == []
+
+
+def test_pages_that_explanations_name_exist():
+    pages = set(re.findall(r"\((\S+\.md)\)", str(load_explanations())))
+    assert "docs/operate/recovery.md" in pages
+    assert [page for page in pages if not (ROOT / page).is_file()] == []
+
+
+@pytest.mark.parametrize(
+    ("words", "hint"),
+    [
+        (["CHEK_FAILED"], "did you mean CHECK_FAILED?"),
+        (["chek", "failed"], "did you mean CHECK_FAILED?"),
+        (["Soaking", "Blokced"], "did you mean Blocked?"),
+        (["stuck"], "did you mean ROLLBACK_STUCK or RolloutStuck?"),
+        (["zzzz"], "a message ends with its code"),
+        ([""], "a message ends with its code"),
+    ],
+)
+def test_unknown_name_exits_2_with_a_hint(words, hint):
+    result = run("explain", *words)
     assert (result.code, result.out) == (2, "")
-    assert "is it CHECK_FAILED?" in result.err
+    assert hint in result.err
 
 
-def on_call_commands(title: str) -> dict[str, str]:
-    """Map the first column to the last for the on-call page's table whose first heading is `title`."""
-    table = ON_CALL.read_text(encoding="utf-8").partition(f"| {title} |")[2].partition("\n\n")[0]
-    lines = [line.strip("| ").split(" | ") for line in table.splitlines() if line.startswith("| `")]
-    return {cells[0].strip("`"): cells[-1] for cells in lines}
-
-
-def test_every_state_has_one_on_call_command() -> None:
+def test_every_state_is_explained_with_one_command():
     tree = ast.parse((ROOT / "gitops_rollout/report/workload_status.py").read_text(encoding="utf-8"))
     words = {node.value for node in ast.walk(tree) if isinstance(node, ast.Constant)}
     states = {word for word in words if isinstance(word, str) and re.fullmatch(r"([A-Z][a-z]+)+", word)}
-    commands = on_call_commands("state")
-    assert commands.keys() == states - {"Ready", "Progressing", "Stalled", "True", "False", "Gone"}
-    assert {name for name, cell in commands.items() if cell.count("`gitops-rollout ") != 1} == set()
+    entries = load_topics()[0].entries
+    assert entries.keys() == states - {"Ready", "Progressing", "Stalled", "True", "False"}
+    assert {name for name, entry in entries.items() if entry["do"].count("`gitops-rollout ") != 1} == set()
 
 
-def test_every_alert_has_one_on_call_command() -> None:
+def test_every_alert_is_explained_with_one_command():
     (rule,) = yaml.safe_load_all((ROOT / "deploy/monitoring/alerts.yaml").read_text(encoding="utf-8"))
-    commands = on_call_commands("alert")
-    assert list(commands) == [alert["alert"] for group in rule["spec"]["groups"] for alert in group["rules"]]
-    assert {name for name, cell in commands.items() if cell.count("`") != 2} == set()
+    alerts = {name: entry for name, entry in load_explanations().items() if name.startswith("Rollout")}
+    assert list(alerts) == [alert["alert"] for group in rule["spec"]["groups"] for alert in group["rules"]]
+    assert {name for name, entry in alerts.items() if entry["do"].count("`") != 2} == set()

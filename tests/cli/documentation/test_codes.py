@@ -1,17 +1,18 @@
-"""Check that docs/reference/codes.md lists exactly the codes that the program can report."""
+"""Check that `explain` and docs/reference/codes.md have exactly the codes that the program can report."""
 
 import ast
 import re
 from collections.abc import Iterator
 
+from docs.generators.codes import PAGE, render_page
 from gitops_rollout import errors
+from gitops_rollout.api.codes import load_topics
 from gitops_rollout.api.impact import Verdict
 from tests.project.checkout import ROOT
 
 PACKAGE = ROOT / "gitops_rollout"
 CODE = re.compile(r"[A-Z]{2}[A-Z0-9]*(_[A-Z0-9]+)*")
-PAGE = (ROOT / "docs/reference/codes.md").read_text(encoding="utf-8")
-ROWS = [line.strip("| \n").split(" | ") for line in PAGE.splitlines() if line.startswith("| `")]
+CODES = [name for topic in load_topics()[1:] for name in topic.entries]  # the first topic has the states
 # Upper-case strings that are not codes: YAML words, environment variables, headings, methods, engines.
 NOT_CODES = {
     *("GPU", "LPX"),
@@ -52,8 +53,7 @@ def leaf_error_names(error: type[Exception]) -> Iterator[str]:
 
 def test_documented_codes_match_the_codes_in_the_source() -> None:
     reported = {text for text in string_constants() if CODE.fullmatch(text)} - NOT_CODES
-    documented = {row[0].strip("`") for row in ROWS}
-    assert {code for code in documented if CODE.fullmatch(code)} == reported
+    assert {code for code in CODES if CODE.fullmatch(code)} == reported
     # An unreachable cluster, Prometheus, forge or receiver does not end a command, so these are not listed.
     tolerated = (errors.ClusterUnavailable, errors.MetricsUnavailable)
     non_fatal = {name for error in tolerated for name in leaf_error_names(error)}
@@ -62,9 +62,12 @@ def test_documented_codes_match_the_codes_in_the_source() -> None:
     }
     non_fatal |= {errors.ReceiverUnavailable.__name__}
     fatal = {*leaf_error_names(errors.RolloutError)} - non_fatal
-    assert {code for code in documented if not CODE.fullmatch(code)} == fatal
+    assert {code for code in CODES if not CODE.fullmatch(code)} == fatal
 
 
-def test_every_code_is_documented_once_with_meaning_and_remedy() -> None:
-    assert len({row[0] for row in ROWS}) == len(ROWS)
-    assert all(len(row) in (3, 4) and all(cell.strip() for cell in row) for row in ROWS)
+def test_every_code_is_documented_once() -> None:
+    assert len(set(CODES)) == len(CODES)
+
+
+def test_page_is_up_to_date() -> None:
+    assert PAGE.read_text(encoding="utf-8") == render_page(), "run make codes"
