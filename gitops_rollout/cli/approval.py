@@ -132,7 +132,7 @@ def _find_open_gate(delivery: Delivery, runner: PipelineRunner, step: str | None
     if not workload.gate_branch:
         raise Refused(f"{name}: the next pass replaces its gate: gitops-rollout once")
     if step is not None and step != gate.step:
-        raise Refused(f"{name} asks for step {gate.step}, not for {step}")
+        raise Refused(f"{name} has an open gate for step {gate.step}, not for {step}")
     return (
         runner.gate_groups.group_containing(workload.key)
         if delivery.together
@@ -157,7 +157,7 @@ def _merge_pull_request(delivery: Delivery, forge: Forge, step: str | None, bran
     if branch not in ("", request.branch):
         raise Refused(f"{name}: the next pass replaces {request.url}: gitops-rollout once")
     if step is not None and step != gate.step:
-        raise Refused(f"{name} asks for step {gate.step}, not for {step}")
+        raise Refused(f"{name} has an open gate for step {gate.step}, not for {step}")
     keys = [key for key, _ in gate.workload_attempts]
     if obstacle := _why_not_ready(delivery, forge, request, keys) or forge.merge(request):
         raise Refused(f"{request.url} is not merged: {obstacle}")

@@ -1,7 +1,7 @@
 """Run a command that changes a rollout (abort, approve, rollback...), print its result, and exit.
 
-The result comes first and the report of the pass after it. The exit code is 1 unless the command took effect.
-If the credentials are refused, the error also shows how to run the same command inside the service's pod.
+The result comes first, and other changes of the same pass after it. The exit code is 1 unless the command
+took effect. If the credentials are refused, the error shows how to run the command in the service's pod.
 """
 
 import shlex
@@ -12,15 +12,16 @@ from dataclasses import replace
 from datetime import UTC, datetime
 
 import typer
-from rich.markup import escape
 
 from gitops_rollout.cli.delivery import CommandOutcome, Delivery
 from gitops_rollout.cli.exit_codes import ExitCode
 from gitops_rollout.cli.options import ANSWER_TIMEOUT, OutputFormat
 from gitops_rollout.cli.printing import console, rollouts
+from gitops_rollout.cli.printing.details import Details
+from gitops_rollout.cli.printing.layout import show_line
 from gitops_rollout.cli.selection import SelectedWorkload, timeout_seconds
 from gitops_rollout.cli.user_token import USER_TOKEN
-from gitops_rollout.cli.workload_lookup import unknown_workload_error
+from gitops_rollout.cli.workload_lookup import find_workload, unknown_workload_error
 from gitops_rollout.errors import (
     BranchProtected,
     CredentialsRefused,
@@ -47,9 +48,12 @@ def run_and_exit(
 ) -> None:
     """Run `action` with a spinner, print its outcome, and exit with the matching code."""
     try:
-        with console.spinner("Carrying out the command"):
+        with console.spinner("Running the command"):
             outcome = action()
     except UnknownWorkload as error:
+        # The report has the similar names, too.
+        if (report := _read_status(delivery)).workloads:
+            find_workload(report, delivery.target)
         raise unknown_workload_error(delivery.target, error.alike) from None
     except (BranchProtected, CredentialsRefused, NotSigned) as error:
         if isinstance(error, CredentialsRefused) and not delivery.target.selected_pipeline.uses_user_token:
@@ -74,9 +78,7 @@ def _print_outcome(delivery: Delivery, outcome: CommandOutcome, output_format: O
     lines = [(result.took_effect, complete_text(result.message, options)) for result in outcome.results]
     for done, message in sorted(lines):
         if not done:
-            console.err.print(f"[red]error:[/] {escape(message)}")
-        elif output_format is OutputFormat.TEXT:
-            console.out.print(f"[bold]{escape(message)}[/]")
+            console.show_message("error:", message)
     if output_format is OutputFormat.JSON:
         report, tense = (outcome.report, Tense.DID) if outcome.report else (_read_status(delivery), Tense.IS)
         document = json_output.report_json(
@@ -87,12 +89,47 @@ def _print_outcome(delivery: Delivery, outcome: CommandOutcome, output_format: O
         console.show_json(
             {**document, "result": {"done": outcome.done, "message": message, "pullRequest": link}}
         )
-    elif outcome.report is not None:
-        rollouts.show_pass(complete_commands(outcome.report, options), StatusFormatter(Tense.DID, options))
+    else:
+        _print_results(delivery, outcome)
+
+
+def _print_results(delivery: Delivery, outcome: CommandOutcome) -> None:
+    """Print the command's own result and its workload's next step, and only then the rest of the pass."""
+    selected = delivery.target.selected_pipeline
+    for result in outcome.results:
+        text = (outcome.report and result.headline) or result.message
+        for line in complete_text(text, selected.cli_options).split("\n") if result.took_effect else ():
+            show_line(line, "bold")
+    if outcome.report is None:
+        return
+    report = complete_commands(outcome.report, selected.cli_options)
+    formatter = selected.formatter(Tense.DID).for_report(report)
+    if delivery.verbose:
+        rollouts.show_pass(report, formatter, verbose=True)
+        return
+    keys = {delivery.target.key, *(result.key for result in outcome.results)}
+    own = [workload for workload in report.workloads if workload.key in keys]
+    if len(own) == 1:
+        details = Details(own[0], formatter.view(own[0]), formatter)
+        details.show_summary()
+        details.show_checks()
+        details.show_next()
+    else:
+        rollouts.show_changes(own, formatter)
+    others = [
+        workload for workload in report.workloads if workload.key not in keys and workload.change_summary
+    ]
+    if others:
+        show_line("The same pass also changed:")
+        rollouts.show_changes(others, formatter)
+    rollouts.show_applied(report)
+    rollouts.show_all_problems(
+        report, impacts=[workload for workload in (*own, *others) if workload.change_summary]
+    )
 
 
 def _read_status(delivery: Delivery) -> Report:
-    """Read the current state after the service ran the command. If that fails, return an empty report."""
+    """Read the current state. If that fails, return an empty report."""
     with suppress(RolloutError):
         return delivery.cache.run(lambda runner: runner.status(datetime.now(UTC)))
     return Report(delivery.target.selected_pipeline.pipeline.name, "", None, ())
@@ -116,9 +153,10 @@ def deliver_and_exit(
     *,
     together: bool = False,
     timeout: str = ANSWER_TIMEOUT,
+    verbose: bool = False,
 ) -> None:
     """Deliver a user's command to one workload, or with `together` to its gate group, and exit."""
-    delivery = Delivery(target, together, timeout_seconds(timeout))
+    delivery = Delivery(target, together, timeout_seconds(timeout), verbose)
     run_and_exit(
         delivery, lambda: delivery.deliver(replace(command, by=current_user_identity())), output_format
     )

@@ -36,6 +36,7 @@ from gitops_rollout.forge.commands.syntax import command_line
 from gitops_rollout.gates.metadata import gate_of
 from gitops_rollout.git.branch_only import BranchOnly
 from gitops_rollout.kinds.registry import workload_ref
+from gitops_rollout.net.progress import report_progress
 from gitops_rollout.pipeline.connections import connect_forge
 from gitops_rollout.pipeline.runner import PipelineRunner
 from gitops_rollout.pipeline.wiring import Commands
@@ -76,6 +77,8 @@ class Delivery:
     """Whether the command applies to every workload of the gate group."""
     timeout: int = 120
     """Seconds to wait for the service to reply to a comment."""
+    verbose: bool = False
+    """Whether to print the whole pass after the command's result."""
 
     @cached_property
     def cache(self) -> FallbackCache:
@@ -194,6 +197,7 @@ class Delivery:
         )
 
     def _await_reply(self, forge: Forge, sent: SentCommand) -> Reply | None:
+        report_progress(f"waiting for the service to answer on {sent.request.url}")
         deadline = time.monotonic() + self.timeout
         while True:
             with suppress(*FORGE_ERRORS):

@@ -10,12 +10,12 @@ import functools
 import inspect
 import shlex
 import sys
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, replace
 from os.path import expanduser
 from pathlib import Path
-from typing import TypeVar
+from typing import TYPE_CHECKING, TypeVar
 
 from gitops_rollout.api.controllers import Dynamo, Kthena, parse_dynamo_mode, parse_kthena_version
 from gitops_rollout.api.duration import parse_duration
@@ -48,6 +48,10 @@ from gitops_rollout.errors import BadSettings, RolloutError
 from gitops_rollout.kinds.registry import parse_workload_reference
 from gitops_rollout.pipeline.settings_file import load_settings, select_pipeline
 
+if TYPE_CHECKING:
+    from gitops_rollout.report.status_formatter import StatusFormatter
+    from gitops_rollout.report.workload_status import Tense
+
 _Options = TypeVar("_Options")
 
 
@@ -64,6 +68,13 @@ class SelectedPipeline:
     """
     uses_user_token: bool = False
     """Whether a user's own token has replaced the service's credentials."""
+
+    def formatter(self, tense: "Tense") -> "StatusFormatter":
+        """Return the formatter for this pipeline's workloads."""
+        # Imported lazily: commands that only read files do not load the planner.
+        from gitops_rollout.report.status_formatter import StatusFormatter  # noqa: PLC0415
+
+        return StatusFormatter(tense, self.cli_options, has_cluster=self.pipeline.cluster is not None)
 
 
 @dataclass(frozen=True, slots=True)
@@ -85,27 +96,12 @@ class PipelineOptions:
     dynamo_version: DynamoVersionOption = None
 
 
-def with_pipeline(command: Callable[..., None]) -> Callable[..., None]:
-    """Add the options that select a pipeline to a command, and pass it a `SelectedPipeline` first.
+def with_all_pipelines(command: Callable[..., None]) -> Callable[..., None]:
+    """Add the options that select pipelines to a command, and pass it the list of `SelectedPipeline` first.
 
     The options belong to the command, not to the root group, so they follow its name: `gitops-rollout once
-    --source … --output …`. If the command declares an option of the same name, its own wins. If the settings
-    have several pipelines and the command names a workload, the pipeline that publishes the workload is
-    selected.
-    """
-    return _with_pipeline_options(command)
-
-
-def for_each_pipeline(command: Callable[..., None]) -> Callable[..., None]:
-    """Like `with_pipeline`, but run the command once per pipeline if the options do not select one."""
-    return _with_pipeline_options(command, each=True)
-
-
-def _with_pipeline_options(command: Callable[..., None], *, each: bool = False) -> Callable[..., None]:
-    """Wrap `command` in a function that takes its options and those of `PipelineOptions`.
-
-    The command's first parameter receives the `SelectedPipeline`, so Typer does not see it. If several
-    pipelines match, the command runs for each of them with `each`, and fails without.
+    --source … --output …`. If the command declares an option of the same name, its own wins. Typer does not
+    see the command's first parameter.
     """
     own = list(inspect.signature(command).parameters.values())[1:]
     shared = dict(inspect.signature(PipelineOptions).parameters)
@@ -115,20 +111,7 @@ def _with_pipeline_options(command: Callable[..., None], *, each: bool = False) 
     @functools.wraps(command)
     def run(**arguments: object) -> None:
         options = PipelineOptions(**{name: arguments.pop(name) for name in shared})  # type: ignore[arg-type]
-        selections = _narrow_to_workload(_select_pipelines(options), arguments)
-
-        def run_in(selected: SelectedPipeline) -> None:
-            with _completing_commands(selected.cli_options):
-                command(selected, **arguments)
-
-        if len(selections) == 1:
-            run_in(selections[0])
-        # `status --watch` never returns, so it would never get to the second pipeline.
-        elif each and not arguments.get("watch"):
-            runs = {selected.pipeline.name: functools.partial(run_in, selected) for selected in selections}
-            run_for_each_pipeline(runs, as_json=arguments.get("form") is OutputFormat.JSON)
-        else:
-            raise _ambiguous_pipeline_error([selected.pipeline for selected in selections])
+        command(_select_pipelines(options), **arguments)
 
     parameters = [
         parameter.replace(kind=inspect.Parameter.KEYWORD_ONLY) for parameter in (*own, *shared.values())
@@ -136,6 +119,37 @@ def _with_pipeline_options(command: Callable[..., None], *, each: bool = False) 
     vars(run)["__signature__"] = inspect.Signature(parameters)
     run.__annotations__ = {parameter.name: parameter.annotation for parameter in parameters}
     return run
+
+
+def with_pipeline(command: Callable[..., None]) -> Callable[..., None]:
+    """Like `with_all_pipelines`, but pass one `SelectedPipeline`, and fail if the options select several."""
+
+    @functools.wraps(command)
+    def run(selections: Sequence[SelectedPipeline], **arguments: object) -> None:
+        if len(selections) > 1:
+            raise _ambiguous_pipeline_error([selected.pipeline for selected in selections])
+        with _completing_commands(selections[0].cli_options):
+            command(selections[0], **arguments)
+
+    return with_all_pipelines(run)
+
+
+def for_each_pipeline(command: Callable[..., None]) -> Callable[..., None]:
+    """Like `with_pipeline`, but run the command once per pipeline if the options do not select one."""
+
+    @functools.wraps(command)
+    def run(selections: Sequence[SelectedPipeline], **arguments: object) -> None:
+        def run_in(selected: SelectedPipeline) -> None:
+            with _completing_commands(selected.cli_options):
+                command(selected, **arguments)
+
+        if len(selections) == 1:
+            run_in(selections[0])
+        else:
+            runs = {selected.pipeline.name: functools.partial(run_in, selected) for selected in selections}
+            run_for_each_pipeline(runs, as_json=arguments.get("form") is OutputFormat.JSON)
+
+    return with_all_pipelines(run)
 
 
 @dataclass(frozen=True, slots=True)
@@ -147,21 +161,29 @@ class SelectedWorkload:
 
 
 def with_workload(command: Callable[..., None]) -> Callable[..., None]:
-    """Like `with_pipeline`, but also add a workload (`ms/chat -n serving`) and pass a `SelectedWorkload`."""
+    """Like `with_pipeline`, but also add a workload's name, and pass the `SelectedWorkload` that has it."""
 
     def run(
-        where: SelectedPipeline, workload: Workload, namespace: Namespace = None, **arguments: object
+        selections: Sequence[SelectedPipeline],
+        workload: Workload,
+        namespace: Namespace = None,
+        **arguments: object,
     ) -> None:
-        command(SelectedWorkload(where, workload_key(workload, namespace, where.pipeline)), **arguments)
+        # Imported lazily: commands that only read files do not load the planner.
+        from gitops_rollout.cli.pipeline_search import find_one  # noqa: PLC0415
 
-    # The first three parameters of `run` (pipeline, workload, namespace) replace the command's first.
+        target = find_one(selections, workload, namespace)
+        with _completing_commands(target.selected_pipeline.cli_options):
+            command(target, **arguments)
+
+    # The first three parameters of `run` (pipelines, workload, namespace) replace the command's first.
     selectors = list(inspect.signature(run).parameters.values())[:3]
     own = list(inspect.signature(command).parameters.values())[1:]
     functools.update_wrapper(run, command)
     vars(run)["__signature__"] = inspect.Signature(
         [parameter.replace(kind=inspect.Parameter.KEYWORD_ONLY) for parameter in (*selectors, *own)]
     )
-    return with_pipeline(run)
+    return with_all_pipelines(run)
 
 
 def with_options(
@@ -219,26 +241,6 @@ def _select_pipelines(options: PipelineOptions) -> list[SelectedPipeline]:
             SelectedPipeline(settings, pipeline, selecting_options, uses_user_token=token is not None)
         )
     return selections
-
-
-def _narrow_to_workload(
-    selections: list[SelectedPipeline], arguments: Mapping[str, object]
-) -> list[SelectedPipeline]:
-    """Keep the pipelines that publish the workload named in the arguments. If none does, keep all."""
-    workload, namespace = arguments.get("workload"), str(arguments.get("namespace") or "")
-    if len(selections) == 1 or not isinstance(workload, str):
-        return selections
-    # Imported lazily: commands that only read files do not load the planner.
-    from gitops_rollout.cli.pipeline_search import may_publish  # noqa: PLC0415
-
-    publishing = [
-        selected
-        for selected in selections
-        if may_publish(
-            selected.settings, selected.pipeline, workload_key(workload, namespace, selected.pipeline)
-        )
-    ]
-    return publishing or selections
 
 
 def _ambiguous_pipeline_error(pipelines: Sequence[Pipeline]) -> BadSettings:

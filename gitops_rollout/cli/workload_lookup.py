@@ -1,6 +1,7 @@
 """Find the workload that a command names in the report of a pass, or explain that there is none."""
 
 from gitops_rollout.cli.selection import SelectedWorkload
+from gitops_rollout.cli.workload_names import similar_names
 from gitops_rollout.errors import Refused
 from gitops_rollout.kinds.registry import workload_ref
 from gitops_rollout.report.pass_report import Report, WorkloadReport
@@ -11,15 +12,15 @@ def find_workload(report: Report, target: SelectedWorkload) -> WorkloadReport:
     key = target.key
     match = next((workload for workload in report.workloads if workload.key == key), None)
     if match is None:
+        similar = similar_names(key.name, (other.key.name for other in report.workloads))
         raise unknown_workload_error(
-            target,
-            [workload_ref(other.key) for other in report.workloads if other.key.name == key.name],
+            target, [workload_ref(other.key) for other in report.workloads if other.key.name in similar]
         )
     return match
 
 
 def unknown_workload_error(target: SelectedWorkload, same_name: list[str]) -> Refused:
-    """Build the error for a workload that the pipeline lacks. `same_name` lists others with its name."""
+    """Build the error for a workload that the pipeline lacks. `same_name` lists others with such a name."""
     hint = (
         f"is it {' or '.join(same_name)}?"
         if same_name

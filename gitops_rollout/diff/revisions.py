@@ -14,11 +14,10 @@ from gitops_rollout.rollout.strategies.parallel.creation import parallel_impact,
 
 
 def require_revision(published: PublishedState, name: str) -> Revision:
-    """Return a recorded revision by its id. Raises Refused, listing the known ids, if there is none."""
-    revision = published.history.get(name)
+    """Return a revision by its number, id or a unique prefix. Raises Refused if there is none."""
+    revision = published.history.find_named(name)
     if revision is None:
-        known = ", ".join(recorded.id for recorded in reversed(published.history.revisions))
-        raise Refused(f"{name} is not recorded; the revisions are {known}")
+        raise Refused(published.history.why_not_found(name))
     return revision
 
 

@@ -12,7 +12,7 @@ The layout below the output root is:
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 
-from gitops_rollout.api.json_values import at, text
+from gitops_rollout.api.json_values import Object, at, mapping, sequence, text
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.documents.load import Limits, load
 from gitops_rollout.documents.load_errors import Unreadable
@@ -123,14 +123,25 @@ def read_output(repository: Repository, head: str | None, root: str) -> Output:
 
 def read_workload_kind(output: Output, namespace: str, name: str) -> str | None:
     """Read a workload's kind from its rollout file: None if there is no file, empty if it names no kind."""
+    state = _read_raw_state(output, namespace, name)
+    return None if state is None else text(at(state, "workload", "kind"))
+
+
+def read_inventory(output: Output, namespace: str, name: str) -> list[str]:
+    """Read the objects that a workload's rollout file lists, as kind/name."""
+    return [text(item) for item in sequence(at(_read_raw_state(output, namespace, name), "inventory"))]
+
+
+def _read_raw_state(output: Output, namespace: str, name: str) -> Object | None:
+    """Read the `state` of a rollout file without verifying it: None without a file, empty if damaged."""
     raw = output.repository.read(output.head, output.path(namespace, name, NAME)) if output.head else None
     if raw is None:
         return None
     try:
         documents = load(raw, Limits())
     except Unreadable:
-        return ""
-    return text(at(documents[0].value, "state", "workload", "kind")) if documents else ""
+        return {}
+    return mapping(at(documents[0].value, "state")) if documents else {}
 
 
 def _folders(entries: Iterable[Entry]) -> Iterator[Entry]:

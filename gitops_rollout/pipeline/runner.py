@@ -29,6 +29,7 @@ from gitops_rollout.errors import (
 )
 from gitops_rollout.gates.branches import without_drafts
 from gitops_rollout.git.dry_run import DryRunRepository, PinnedRepository
+from gitops_rollout.net.progress import report_progress
 from gitops_rollout.pipeline.connections import (
     resolve_repository_url,
 )
@@ -133,6 +134,7 @@ class PipelineRunner(PipelineParts):
         """Carry out commands from comments, then open, update and close the gates' pull requests."""
         if self.pipeline.forge is None:
             return report
+        report_progress("updating pull requests")
         with self._pull_request_sync(
             self.pipeline.forge, report, partial(self.reconcile_and_apply, now)
         ) as pull_requests:
@@ -229,6 +231,7 @@ class PipelineRunner(PipelineParts):
             or (head := self.output.refs(self._output_ref).get(self._output_ref)) is None
         ):
             return report
+        report_progress("reading the cluster")
         self.output.fetch({self._output_ref: head})
         root = self.pipeline.output.root
         live = LiveStatus(self.output, root, head, self.kinds, self.cluster_observer, self.committer)
@@ -293,6 +296,7 @@ class PipelineRunner(PipelineParts):
     def _apply(self, head: str | None) -> ApplyResult | None:
         if not self.pipeline.apply or head is None:
             return None
+        report_progress("applying to the cluster")
         restriction = restriction_of(self.pipeline)
         return apply_output_branch(
             self.output, self._absolute_output, head, self.connect_applier, restriction

@@ -33,6 +33,9 @@ class CommandResult:
     message: str
     apply_failed: bool = False
     """The command is on the output branch, but applying it to the cluster failed. Later passes retry."""
+    key: WorkloadKey | None = None
+    headline: str = ""
+    """The message without the workload's status, for a display that shows the status itself."""
 
 
 def command_result(report: Report, key: WorkloadKey, command: Command | None, root: str) -> CommandResult:
@@ -48,16 +51,17 @@ def command_result(report: Report, key: WorkloadKey, command: Command | None, ro
         return CommandResult(False, f"{name} is blocked, and the command had no effect: {why}")
     if _needs_cluster(workload, command) and (why := _why_unapplied(report, key, root)):
         command_name = command.kind.value if command is not None else "approval"
-        message = f"the {command_name} of {name} is published, but the cluster has not taken it: {why}"
+        message = f"the {command_name} of {name} is published, but was not applied to the cluster: {why}"
         return CommandResult(False, f"{message}. Every pass tries again", apply_failed=True)
     if command is not None and command.kind is CommandKind.ROLLBACK and _awaits_first_gate(workload):
         return _gated_rollback(workload, command)
+    headline = f"{_headline(workload, command)} {name}"
     if workload.state is None:
-        return CommandResult(True, f"{_headline(workload, command)} {name}")
-    message = f"{_headline(workload, command)} {name}: {status_of(workload).message}"
-    if command is not None and command.immediate and workload.state.routed is not None:
-        message += ". Traffic follows when the pods are ready"
-    return CommandResult(True, message)
+        return CommandResult(True, headline)
+    is_routed_at_once = command is not None and command.immediate and workload.state.routed is not None
+    remark = ". Traffic follows when the pods are ready" if is_routed_at_once else ""
+    message = f"{headline}: {status_of(workload).message}{remark}"
+    return CommandResult(True, message, key=key, headline=f"{headline}{remark}.")
 
 
 def is_deferred(report: Report, key: WorkloadKey) -> bool:
@@ -115,8 +119,12 @@ def _gated_rollback(workload: WorkloadReport, command: Command) -> CommandResult
     if command.immediate:
         return CommandResult(False, f"the rollback of {name} is recorded, but not published: {status}")
     target = workload.state.offered if workload.state is not None else ""
+    at_once = f"gitops-rollout rollback {name} --to {target} --now"
     return CommandResult(
         True,
         f"Rollback of {name} only opens a gate, and no pod changes until it is merged: {status}. "
-        f"To publish it at once: gitops-rollout rollback {name} --to {target} --now",
+        f"To publish it at once: {at_once}",
+        key=workload.key,
+        headline=f"Rollback of {name} only opens a gate.\nNo pod changes until it is merged. "
+        f"To publish it at once:\n  {at_once}",
     )

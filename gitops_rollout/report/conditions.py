@@ -17,6 +17,23 @@ from gitops_rollout.rollout.state.facts import Answer, FactType, Finding
 from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.traffic import routing
 
+AWAITED_FACTS = {
+    FactType.LIVE: "the cluster to sync",
+    FactType.ROUTABLE: "pods to become ready",
+    FactType.ACCEPTED: "the gateway to accept the route",
+    FactType.UNCONTESTED: "a conflicting route to be removed",
+    FactType.DRAINED: "requests to drain",
+    FactType.UPDATED: "all pods to be updated",
+    FactType.REGISTERED: "workers to register",
+    FactType.ACKNOWLEDGED: "routers to accept their policy",
+    FactType.GONE: "old pods to terminate",
+    FactType.KEPT: "the CRD to support partitions",
+    FactType.OWNED: "an autoscaler to own the replicas",
+    FactType.PASSED: "checks to pass",
+    FactType.VERDICT: "an external check",
+}
+"""Completes "waiting for …" for each type of fact."""
+
 
 @dataclass(frozen=True, slots=True)
 class Condition:
@@ -37,9 +54,11 @@ def describe_unproven(report: WorkloadReport) -> str:
     """Describe the required facts that do not hold yet, with what was observed instead; empty if all hold."""
     # If this pass committed a change, the observations predate it and no longer apply.
     observed = {} if report.change_summary else report.seen.findings
-    facts_with_findings = ((str(fact), observed.get(fact)) for fact in report.unproven)
+    evidence = (
+        ": ".join(str(part) for part in (fact, observed.get(fact)) if part) for fact in report.unproven
+    )
     return "; ".join(
-        f"{fact} ({finding})" if finding is not None else fact for fact, finding in facts_with_findings
+        f"{AWAITED_FACTS[fact.type]} ({seen})" for fact, seen in zip(report.unproven, evidence, strict=True)
     )
 
 

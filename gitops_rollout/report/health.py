@@ -14,6 +14,7 @@ from typing import NamedTuple
 from gitops_rollout.api.failures import Component, Failure
 from gitops_rollout.api.text.wording import plural
 from gitops_rollout.report.check_rows import CheckResult, CheckRow
+from gitops_rollout.report.conditions import AWAITED_FACTS
 from gitops_rollout.report.pass_report import WorkloadReport
 from gitops_rollout.report.revision_rows import RevisionRow
 from gitops_rollout.rollout.state.facts import LIVE, Answer, FactType, PodState
@@ -30,6 +31,11 @@ class Health(StrEnum):
     PROGRESSING = "progressing"
     PAUSED = "paused"
     HEALTHY = "healthy"
+
+    @property
+    def label(self) -> str:
+        """Return its name for people, such as `Needs approval`."""
+        return self.value.replace("-", " ").capitalize()
 
     @property
     def rank(self) -> int:
@@ -64,22 +70,6 @@ _BY_REASON: dict[str, Diagnosis] = {
     "Gone": Diagnosis(Health.HEALTHY, "deleted"),
     "Stable": Diagnosis(Health.HEALTHY, "stable"),
 }
-AWAITED_FACTS = {
-    FactType.LIVE: "the cluster to sync",
-    FactType.ROUTABLE: "pods to become ready",
-    FactType.ACCEPTED: "the gateway to accept the route",
-    FactType.UNCONTESTED: "a conflicting route to be removed",
-    FactType.DRAINED: "requests to drain",
-    FactType.UPDATED: "all pods to be updated",
-    FactType.REGISTERED: "workers to register",
-    FactType.ACKNOWLEDGED: "routers to accept their policy",
-    FactType.GONE: "old pods to terminate",
-    FactType.KEPT: "the CRD to support partitions",
-    FactType.OWNED: "an autoscaler to own the replicas",
-    FactType.PASSED: "checks to pass",
-    FactType.VERDICT: "an external check",
-}
-"""Completes "waiting for …" for each type of fact."""
 _PIPELINE_FAILURES = {
     Component.PASS: "the last pass failed",
     Component.APPLY: "the output is not being applied",
@@ -177,7 +167,7 @@ def _phase(evidence: Evidence) -> Iterator[Diagnosis]:
         number = re.search(r"\d+$", report.pull_request_url)
         gate = f"pull request {number[0]}" if number else f"gate {report.gate.step}"
         if reason == "RollingBack":
-            yield Diagnosis(Health.WARNING, f"abort needs approval: {gate}")
+            yield Diagnosis(Health.WARNING, f"returning to stable; approve {gate}")
         yield Diagnosis(
             Health.NEEDS_APPROVAL, f"{'deletion ' * (reason == 'Withdrawing')}needs approval: {gate}"
         )
@@ -222,6 +212,11 @@ def _describe_awaited(evidence: Evidence) -> str:
     fact = next(iter(evidence.report.unproven), None)
     if fact is None:
         return "returning to stable"
+    if fact.type in (FactType.PASSED, FactType.VERDICT):
+        has_no_data = any(
+            row.name == fact.subject and row.result is CheckResult.NO_DATA for row in evidence.checks
+        )
+        return f"waiting for check {fact.subject}{', which has no data' * has_no_data}"
     shortfall = _describe_shortfall(evidence.revisions)
     if shortfall and fact.type in (FactType.ROUTABLE, FactType.UPDATED):
         return f"waiting for pods: {shortfall}"

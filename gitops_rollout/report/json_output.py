@@ -5,6 +5,7 @@ must stay stable.
 """
 
 from collections.abc import Iterable, Mapping
+from dataclasses import asdict
 
 from gitops_rollout.api.impact import Impact
 from gitops_rollout.api.json_values import Json, Object
@@ -13,11 +14,11 @@ from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.cluster.apply.results import ApplyResult
 from gitops_rollout.gates.text.external_checks_section import status_name
-from gitops_rollout.report.failures import failures_of
 from gitops_rollout.report.pass_report import Report, WorkloadReport
 from gitops_rollout.report.replica_counts import count_revision_replicas
 from gitops_rollout.report.status_formatter import StatusFormatter
 from gitops_rollout.report.workload_status import Tense, Waiting
+from gitops_rollout.report.workload_view import WorkloadView
 from gitops_rollout.rollout.state.external_checks import ExternalCheck
 from gitops_rollout.rollout.state.inputs import PublishedState
 from gitops_rollout.rollout.state.model import State
@@ -70,7 +71,8 @@ def impact_json(impact: Impact) -> Object:
 
 def report_json(report: Report, formatter: StatusFormatter) -> Object:
     """Serialize a report. A dry run lists no commits, and `failures` is left out when empty."""
-    failures: list[Json] = [failure.to_json() for failure in failures_of(report)]
+    formatter = formatter.for_report(report)
+    failures: list[Json] = [failure.to_json() for failure in formatter.failures]
     return {
         "pipeline": report.pipeline,
         "source": report.source_commit,
@@ -99,12 +101,14 @@ def _applied_json(apply_result: ApplyResult | None) -> Json:
 
 def workload_json(report: WorkloadReport, formatter: StatusFormatter) -> Object:
     """Serialize one workload's status, its gate, its checks and what it is waiting for."""
-    status = formatter(report)
+    view = formatter.view(report)
+    status, results = view.status, {check.name: check.result.value for check in view.checks}
     external = {check.name: external_check_json(check) for check in formatter.external_checks(report)}
     return {
         **key_json(report.key),
         "reason": status.reason,
         "message": status.message,
+        **_view_json(view),
         **_state_json(report.state),
         "revisions": [revision.to_json() for revision in count_revision_replicas(report)],
         "change": report.change_summary,
@@ -121,11 +125,44 @@ def workload_json(report: WorkloadReport, formatter: StatusFormatter) -> Object:
             for condition in status.conditions
         ],
         "checks": [
-            {"name": name, "answer": finding.answer.value, "message": str(finding), **external.get(name, {})}
+            {
+                "name": name,
+                "answer": finding.answer.value,
+                "result": results[name],
+                "message": str(finding),
+                **external.get(name, {}),
+            }
             for name, finding in report.checks.items()
         ],
         "notes": problems_json(report.notes),
         "errors": problems_json((*report.problems, *report.blocked)),
+    }
+
+
+def _view_json(view: WorkloadView) -> Object:
+    position, change = view.position, view.change
+    steps: list[Json] = [
+        {"name": step.name, "label": step.label, "state": step.state.value}
+        for step in (position.steps if position else ())
+    ]
+    return {
+        "health": view.health.value,
+        "cause": view.cause,
+        "position": {"number": position.number, "steps": steps} if position else None,
+        "update": asdict(change) if change else None,
+        "capacity": [
+            {
+                "role": row.role,
+                "revision": row.id,
+                "object": row.object,
+                "images": [*row.images],
+                "pods": row.pods,
+                "readyPods": row.ready_pods,
+                "gpus": row.gpus,
+                "weight": row.traffic,
+            }
+            for row in view.revisions
+        ],
     }
 
 

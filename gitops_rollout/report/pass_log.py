@@ -15,7 +15,7 @@ from gitops_rollout.api.failures import Component
 from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.errors import RolloutError, Terminal
 from gitops_rollout.report.failures import FAILURE_WARNINGS, failures_of
-from gitops_rollout.report.pass_report import Report, shared_notes
+from gitops_rollout.report.pass_report import ROUTINE_NOTES, Report, shared_notes
 
 log = logging.getLogger("gitops_rollout")
 _MAX_LISTED = 5
@@ -131,7 +131,7 @@ def _problem_lines(report: Report) -> Iterator[tuple[int, str, str]]:
             yield logging.ERROR, str(problem), str(workload.key)
     for note, keys in shared_notes(report.workloads).items():
         more = f" (and {len(keys) - 1} more)" if len(keys) > 1 else ""
-        yield logging.INFO if note.code == "PROVEN" else logging.WARNING, f"{note}{more}", str(keys[0])
+        yield logging.INFO if note.code in ROUTINE_NOTES else logging.WARNING, f"{note}{more}", str(keys[0])
     for warning in report.warnings:
         if warning.code not in FAILURE_WARNINGS:
             yield logging.WARNING, str(warning), ""

@@ -22,6 +22,9 @@ from gitops_rollout.rollout.state.external_checks import CheckState, ExternalChe
 from gitops_rollout.rollout.state.facts import Answer, FactType, Finding
 from gitops_rollout.rollout.state.model import State
 
+ROUTINE_NOTES = frozenset({"PROVEN", "ROLLED_BACK_NOW", "BASELINE", "DRAINS_FIRST", "RETURNING", "PROMOTED"})
+"""Codes of the notes that report a success or an ordinary step. All other notes are warnings."""
+
 
 @dataclass(frozen=True, slots=True)
 class WorkloadReport(Progress):

@@ -6,11 +6,15 @@ existed.
 """
 
 from collections.abc import Iterable
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
+from datetime import UTC, datetime
 
+from gitops_rollout.api.failures import Failure
 from gitops_rollout.api.workload import WorkloadKey
+from gitops_rollout.report.failures import failures_of
 from gitops_rollout.report.pass_report import Report, WorkloadReport
 from gitops_rollout.report.workload_status import Tense, Waiting, WorkloadStatus, status_of
+from gitops_rollout.report.workload_view import WorkloadView, view_of
 from gitops_rollout.rollout.state.external_checks import CheckState, ExternalCheck
 
 
@@ -21,6 +25,19 @@ class StatusFormatter:
     tense: Tense
     pipeline_options: str = ""
     """The command-line options that select the pipeline, added to every suggested command."""
+    has_cluster: bool | None = None
+    """Whether the pipeline's settings name a cluster; None if that is not known."""
+    failures: tuple[Failure, ...] = ()
+    """The pipeline's failures, which affect the health of its workloads."""
+    now: datetime = field(default_factory=lambda: datetime.now(UTC), compare=False)
+
+    def for_report(self, report: Report) -> "StatusFormatter":
+        """Return a formatter that knows the failures in a report."""
+        return replace(self, failures=failures_of(report))
+
+    def view(self, report: WorkloadReport) -> WorkloadView:
+        """Return a workload's health, position, change and revisions."""
+        return view_of(report, self.now, self.tense, self.pipeline_options, self.failures)
 
     def __call__(self, report: WorkloadReport) -> WorkloadStatus:
         """Return a workload's status."""

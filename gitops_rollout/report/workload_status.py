@@ -11,7 +11,7 @@ once a step of it is published. Each step has a gate, a branch whose merge appro
 proof: an observation of the cluster, such as the previous step's pods being ready.
 
 Other terms:
-- A pass is one run of the reconciler. A soak is the time for which a step must stay in force, and a freeze is
+- A pass is one run of the reconciler. A soak is the minimum duration of a step, and a freeze is
   a period in which no rollout advances.
 - `RollingBack` means leaving the candidate for stable: nothing is offered. `Held` refers to the `rollback`
   command, and `DeletionHeld` to a removal from the source that is not acted on yet.
@@ -37,7 +37,7 @@ from gitops_rollout.report.conditions import (
     unproven_findings,
 )
 from gitops_rollout.report.pass_report import WorkloadReport
-from gitops_rollout.rollout.state.facts import Answer
+from gitops_rollout.rollout.state.facts import Answer, FactType
 from gitops_rollout.rollout.state.gate import COMPLETE, DRAINED, REPLICAS, TRAFFIC_TO_STABLE
 from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.state.timestamps import format_timestamp
@@ -70,6 +70,8 @@ _REASONS_WITH_CANDIDATE_SIZE = {
 }
 """Reasons whose message also says how much of the workload is on the candidate."""
 _REVIEWER = "a reviewer of the output branch"
+_SERVICE = "the service"
+"""The `who` of a wait that ends without any user's action."""
 
 _WaitRow = tuple[str, str, str, str]
 """The `what`, `who`, `how` and `command` of a `Waiting`, in that order."""
@@ -110,8 +112,14 @@ class Waiting:
 
     def __str__(self) -> str:
         since = f" since {self.since}" if self.since else ""
-        remedies = ", or ".join(remedy for remedy in (self.how, self.command) if remedy)
-        return f"waits for {self.what}{since}; {self.who}{': ' if remedies else ''}{remedies}"
+        if self.who == _SERVICE:
+            return f"waits for {self.what}{since}; no action is needed"
+        remedies = ", or ".join(
+            f"run {remedy}" if remedy.startswith("gitops-rollout ") else remedy
+            for remedy in (self.how, self.command)
+            if remedy
+        )
+        return f"waits for {self.what}{since}; {remedies or f'ask {self.who}'}"
 
 
 @dataclass(frozen=True, slots=True)
@@ -153,12 +161,12 @@ def _reason_and_message(report: WorkloadReport, tense: Tense) -> tuple[str, str]
     """Return the reason code and the message."""
     state = report.state
     if report.blocked:
-        return "Blocked", "it gets no commits and no gates"
+        return "Blocked", "it gets no commits and no gates until the problem is fixed"
     if tense is Tense.IS and (report.change_summary or report.removed):
         return "PassDue", f"the next pass: {report.change_summary or 'remove it'}"
     if state is None:
         if report.problems:
-            return "Refused", "its spec is refused; nothing of it is published"
+            return "Refused", "its spec is refused, so it is not published"
         return ("Gone", "it was removed") if report.removed else ("Refused", "it was never accepted")
     reason = _published_reason(report, state)
     if (
@@ -222,41 +230,41 @@ def _message_for_reason(reason: str, report: WorkloadReport, state: State) -> st
     step = report.gate.step if report.gate else ""
     missing_proof = describe_unproven(report)
     route_change_trigger = (
-        "the cluster is ready for it" if report.follows or missing_proof else "somebody approves it"
+        "the cluster is ready for it" if report.follows or missing_proof else "its gate is approved"
     )
-    obstacle = f"; not seen yet: {missing_proof}" if missing_proof else ""
+    obstacle = f"; waiting for {missing_proof}" if missing_proof else ""
     approval_message = (
         f"all replicas are set to {offered}; it becomes stable when you confirm that they run it"
         if step == COMPLETE
-        else f"{offered} may take step {step} when approved"
+        else f"step {step} of {offered} needs approval"
     )
     # The message for each reason code. `Stable` gets the default below.
     messages = {
-        "Withdrawing": "its spec is gone; it is deleted when somebody approves it",
-        "RollingBack": f"from {candidate} back to {stable}{obstacle}",
-        "Declined": f"{offered} stays where it is: its step was declined",
-        "Aborted": f"{stable} stays; {rejected} was aborted",
-        "Failed": f"{stable} stays; {rejected} {_why_failed(state)}",
+        "Withdrawing": "its spec was removed from the source; deleting it needs approval",
+        "RollingBack": f"returning from {candidate} to {stable}{obstacle}",
+        "Declined": f"the next step of {offered} was declined",
+        "Aborted": f"{rejected} was aborted; {stable} remains stable",
+        "Failed": f"{rejected} {_why_failed(state)}; {stable} remains stable",
         "ProgressDeadlineExceeded": f"{offered} is stuck: {step} waits for {missing_proof}",
-        "Following": f"{offered} continues with step {step}: all its proofs are in",
+        "Following": f"{offered} continues with step {step} in the next pass",
         "WaitingForCheck": f"{offered} waits for {_describe_awaited_checks(report)}",
         "WaitingForProof": f"{offered} waits for {missing_proof}",
-        "Suspended": f"{offered} waits: its policy suspends it",
-        "Soaking": f"{offered} soaks at step {state.published.step}",
-        "Closed": f"{offered} waits: {report.closed}",
+        "Suspended": f"{offered} is suspended by its policy",
+        "Soaking": f"{offered} is soaking at step {state.published.step}",
+        "Closed": f"{offered} waits for {report.closed}",
         "Attaching": f"its route changes when {route_change_trigger}; {stable} serves{obstacle}",
         "Draining": f"{candidate} gets no new requests; its pods stop when they have drained",
         "TrafficRefused": f"{offered} waits: its traffic cannot be split; see the warning",
         "WaitingForGate": approval_message,
-        "ReplicasKept": f"{stable} serves; its replicas stay in Git until somebody approves their new owner",
-        "NothingRuns": f"{offered} cannot be proven while nothing runs",
-        "PausedByPartition": f"the source holds {offered} back, by a partition or a pause",
-        "Refused": f"its spec is refused; {stable} and the last accepted settings stay in force",
+        "ReplicasKept": f"{stable} serves; its replicas stay in Git until their handover is approved",
+        "NothingRuns": f"{offered} cannot be verified while the workload has no replicas",
+        "PausedByPartition": f"a partition or a pause in the spec holds {offered} back",
+        "Refused": f"its spec is refused; {stable} and the last accepted settings remain in effect",
         "DeletionHeld": f"its spec is not in the source, and deletions are held; {stable} stays",
-        "Held": f"{stable} is held by a rollback, whatever the source wants now",
-        "Kept": f"its spec is gone; {stable} stays, as its policy says",
+        "Held": f"a rollback keeps it on {stable} and overrides the source",
+        "Kept": f"its spec was removed from the source; its policy keeps {stable} running",
     }
-    message = messages.get(reason, f"everything is on {stable}")
+    message = messages.get(reason, f"all replicas are set to {stable}")
     if reason in _REASONS_WITH_CANDIDATE_SIZE:
         return f"{message}{_candidate_size_suffix(report, state)}"
     return message
@@ -270,7 +278,7 @@ def _candidate_size_suffix(report: WorkloadReport, state: State) -> str:
     candidate_size = describe_candidate_extent(report.key, state)
     if state.offered is None:
         remainder = f"{state.candidate} is still published for {candidate_size}"
-        return f"; {remainder}" if candidate_size else ", which is published for everything"
+        return f"; {remainder}" if candidate_size else ", which is published for all replicas"
     candidate_name = "it" if state.offered == state.candidate else _display_name(report, state.candidate)
     return f"; {candidate_name} is published for {candidate_size}" if candidate_size else ""
 
@@ -309,7 +317,7 @@ def _describe_wait(report: WorkloadReport, reason: str, options: str) -> Waiting
     )
     rows: dict[str, _WaitRow] = {
         # reason: (what it waits for, who can act, how, command)
-        "PassDue": ("the next pass", "the service, or anybody", "", f"gitops-rollout once{options}"),
+        "PassDue": ("the next pass", _SERVICE, "", f"gitops-rollout once{options}"),
         "WaitingForGate": gate_wait,
         "Attaching": gate_wait,
         "ReplicasKept": gate_wait,
@@ -318,21 +326,21 @@ def _describe_wait(report: WorkloadReport, reason: str, options: str) -> Waiting
         "TrafficRefused": ("the policy", "the policy's owner", "change it as the warning says", ""),
         "Withdrawing": gate_wait,
         "RollingBack": gate_wait,
-        "Soaking": (f"the soak of step {step}", f"nobody: it ends at {until}", "", ""),
-        "Declined": ("a retry or an abort", "anybody", abort, retry),
-        "Aborted": ("another revision in the source", "the spec's owner", "merge one", retry),
-        "Failed": ("another revision in the source", "the spec's owner", "merge one", retry),
+        "Soaking": (f"the soak of step {step}, which ends at {until}", _SERVICE, "", ""),
+        "Declined": ("a retry or an abort", "the spec's owner", abort, retry),
+        "Aborted": ("another revision in the source", "the spec's owner", "merge a fix", retry),
+        "Failed": ("another revision in the source", "the spec's owner", "merge a fix", retry),
         "ProgressDeadlineExceeded": proof_wait,
-        "Following": ("the next pass", "the service, or anybody", "", f"gitops-rollout once{options}"),
+        "Following": ("the next pass", _SERVICE, "", f"gitops-rollout once{options}"),
         "WaitingForCheck": _waiting_for_check(report, command_target),
         "WaitingForProof": proof_wait,
         "Suspended": ("its policy", "the policy's owner", "set suspend: false", ""),
         "PausedByPartition": ("the source", "the spec's owner", "lower the partition, or end the pause", ""),
         "NothingRuns": ("replicas", "the spec's owner", "scale it up", ""),
-        "Blocked": ("its record", "the owner of the output branch", "fix it as the message says", ""),
-        "Refused": ("the source", "the spec's owner", "fix the file", ""),
+        "Blocked": ("a repair", "the owner of the output branch", "follow the message that blocks it", ""),
+        "Refused": ("a valid spec", "the spec's owner", "fix the file in the source", ""),
         "DeletionHeld": ("the source", "the spec's owner", "fix or restore its file", ""),
-        "Held": ("another revision in the source", "the spec's owner", "merge one", resume),
+        "Held": ("another revision in the source", "the spec's owner", "merge a fix", resume),
     }
     if reason not in rows:
         return None
@@ -346,9 +354,10 @@ def _waiting_for_proof(report: WorkloadReport, abort_command: str) -> _WaitRow:
     failed = [name for name, result in report.checks.items() if result.answer is Answer.NO]
     if failed and abort_command:
         return f"the failed check {' and '.join(failed)}", "the spec's owner", "merge a fix", abort_command
+    what = "its checks" if any(fact.type is FactType.PASSED for fact in report.unproven) else "the cluster"
     if report.stuck:
-        return "the missing proof", "the cluster's operator", "fix it", abort_command
-    return "the cluster", "nobody: it continues automatically", inspection_command(report), abort_command
+        return what, "the cluster's operator", "fix the cause", abort_command
+    return what, _SERVICE, inspection_command(report), abort_command
 
 
 def _waiting_for_check(report: WorkloadReport, command_target: str) -> _WaitRow:
@@ -369,7 +378,7 @@ def _waiting_for_closed_gate(report: WorkloadReport, until: str) -> _WaitRow:
     """Describe a wait for a gate that a freeze, a rollout window or another rollout keeps closed."""
     # `closed` is a message for users, so its wording is the only way to tell the causes apart.
     if until:
-        return report.closed, f"nobody: it opens at {until}", "", ""
+        return f"{report.closed}, until {until}", _SERVICE, "", ""
     if "freeze " in report.closed:
         return report.closed, "the freeze's owner", "end it, or remove its file", ""
     if "(maxConcurrent)" in report.closed:
@@ -406,7 +415,7 @@ def _waiting_for_gate(report: WorkloadReport, options: str) -> _WaitRow:
     what = f"gate {report.gate.step}"
     if not report.gate_branch:
         once = f"gitops-rollout once{options}"
-        return (what, "the service, or anybody", "the next pass opens it", once)
+        return (what, _SERVICE, "the next pass opens it", once)
     approve = f"gitops-rollout gate approve {workload_ref(report.key)}{options}"
     until = report.look_again if _gate_passes_at_deadline(report) else None
     deadline_hint = f" (it continues automatically at {format_timestamp(until)})" if until is not None else ""

@@ -18,6 +18,7 @@ from gitops_rollout.report.outline import RevisionOutline
 from gitops_rollout.report.pass_report import WorkloadReport
 from gitops_rollout.report.revision_rows import RevisionRow, build_revision_rows
 from gitops_rollout.report.workload_status import Tense, WorkloadStatus, status_of
+from gitops_rollout.rollout.state.gate import TRAFFIC_SUFFIX
 from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.state.timestamps import parse_timestamp
 
@@ -31,7 +32,7 @@ class StepState(StrEnum):
     WAITING = "waiting"
     """It is the next to be published: its gate is open, or it is the first."""
     STOPPED = "stopped"
-    """The revision failed, was aborted or was declined here."""
+    """The revision failed or was declined here."""
     UPCOMING = "upcoming"
 
 
@@ -129,11 +130,13 @@ def view_of(
 def _position(report: WorkloadReport, state: State) -> Position | None:
     steps = report.outline.steps
     names = [step.name for step in steps]
-    if not steps or not (state.offered or state.rejected):
+    # An abort records the gate that was due, which does not tell how far the rollout had come.
+    if not steps or not (state.offered or (state.rejected and state.rejected.why != "aborted")):
         return None
     next_step = report.gate.base_step if report.gate is not None and report.gate_branch else None
     if state.rejected is not None:
-        name, step_state = state.rejected.step, StepState.STOPPED
+        name: str | None = (state.rejected.step or names[0]).removesuffix(TRAFFIC_SUFFIX)
+        name, step_state = name if name in names else state.published.step, StepState.STOPPED
     elif next_step in names and (next_step != state.published.step or state.candidate != state.offered):
         name, step_state = next_step, StepState.WAITING
     elif state.candidate == state.offered:

@@ -18,6 +18,8 @@ from gitops_rollout.semantics.canonical import canonical_bytes, forms_equal
 
 REVISION_LABEL = f"{LABEL_DOMAIN}/revision"
 ROLE_LABEL = f"{LABEL_DOMAIN}/role-revision"
+_MIN_PREFIX = 4
+"""A shorter prefix of an id could match by a slip of the finger."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -37,6 +39,26 @@ class History:
     def get(self, revision: str | None) -> Revision | None:
         """Find a revision by its id."""
         return next((recorded for recorded in self.revisions if recorded.id == revision), None)
+
+    def find_named(self, name: str) -> Revision | None:
+        """Find the revision that a user names by its number, its id, or a prefix that only one id has."""
+        name = name.strip().lower()
+        if (number := name.removeprefix("#")).isascii() and number.isdigit():
+            return next((one for one in self.revisions if str(one.number) == number.lstrip("0")), None)
+        matches = [one for one in self.revisions if len(name) >= _MIN_PREFIX and one.id.startswith(name)]
+        return self.get(name) or (matches[0] if len(matches) == 1 else None)
+
+    def why_not_found(self, name: str) -> str:
+        """Explain why `find_named` finds nothing, and list the revisions."""
+        is_ambiguous = sum(one.id.startswith(name.lower()) for one in self.revisions) > 1
+        return (
+            f"{name} is {'ambiguous' if is_ambiguous else 'not recorded'}; the revisions are {self.listing}"
+        )
+
+    @property
+    def listing(self) -> str:
+        """Return the ids with their numbers, newest first."""
+        return ", ".join(f"{one.id} ({one.number})" for one in reversed(self.revisions))
 
     def __getitem__(self, revision: str) -> Revision:
         recorded = self.get(revision)

@@ -22,12 +22,14 @@ from gitops_rollout.cli.options import (
     Together,
 )
 from gitops_rollout.cli.printing import console, rollouts
+from gitops_rollout.cli.printing.details import Details
+from gitops_rollout.cli.printing.layout import Verbose, show_command, show_line
 from gitops_rollout.cli.selection import SelectedPipeline, SelectedWorkload, for_each_pipeline, with_workload
 from gitops_rollout.kinds.registry import workload_ref
 from gitops_rollout.pipeline.runner import open_pipeline
 from gitops_rollout.report import json_output
+from gitops_rollout.report.pass_report import Report
 from gitops_rollout.report.printed_commands import complete_commands
-from gitops_rollout.report.status_formatter import StatusFormatter
 from gitops_rollout.report.workload_status import Tense
 from gitops_rollout.rollout.state.inputs import Command, CommandKind
 
@@ -36,7 +38,9 @@ gate = typer.Typer(help="List, approve, decline or retry gates.", no_args_is_hel
 
 @gate.command("list")
 @for_each_pipeline
-def list_gates(where: SelectedPipeline, form: FormatOption = OutputFormat.TEXT) -> None:
+def list_gates(
+    where: SelectedPipeline, form: FormatOption = OutputFormat.TEXT, verbose: Verbose = False
+) -> None:
     """List the open gates and the step that each one proposes."""
     with (
         open_pipeline(where.settings, where.pipeline) as runner,
@@ -45,21 +49,32 @@ def list_gates(where: SelectedPipeline, form: FormatOption = OutputFormat.TEXT) 
         report = complete_commands(runner.status(datetime.now(UTC)), where.cli_options)
         groups = runner.gate_groups.mergeable_groups() if where.pipeline.gate_group else ()
     gated = [workload for workload in report.workloads if workload.gate is not None and workload.gate_branch]
-    formatter = StatusFormatter(Tense.IS, where.cli_options)
+    formatter = where.formatter(Tense.IS).for_report(report)
     if form is OutputFormat.JSON:
         console.show_json([json_output.workload_json(workload, formatter) for workload in gated])
         return
-    for workload in gated:
-        rollouts.show_workload(workload, formatter, long=True)
+    for index, workload in enumerate(gated):
+        if index:
+            show_line("")
+        if verbose:
+            rollouts.show_workload(workload, formatter, long=True)
+        else:
+            details = Details(workload, formatter.view(workload), formatter)
+            details.show_heading("")
+            details.show_summary()
+            details.show_next()
+    rollouts.show_all_problems(
+        Report(report.pipeline, "", None, tuple(gated)), impacts=() if verbose else gated
+    )
     for group in groups:
         first_key, _ = group.metadata.members[0]
         name, count = workload_ref(first_key), len(group.metadata.members)
         approve_command = f"gitops-rollout gate approve {name} --together{where.cli_options}"
-        console.out.print(f"{count} of them at once: merge {group.branch}, or {approve_command}")
+        show_command(f"To approve {count} of them at once, merge {group.branch} or run", approve_command)
     if not gated:
         console.out.print("No gate is open.")
     if not report.had_nothing_to_push:
-        console.out.print(f"A pass is due and may open other gates: gitops-rollout once{where.cli_options}")
+        show_command("A pass is due and may open other gates", f"gitops-rollout once{where.cli_options}")
 
 
 @gate.command("approve")
@@ -67,13 +82,14 @@ def list_gates(where: SelectedPipeline, form: FormatOption = OutputFormat.TEXT) 
 def approve(
     aim: SelectedWorkload,
     step: Annotated[
-        str | None, typer.Option("--step", help="Only if this is the step of the open gate")
+        str | None, typer.Option("--step", help="Refuse unless the open gate is for this step")
     ] = None,
     together: Together = False,
     form: FormatOption = OutputFormat.TEXT,
+    verbose: Verbose = False,
 ) -> None:
     """Approve the open step: merge its gate, through the forge if there is one."""
-    delivery = Delivery(aim, together)
+    delivery = Delivery(aim, together, verbose=verbose)
     run_and_exit(
         delivery, lambda: approve_gate(delivery, None if step is None else normalize_step_name(step)), form
     )
@@ -83,14 +99,21 @@ def approve(
 @with_workload
 def decline(
     aim: SelectedWorkload,
+    *,
     reason: Reason = "",
     together: Together = False,
     form: FormatOption = OutputFormat.TEXT,
     timeout: AnswerTimeout = ANSWER_TIMEOUT,
+    verbose: Verbose = False,
 ) -> None:
     """Decline the open step and keep the rollout where it is. The revision gets no new gate until `retry`."""
     deliver_and_exit(
-        aim, Command(CommandKind.DECLINE, reason=reason), form, together=together, timeout=timeout
+        aim,
+        Command(CommandKind.DECLINE, reason=reason),
+        form,
+        together=together,
+        timeout=timeout,
+        verbose=verbose,
     )
 
 
@@ -101,6 +124,7 @@ def retry(
     reason: Reason = "",
     form: FormatOption = OutputFormat.TEXT,
     timeout: AnswerTimeout = ANSWER_TIMEOUT,
+    verbose: Verbose = False,
 ) -> None:
-    """Offer a declined or aborted revision again."""
-    deliver_and_exit(aim, Command(CommandKind.RETRY, reason=reason), form, timeout=timeout)
+    """Start the rollout of a declined, aborted or failed revision again."""
+    deliver_and_exit(aim, Command(CommandKind.RETRY, reason=reason), form, timeout=timeout, verbose=verbose)

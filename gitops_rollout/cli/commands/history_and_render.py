@@ -17,6 +17,7 @@ from rich.markup import escape
 from gitops_rollout.api.workload import WHOLE
 from gitops_rollout.cli.options import FormatOption, OutputFormat
 from gitops_rollout.cli.printing import console
+from gitops_rollout.cli.printing.history import show_history
 from gitops_rollout.cli.selection import SelectedWorkload, with_workload
 from gitops_rollout.diff.revisions import compare_revisions, require_revision
 from gitops_rollout.documents.emit import emit
@@ -30,7 +31,6 @@ from gitops_rollout.kinds.registry import kinds_of, workload_ref
 from gitops_rollout.pipeline.connections import connect_forge
 from gitops_rollout.pipeline.runner import open_pipeline
 from gitops_rollout.report import json_output
-from gitops_rollout.revision.describe import describe_revision_by_id
 from gitops_rollout.revision.record import Revision, build_copy
 from gitops_rollout.rollout.controller_profile import select_profile
 from gitops_rollout.rollout.state.inputs import PublishedState
@@ -41,13 +41,17 @@ from gitops_rollout.rollout.strategies.traits import strategy_traits
 @with_workload
 def history(
     aim: SelectedWorkload,
-    show: Annotated[str | None, typer.Option("--show", help="Print the source text of this revision")] = None,
+    show: Annotated[str | None, typer.Option("--show", help="Print the spec of this revision")] = None,
     diff: Annotated[
-        tuple[str, str] | None, typer.Option("--diff", help="Say what changes from one revision to another")
+        tuple[str, str] | None, typer.Option("--diff", help="Show the changes from one revision to another")
     ] = None,
     form: FormatOption = OutputFormat.TEXT,
 ) -> None:
-    """List the revisions of a workload, newest first, and who did what when."""
+    """List the revisions of a workload, newest first, and who did what when.
+
+    `--show`, `--diff`, `render --revision` and `rollback --to` take a revision's number, its name, or a
+    unique prefix of its name.
+    """
     published = _read_published_state(aim)
     audit_events = _read_events(aim) if show is None and diff is None else []
     if show is not None:
@@ -63,20 +67,7 @@ def history(
         entries = [event.to_json() for event in audit_events]
         console.show_json({**json_output.key_json(aim.key), "revisions": [*rows], "events": [*entries]})
         return
-    console.out.print("[dim]Revisions; `rollback --to` takes the number or the name:[/]")
-    for row in rows:
-        role = f"  [green]{row['role']}[/]" if row["role"] else ""
-        console.out.print(
-            f"{row['number']:>4}  {describe_revision_by_id(published.history, str(row['revision']))}{role}"
-        )
-    console.out.print("")
-    for event in audit_events:
-        details = f"{event.why} {event.link}".strip()
-        why = f": {details}" if details else ""
-        request = f", {event.merge.url}" if event.merge and event.merge.url else ""
-        console.out.print(
-            escape(f"{event.at}  {event.what}{why}  ({event.who}, commit {event.commit[:10]}{request})")
-        )
+    show_history(published, audit_events)
 
 
 _MAX_EVENTS = 30
@@ -86,7 +77,7 @@ _MAX_EVENTS = 30
 def _read_events(target: SelectedWorkload) -> list[Event]:
     """Read the workload's recent events, and add their approvers from the forge if there is one."""
     settings, pipeline = target.selected_pipeline.settings, target.selected_pipeline.pipeline
-    with open_pipeline(settings, pipeline) as runner, console.spinner("Reading what happened"):
+    with open_pipeline(settings, pipeline) as runner, console.spinner("Reading the history"):
         output_history = fetch_output_history(runner)
         recent = (
             list(read_events(output_history, target.key, _MAX_EVENTS)) if output_history is not None else []
@@ -96,7 +87,7 @@ def _read_events(target: SelectedWorkload) -> list[Event]:
     with closing(connect_forge(pipeline.forge, pipeline.output.branch, settings.timeout)) as forge:
         recent, failure = with_reviews(recent, forge)
     if failure:
-        console.err.print(escape(f"Approvers are unknown, because the forge cannot be asked: {failure}"))
+        console.err.print(escape(f"Approvers are unknown, because the forge cannot be read: {failure}"))
     return recent
 
 
@@ -104,7 +95,7 @@ def _read_events(target: SelectedWorkload) -> list[Event]:
 def render(
     aim: SelectedWorkload,
     revision: Annotated[
-        str | None, typer.Option("--revision", help="A recorded revision, see history")
+        str | None, typer.Option("--revision", help="A number, revision or unique prefix from `history`")
     ] = None,
     ordinal: Annotated[
         int | None, typer.Option("--ordinal", min=0, help="Print the spec that would re-create this ordinal")

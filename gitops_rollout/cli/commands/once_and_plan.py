@@ -14,25 +14,27 @@ from gitops_rollout.cli.delivery import run_user_pass
 from gitops_rollout.cli.exit_codes import ExitCode
 from gitops_rollout.cli.options import FormatOption, OutputFormat
 from gitops_rollout.cli.printing import console, rollouts
+from gitops_rollout.cli.printing.layout import Verbose
 from gitops_rollout.cli.selection import SelectedPipeline, with_pipeline
 from gitops_rollout.pipeline.runner import open_pipeline
 from gitops_rollout.report import json_output
 from gitops_rollout.report.pass_report import Report
 from gitops_rollout.report.printed_commands import complete_commands
-from gitops_rollout.report.status_formatter import StatusFormatter
 from gitops_rollout.report.workload_status import Tense
 
 
 @with_pipeline
-def once(where: SelectedPipeline, form: FormatOption = OutputFormat.TEXT) -> None:
+def once(where: SelectedPipeline, form: FormatOption = OutputFormat.TEXT, verbose: Verbose = False) -> None:
     """Run one pass: read both repositories, commit the changes, open the gates that are due.
 
-    Exit codes: 0 fine, 1 an error, 2 bad settings, 3 some input was refused and the rest was processed.
+    It lists the workloads that changed or need attention.
+
+    Exit codes: 0 success, 1 an error, 2 bad settings, 3 some input was refused and the rest was processed.
     """
-    with open_pipeline(where.settings, where.pipeline) as runner, console.spinner("Doing a pass"):
+    with open_pipeline(where.settings, where.pipeline) as runner, console.spinner("Running a pass"):
         report = run_user_pass(runner, {}) if where.uses_user_token else runner.run_pass(datetime.now(UTC))
     report = replace(report, warnings=(*report.warnings, *lint_single_pass(where.settings, where.pipeline)))
-    print_pass_and_exit(report, where, form, blind=ExitCode.FAILED)
+    print_pass_and_exit(report, where, form, blind=ExitCode.FAILED, verbose=verbose)
 
 
 @with_pipeline
@@ -42,22 +44,23 @@ def plan(
     explain_policy: Annotated[
         bool, typer.Option("--explain-policy", help="Print every value of each policy and where it came from")
     ] = False,
+    verbose: Verbose = False,
 ) -> None:
     """Show the commits and gates of the next pass, without writing anything.
 
-    Exit codes: 0 fine, 1 an error, 2 bad settings, 3 some input is refused.
+    Exit codes: 0 success, 1 an error, 2 bad settings, 3 some input is refused.
     """
     with open_pipeline(where.settings, where.pipeline) as runner, console.spinner("Planning the next pass"):
         report = complete_commands(runner.preview(datetime.now(UTC)), where.cli_options)
         origins = runner.policy_origins() if explain_policy else {}
-    formatter = StatusFormatter(Tense.WOULD, where.cli_options)
+    formatter = where.formatter(Tense.WOULD)
     if form is OutputFormat.JSON:
         document = json_output.report_json(report, formatter)
         console.show_json(
             {**document, "policies": json_output.policies_json(origins)} if explain_policy else document
         )
     else:
-        rollouts.show_pass(report, formatter)
+        rollouts.show_pass(report, formatter, verbose=verbose)
         rollouts.show_policies(origins)
     if report.source_error:
         raise typer.Exit(ExitCode.FAILED)
@@ -65,20 +68,22 @@ def plan(
 
 
 def print_pass_and_exit(
-    report: Report, where: SelectedPipeline, form: OutputFormat, *, blind: ExitCode = ExitCode.FINE
+    report: Report,
+    where: SelectedPipeline,
+    form: OutputFormat,
+    *,
+    blind: ExitCode = ExitCode.FINE,
+    verbose: bool = False,
 ) -> None:
     """Print the report of a finished pass and exit.
 
     `blind` is the exit code to use if the source could not be read or the cluster could not be reached.
     """
-    report, formatter = (
-        complete_commands(report, where.cli_options),
-        StatusFormatter(Tense.DID, where.cli_options),
-    )
+    report, formatter = complete_commands(report, where.cli_options), where.formatter(Tense.DID)
     if form is OutputFormat.JSON:
         console.show_json(json_output.report_json(report, formatter))
     else:
-        rollouts.show_pass(report, formatter)
+        rollouts.show_pass(report, formatter, verbose=verbose)
     if report.source_or_cluster_unreachable:
         raise typer.Exit(blind)
     raise typer.Exit(ExitCode.REFUSED if report.refused else ExitCode.FINE)

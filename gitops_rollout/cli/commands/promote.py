@@ -10,6 +10,7 @@ from gitops_rollout.cli.approval import promote_to
 from gitops_rollout.cli.command_runner import run_and_exit
 from gitops_rollout.cli.delivery import Delivery
 from gitops_rollout.cli.options import ANSWER_TIMEOUT, AnswerTimeout, FormatOption, OutputFormat
+from gitops_rollout.cli.printing.layout import Verbose
 from gitops_rollout.cli.selection import SelectedWorkload, timeout_seconds, with_options, with_workload
 from gitops_rollout.git.user_identity import current_user_identity
 from gitops_rollout.rollout.state.inputs import Command, CommandKind
@@ -19,14 +20,19 @@ from gitops_rollout.rollout.state.inputs import Command, CommandKind
 class PromoteOptions:
     """The options of `promote`."""
 
-    to: Annotated[str, typer.Option("--to", parser=normalize_step_name, help="The step to go to at once")]
+    to: Annotated[
+        str, typer.Option("--to", parser=normalize_step_name, help="The step to advance to, such as 50%")
+    ]
     skip_soak: Annotated[bool, typer.Option("--skip-soak", help="Do not wait for the running soak")] = False
     override: Annotated[
         bool, typer.Option("--override", help="Promote despite a freeze or a closed window")
     ] = False
-    reason: Annotated[str, typer.Option("--reason", help="Why; needed with --skip-soak and --override")] = ""
+    reason: Annotated[
+        str, typer.Option("--reason", help="The reason; required with --skip-soak and --override")
+    ] = ""
     form: FormatOption = OutputFormat.TEXT
     timeout: AnswerTimeout = ANSWER_TIMEOUT
+    verbose: Verbose = False
 
 
 @with_workload
@@ -45,5 +51,5 @@ def promote(aim: SelectedWorkload, options: PromoteOptions) -> None:
         skip_soak=options.skip_soak,
         override=options.override,
     )
-    delivery = Delivery(aim, timeout=timeout_seconds(options.timeout))
+    delivery = Delivery(aim, timeout=timeout_seconds(options.timeout), verbose=options.verbose)
     run_and_exit(delivery, lambda: promote_to(delivery, command), options.form)

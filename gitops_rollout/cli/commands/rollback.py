@@ -11,6 +11,7 @@ import typer
 
 from gitops_rollout.cli.command_runner import deliver_and_exit
 from gitops_rollout.cli.options import ANSWER_TIMEOUT, AnswerTimeout, FormatOption, OutputFormat, Reason
+from gitops_rollout.cli.printing.layout import Verbose
 from gitops_rollout.cli.selection import SelectedWorkload, with_options, with_workload
 from gitops_rollout.rollout.state.inputs import Command, CommandKind
 
@@ -20,12 +21,16 @@ class RollbackOptions:
     """The options of `rollback`."""
 
     to: Annotated[
-        str, typer.Option("--to", help="A revision or its number in history (default: the previous stable)")
+        str,
+        typer.Option(
+            "--to", help="A number, revision or unique prefix from `history` (default: the previous stable)"
+        ),
     ] = ""
-    now: Annotated[bool, typer.Option("--now", help="Publish at once, within the rollbackWindow")] = False
+    now: Annotated[bool, typer.Option("--now", help="Skip the gate; only within the rollbackWindow")] = False
     reason: Reason = ""
     form: FormatOption = OutputFormat.TEXT
     timeout: AnswerTimeout = ANSWER_TIMEOUT
+    verbose: Verbose = False
 
 
 @with_workload
@@ -33,12 +38,12 @@ class RollbackOptions:
 def rollback(aim: SelectedWorkload, options: RollbackOptions) -> None:
     """Roll back to an earlier revision, until the source wants another one or you run `resume`.
 
-    A former stable revision waits for no freeze, window, soak or step. It takes one gate within the
-    policy's rollbackWindow, and two beyond it. No pod changes before that gate is merged, unless you
-    add --now.
+    This changes no pod until its gate is merged, unless you add --now. A former stable revision skips
+    freezes, windows, soaks and the policy's steps. It needs one gate within the policy's rollbackWindow, and
+    two beyond it. To stop a running rollout, use `abort`.
     """
     command = Command(CommandKind.ROLLBACK, revision=options.to, reason=options.reason, immediate=options.now)
-    deliver_and_exit(aim, command, options.form, timeout=options.timeout)
+    deliver_and_exit(aim, command, options.form, timeout=options.timeout, verbose=options.verbose)
 
 
 @with_workload
@@ -47,12 +52,13 @@ def resume(
     reason: Reason = "",
     form: FormatOption = OutputFormat.TEXT,
     timeout: AnswerTimeout = ANSWER_TIMEOUT,
+    verbose: Verbose = False,
 ) -> None:
     """End a held rollback and follow the source again.
 
     It also ends a stuck rollback once the source holds a corrected revision.
     """
-    deliver_and_exit(aim, Command(CommandKind.RESUME, reason=reason), form, timeout=timeout)
+    deliver_and_exit(aim, Command(CommandKind.RESUME, reason=reason), form, timeout=timeout, verbose=verbose)
 
 
 @with_workload
@@ -61,10 +67,13 @@ def abort(
     reason: Reason = "",
     form: FormatOption = OutputFormat.TEXT,
     timeout: AnswerTimeout = ANSWER_TIMEOUT,
+    verbose: Verbose = False,
 ) -> None:
     """Roll back to stable, until the source wants another revision or you run `gate retry`.
 
-    If you may not push the output branch, the command goes to the service as a comment on the gate.
+    It needs no approval. If you may not push to the output branch, the command is sent to the service as a
+    comment on the gate's pull request.
+
     Exit codes: 0 aborted, 1 not aborted or not confirmed, 2 bad usage, 3 aborted, but some spec is refused.
     """
-    deliver_and_exit(aim, Command(CommandKind.ABORT, reason=reason), form, timeout=timeout)
+    deliver_and_exit(aim, Command(CommandKind.ABORT, reason=reason), form, timeout=timeout, verbose=verbose)

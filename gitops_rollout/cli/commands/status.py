@@ -1,143 +1,206 @@
-"""The `status` command, and the polling loop that `status --watch` and `wait` share.
+"""The `status` command, and the polling loop of `wait`.
 
 The status comes from previewing a pass, so it needs no running service and publishes nothing. While polling,
 the preview is repeated only if a ref has moved, a timer is due, or an external check waits for the cluster.
 """
 
 import time
-from collections.abc import Iterator
-from dataclasses import replace
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import dataclass, replace
 from datetime import UTC, datetime
-from typing import Annotated
+from typing import Annotated, NoReturn
 
 import typer
-from rich.markup import escape
 
+from gitops_rollout.api.json_values import Json
+from gitops_rollout.api.workload import WorkloadKey
+from gitops_rollout.cli.exit_codes import ExitCode
 from gitops_rollout.cli.options import FormatOption, Namespace, OutputFormat
-from gitops_rollout.cli.printing import console, rollouts
-from gitops_rollout.cli.printing.tables import show_status_table
-from gitops_rollout.cli.selection import SelectedPipeline, SelectedWorkload, for_each_pipeline, workload_key
+from gitops_rollout.cli.pipeline_search import find_in_each
+from gitops_rollout.cli.printing import console
+from gitops_rollout.cli.printing.layout import Verbose, show_line
+from gitops_rollout.cli.printing.status import PipelineStatus, show_details, show_overview
+from gitops_rollout.cli.selection import SelectedPipeline, SelectedWorkload, with_all_pipelines
 from gitops_rollout.cli.workload_lookup import find_workload
-from gitops_rollout.errors import Transient
+from gitops_rollout.errors import RolloutError, Transient
 from gitops_rollout.pipeline.runner import open_pipeline
 from gitops_rollout.report import json_output
-from gitops_rollout.report.pass_report import Report
-from gitops_rollout.report.printed_commands import complete_commands
-from gitops_rollout.report.status_formatter import StatusFormatter
-from gitops_rollout.report.workload_status import Tense, status_of
+from gitops_rollout.report.pass_report import Report, WorkloadReport
+from gitops_rollout.report.printed_commands import complete_commands, complete_text
+from gitops_rollout.report.workload_status import Tense
 from gitops_rollout.rollout.state.external_checks import CheckState
 
 _POLL_SECONDS = 2.0
 """Seconds between two polls. While nothing changes, a poll costs one request to each repository."""
-_RECHECK_SECONDS = 30.0
-"""Failures begin and end without a commit, so `status --watch` checks for them at this interval."""
-OptionalWorkload = Annotated[str | None, typer.Argument(help="Only this workload: ms/chat")]
+_RECHECK_SECONDS = 10.0
+"""Pods and failures change without a commit, so `status --watch` reads everything at this interval."""
+OptionalWorkload = Annotated[
+    str | None,
+    typer.Argument(help="Show this workload in detail: chat, ms/chat or a generated object's name"),
+]
 Watch = Annotated[bool, typer.Option("--watch", "-w", help="Refresh whenever the state changes")]
 
 
-@for_each_pipeline
+@dataclass(frozen=True, slots=True)
+class _Request:
+    """The workloads that `status` shows, and how."""
+
+    targets: Sequence[tuple[SelectedPipeline, WorkloadKey | None]]
+    """Each pipeline, with its one workload or None for all."""
+    unread: Mapping[str, RolloutError]
+    """The pipelines in which the named workload could not be looked up."""
+    namespace: str | None
+    form: OutputFormat
+    verbose: bool
+
+
+@with_all_pipelines
 def status(
-    where: SelectedPipeline,
+    where: Sequence[SelectedPipeline],
     workload: OptionalWorkload = None,
     namespace: Namespace = None,
     watch: Watch = False,
     form: FormatOption = OutputFormat.TEXT,
+    *,
+    verbose: Verbose = False,
 ) -> None:
     """Show the state of every rollout, what it waits for, and who can move it.
 
+    Without a name, it prints one line per workload of all pipelines, failures first. With a name, it shows
+    the step, the change, ready pods, GPUs, traffic, checks, and the commands to approve or abort.
+
     Exit codes: 0 in any state, 1 an error, 2 bad settings.
     """
-    target = (
-        SelectedWorkload(where, workload_key(workload, namespace, where.pipeline))
-        if workload is not None
-        else None
-    )
-    if not watch:
-        with (
-            open_pipeline(where.settings, where.pipeline) as runner,
-            console.spinner("Reading both repositories"),
-        ):
-            now = datetime.now(UTC)
-            report = runner.with_sync_status(_filter_report(runner.status(now), target), now)
-            report = runner.diagnose(report, now)
-        _print_status(report, where, target, form)
-        return
-    for report in _watch(where):
-        if console.out.is_terminal:
-            console.out.clear()
-        _print_status(_filter_report(report, target), where, target, form)
+    if workload is None:
+        request = _Request([(selected, None) for selected in where], {}, namespace, form, verbose)
+    else:
+        found = find_in_each(where, workload, namespace)
+        targets = [(match.selected_pipeline, match.key) for match in found.matches]
+        unread = {selected.pipeline.name: error for selected, error in found.unread}
+        request = _Request(targets, unread, None, form, verbose)
+    if watch:
+        _watch(request)
+    statuses, errors = _read_all(request)
+    if errors and len(request.targets) + len(request.unread) == 1:
+        raise next(iter(errors.values()))
+    _print_status(request, statuses, errors)
+    raise typer.Exit(ExitCode.FAILED if errors else ExitCode.FINE)
 
 
-def _watch(selected: SelectedPipeline) -> Iterator[Report]:
-    """Yield the state with its failures, and again whenever either changes."""
-    shown: Report | None = None
+def _read_all(request: _Request) -> tuple[list[PipelineStatus], dict[str, RolloutError]]:
+    """Read each pipeline. One that fails does not hide the others."""
+    statuses, errors = [], dict(request.unread)
+    for selected, key in request.targets:
+        try:
+            with console.spinner(f"Reading pipeline {selected.pipeline.name}"):
+                report = _read_report(selected, key, request.namespace)
+        except RolloutError as error:
+            error.args = (complete_text(str(error), selected.cli_options),)
+            errors[selected.pipeline.name] = error
+        else:
+            statuses.append(PipelineStatus(report, selected.formatter(Tense.IS).for_report(report)))
+    return statuses, errors
+
+
+def _read_report(selected: SelectedPipeline, key: WorkloadKey | None, namespace: str | None) -> Report:
+    now = datetime.now(UTC)
+    with open_pipeline(selected.settings, selected.pipeline) as runner:
+        report = runner.status(now)
+        if key is not None:
+            workloads: tuple[WorkloadReport, ...] = (find_workload(report, SelectedWorkload(selected, key)),)
+        else:
+            workloads = tuple(one for one in report.workloads if namespace in (None, one.key.namespace))
+        report = runner.diagnose(runner.with_sync_status(replace(report, workloads=workloads), now), now)
+    return complete_commands(report, selected.cli_options)
+
+
+def _watch(request: _Request) -> NoReturn:
+    """Print the status, and again whenever it changes, until the user interrupts."""
+    shown: object = None
     while True:
-        for index, report in enumerate(
-            poll_reports(selected, time.monotonic() + _RECHECK_SECONDS, diagnose=True)
-        ):
-            if index or shown is None or _watched_parts(report) != _watched_parts(shown):
-                shown = report
-                yield report
+        statuses, errors = _read_all(request)
+        lasting = [error for error in errors.values() if not isinstance(error, Transient)]
+        if lasting and not statuses:
+            raise lasting[0]
+        # A terminal is always redrawn, to keep its times current. A pipe gets only changes.
+        if (current := (_watched_parts(statuses), [*errors])) != shown or console.out.is_terminal:
+            console.out.clear()
+            if shown is not None and request.form is OutputFormat.TEXT and not console.out.is_terminal:
+                show_line("")
+            _print_status(request, statuses, errors)
+            shown = current
+        _await_change(request, statuses)
 
 
-def _watched_parts(report: Report) -> object:
-    """Return the parts of a report whose change makes `status --watch` print again."""
-    states = [(workload.key, status_of(workload).reason) for workload in report.workloads]
-    return report.refs_fingerprint, states, [failure.identity for failure in report.failures]
+def _watched_parts(statuses: Sequence[PipelineStatus]) -> object:
+    """Return the parts of the status whose change makes `status --watch` print again."""
+    return [
+        (
+            one.report.refs_fingerprint,
+            [failure.identity for failure in one.report.failures],
+            [(line.view.health, line.view.cause, line.view.revisions) for line in one.lines],
+        )
+        for one in statuses
+    ]
 
 
-def _filter_report(report: Report, target: SelectedWorkload | None) -> Report:
-    """Reduce a report to the selected workload, if there is one."""
-    return replace(report, workloads=(find_workload(report, target),)) if target is not None else report
+def _await_change(request: _Request, statuses: Sequence[PipelineStatus]) -> None:
+    """Return when a ref has moved, or when it is time to read the cluster again."""
+    end = time.monotonic() + _RECHECK_SECONDS
+    known = {one.report.pipeline: one.report.refs_fingerprint for one in statuses}
+    while time.monotonic() < end:
+        time.sleep(_POLL_SECONDS)
+        for selected in (selected for selected, _ in request.targets if selected.pipeline.name in known):
+            with suppress(Transient), open_pipeline(selected.settings, selected.pipeline) as runner:
+                if runner.refs_fingerprint() != known[selected.pipeline.name]:
+                    return
 
 
 def _print_status(
-    report: Report, selected: SelectedPipeline, target: SelectedWorkload | None, output_format: OutputFormat
+    request: _Request, statuses: Sequence[PipelineStatus], errors: Mapping[str, RolloutError]
 ) -> None:
-    formatter, report = (
-        StatusFormatter(Tense.IS, selected.cli_options),
-        complete_commands(report, selected.cli_options),
-    )
-    if output_format is OutputFormat.JSON:
-        console.show_json(json_output.report_json(report, formatter))
-    elif target is None:
-        show_status_table(report, formatter)
-        workload_problems = [
-            problem for entry in report.workloads for problem in (*entry.problems, *entry.blocked)
-        ]
-        rollouts.show_notes(report.workloads)
-        rollouts.show_warnings(replace(report, problems=(*report.problems, *workload_problems)))
-        rollouts.show_waiting_summary(report, formatter)
-        rollouts.show_failures(report)
+    if request.form is OutputFormat.JSON:
+        documents: list[Json] = [json_output.report_json(one.report, one.formatter) for one in statuses]
+        if len(request.targets) + len(request.unread) > 1:
+            console.show_json(documents)
+        elif documents:
+            console.show_json(documents[0])
+    elif request.verbose or any(key is not None for _, key in request.targets):
+        show_details(statuses, verbose=request.verbose)
     else:
-        (workload,) = report.workloads
-        # Also print the pipeline's own problems: a file that cannot be parsed may contain this workload.
-        shown = frozenset(workload.problems)
-        rollouts.show_notes(report.workloads)
-        rollouts.show_warnings(report, shown)
-        rollouts.show_workload(workload, formatter, long=True)
-        rollouts.show_failures(report)
+        show_overview(statuses, [*errors])
+    for name, error in errors.items():
+        console.show_message("error:", f"pipeline {name}: {error} [{error.reason}]")
 
 
-def poll_reports(where: SelectedPipeline, end: float, *, diagnose: bool = False) -> Iterator[Report]:
+def poll_reports(where: SelectedPipeline, end: float) -> Iterator[Report]:
     """Yield the current status, and again whenever a repository changes or something becomes due.
 
-    Polling stops at `end`, a `time.monotonic` value. With `diagnose`, the reports include failures.
+    Polling stops at `end`, a `time.monotonic` value.
     """
     previous: Report | None = None
     while True:
-        report = _poll_once(where, previous, diagnose=diagnose)
-        if report is not None:
-            previous = report
-            yield report
-        if time.monotonic() + _POLL_SECONDS > end:
+        with console.spinner("Waiting"):
+            while (report := _poll_once(where, previous)) is None and _sleep_before(end):
+                pass
+        if report is None:
             return
-        time.sleep(_POLL_SECONDS)
+        previous = report
+        yield report
+        if not _sleep_before(end):
+            return
 
 
-def _poll_once(
-    selected: SelectedPipeline, previous: Report | None, *, diagnose: bool = False
-) -> Report | None:
+def _sleep_before(end: float) -> bool:
+    """Sleep until the next poll. Return False instead if that would be after `end`."""
+    if time.monotonic() + _POLL_SECONDS > end:
+        return False
+    time.sleep(_POLL_SECONDS)
+    return True
+
+
+def _poll_once(selected: SelectedPipeline, previous: Report | None) -> Report | None:
     """Return a new report, or None if nothing has changed since `previous` or a transient error occurred."""
     now = datetime.now(UTC)
     try:
@@ -149,10 +212,9 @@ def _poll_once(
             )
             if not due and previous is not None and runner.refs_fingerprint() == previous.refs_fingerprint:
                 return None
-            report = runner.with_sync_status(runner.status(now), now if diagnose else None)
-            return runner.diagnose(report, now) if diagnose else report
+            return runner.with_sync_status(runner.status(now))
     except Transient as error:
-        console.err.print(f"[yellow]waiting[/] {escape(str(error))}")
+        console.show_warning(f"{error}; trying again")
         return None
 
 

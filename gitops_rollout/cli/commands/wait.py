@@ -5,17 +5,15 @@ from enum import StrEnum
 from typing import Annotated
 
 import typer
-from rich.markup import escape
 
 from gitops_rollout.cli.commands.status import poll_reports
 from gitops_rollout.cli.exit_codes import ExitCode
 from gitops_rollout.cli.options import enum_parser
 from gitops_rollout.cli.printing import console
+from gitops_rollout.cli.printing.overview import Line, describe_briefly, show_lines
 from gitops_rollout.cli.selection import SelectedWorkload, timeout_seconds, with_workload
 from gitops_rollout.cli.workload_lookup import find_workload
-from gitops_rollout.kinds.registry import workload_ref
 from gitops_rollout.report.pass_report import WorkloadReport
-from gitops_rollout.report.status_formatter import StatusFormatter
 from gitops_rollout.report.workload_status import Tense
 from gitops_rollout.rollout.state.external_checks import CheckState
 
@@ -53,7 +51,7 @@ GoalOption = Annotated[
 ]
 
 
-Timeout = Annotated[str, typer.Option("--timeout", help="Give up after so long, such as 30m")]
+Timeout = Annotated[str, typer.Option("--timeout", help="Give up after this time, such as 30m")]
 
 
 @with_workload
@@ -62,22 +60,24 @@ def wait(aim: SelectedWorkload, goal: GoalOption = WaitGoal.STABLE, timeout: Tim
 
     It ends early if a person must act: a declined, aborted or refused revision never becomes stable.
     `--for check` waits until an external check can be evaluated.
+
     Exit codes: 0 reached, 1 not reached, 2 bad settings.
     """
-    formatter, waiting, last_line = StatusFormatter(Tense.IS, aim.selected_pipeline.cli_options), "", ""
+    waiting, shown = "", None
     for report in poll_reports(aim.selected_pipeline, time.monotonic() + timeout_seconds(timeout)):
         workload = find_workload(report, aim)
-        status = formatter(workload)
-        line = f"{workload_ref(aim.key)}: {status.reason}, {status.message}"
-        if line != last_line:
-            console.out.print(escape(line))
-        last_line, waiting = line, str(status.waiting or "")
+        formatter = aim.selected_pipeline.formatter(Tense.IS).for_report(report)
+        view = formatter.view(workload)
+        if (view.cause, view.position) != shown:
+            show_lines([Line(report.pipeline, view, view.cause_at(formatter.now), describe_briefly(view))])
+        status, shown = view.status, (view.cause, view.position)
+        waiting = f"it {status.waiting}" if status.waiting else view.cause
         if _is_reached(goal, workload, status.reason):
             raise typer.Exit(ExitCode.FINE)
         # Give up early if waiting cannot help. The goal is tested first: "Aborted" satisfies `rolled-back`.
         if status.reason in _STUCK_REASONS or (goal is WaitGoal.CHECK and _needs_no_verdict(workload)):
             break
-    console.err.print(f"[red]not {goal}[/]: it {escape(waiting) or 'cannot get there by itself'}")
+    console.show_message(f"not {goal}:", waiting or "the pipeline could not be read")
     raise typer.Exit(ExitCode.FAILED)
 
 

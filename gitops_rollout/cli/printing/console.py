@@ -11,14 +11,16 @@ from contextlib import contextmanager
 import typer
 from rich.console import Console
 from rich.markup import escape
+from rich.text import Text
 
 from gitops_rollout.api.impact import Impact, Verdict
 from gitops_rollout.api.json_values import Json
 from gitops_rollout.api.problems import Problem
+from gitops_rollout.net.progress import listening
 from gitops_rollout.output.render.diff_text import BLOCK_INDENT, change_lines, component_line
 
-out = Console(highlight=False, soft_wrap=True)
-err = Console(stderr=True, highlight=False, soft_wrap=True)
+out = Console(highlight=False, emoji=False, soft_wrap=True)
+err = Console(stderr=True, highlight=False, emoji=False, soft_wrap=True)
 
 _MAX_VALUE_LINES = 20
 """The maximum number of lines of one changed value on a terminal. Piped output has all."""
@@ -42,17 +44,24 @@ def show_json(value: Json) -> None:
 
 @contextmanager
 def spinner(message: str) -> Iterator[None]:
-    """Show a spinner with `message` and the elapsed time, if standard error is a terminal."""
-    if not err.is_terminal:
+    """Show a spinner with the current activity and the elapsed time, if standard error is a terminal."""
+    if not err.is_terminal or err.is_dumb_terminal:
         yield
         return
     # Imported lazily: it is slow to load, and only terminals need it.
     from rich.progress import Progress, SpinnerColumn, TextColumn, TimeElapsedColumn  # noqa: PLC0415
 
-    columns = (SpinnerColumn(), TextColumn("{task.description}"), TimeElapsedColumn())
-    with Progress(*columns, console=err, transient=True) as progress:
-        progress.add_task(message, total=None)
-        yield
+    spinner_name = "dots" if err.encoding.startswith("utf") else "line"
+    columns = (
+        SpinnerColumn(spinner_name),
+        TextColumn("{task.description}", markup=False),
+        TimeElapsedColumn(),
+    )
+    # Without `redirect_stdout=False`, a result that is printed meanwhile would go to standard error.
+    with Progress(*columns, console=err, transient=True, redirect_stdout=False) as progress:
+        task = progress.add_task(message, total=None)
+        with listening(lambda activity: progress.update(task, description=f"{message}: {activity}")):
+            yield
 
 
 def show_impact(impact: Impact) -> None:
@@ -83,7 +92,14 @@ def verdict_markup(verdict: Verdict) -> str:
 
 
 def show_warning(message: str) -> None:
-    err.print(f"[yellow]warning[/] {escape(message)}")
+    show_message("warning", message)
+
+
+def show_message(level: str, message: str) -> None:
+    """Print `level message` to standard error, without the control characters that users' text may have."""
+    colour = {"note": "cyan", "warning": "yellow"}.get(level, "red")
+    printable = "".join(letter if letter.isprintable() or letter in "\n\t" else "?" for letter in message)
+    err.print(Text.assemble((level, colour), f" {printable}"))
 
 
 def show_problems(
@@ -105,7 +121,7 @@ def show_problems(
         show_warning(f"{warning}{suffix}")
     refused = [problem for problem in dict.fromkeys(problems) if problem not in shown]
     for problem in refused:
-        err.print(f"[red]refused[/] {escape(str(problem))}")
+        show_message("refused", str(problem))
     if err.is_terminal and (listed or refused):
         err.print(f"[dim]More about it: gitops-rollout explain {(refused or listed)[0].code}[/]")
 

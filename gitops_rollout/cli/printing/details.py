@@ -1,0 +1,215 @@
+"""Print one workload in detail: health, steps, change, revisions, checks, and the commands that apply."""
+
+from collections.abc import Iterator
+from dataclasses import dataclass
+from datetime import timedelta
+
+from gitops_rollout.api.impact import Verdict
+from gitops_rollout.api.text.wording import plural
+from gitops_rollout.cli.printing.layout import (
+    HEALTH_MARKS,
+    cut_middle,
+    show_command,
+    show_field,
+    show_line,
+    width,
+)
+from gitops_rollout.gates.text.external_checks_section import report_command
+from gitops_rollout.kinds.registry import workload_ref
+from gitops_rollout.report.check_rows import CheckResult
+from gitops_rollout.report.conditions import inspection_command
+from gitops_rollout.report.health import Health, format_span
+from gitops_rollout.report.pass_report import WorkloadReport
+from gitops_rollout.report.revision_rows import RevisionRow
+from gitops_rollout.report.status_formatter import StatusFormatter
+from gitops_rollout.report.workload_view import StepState, WorkloadView, split_image
+from gitops_rollout.rollout.state.facts import Answer, PodState
+from gitops_rollout.rollout.state.timestamps import parse_timestamp
+from gitops_rollout.rollout.traffic import routing
+
+_STEP_MARKS = {
+    StepState.DONE: "✔",
+    StepState.CURRENT: "◐",
+    StepState.WAITING: "●",
+    StepState.STOPPED: "✖",
+    StepState.UPCOMING: "○",
+}
+_CHECK_HEALTH = {
+    CheckResult.FAILED: Health.FAILED,
+    CheckResult.NO_DATA: Health.WARNING,
+    CheckResult.PENDING: Health.PROGRESSING,
+    CheckResult.PASSED: Health.HEALTHY,
+}
+_PURPOSES = {
+    "gate approve": "To approve",
+    "gate retry": "To try this revision again",
+    "resume": "To follow the source again",
+    "once": "To run the pass now",
+}
+"""The heading for a suggested command, by its subcommand."""
+_MAX_PODS = 3
+_NOTABLE_WAIT = timedelta(minutes=2)
+
+
+@dataclass(frozen=True, slots=True)
+class Details:
+    """Prints the parts of one workload's status."""
+
+    report: WorkloadReport
+    view: WorkloadView
+    formatter: StatusFormatter
+
+    def show_heading(self, pipeline: str) -> None:
+        name, key = workload_ref(self.view.key).partition(" ")[0], self.view.key
+        parts = [name, f"namespace {key.namespace}", *([f"pipeline {pipeline}"] if pipeline else [])]
+        heading = "   ".join(parts)
+        for line in [heading] if len(heading) <= width() else parts:
+            show_line(line, "bold")
+
+    def show_summary(self, *, explain: bool = False) -> None:
+        """Print health, position and change. With `explain`, add the full message even if all is well."""
+        view, cause = self.view, self.view.cause_at(self.formatter.now)
+        mark, colour = HEALTH_MARKS[view.health]
+        headline = f"Failed: {cause}" if view.health is Health.FAILED else f"{cause[0].upper()}{cause[1:]}"
+        reason = "" if view.status.reason.lower() in cause else f" ({view.status.reason})"
+        show_field("Status", f"{mark} {headline}{reason}", colour)
+        if explain or (self.report.unproven and view.health is not Health.NEEDS_APPROVAL):
+            show_field("Detail", view.status.message)
+        if view.position is not None:
+            steps = "   ".join(f"{_STEP_MARKS[step.state]} {step.label}" for step in view.position.steps)
+            show_field("Steps", f"{steps}   (step {view.position.number} of {len(view.position.steps)})")
+        if view.change is not None:
+            subject = f'"{view.change.subject}" ' if view.change.subject else ""
+            commit = f"   {subject}({view.change.commit[:7]})" if view.change.commit else ""
+            show_field("Change", f"{view.change.summary}{commit}")
+        elif view.revisions:
+            images = dict.fromkeys(" ".join(split_image(image)) for image in view.revisions[0].images)
+            show_field("Images", ", ".join(images))
+        if cost := describe_cost(self.report):
+            show_field("", f"The whole rollout {cost}.")
+
+    def show_revisions(self) -> None:
+        """Print the objects, pods, GPUs and traffic of each revision, and anything wrong in the cluster."""
+        rows = self.view.revisions
+        if not rows:
+            return
+        cells = [_revision_cells(row) for row in rows]
+        columns = [name for name in cells[0] if any(row[name] for row in cells)]
+        widths = {name: max(len(name), *(len(row[name]) for row in cells)) for name in columns}
+        excess = sum(widths.values()) + 2 * (len(columns) - 1) - width()
+        widths["OBJECT"] = max(12, widths["OBJECT"] - excess) if excess > 0 else widths["OBJECT"]
+        show_line("")
+        for row in ({name: name for name in columns}, *cells):
+            show_line(
+                "  ".join(
+                    cut_middle(row[name], widths[name]).ljust(widths[name]) for name in columns
+                ).rstrip()
+            )
+        show_line("")
+        for label, text, style in self._cluster_fields():
+            show_field(label, text, style)
+
+    def _cluster_fields(self) -> Iterator[tuple[str, str, str]]:
+        report, sync = self.report, self.report.sync_status
+        for index, row in enumerate(row for row in self.view.revisions if len(row.components) > 1):
+            counts = (
+                part if row.ready_pods is not None else f"{part.name} {part.desired}"
+                for part in row.components
+            )
+            yield "" if index else "Parts", f"{row.role}: {', '.join(map(str, counts))}", ""
+        failing = [pod for pod in report.seen.observed_pods or () if pod.state is PodState.FAILING]
+        for index, pod in enumerate(failing[:_MAX_PODS]):
+            restarts = f", {plural(pod.restarts, 'restart')}" if pod.restarts else ""
+            yield "" if index else "Pods", f"✖ {pod.name}: {pod.reason}{restarts}", "red"
+        if failing[_MAX_PODS:]:
+            yield "", f"and {len(failing) - _MAX_PODS} more", "red"
+        if self.formatter.has_cluster is False:
+            yield "Pods", "Readiness is unknown, because no cluster is configured.", ""
+        elif report.seen.read_error:
+            yield "Pods", f"Readiness is unknown: {report.seen.read_error}", "yellow"
+        if sync is not None and sync.answer is not Answer.YES and sync.message != report.seen.read_error:
+            yield "Cluster", sync.message, "yellow"
+        route = routing.published_route(report.state) if report.state is not None else None
+        if route is not None and any(row.header for row in self.view.revisions):
+            yield "Header", f"{route.header.name}: {route.header.value} reaches the candidate", ""
+        if (
+            route is not None
+            and report.state
+            and report.state.routed
+            and report.state.routed.stage == "beside"
+        ):
+            yield "Route", f"Your route {route.replaces} keeps the traffic while it exists.", "yellow"
+
+    def show_checks(self) -> None:
+        for index, check in enumerate(self.view.checks):
+            mark, colour = HEALTH_MARKS[_CHECK_HEALTH[check.result]]
+            effect = "rolls back on failure" if check.aborts else "holds on failure"
+            text = f"{mark} {check.name} {check.result}: {check.detail} ({effect})"
+            show_field("" if index else "Checks", text, colour)
+
+    def show_next(self) -> None:
+        """Print the next action, and the commands that apply now. The abort command comes last."""
+        waiting = self.view.status.waiting
+        if self.view.pull_request:
+            show_field("Review", self.view.pull_request)
+        if waiting is not None:
+            show_field("Next", self._describe_next())
+        for purpose, command in dict(self._commands()).items():
+            show_command(purpose, command)
+
+    def _describe_next(self) -> str:
+        waiting, report = self.view.status.waiting, self.report
+        assert waiting is not None  # noqa: S101  # the caller checks
+        if self.view.status.reason == "Soaking":
+            outcome = "it continues automatically" if report.follows else "the next gate opens"
+            return f"After the soak, {outcome}."
+        age = self.formatter.now - parse_timestamp(waiting.since) if waiting.since else timedelta()
+        sentence = f"Waiting for {waiting.what}{f' ({format_span(age)} so far)' * (age >= _NOTABLE_WAIT)}."
+        if self.view.pull_request and self.view.pull_request in waiting.how:
+            return f"{sentence} Merge the pull request."
+        if waiting.how and not waiting.how.startswith(("kubectl ", "gitops-rollout ")):
+            return f"{sentence} {waiting.how[0].upper()}{waiting.how[1:]}."
+        return sentence
+
+    def _commands(self) -> Iterator[tuple[str, str]]:
+        waiting, state = self.view.status.waiting, self.report.state
+        target = f"{workload_ref(self.view.key)}{self.formatter.pipeline_options}"
+        if inspect := inspection_command(self.report):
+            yield "To see the pods", inspect
+        for verb, purpose in _PURPOSES.items():
+            if waiting is not None and waiting.command.startswith(f"gitops-rollout {verb}"):
+                yield purpose, waiting.command
+        for check in self.report.awaited_checks:
+            for result in ("pass", "fail"):
+                yield f"To {result} {check.name}", report_command(check, target, result)
+        if state is not None and state.offered is not None and state.withdraw is None:
+            yield "To abort", f"gitops-rollout abort {target}"
+        elif state is not None and state.candidate is None and state.stables and self._pods_fail:
+            yield "To return to the previous revision", f"gitops-rollout rollback {target} --now"
+
+    @property
+    def _pods_fail(self) -> bool:
+        return any(pod.state is PodState.FAILING for pod in self.report.seen.observed_pods or ())
+
+
+def describe_cost(report: WorkloadReport) -> str:
+    """Describe the pods that the new revision affects, such as `replaces 4 pods with 4 GPUs`."""
+    components = report.impact.components if report.impact is not None else ()
+    affected = [part for part in components if part.verdict in (Verdict.RESTART, Verdict.TOPOLOGY)]
+    pods, gpus = sum(abs(part.pods) for part in affected), sum(abs(part.gpus) for part in affected)
+    verb = "replaces" if all(part.verdict is Verdict.RESTART for part in affected) else "changes"
+    with_gpus = f" with {plural(gpus, 'GPU')}" if gpus else ""
+    return f"{verb} {plural(pods, 'pod')}{with_gpus}" if pods else ""
+
+
+def _revision_cells(row: RevisionRow) -> dict[str, str]:
+    pods = "?" if row.pods is None else row.pods
+    weight = "" if row.traffic is None else f"{row.traffic}%"
+    return {
+        "": row.role,
+        "REVISION": row.id,
+        "OBJECT": row.object,
+        "READY": f"{'?' if row.ready_pods is None else row.ready_pods}/{pods}",
+        "GPUS": "?" if row.gpus is None else str(row.gpus),
+        "TRAFFIC": f"{weight} + header" if row.header else weight,
+    }

@@ -1,0 +1,124 @@
+"""Print one line per workload, failures first, within the width of the output."""
+
+from collections import Counter
+from collections.abc import Sequence
+from dataclasses import dataclass
+
+from rich.cells import cell_len
+from rich.text import Text
+
+from gitops_rollout.api.text.wording import first_few
+from gitops_rollout.cli.printing.console import out
+from gitops_rollout.cli.printing.layout import HEALTH_MARKS, cut, cut_middle, plain, width
+from gitops_rollout.kinds.registry import workload_ref
+from gitops_rollout.report.health import Health
+from gitops_rollout.report.workload_view import WorkloadView, split_image
+
+_GAP = "  "
+_USUAL_CAUSE, _LEAST_CAUSE = 34, 18
+"""The columns that are kept for the cause: in all lines, and in a line with an overlong name."""
+_MOST_SCOPE = 12
+"""The columns for a pipeline or a namespace, if the names leave no more."""
+
+
+@dataclass(frozen=True, slots=True)
+class Line:
+    """The line of one workload."""
+
+    pipeline: str
+    view: WorkloadView
+    text: str
+    extras: tuple[str, ...] = ()
+    """Additions to the text. Each is shown only if it fits as a whole."""
+    below: str = ""
+    """A second line."""
+
+    @property
+    def name(self) -> str:
+        return workload_ref(self.view.key).partition(" ")[0]
+
+
+def describe_briefly(view: WorkloadView) -> tuple[str, ...]:
+    """Return the extras of a workload's line: its change, or at rest its ready pods and images."""
+    if view.change is not None:
+        return (view.change.summary,)
+    stable = view.revisions[0] if view.revisions else None
+    if stable is None or view.health is not Health.HEALTHY:
+        return ()
+    images = first_few([*dict.fromkeys(" ".join(split_image(image)) for image in stable.images)], 1)
+    return (images,) if stable.ready_pods is None else (f"{stable.ready_pods}/{stable.pods} ready", images)
+
+
+def sort_lines(lines: Sequence[Line]) -> list[Line]:
+    """Sort by health, then by name. The pipelines of one workload stay in the order of the settings."""
+    return sorted(
+        lines, key=lambda line: (line.view.health.rank, line.view.key.namespace, line.view.key.name)
+    )
+
+
+def show_lines(lines: Sequence[Line], *, as_table: bool = False) -> None:
+    """Print the lines: as a table with a heading, or indented below the result of a command."""
+    if not lines:
+        return
+    indent = "" if as_table else _GAP
+    scopes = {
+        "PIPELINE": [line.pipeline for line in lines],
+        "NAMESPACE": [line.view.key.namespace for line in lines],
+    }
+    columns = {heading: cells for heading, cells in scopes.items() if len(set(cells)) > 1}
+    prefix = "" if as_table else "step "
+    steps = [f"{prefix}{line.view.position}" if line.view.position else "" for line in lines]
+    columns |= {"WORKLOAD": [line.name for line in lines], **({"STEP": steps} if any(steps) else {})}
+    room = width() - len(indent) - 2 - len(_GAP) * len(columns)
+    widths = _column_widths(columns, room, with_headings=as_table)
+    if as_table:
+        headings = _GAP.join(cut(heading, widths[heading]).ljust(widths[heading]) for heading in columns)
+        out.print(Text(f"  {headings}{_GAP}STATUS", "bold"))
+    for index, line in enumerate(lines):
+        # An overlong name takes its columns from its own cause, and leaves the other lines alone.
+        spare = max(0, room - sum(widths.values()) - _LEAST_CAUSE)
+        cells = (
+            cut_middle(cells[index], widths[heading] + spare * (heading == "WORKLOAD")).ljust(widths[heading])
+            for heading, cells in columns.items()
+        )
+        _show_line(line, indent, _GAP.join(cells))
+
+
+def _column_widths(columns: dict[str, list[str]], room: int, *, with_headings: bool) -> dict[str, int]:
+    widths = {name: max(len(name) * with_headings, *map(len, cells)) for name, cells in columns.items()}
+    for name in ("NAMESPACE", "PIPELINE"):
+        excess = sum(widths.values()) + _USUAL_CAUSE - room
+        if name in widths and excess > 0:
+            widths[name] = max(min(widths[name], _MOST_SCOPE), widths[name] - excess)
+    limit = room - _USUAL_CAUSE - sum(widths.values()) + widths["WORKLOAD"]
+    fitting = (len(name) for name in columns["WORKLOAD"] if len(name) <= limit)
+    return {**widths, "WORKLOAD": max((len("WORKLOAD") * with_headings, *fitting)) or len("WORKLOAD")}
+
+
+def _show_line(line: Line, indent: str, cells: str) -> None:
+    mark, colour = HEALTH_MARKS[line.view.health]
+    room = width() - len(indent) - 2 - len(cells) - len(_GAP)
+    text, extras = cut(line.text, room), ""
+    for extra in map(plain, filter(None, line.extras)):
+        if cell_len(f"{text}{extras}; {extra}") <= room:
+            extras += f"; {extra}"
+    out.print(Text.assemble(indent, (plain(mark), colour), f" {cells}{_GAP}", (text, colour), extras))
+    if line.below:
+        out.print(Text(cut(f"{indent}    {line.below}", width()), "dim"))
+
+
+def show_totals(lines: Sequence[Line]) -> None:
+    """Print the number of workloads of each health. This also explains the symbols."""
+    counts = Counter(line.view.health for line in lines)
+    totals = [
+        Text(plain(f"{mark} {counts[health]} {health.label.lower()}"), colour)
+        for health, (mark, colour) in HEALTH_MARKS.items()
+        if counts[health]
+    ]
+    line = Text()
+    for total in totals:
+        if line and len(line) + len(_GAP) + len(total) > width():
+            out.print(line)
+            line = Text()
+        line = Text(_GAP).join([line, total]) if line else total
+    out.print(line)

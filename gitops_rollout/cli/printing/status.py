@@ -1,0 +1,65 @@
+"""Print the output of `status`: the overview of all pipelines, or one workload in detail."""
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+
+from gitops_rollout.cli.printing.layout import cut, show_line, width
+from gitops_rollout.cli.printing.overview import Line, describe_briefly, show_lines, show_totals, sort_lines
+from gitops_rollout.cli.printing.rollouts import show_all_problems, show_workload
+from gitops_rollout.report.health import Health
+from gitops_rollout.report.pass_report import Report
+from gitops_rollout.report.status_formatter import StatusFormatter
+
+
+@dataclass(frozen=True, slots=True)
+class PipelineStatus:
+    """The state of one pipeline, with the formatter for its workloads."""
+
+    report: Report
+    formatter: StatusFormatter
+
+    @property
+    def lines(self) -> list[Line]:
+        views = map(self.formatter.view, self.report.workloads)
+        now = self.formatter.now
+        return [
+            Line(self.report.pipeline, view, view.cause_at(now), describe_briefly(view)) for view in views
+        ]
+
+
+def show_overview(pipelines: Sequence[PipelineStatus], unread: Sequence[str] = ()) -> None:
+    """Print one line per workload and the totals. `unread` names the pipelines that could not be read."""
+    lines = sort_lines([line for pipeline in pipelines for line in pipeline.lines])
+    for name in unread:
+        show_line(cut(f"✖ Pipeline {name} cannot be read; its workloads are missing here.", width()), "red")
+    if lines:
+        show_lines(lines, as_table=True)
+        show_line("")
+        show_totals(lines)
+    elif pipelines:
+        show_line("There are no workloads.")
+    unobserved = [
+        one.report.pipeline for one in pipelines if one.report.workloads and not one.formatter.has_cluster
+    ]
+    if unobserved:
+        where = f" for {', '.join(unobserved)}" if len(unobserved) < len(pipelines) else ""
+        show_line(cut(f"Pod health is unknown: no cluster is configured{where}.", width()), "dim")
+    if lines and lines[0].view.health is not Health.HEALTHY:
+        show_line(cut("For details and commands, add a workload's name to this command.", width()), "dim")
+    for pipeline in pipelines:
+        show_all_problems(pipeline.report, pipeline=pipeline.report.pipeline * (len(pipelines) > 1))
+
+
+def show_details(pipelines: Sequence[PipelineStatus], *, verbose: bool) -> None:
+    """Print every workload of these reports in detail."""
+    is_first = True
+    for pipeline in pipelines:
+        report, formatter = pipeline.report, pipeline.formatter
+        for workload in sorted(report.workloads, key=lambda workload: formatter.view(workload).health.rank):
+            if not is_first:
+                show_line("")
+            is_first = False
+            show_workload(workload, formatter, long=verbose, pipeline=report.pipeline)
+        # This includes the pipeline's own problems: a file that cannot be parsed may contain the workload.
+        label = report.pipeline * (len(pipelines) > 1)
+        show_all_problems(report, impacts=() if verbose else report.workloads, pipeline=label)
