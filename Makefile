@@ -31,7 +31,7 @@ help:
 	@echo "make base         build the Debian root in which the Dockerfile's steps are tested; needs root"
 	@echo "make bench        measure every performance goal"
 	@echo "make manifests    regenerate manifests/crds from the models"
-	@echo "make codes        regenerate the data of 'gitops-rollout explain' from the docs"
+	@echo "make codes        regenerate docs/reference/codes.md and the alerts of 'gitops-rollout explain'"
 	@echo "make docs         regenerate docs/internals/planner.md and docs/rollout.svg; takes minutes"
 	@echo "make lock         regenerate .ci/image.lock, the hashes of the image's Python packages"
 	@echo "make sbom         write dist/sbom.json: the image's Python packages with licences (CycloneDX)"
