@@ -37,6 +37,7 @@ from gitops_rollout.errors import (
 from gitops_rollout.gates.branches import GateOwner, without_drafts
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.kinds.registry import workload_ref
+from gitops_rollout.net.progress import report_progress
 from gitops_rollout.output.commit_message import command_trailers
 from gitops_rollout.output.config_map_mode import mode_trailers, with_recorded_mode
 from gitops_rollout.output.listing import Output, read_output
@@ -180,6 +181,7 @@ class Reconciler:
     def attempt(self, remote_refs: RemoteRefs, now: datetime) -> Report:
         """Make one attempt to read, plan and publish."""
         # Read every input of the planner.
+        report_progress("fetching the source")
         remote_refs = self._fetch_source(remote_refs)
         snapshot = self.read_snapshot(remote_refs)
         for key in self.commands.keys() - snapshot.workload_kinds.keys():
@@ -197,7 +199,11 @@ class Reconciler:
         waiting = WaitingRollouts(
             self.report_store, self.pipeline, snapshot, self.cluster_observer, self.commands, now
         )
-        for location, decision in self._plan_workloads(snapshot, unchanged, waiting, now):
+        total = len(snapshot.workload_kinds) - len(unchanged)
+        for done, (location, decision) in enumerate(
+            self._plan_workloads(snapshot, unchanged, waiting, now), 1
+        ):
+            report_progress(f"planning workload {done} of {total}")
             decisions.add(snapshot, publisher, location, decision)
 
         # Publish the commits first, then open gates on top of them.
@@ -205,6 +211,7 @@ class Reconciler:
         origin = publisher.origin(snapshot.source)
         trailers = (*mode_trailers(snapshot.desired_state.pipeline), *self._command_trailers(decisions))
         origin = replace(origin, command_trailers=trailers)
+        report_progress("writing commits and gates")
         published = publisher.publish(decisions.staged, files, origin, now)
         gate_reports, changed_gates = publisher.sync_gate_branches(
             published, decisions.staged, snapshot.gate_refs
@@ -249,6 +256,7 @@ class Reconciler:
 
     def read_snapshot(self, remote_refs: RemoteRefs) -> Snapshot:
         """Fetch and read both repositories at these refs."""
+        report_progress("fetching the output branch")
         self.output.fetch(remote_refs.output_refs)
         # If a branch that an earlier pass saw has vanished, it is restored from the clone.
         clone_has_old_head = bool(self.pass_cache.output_commit) and self.output.has(
@@ -304,6 +312,7 @@ class Reconciler:
 
     def _read_source(self, remote_refs: RemoteRefs) -> Source:
         self.source.fetch(remote_refs.source_refs)
+        report_progress("building and validating the specs")
         return self.read_source(remote_refs.source_commit)
 
     def _detect_rewrites(self, remote_refs: RemoteRefs) -> tuple[tuple[Problem, ...], str | None]:

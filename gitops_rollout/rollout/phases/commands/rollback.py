@@ -29,13 +29,9 @@ from gitops_rollout.rollout.strategies.registry import strategy_of
 
 
 def find_target(builder: PlanBuilder, name: str) -> Revision | None:
-    """Find a revision by its id or its number in `history`; without a name, the previous stable one."""
-    number = name.strip().removeprefix("#")
-    if number.isascii() and number.isdigit():
-        return next(
-            (revision for revision in builder.history if str(revision.number) == number.lstrip("0")), None
-        )
-    return builder.history.get(name.strip().lower() or _previous_stable(builder.state))
+    """Find the revision that the user names; without a name, the previous stable one."""
+    history = builder.history
+    return history.find_named(name) if name.strip() else history.get(_previous_stable(builder.state))
 
 
 def _previous_stable(state: State) -> str | None:
@@ -142,12 +138,9 @@ def why_refused(inputs: PlanInput, builder: PlanBuilder, command: Command) -> st
 
 
 def _why_not_found(builder: PlanBuilder, name: str) -> str:
-    known = ", ".join(
-        f"{revision.id} ({revision.number})" for revision in reversed(builder.history.revisions)
-    )
     if not name:
-        return f"no earlier stable revision is recorded; choose one with --to: {known}"
-    return f"{name} is not recorded; the revisions are {known}"
+        return f"no earlier stable revision is recorded; choose one with --to: {builder.history.listing}"
+    return builder.history.why_not_found(name)
 
 
 def _why_invalid(inputs: PlanInput, builder: PlanBuilder, target: Revision) -> str:
