@@ -227,6 +227,12 @@ def find_checkout(folder: Path) -> Path | None:
     return next((parent for parent in (folder, *folder.parents) if os.path.exists(parent / ".git")), None)
 
 
+def ask_checkout(checkout: Path, *arguments: str) -> str:
+    """Return the output of a read-only git command in a checkout; empty if the command fails."""
+    result = _git_in(checkout).run(*arguments)
+    return "" if result.status else result.output.decode(errors="replace").strip()
+
+
 def _git_in(repository: Path) -> GitCommand:
     return GitCommand(_git_dir(repository), _TIMEOUT_SECONDS)
 

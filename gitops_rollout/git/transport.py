@@ -40,6 +40,14 @@ class Transport:
             raise self.remote.sha256_error()
         return refs
 
+    def default_branch(self) -> str:
+        """Return the branch that the remote's HEAD names; empty if that branch does not exist."""
+        listed = self._run_git(os.devnull, "ls-remote", "--symref", "--", self.remote.address, "HEAD")
+        if listed.status:
+            raise self.remote.error_from_stderr(listed.stderr)
+        first = listed.output.decode(errors="replace").partition("\tHEAD\n")[0]
+        return first.removeprefix("ref: refs/heads/") if first.startswith("ref: refs/heads/") else ""
+
     def fetch(self, refspecs: Sequence[str]) -> bool:
         """Fetch into the clone.
 
