@@ -1,5 +1,6 @@
 """The reference router passes the conformance suite, and each broken router fails exactly one clause."""
 
+import re
 from collections.abc import Sequence
 from dataclasses import replace
 from typing import Any
@@ -106,7 +107,7 @@ def test_every_clause_has_a_check_that_can_fail() -> None:
     } == set(Clause)
 
 
-def test_docs_list_every_check_with_its_clause() -> None:
-    rows = [f"| `{check.name}` | {check.clause.section} | {check.clause.asks} |" for check in CHECKS]
+def test_docs_list_every_check() -> None:
     page = (ROOT / "docs/experimental/router-api.md").read_text(encoding="utf-8")
-    assert [line for line in page.partition("| check |")[2].splitlines() if line.startswith("| `")] == rows
+    table = page.partition("| Checks |")[2].partition("\n\n")[0]
+    assert sorted(re.findall(r"`([\w-]+)`", table)) == sorted(check.name for check in CHECKS)

@@ -1,0 +1,47 @@
+"""Compare the table of strategies with the policies that are accepted."""
+
+import re
+
+import pytest
+
+from tests.manual.rollout_pages import block, code_spans, example, problem_codes, revision_rollout, table
+
+PAGE = "start/strategies.md"
+CASES = [
+    pytest.param(row, kthena, id=f"{number}-{kthena}")
+    for number, row in enumerate(table(PAGE, "Choose a strategy"))
+    if "experimental" not in row[0]
+    for kthena in re.findall(r"v\d\.\d", row[0]) or ("v0.4", "v1.0", "v1.1")
+]
+
+
+@pytest.mark.parametrize(("row", "kthena"), CASES)
+def test_row_matches_validation(row, kthena, tmp_path):
+    workload, strategy, steps, traffic, _, renames, _ = row
+    name, spec = ("dgd/assist", "06/assist.yaml") if "graph" in workload else ("ms/chat", "05/chat.yaml")
+
+    def validate(**fields):
+        rollout = revision_rollout(name, steps=["50%", "100%"], **fields)
+        return problem_codes(
+            tmp_path, {"spec.yaml": example(spec), "rollout.yaml": rollout}, "--kthena", kthena
+        )
+
+    chosen = {} if "default" in strategy else {"strategy": code_spans(strategy)[0]}
+    accepted = {**chosen, "renames": "Accepted"} if renames == "yes" else chosen
+    gateway = {"parentRefs": [{"name": "edge"}], "backend": "Service", "targetPort": 8000}
+    without_route = (
+        ["STEPS_NOT_KEPT"] if steps == "one" else ["POLICY_INVALID"] if "required" in traffic else []
+    )
+    assert validate(**accepted) == without_route
+    assert ("POLICY_INVALID" in validate(**accepted, gateway=gateway)) == (traffic == "no")
+    if renames == "yes":
+        assert validate(**chosen, gateway=gateway) == ["POLICY_INVALID"]
+
+
+def test_parallel_policy_keeps_its_steps_on_the_default_kthena(tmp_path):
+    files = {
+        "chat.yaml": example("05/chat.yaml"),
+        "policy.yaml": block(PAGE, "RolloutPolicy"),
+        "rollout.yaml": revision_rollout("ms/chat", policyRef="canary"),
+    }
+    assert problem_codes(tmp_path, files) == []
