@@ -2,7 +2,6 @@
 
 import json
 
-import pytest
 import yaml
 
 from tests.manual.guide import DOCS, follows
@@ -23,7 +22,6 @@ def weights(team):
     return [backend["weight"] for backend in rule["backendRefs"]]
 
 
-@pytest.mark.slow
 @follows(PAGE)
 def test_candidate_gets_its_weight_only_after_the_verdict(guide, team):
     chat, steps = example("09/chat.yaml"), yaml.safe_load(guide.block("steps"))

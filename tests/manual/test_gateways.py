@@ -26,7 +26,6 @@ each_row = pytest.mark.parametrize(
 )
 
 
-@pytest.mark.slow
 @follows(PAGE)
 def test_marked_requests_reach_the_candidate_and_others_reach_stable(guide, team):
     chat = example("05/chat.yaml")

@@ -1,15 +1,20 @@
 """Follow the guide to Kthena's router as far as the output branch. The router runs in tests/upstream."""
 
-import pytest
-
 from tests.manual.guide import follows
-from tests.manual.rollout_pages import approve, block, example, problem_codes, publish_and_clone, published
+from tests.manual.rollout_pages import (
+    approve,
+    block,
+    example,
+    problem_codes,
+    publish_and_clone,
+    published,
+    revision_rollout,
+)
 
 PAGE = "guides/kthena-router.md"
 FILES = {name: example(f"12/{name}") for name in ("chat.yaml", "route.yaml", "server.yaml")}
 
 
-@pytest.mark.slow
 @follows(PAGE)
 def test_generated_route_replaces_the_original_and_splits_traffic(guide, team):
     publish_and_clone(guide, team, FILES)
@@ -33,3 +38,17 @@ def test_name_references_let_an_overlay_rename_the_objects(tmp_path):
         "names.yaml": block(PAGE, "nameReference"),
     }
     assert problem_codes(tmp_path, configured) == []
+
+
+def test_detaching_brings_the_original_route_back(team):
+    team.commit(FILES)
+    team.settle()
+    team.commit({"rollout.yaml": block(PAGE, "RevisionRollout")})
+    team.settle()
+    approve(team, "attach", "attach-traffic")
+
+    team.commit({"rollout.yaml": revision_rollout("ms/chat", strategy="Parallel", renames="Accepted")})
+    team.settle()
+    assert set(published(team, "ModelRoute")) == {"chat", "chat-rollout"}
+    approve(team, "detach", "unprotected")
+    assert list(published(team, "ModelRoute")) == ["chat"]

@@ -2,7 +2,6 @@
 
 import re
 
-import pytest
 import yaml
 
 from tests.cli.shell import start_process
@@ -12,7 +11,6 @@ from tests.manual.rollout_pages import block, example, problem_codes, revision_r
 PAGE = "experimental/router-api.md"
 
 
-@pytest.mark.slow
 @follows(PAGE)
 def test_reference_router_passes_the_documented_command(guide):
     token = guide.folder / "token"

@@ -1,7 +1,5 @@
 """Follow the guide to environments, with two overlays of the base of example 03."""
 
-import pytest
-
 from tests import gitrepo
 from tests.manual.guide import follows
 from tests.manual.rollout_pages import example
@@ -13,7 +11,6 @@ def environments_with_gates(team):
     return {path.partition("/")[0] for paths in changes for path in paths.split()}
 
 
-@pytest.mark.slow
 @follows("guides/staging-and-production.md")
 def test_production_opens_its_gate_once_staging_is_stable(guide, team):
     guide.replace("https://git.example.com/team/specs", team.source)
