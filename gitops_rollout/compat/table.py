@@ -454,8 +454,8 @@ MOVED: dict[str, tuple[str, dict[str, str]]] = {
     "cli.rollouts": (
         "cli.printing.rollouts",
         {
-            "COLOURS": "STATE_COLOURS",
-            "show_closing": "show_waiting_summary(voice=formatter)",
+            "COLOURS": "compat.retired:STATE_COLOURS",
+            "show_closing": "compat.retired:show_waiting_summary(voice=formatter)",
             "show_pass": "show_pass(voice=formatter)",
             "show_workload": "show_workload(voice=formatter)",
         },
@@ -464,8 +464,8 @@ MOVED: dict[str, tuple[str, dict[str, str]]] = {
     "cli.screen": (
         "cli.printing.console",
         {
-            "COLOURS": "cli.printing.rollouts:STATE_COLOURS",
-            "show_closing": "cli.printing.rollouts:show_waiting_summary(voice=formatter)",
+            "COLOURS": "compat.retired:STATE_COLOURS",
+            "show_closing": "compat.retired:show_waiting_summary(voice=formatter)",
             "show_pass": "cli.printing.rollouts:show_pass(voice=formatter)",
             "show_policies": "cli.printing.rollouts:show_policies",
             "show_workload": "cli.printing.rollouts:show_workload(voice=formatter)",
@@ -506,7 +506,10 @@ MOVED: dict[str, tuple[str, dict[str, str]]] = {
     "cli.sides": ("diff.read_side", {"read_side": "read_side(place=location, below=folder, known=kinds)"}),
     "cli.simulate": ("cli.commands.simulate", {}),
     "cli.start": ("cli.commands.run", {"init": "cli.commands.init:init"}),
-    "cli.table": ("cli.printing.tables", {"show_table": "show_status_table(voice=formatter)"}),
+    "cli.table": (
+        "cli.printing.tables",
+        {"show_table": "compat.retired:show_status_table(voice=formatter)"},
+    ),
     "cli.voice": (
         "report.status_formatter",
         {"Voice": "StatusFormatter", "only_asked": "with_open_gates_only"},
