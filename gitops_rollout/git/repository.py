@@ -73,6 +73,10 @@ class GitRepository:
             checked_pattern(pattern)
         return self._transport.refs(*patterns)
 
+    def default_branch(self) -> str:
+        """Return the remote's default branch; empty if it has none."""
+        return self._transport.default_branch()
+
     def fetch(self, refs: Mapping[str, str]) -> None:
         self._fetched |= {checked_ref(ref): checked_oid(commit) for ref, commit in refs.items()}
         try:

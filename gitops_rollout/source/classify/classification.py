@@ -151,6 +151,9 @@ def classify_document(document: Document, file: str, options: ParseOptions) -> t
         return blank.with_problem(
             _not_an_object("", "a document must be a mapping with apiVersion, kind and metadata")
         ), b""
+    if "pipelines" in value and not {"apiVersion", "kind", "metadata"} & value.keys():
+        # Our own settings file, which lies among the specs if those are at the root of the repository.
+        return replace(blank, category=ItemCategory.NOTHING), b""
     intended = find_intended_kind(text(value.get("apiVersion")), text(value.get("kind")), options.read_kinds)
     intended = intended or find_kind_by_content(value, options.read_kinds)
     if intended is not None:
