@@ -11,6 +11,9 @@ app = typer.Typer(
     name="gitops-rollout",
     cls=LazyCommandGroup,
     no_args_is_help=True,
+    epilog="Run `gitops-rollout COMMAND --help` for a command's options and examples.\n\n"
+    "Exit codes: 0 success, 1 error, 2 bad usage or settings, 3 some input was refused, "
+    "4 something would restart.",
     context_settings={"help_option_names": ["-h", "--help"]},
     pretty_exceptions_enable=False,
     rich_markup_mode="rich",
@@ -29,9 +32,13 @@ def main(
         bool, typer.Option("--version", callback=_print_version, is_eager=True, help="Print the version")
     ] = False,
 ) -> None:
-    """Makes a merge safe: revisions, semantic diffs and gated rollouts of LLM serving specs kept in Git.
+    """Roll out Kthena and Dynamo workloads from Git, one pull request per step.
 
-    Start with `gitops-rollout init SOURCE OUTPUT`, preview with `plan`, then publish with `once` or `run`.
+    You commit specs to the source. Each pass publishes them to the output branch, which Argo CD or Flux
+    applies. A change that restarts pods is published in steps, and you approve a step by merging its gate.
 
-    Exit codes: 0 fine, 1 error, 2 bad usage or settings, 3 some input was refused, 4 something would restart.
+    To get started:
+      gitops-rollout init SOURCE OUTPUT
+      gitops-rollout once
+      gitops-rollout status
     """

@@ -12,8 +12,10 @@ from gitops_rollout.api.controllers import LATEST_KTHENA, Dynamo, Kthena
 from gitops_rollout.api.settings.settings import ConfigMapMode
 from gitops_rollout.api.spelling.choices import parse_choice
 
-_PIPELINE_PANEL = "Which pipeline"
-"""The `--help` panel of the options that select a pipeline."""
+PIPELINE_PANEL = "Pipeline"
+"""The `--help` heading of the options that select a pipeline."""
+_REPOSITORIES_PANEL = "Pipeline without a settings file"
+SPECS_PANEL = "Controllers and validation"
 
 
 def expand_home(value: Any) -> Any:
@@ -28,45 +30,68 @@ Config = Annotated[
     typer.Option(
         "--config",
         "-c",
-        help="Settings file (default: gitops-rollout.yaml, if there)",
-        rich_help_panel=_PIPELINE_PANEL,
+        metavar="FILE",
+        help="Settings file (default: gitops-rollout.yaml, if it exists)",
+        rich_help_panel=PIPELINE_PANEL,
         callback=expand_home,
     ),
 ]
 PipelineName = Annotated[
     str | None,
-    typer.Option("--pipeline", "-p", help="Which pipeline of the settings", rich_help_panel=_PIPELINE_PANEL),
+    typer.Option(
+        "--pipeline",
+        "-p",
+        metavar="NAME",
+        help="Pipeline to use, if the settings define several",
+        rich_help_panel=PIPELINE_PANEL,
+    ),
 ]
 Source = Annotated[
     str | None,
-    typer.Option("--source", help="URL or path of the spec repository", rich_help_panel=_PIPELINE_PANEL),
+    typer.Option(
+        "--source",
+        metavar="URL",
+        help="URL or path of the source repository",
+        rich_help_panel=_REPOSITORIES_PANEL,
+    ),
 ]
 SourceBranch = Annotated[
     str,
-    typer.Option("--source-branch", help="Branch of the spec repository", rich_help_panel=_PIPELINE_PANEL),
+    typer.Option(
+        "--source-branch", help="Branch of the source repository", rich_help_panel=_REPOSITORIES_PANEL
+    ),
 ]
 Paths = Annotated[
     list[str] | None,
     typer.Option(
-        "--path", help="Folder with specs; may be repeated (default: specs)", rich_help_panel=_PIPELINE_PANEL
+        "--path",
+        metavar="FOLDER",
+        help="Folder with specs in the source; may be repeated (default: specs)",
+        rich_help_panel=_REPOSITORIES_PANEL,
     ),
 ]
 OutputUrl = Annotated[
     str | None,
-    typer.Option("--output", help="URL or path of the output repository", rich_help_panel=_PIPELINE_PANEL),
+    typer.Option(
+        "--output",
+        metavar="URL",
+        help="URL or path of the output repository",
+        rich_help_panel=_REPOSITORIES_PANEL,
+    ),
 ]
 OutputBranch = Annotated[
     str,
     typer.Option(
-        "--output-branch", help="Branch that Argo CD or Flux applies", rich_help_panel=_PIPELINE_PANEL
+        "--output-branch", help="Branch that Argo CD or Flux applies", rich_help_panel=_REPOSITORIES_PANEL
     ),
 ]
 Cache = Annotated[
     Path | None,
     typer.Option(
         "--cache",
-        help="Folder for clones and other disposable things",
-        rich_help_panel=_PIPELINE_PANEL,
+        metavar="FOLDER",
+        help="Folder for clones and caches; safe to delete",
+        rich_help_panel=PIPELINE_PANEL,
         callback=expand_home,
     ),
 ]
@@ -75,38 +100,32 @@ _USER_LOGIN_HELP = (
 )
 TokenFile = Annotated[
     Path | None,
-    typer.Option(
-        "--token-file", help=_USER_LOGIN_HELP, rich_help_panel=_PIPELINE_PANEL, callback=expand_home
-    ),
+    typer.Option("--token-file", help=_USER_LOGIN_HELP, rich_help_panel=PIPELINE_PANEL, callback=expand_home),
 ]
-_KTHENA_HELP = f"Which Kthena runs: {', '.join(Kthena)} (default: {LATEST_KTHENA})"
+_KTHENA_HELP = f"Kthena version in the cluster: {', '.join(Kthena)} (default: {LATEST_KTHENA})"
 KthenaOption = Annotated[
     str | None,
-    typer.Option("--kthena", metavar="VERSION", help=_KTHENA_HELP, rich_help_panel=_PIPELINE_PANEL),
+    typer.Option("--kthena", metavar="VERSION", help=_KTHENA_HELP, rich_help_panel=SPECS_PANEL),
 ]
 _DYNAMO_HELP = f"How the Dynamo operator runs graphs: {', '.join(Dynamo)} (default: inferred from each graph)"
 DynamoOption = Annotated[
     str | None,
-    typer.Option("--dynamo", metavar="|".join(Dynamo), help=_DYNAMO_HELP, rich_help_panel=_PIPELINE_PANEL),
+    typer.Option("--dynamo", metavar="MODE", help=_DYNAMO_HELP, rich_help_panel=SPECS_PANEL),
 ]
-_KNOWN_FIELD_HELP = (
-    "Field that your CRD has and this program does not know, such as spec.a.b; may be repeated"
-)
+_KNOWN_FIELD_HELP = "Accept a CRD field that gitops-rollout does not know, such as spec.a.b; may be repeated"
 KnownFields = Annotated[
     list[str] | None,
-    typer.Option("--known-field", metavar="PATH", help=_KNOWN_FIELD_HELP, rich_help_panel=_PIPELINE_PANEL),
+    typer.Option("--known-field", metavar="PATH", help=_KNOWN_FIELD_HELP, rich_help_panel=SPECS_PANEL),
 ]
 _CRD_HELP = "File or folder with the CRDs to validate against; may be repeated (default: the bundled schemas)"
 CrdPaths = Annotated[
     list[Path] | None,
-    typer.Option(
-        "--crd", metavar="PATH", help=_CRD_HELP, rich_help_panel=_PIPELINE_PANEL, callback=expand_home
-    ),
+    typer.Option("--crd", metavar="PATH", help=_CRD_HELP, rich_help_panel=SPECS_PANEL, callback=expand_home),
 ]
-_RELAX_HELP = "Rule copied from Kthena or Dynamo that should only warn, such as RANGE:spec.a; may be repeated"
+_RELAX_HELP = "Turn a Kthena or Dynamo validation rule into a warning, such as RANGE:spec.a; may be repeated"
 RelaxedRules = Annotated[
     list[str] | None,
-    typer.Option("--relax-rule", metavar="CODE[:PATH]", help=_RELAX_HELP, rich_help_panel=_PIPELINE_PANEL),
+    typer.Option("--relax-rule", metavar="CODE[:PATH]", help=_RELAX_HELP, rich_help_panel=SPECS_PANEL),
 ]
 _DYNAMO_VERSION_HELP = (
     "Release of the Dynamo operator, such as v1.6 (default: accept what any release accepts)"
@@ -114,7 +133,7 @@ _DYNAMO_VERSION_HELP = (
 DynamoVersionOption = Annotated[
     str | None,
     typer.Option(
-        "--dynamo-version", metavar="VERSION", help=_DYNAMO_VERSION_HELP, rich_help_panel=_PIPELINE_PANEL
+        "--dynamo-version", metavar="VERSION", help=_DYNAMO_VERSION_HELP, rich_help_panel=SPECS_PANEL
     ),
 ]
 
@@ -150,15 +169,25 @@ ConfigMapsOption = Annotated[
     ConfigMapMode | None,
     typer.Option(
         "--config-maps",
-        metavar="|".join(ConfigMapMode),
+        metavar="MODE",
         parser=enum_parser(ConfigMapMode),
-        help="Whether ConfigMaps are part of a revision (default: the pipeline's configMaps, if any)",
-        rich_help_panel=_PIPELINE_PANEL,
+        help="Versioned: a change to a ConfigMap is a new revision. Unversioned: it is not (default: the "
+        "pipeline's configMaps setting)",
+        rich_help_panel=SPECS_PANEL,
     ),
 ]
-Reason = Annotated[str, typer.Option("--reason", help="The reason; it is recorded in the commit")]
-_TIMEOUT_HELP = "How long to wait for the service's answer when the command goes through the forge"
-AnswerTimeout = Annotated[str, typer.Option("--timeout", help=_TIMEOUT_HELP)]
-Together = Annotated[bool, typer.Option("--together", help="Act on every workload of its gateGroup")]
-Workload = Annotated[str, typer.Argument(help="ms/chat, ModelServing/chat")]
-Namespace = Annotated[str | None, typer.Option("-n", "--namespace", help="Its namespace")]
+Reason = Annotated[
+    str, typer.Option("--reason", metavar="TEXT", help="Reason to record in the commit message")
+]
+_TIMEOUT_HELP = "How long to wait for the service's reply, if the command is sent as a comment"
+AnswerTimeout = Annotated[str, typer.Option("--timeout", metavar="DURATION", help=_TIMEOUT_HELP)]
+Together = Annotated[
+    bool,
+    typer.Option("--together", help="Act on all workloads that share its gate (see the gateGroup setting)"),
+]
+Workload = Annotated[
+    str, typer.Argument(help="The workload's name, such as chat, or kind and name, such as ms/chat")
+]
+Namespace = Annotated[
+    str | None, typer.Option("-n", "--namespace", help="Namespace of the workload, if its name is not unique")
+]

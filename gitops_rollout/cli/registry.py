@@ -1,8 +1,8 @@
 """The table of all top-level commands, which lets the CLI import a command only when it runs.
 
-Imports take most of a command's start-up time. `COMMANDS` therefore repeats the first help line of each
-command, so that `--version`, `--help` and shell completion of names import no command module. A test checks
-that these lines match the commands' docstrings.
+Imports take most of a command's start-up time. `COMMANDS` therefore has the line that lists each command, so
+that `--version`, `--help` and shell completion of names import no command module. A command's own help is its
+docstring.
 """
 
 from dataclasses import dataclass
@@ -11,6 +11,8 @@ from typing import Any
 
 import typer
 from typer.core import TyperCommand, TyperGroup
+
+from gitops_rollout.cli.help_page import use_help_page
 
 
 @dataclass(frozen=True, slots=True)
@@ -43,140 +45,57 @@ class CommandEntry:
         app = typer.Typer(add_completion=False, rich_markup_mode="rich")
         if isinstance(implementation, typer.Typer):
             app.add_typer(implementation, name=self.name)
-            return typer.main.get_group(app).commands[self.name]
+            return use_help_page(typer.main.get_group(app).commands[self.name])
         app.command(self.name, hidden=self.hidden, help=self.help if self.hidden else None)(implementation)
-        return typer.main.get_command(app)
+        return use_help_page(typer.main.get_command(app))
 
 
-PREVIEW_PANEL, ROLLOUT_PANEL, ROLLBACK_PANEL = "Before a merge", "Roll out", "Go back"
-OTHER_PANEL = "Setup, history, routers"
+SETUP_PANEL, PREVIEW_PANEL, ROLLOUT_PANEL = "Set up", "Preview a change", "Roll out"
+INSPECT_PANEL, ROLLBACK_PANEL, OTHER_PANEL = "Inspect", "Abort and roll back", "Experimental"
 
 COMMANDS = (
+    CommandEntry("init", "init:init", "Write settings and propose a canary policy.", SETUP_PANEL),
     CommandEntry(
-        "plan",
-        "once_and_plan:plan",
-        "Show the commits and gates of the next pass, without writing anything.",
-        PREVIEW_PANEL,
+        "doctor", "doctor:doctor", "Check a pipeline's setup, or a controller upgrade.", SETUP_PANEL
     ),
-    CommandEntry(
-        "diff",
-        "diff_and_validate:diff",
-        "Show what really changes between A and B: what restarts, how many pods and GPUs, and what does not.",
-        PREVIEW_PANEL,
-    ),
-    CommandEntry(
-        "validate",
-        "diff_and_validate:validate",
-        "Check specs and policies as a pass does, and list every problem.",
-        PREVIEW_PANEL,
-    ),
-    CommandEntry(
-        "simulate",
-        "simulate:simulate",
-        "Simulate a whole rollout, and check every safety invariant after each step.",
-        PREVIEW_PANEL,
-    ),
-    CommandEntry(
-        "once",
-        "once_and_plan:once",
-        "Run one pass: read both repositories, commit the changes, open the gates that are due.",
-        ROLLOUT_PANEL,
-    ),
-    CommandEntry("sync", "once_and_plan:once", "The same as once.", ROLLOUT_PANEL, hidden=True),
-    CommandEntry(
-        "run",
-        "run:run",
-        "Poll all pipelines until SIGTERM. Each output gets one pass at a time.",
-        ROLLOUT_PANEL,
-    ),
-    CommandEntry(
-        "status",
-        "status:status",
-        "Show the state of every rollout, what it waits for, and who can move it.",
-        ROLLOUT_PANEL,
-    ),
-    CommandEntry(
-        "wait",
-        "wait:wait",
-        "Wait until a rollout is stable, has an open gate, or is rolled back: for scripts and pipelines.",
-        ROLLOUT_PANEL,
-    ),
-    CommandEntry("gate", "gate:gate", "List, approve, decline or retry gates.", ROLLOUT_PANEL),
-    CommandEntry(
-        "check",
-        "check:check",
-        "List external checks, or report the verdict of your own evaluation.",
-        ROLLOUT_PANEL,
-    ),
-    CommandEntry(
-        "promote",
-        "promote:promote",
-        "Approve all steps up to the one you name, without their gates.",
-        ROLLOUT_PANEL,
-    ),
-    CommandEntry(
-        "abort",
-        "rollback:abort",
-        "Roll back to stable, until the source wants another revision or you run `gate retry`.",
-        ROLLBACK_PANEL,
-    ),
-    CommandEntry(
-        "rollback",
-        "rollback:rollback",
-        "Roll back to an earlier revision, until the source wants another one or you run `resume`.",
-        ROLLBACK_PANEL,
-    ),
-    CommandEntry(
-        "resume", "rollback:resume", "End a held rollback and follow the source again.", ROLLBACK_PANEL
-    ),
-    CommandEntry(
-        "init",
-        "init:init",
-        "Write a settings file from two repository URLs.",
-        OTHER_PANEL,
-    ),
-    CommandEntry(
-        "doctor",
-        "doctor:doctor",
-        "Check that a pipeline can do its work, or what a controller's upgrade would restart.",
-        OTHER_PANEL,
-    ),
-    CommandEntry(
-        "history",
-        "history_and_render:history",
-        "List the revisions of a workload, newest first, and who did what when.",
-        OTHER_PANEL,
-    ),
-    CommandEntry(
-        "explain",
-        "explain:explain",
-        "Explain a code or a state: its meaning, its effect on pods, and what to do.",
-        OTHER_PANEL,
-    ),
-    CommandEntry(
-        "render",
-        "history_and_render:render",
-        "Print a workload as it is published now, or with the pods of a recorded revision.",
-        OTHER_PANEL,
-    ),
-    CommandEntry(
-        "adopt",
-        "adopt:adopt",
-        "Show what applying the output would change in the cluster. It is a dry run: nothing changes.",
-        OTHER_PANEL,
-    ),
+    CommandEntry("adopt", "adopt:adopt", "Compare the output branch with running workloads.", SETUP_PANEL),
     CommandEntry(
         "import-history",
         "import_history:import_history",
-        "Import ControllerRevisions of an older Kthena as baselines. No pod restarts.",
-        OTHER_PANEL,
+        "Import earlier revisions from Kthena.",
+        SETUP_PANEL,
     ),
     CommandEntry(
-        "router",
-        "router:router",
-        "Run the reference router, or test a router for conformance.",
-        OTHER_PANEL,
+        "validate", "diff_and_validate:validate", "Check specs and policies for errors.", PREVIEW_PANEL
     ),
+    CommandEntry(
+        "diff", "diff_and_validate:diff", "Show what a change restarts, in pods and GPUs.", PREVIEW_PANEL
+    ),
+    CommandEntry(
+        "simulate", "simulate:simulate", "Simulate a whole rollout without a cluster.", PREVIEW_PANEL
+    ),
+    CommandEntry("plan", "once_and_plan:plan", "Show what the next pass would do.", PREVIEW_PANEL),
+    CommandEntry(
+        "once", "once_and_plan:once", "Run one pass: publish changes and open gates.", ROLLOUT_PANEL
+    ),
+    CommandEntry("sync", "once_and_plan:once", "The same as once.", ROLLOUT_PANEL, hidden=True),
+    CommandEntry("run", "run:run", "Run passes continuously, as a service.", ROLLOUT_PANEL),
+    CommandEntry("gate", "gate:gate", "List, approve, decline or retry gates.", ROLLOUT_PANEL),
+    CommandEntry("promote", "promote:promote", "Skip gates up to a later step.", ROLLOUT_PANEL),
+    CommandEntry("check", "check:check", "List external checks, or report a result.", ROLLOUT_PANEL),
+    CommandEntry("status", "status:status", "Show all rollouts, or one in detail.", INSPECT_PANEL),
+    CommandEntry("wait", "wait:wait", "Wait for a rollout to reach a state.", INSPECT_PANEL),
+    CommandEntry(
+        "history", "history_and_render:history", "List a workload's revisions and approvals.", INSPECT_PANEL
+    ),
+    CommandEntry(
+        "render", "history_and_render:render", "Print a workload's published manifests.", INSPECT_PANEL
+    ),
+    CommandEntry("explain", "explain:explain", "Explain a state or an error code.", INSPECT_PANEL),
+    CommandEntry("abort", "rollback:abort", "Stop a running rollout and return to stable.", ROLLBACK_PANEL),
+    CommandEntry("rollback", "rollback:rollback", "Return to an earlier revision.", ROLLBACK_PANEL),
+    CommandEntry("resume", "rollback:resume", "Follow the source again after a rollback.", ROLLBACK_PANEL),
+    CommandEntry("router", "router:router", "Run the reference router, or test a router.", OTHER_PANEL),
 )
 _BY_NAME = {command.name: command for command in COMMANDS}
 
@@ -186,6 +105,7 @@ class LazyCommandGroup(TyperGroup):
 
     def __init__(self, **options: Any) -> None:
         super().__init__(**{**options, "commands": [command.placeholder for command in COMMANDS]})
+        use_help_page(self)
 
     def resolve_command(self, ctx: Any, args: list[str]) -> Any:
         """Replace the placeholder with the real command. Typer suggests similar names for an unknown one."""

@@ -81,7 +81,7 @@ class ClusterWatch:
                         if self.stopped.is_set() or not self.waiting_for_cluster.is_set():
                             break
             except RolloutError as error:
-                log.debug("%s: the watch on %s pauses: %s", self.name, kind, error)
+                log.debug("%s: the watch on %s is paused: %s", self.name, kind, error)
                 self.stopped.wait(RECONNECT_SECONDS)
 
     def _request_passes(self) -> None:

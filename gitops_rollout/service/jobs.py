@@ -97,7 +97,7 @@ class ServiceJobs:
                     self._record_pass(runner, report, time.monotonic() - started_at)
                 else:
                     self._preview_pass(runner)
-                    logger.log_recovery("it is reachable again")
+                    logger.log_recovery("the pipeline is reachable again")
             del self.consecutive_failures[name]
         except RolloutError as error:
             logger.log_error(error)

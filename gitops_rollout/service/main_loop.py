@@ -126,9 +126,9 @@ def _reload_settings(settings_file: SettingsFile, job_scheduler: JobScheduler, e
         endpoints.open(settings)
     except BadSettings as error:
         if str(error) != active.reload_error:
-            log.error("new settings are refused, and the former ones stay in force: %s", error)
+            log.error("the new settings were refused, and the previous ones stay in effect: %s", error)
         active.reload_error = str(error)
         return
     active.activate(settings)
     job_scheduler.sync_jobs(before)
-    log.info("new settings are in force: %s", ", ".join(active.pipelines))
+    log.info("the new settings are in effect: %s", ", ".join(active.pipelines))

@@ -172,7 +172,7 @@ class JobScheduler:
         except RolloutError as error:
             logger.log_error(error)
             return
-        logger.log_recovery("replicas see each other again")
+        logger.log_recovery("the leases of the replicas are readable again")
         if replicas.live_peers != alive_before:
             log.info("sharing the work with %s", ", ".join(sorted(replicas.live_peers)) or "nobody")
         for name in self.jobs.owned_pipelines() - owned_before:

@@ -26,14 +26,10 @@ def imported_modules(*arguments: object) -> set[str]:
     return set(re.findall(r"^import '([\w.]+)'", result.stderr, re.M))
 
 
-def first_paragraph(text: str | None) -> str:
-    return " ".join((text or "").partition("\n\n")[0].split())
-
-
 @pytest.mark.parametrize("command", COMMANDS, ids=lambda command: command.name)
 def test_registry_entry_matches_the_imported_command(command: CommandEntry) -> None:
     real, listed = command.real_command, command.placeholder
-    assert (real.name, first_paragraph(real.help), real.hidden) == (listed.name, listed.help, listed.hidden)
+    assert (real.name, real.hidden) == (listed.name, listed.hidden)
 
 
 def test_the_version_imports_no_command() -> None:
@@ -44,7 +40,7 @@ def test_the_version_imports_no_command() -> None:
 
 def test_the_help_imports_no_command() -> None:
     modules = imported_modules("--help")
-    assert "rich" in modules
+    assert "gitops_rollout.cli.help_page" in modules
     assert modules & (COMMAND_MODULES | HEAVY - {"rich.table"}) == set()
 
 

@@ -26,7 +26,7 @@ class InProcessService:
     endpoints: Endpoints
     caplog: object
 
-    def url(self, announced="the page is at"):
+    def url(self, announced="the dashboard is at"):
         """Return the address in the latest log line that contains `announced`."""
         records = [*self.caplog.get_records("setup"), *self.caplog.records]
         log = "\n".join(record.getMessage() for record in records)

@@ -29,5 +29,5 @@ def test_limit_must_fit_a_single_group(tmp_path, limit, fields, version, warns):
     (tmp_path / "chat.yaml").write_text(manifest, encoding="utf-8")
     (tmp_path / "policy.yaml").write_text(policy(spec=f"{{steps: [100%], {fields}}}"), encoding="utf-8")
     result = run("validate", tmp_path, "--kthena", version)
-    assert "1 workload fine" in result.out + result.err
+    assert "1 workload valid" in result.out + result.err
     assert ("AUTOSCALER_LIMITS" in result.out + result.err) == warns

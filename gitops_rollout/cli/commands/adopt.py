@@ -47,26 +47,38 @@ _COLUMNS = ("WORKLOAD", "CLUSTER", "REVISION", "STRATEGY", "CONTROLLER", "REPLIC
 def adopt(
     where: SelectedPipeline,
     take: Annotated[
-        bool, typer.Option("--take", help="Take ownership of identical objects that others applied")
+        bool, typer.Option("--take", help="Take ownership of identical objects that another tool applied")
     ] = False,
     form: FormatOption = OutputFormat.TEXT,
     former_owner: Annotated[
         str,
         typer.Option(
-            "--from", metavar="ID", help="With --take: also take the objects of this other pipeline"
+            "--from", metavar="ID", help="With --take: also take over objects that this other pipeline owns"
         ),
     ] = "",
 ) -> None:
-    """Show what applying the output would change in the cluster. It is a dry run: nothing changes.
+    """Show what applying the output branch would change in the running workloads.
 
-    Exit codes: 0 nothing that runs would change, 1 an error, 2 bad settings, 3 something would.
+    Run it before you hand existing workloads over to gitops-rollout. Without --take, it is a server-side dry
+    run that changes nothing. The pipeline's settings must name a cluster.
+
+    Examples:
+      gitops-rollout adopt
+      gitops-rollout adopt --take
+
+    Exit codes: 0 no running object would change, 1 error, 2 bad settings, 3 something would change.
     """
     if former_owner and not take:
         raise typer.BadParameter("it needs --take", param_hint="--from")
-    with open_pipeline(where.settings, where.pipeline) as runner, console.spinner("Asking the cluster"):
+    with (
+        open_pipeline(where.settings, where.pipeline) as runner,
+        console.spinner("Comparing with the cluster"),
+    ):
         report = runner.preview(datetime.now(UTC))
         if take and report.commits:
-            raise Refused(f"some changes are not published yet: gitops-rollout once{where.cli_options}")
+            raise Refused(
+                f"some changes are not published yet; first run: gitops-rollout once{where.cli_options}"
+            )
         output = read_output(runner.output, report.output_commit, runner.pipeline.output.root)
         adopter = _build_adopter(runner.pipeline, former_owner)
         with closing(runner.connect_applier()) as cluster:
@@ -87,15 +99,33 @@ def adopt(
         errors, warnings = problems_json(problems), problems_json(report.warnings)
         console.show_json({"workloads": [dict(row) for row in rows], "errors": errors, "warnings": warnings})
     else:
-        show_rows(rows, _COLUMNS)
+        show_rows([_for_terminal(row) for row in rows], _COLUMNS)
         console.show_problems((*report.problems, *problems), report.warnings, fold=True)
         console.out.print(
-            _NO_CHANGES_MESSAGE if not would_change else "Something would change, or is refused: see above."
+            _NO_CHANGES_MESSAGE
+            if not would_change
+            else "Some objects would change or were refused; see above."
         )
     raise typer.Exit(ExitCode.REFUSED if would_change or report.refused else ExitCode.FINE)
 
 
-_NO_CHANGES_MESSAGE = "Nothing that runs would change, and nothing would be removed."
+_NO_CHANGES_MESSAGE = "No running object would change, and nothing would be removed."
+
+
+_TERMINAL_WORDS = {
+    AdoptionEffect.NEW.value: "would be created",
+    "beside each other": "Parallel",
+    "in place, by steps": "in place, in steps",
+    "what the graph says": "inferred",
+}
+"""Clearer words for the table. Scripts may match the values of the JSON output, so those do not change."""
+
+
+def _for_terminal(row: dict[str, str]) -> dict[str, str]:
+    return {
+        column: _TERMINAL_WORDS.get(value, value).replace("as a whole: ", "all at once: ", 1)
+        for column, value in row.items()
+    }
 
 
 def _build_adopter(pipeline: Pipeline, former_owner: str) -> Adopter:

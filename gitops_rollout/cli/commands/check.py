@@ -27,7 +27,7 @@ from gitops_rollout.rollout.state.check_verdict import CheckVerdict, parse_link,
 from gitops_rollout.rollout.state.inputs import Command, CommandKind
 
 check = typer.Typer(
-    help="List external checks, or report the verdict of your own evaluation.", no_args_is_help=True
+    help="List external checks, or report the result of your own evaluation.", no_args_is_help=True
 )
 
 
@@ -39,9 +39,13 @@ class VerdictOptions:
     """
 
     name: Annotated[str, typer.Option("--name", help="The check's name in the policy")]
-    revision: Annotated[str, typer.Option("--revision", help="The revision that was evaluated")]
-    attempt: Annotated[int, typer.Option("--attempt", help="The attempt that was evaluated")]
-    link: Annotated[str, typer.Option("--link", help="URL of the evaluation's report")] = ""
+    revision: Annotated[
+        str, typer.Option("--revision", help="The revision that was evaluated; `check list` shows it")
+    ]
+    attempt: Annotated[
+        int, typer.Option("--attempt", help="The rollout attempt that was evaluated; `check list` shows it")
+    ]
+    link: Annotated[str, typer.Option("--link", metavar="URL", help="URL of the evaluation's report")] = ""
     reason: Reason = ""
     form: FormatOption = OutputFormat.TEXT
 
@@ -49,7 +53,7 @@ class VerdictOptions:
 @check.command("list")
 @with_workload
 def list_checks(aim: SelectedWorkload, form: FormatOption = OutputFormat.TEXT) -> None:
-    """List the external checks of a rollout, with the revision, attempt and header to evaluate."""
+    """List a rollout's external checks, with the revision, attempt and canary header."""
     where = aim.selected_pipeline
     with (
         open_pipeline(where.settings, where.pipeline) as runner,
@@ -71,9 +75,13 @@ def list_checks(aim: SelectedWorkload, form: FormatOption = OutputFormat.TEXT) -
 @with_workload
 @with_options(VerdictOptions)
 def report_pass(aim: SelectedWorkload, options: VerdictOptions) -> None:
-    """Report that the evaluation passed.
+    r"""Report that the evaluation passed.
 
-    Exit codes: 0 recorded, 1 refused or an error, 2 bad usage, 3 recorded, but some spec is refused.
+    Example:
+      gitops-rollout check pass chat --name eval --revision r4f0c2a9b1d \
+        --attempt 1 --link https://ci.example.com/runs/42
+
+    Exit codes: 0 recorded, 1 refused or error, 2 bad usage, 3 recorded, but some spec is refused.
     """
     _record_verdict(aim, options, passed=True)
 
@@ -82,9 +90,11 @@ def report_pass(aim: SelectedWorkload, options: VerdictOptions) -> None:
 @with_workload
 @with_options(VerdictOptions)
 def report_failure(aim: SelectedWorkload, options: VerdictOptions) -> None:
-    """Report that the evaluation failed: the rollout holds or rolls back, as `onFailure` says.
+    """Report that the evaluation failed.
 
-    Exit codes: 0 recorded, 1 refused or an error, 2 bad usage, 3 recorded, but some spec is refused.
+    The rollout is held or rolled back, depending on the check's `onFailure`.
+
+    Exit codes: 0 recorded, 1 refused or error, 2 bad usage, 3 recorded, but some spec is refused.
     """
     _record_verdict(aim, options, passed=False)
 

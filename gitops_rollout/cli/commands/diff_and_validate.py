@@ -27,6 +27,7 @@ from gitops_rollout.api.workload import Spec
 from gitops_rollout.cli.exit_codes import ExitCode
 from gitops_rollout.cli.local_settings import select_local_settings
 from gitops_rollout.cli.options import (
+    PIPELINE_PANEL,
     Config,
     ConfigMapsOption,
     CrdPaths,
@@ -77,26 +78,34 @@ class DiffFormat(StrEnum):
     MARKDOWN = "markdown"
 
 
-_PIPELINE_PANEL = "Which pipeline"
 _NamespaceOption = Annotated[
     str | None,
     typer.Option(
         "--namespace",
         "-n",
-        help="Namespace of objects that name none (default: the pipeline's defaultNamespace)",
-        rich_help_panel=_PIPELINE_PANEL,
+        help="Namespace of objects that have none (default: the pipeline's defaultNamespace)",
+        rich_help_panel=PIPELINE_PANEL,
     ),
 ]
-_CHART_PANEL = "For a folder that is a Helm chart"
+_CHART_PANEL = "Helm chart folders"
 _ValuesOption = Annotated[
     list[Path] | None,
     typer.Option(
-        "--values", "-f", help="Values file; may be repeated, and the last wins", rich_help_panel=_CHART_PANEL
+        "--values",
+        "-f",
+        metavar="FILE",
+        help="Values file; may be repeated, and the last wins",
+        rich_help_panel=_CHART_PANEL,
     ),
 ]
 _ReleaseOption = Annotated[
     str,
-    typer.Option("--release", help="Release name (default: the chart's name)", rich_help_panel=_CHART_PANEL),
+    typer.Option(
+        "--release",
+        metavar="NAME",
+        help="Release name (default: the chart's name)",
+        rich_help_panel=_CHART_PANEL,
+    ),
 ]
 
 
@@ -105,9 +114,12 @@ class DiffOptions:
     """The arguments and options of `diff`."""
 
     old: Annotated[
-        str, typer.Argument(metavar="A", help="A file, a folder, a git revision, or - for standard input")
+        str,
+        typer.Argument(
+            metavar="A", help="The old specs: a file, a folder, a Git revision, or - for standard input"
+        ),
     ]
-    new: Annotated[str, typer.Argument(metavar="B", help="What A becomes")]
+    new: Annotated[str, typer.Argument(metavar="B", help="The new specs, in any of the same forms")]
     form: Annotated[
         DiffFormat,
         typer.Option(
@@ -116,10 +128,15 @@ class DiffOptions:
     ] = DiffFormat.TEXT
     exit_code: Annotated[
         bool,
-        typer.Option("--exit-code", help="Exit 4 when something would restart or be deleted, or might"),
+        typer.Option("--exit-code", help="Exit with 4 if something would or might restart or be deleted"),
     ] = False
     path: Annotated[
-        str, typer.Option("--path", help="Folder to read in a repository (default: the pipeline's paths)")
+        str,
+        typer.Option(
+            "--path",
+            metavar="FOLDER",
+            help="Folder to read in a Git revision (default: the pipeline's paths)",
+        ),
     ] = ""
     kthena: KthenaOption = None
     dynamo: DynamoOption = None
@@ -144,7 +161,7 @@ class ValidateOptions:
 
     paths: Annotated[
         list[str],
-        typer.Argument(metavar="PATH…", help="Files, folders, git revisions, or - for standard input"),
+        typer.Argument(metavar="PATH…", help="Files, folders, Git revisions, or - for standard input"),
     ]
     form: FormatOption = OutputFormat.TEXT
     kthena: KthenaOption = None
@@ -162,11 +179,16 @@ class ValidateOptions:
 
 
 def diff(**options: object) -> None:
-    """Show what really changes between A and B: what restarts, how many pods and GPUs, and what does not.
+    """Show what a change restarts, in pods and GPUs, and which fields cause it.
 
-    Added, changed and removed pass-through objects are listed, too.
+    Specs are compared by meaning, so a reformatted spec is no change. Other objects that are added, changed
+    or removed are listed too. It needs no cluster or settings file.
 
-    Exit codes: 0 fine, 2 bad usage, 3 some input was refused, 4 (with --exit-code) something restarts, a
+    Examples:
+      gitops-rollout diff old.yaml new.yaml
+      gitops-rollout diff origin/main HEAD --path specs -o markdown --exit-code
+
+    Exit codes: 0 success, 2 bad usage, 3 some input was refused, 4 (with --exit-code) something restarts, a
     workload or object is removed, or something changed that could not be compared.
     """
     # Typer passes one keyword argument per field of `DiffOptions`.
@@ -184,11 +206,15 @@ def diff(**options: object) -> None:
 
 
 def validate(*arguments: object, **options: object) -> None:
-    """Check specs and policies as a pass does, and list every problem.
+    """Check specs and policies with the rules of a pass, and list every problem.
 
-    The paths share their RolloutPolicies: a policy may be in one, and its workload in another.
+    A workload in one path may use a RolloutPolicy from another. It needs no cluster or settings file.
 
-    Exit codes: 0 fine, 2 bad usage, 3 something is refused.
+    Examples:
+      gitops-rollout validate specs
+      gitops-rollout validate charts/chat -f prod.yaml -n serving
+
+    Exit codes: 0 everything is valid, 2 bad usage, 3 something is refused.
     """
     # Typer passes one keyword argument per field of `ValidateOptions`.
     args = ValidateOptions(*arguments, **options)  # type: ignore[arg-type]
@@ -226,7 +252,7 @@ def validate(*arguments: object, **options: object) -> None:
         if ungated := sorted({warning.file for warning in warnings if warning.code in UNGATED_CODES}):
             line = f"NOT GATED: objects in {first_few(ungated)} get no steps, checks or abort."
             console.out.print(line, style="bold", markup=False, emoji=False)
-        console.out.print(f"{plural(count, 'workload')} fine, {plural(len(problems), 'problem')}.")
+        console.out.print(f"{plural(count, 'workload')} valid, {plural(len(problems), 'problem')}.")
     raise typer.Exit(ExitCode.REFUSED if problems else ExitCode.FINE)
 
 

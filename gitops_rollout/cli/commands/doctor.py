@@ -1,6 +1,8 @@
 """The `doctor check` and `doctor upgrade` commands. The checks themselves are in the `cli.doctor` package."""
 
-from collections.abc import Sequence
+import re
+from collections import Counter
+from collections.abc import Mapping, Sequence
 from functools import partial
 from typing import Annotated, Any
 
@@ -10,6 +12,7 @@ from typer.core import TyperGroup
 
 from gitops_rollout.api.controllers import LATEST_KTHENA, Kthena
 from gitops_rollout.api.json_values import Json
+from gitops_rollout.api.text.wording import plural
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.cli.doctor.pipeline_checks import run_doctor_checks
 from gitops_rollout.cli.doctor.upgrade_impact import UpgradePredictor, predict_upgrade_impact
@@ -31,11 +34,11 @@ from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.kinds.registry import workload_ref
 from gitops_rollout.kinds.revision.controller_upgrade import UpgradeImpact
 from gitops_rollout.pipeline.runner import open_pipeline
-from gitops_rollout.rollout.state.facts import Answer
+from gitops_rollout.rollout.state.facts import Answer, Finding
 
-_CHECK_COLUMNS = ("CHECK", "FINE", "WHAT")
+_CHECK_COLUMNS = ("CHECK", "RESULT", "DETAILS")
 _UPGRADE_COLUMNS = ("WORKLOAD", "RESTARTS", "PODS", "GPUS", "WHAT TO DO")
-_COLOURS = {Answer.YES: "green", Answer.NO: "red", Answer.UNKNOWN: "yellow"}
+_RESULTS = {Answer.YES: "[green]ok[/]", Answer.NO: "[red]failed[/]", Answer.UNKNOWN: "[yellow]warning[/]"}
 
 
 class _DoctorGroup(TyperGroup):
@@ -48,23 +51,24 @@ class _DoctorGroup(TyperGroup):
 
 doctor = typer.Typer(
     cls=_DoctorGroup,
-    help="Check that a pipeline can do its work, or what a controller's upgrade would restart.",
+    help="Check a pipeline's setup, or what a controller upgrade would restart.\n\n"
+    "Without a command, it runs `check`; see `doctor check --help` for the options.",
 )
 
 
 @doctor.command()
 @with_pipeline
 def check(where: SelectedPipeline, form: FormatOption = OutputFormat.TEXT) -> None:
-    """Check that the repositories, the forge, the cluster and the metrics let a pipeline do its work.
+    """Check a pipeline's repositories, forge, cluster permissions and metrics.
 
     This is the default subcommand of `doctor`. To test pushing, it creates one branch below
     gitops-rollout/gate and deletes it again; nothing else changes.
 
-    Exit codes: 0 nothing is wrong, 1 an error, 2 bad settings, 3 something needs a fix.
+    Exit codes: 0 no check failed, 1 error, 2 bad settings, 3 a check failed.
     """
     if where.uses_user_token:
         raise BadSettings("doctor tests the service's credentials: run it without a token of your own")
-    with open_pipeline(where.settings, where.pipeline) as runner, console.spinner("Looking at everything"):
+    with open_pipeline(where.settings, where.pipeline) as runner, console.spinner("Checking the pipeline"):
         findings = run_doctor_checks(runner)
     if form is OutputFormat.JSON:
         rows = {
@@ -73,17 +77,26 @@ def check(where: SelectedPipeline, form: FormatOption = OutputFormat.TEXT) -> No
         }
         console.show_json({"checks": [{"check": name, **row} for name, row in rows.items()]})
     else:
-        values = (
-            (
-                escape(name),
-                f"[{_COLOURS[finding.answer]}]{finding.answer.lower()}[/]",
-                escape(finding.description),
-            )
-            for name, finding in findings.items()
-        )
-        show_rows([dict(zip(_CHECK_COLUMNS, row, strict=True)) for row in values], _CHECK_COLUMNS)
+        _show_findings(findings)
     failed = any(finding.answer is Answer.NO for finding in findings.values())
     raise typer.Exit(ExitCode.REFUSED if failed else ExitCode.FINE)
+
+
+def _show_findings(findings: Mapping[str, Finding]) -> None:
+    rows = (
+        (escape(_display_name(name)), _RESULTS[finding.answer], escape(finding.description))
+        for name, finding in findings.items()
+    )
+    show_rows([dict(zip(_CHECK_COLUMNS, row, strict=True)) for row in rows], _CHECK_COLUMNS)
+    counts = Counter(finding.answer for finding in findings.values())
+    console.out.print(
+        f"{counts[Answer.YES]} ok, {plural(counts[Answer.UNKNOWN], 'warning')}, {counts[Answer.NO]} failed."
+    )
+
+
+def _display_name(check: str) -> str:
+    """Return a check's name for the table. Scripts select checks in the JSON output by the original name."""
+    return re.sub(r"^rights\b", "permissions", re.sub(r"^effect (?=\d)", "no effect ", check))
 
 
 @doctor.command()
@@ -102,17 +115,21 @@ def upgrade(
     ] = None,
     form: FormatOption = OutputFormat.TEXT,
 ) -> None:
-    """Show which workloads an upgrade of a controller would restart, and how parking avoids it.
+    """Show which workloads a controller upgrade would restart.
 
-    Parking keeps the partition at 100% between rollouts. This command changes nothing.
+    It also shows where parking, which keeps the partition at 100% between rollouts, avoids the restart. It
+    changes nothing.
 
-    Exit codes: 0 nothing restarts, 1 an error, 2 bad settings, 4 something would or might restart or break.
+    Example:
+      gitops-rollout doctor upgrade --kthena v1.1
+
+    Exit codes: 0 nothing restarts, 1 error, 2 bad settings, 4 something would or might restart or break.
     """
     if kthena is None and dynamo is None:
         raise BadSettings("name the target version: --kthena VERSION or --dynamo VERSION")
     with (
         open_pipeline(where.settings, where.pipeline) as runner,
-        console.spinner("Looking at every workload"),
+        console.spinner("Checking every workload"),
     ):
         old_kthena = parse_kthena_option(runs) or runner.pipeline.kthena or LATEST_KTHENA
         predictors: dict[str, UpgradePredictor] = {}

@@ -31,20 +31,25 @@ def import_history(
         list[Path] | None,
         typer.Argument(
             metavar="FILE…",
-            help="From kubectl get controllerrevisions,modelservings -o yaml",
+            help="Output of `kubectl get controllerrevisions,modelservings -o yaml`",
             callback=expand_home,
         ),
     ] = None,
-    undo: Annotated[bool, typer.Option("--undo", help="Forget what was imported")] = False,
+    undo: Annotated[
+        bool, typer.Option("--undo", help="Unpin the imported revisions, so that they can be pruned")
+    ] = False,
     form: FormatOption = OutputFormat.TEXT,
 ) -> None:
-    """Import ControllerRevisions of an older Kthena as baselines. No pod restarts.
+    """Import a ModelServing's ControllerRevisions, so that you can roll back to them.
 
-    Without files, they are read from the pipeline's cluster.
+    No pod restarts. Without files, they are read from the pipeline's cluster.
 
-    A baseline combines the old revision's roles with the scheduler and the plugins of today's spec; it is
-    pinned, and never rebuilt. Other objects in the files are skipped. If the files contain the ModelServing
-    itself, its UID must match the owner of the ControllerRevisions.
+    An imported revision (a baseline) combines the old roles with the scheduler and plugins of the current
+    spec, and is never pruned or rebuilt. Other objects in the files are skipped. If the files contain the
+    ModelServing itself, its UID must match the owner of the ControllerRevisions.
+
+    Example:
+      gitops-rollout import-history chat revisions.yaml
     """
     from_cluster = not files and not undo and aim.selected_pipeline.pipeline.cluster is not None
     if bool(files) is undo and not from_cluster:  # both files and --undo, or neither

@@ -29,7 +29,8 @@ if TYPE_CHECKING:
     from gitops_rollout.router.reference.server import RouterConfig
 
 router = typer.Typer(
-    help="Run the reference router, or test a router for conformance.",
+    help="Run the reference router, or test a router for conformance.\n\n"
+    "Experimental: no Dynamo release implements the router management API.",
     no_args_is_help=True,
 )
 
@@ -62,6 +63,7 @@ class RouterOptions:
         Path | None,
         Option(
             "--client-ca",
+            metavar="FILE",
             help="CA of the client certificates that the API accepts (PEM)",
             callback=expand_home,
         ),
@@ -71,23 +73,32 @@ class RouterOptions:
         Option("--client-name", help="DNS name or URI that a client certificate must carry; may be repeated"),
     ] = None
     certificate: Annotated[
-        Path | None, Option("--certificate", help="Server certificate of the API (PEM)", callback=expand_home)
-    ] = None
-    key: Annotated[Path | None, Option("--key", help="Its private key (PEM)", callback=expand_home)] = None
-    worker: Annotated[
-        list[str] | None,
+        Path | None,
         Option(
-            "--worker", metavar="URL", help="A worker of its own revision, as in its own pod; may be repeated"
+            "--certificate", metavar="FILE", help="Server certificate of the API (PEM)", callback=expand_home
         ),
     ] = None
+    key: Annotated[
+        Path | None,
+        Option(
+            "--key", metavar="FILE", help="Private key of the server certificate (PEM)", callback=expand_home
+        ),
+    ] = None
+    worker: Annotated[
+        list[str] | None,
+        Option("--worker", metavar="URL", help="Fixed worker of the router's revision; may be repeated"),
+    ] = None
     disaggregated: Annotated[
-        bool, Option("--disaggregated", help="A request takes a decode and a prefill worker")
+        bool, Option("--disaggregated", help="Send each request to a decode and a prefill worker")
     ] = False
     health: Annotated[
         str, Option("--health", metavar="PATH", help="Readiness path of the workers; 200 means ready")
     ] = "/health"
     linger: Annotated[
-        int, Option("--linger", min=0, help="Seconds to keep accepting requests after SIGTERM")
+        int,
+        Option(
+            "--linger", metavar="SECONDS", min=0, help="How long to keep accepting requests after SIGTERM"
+        ),
     ] = 5
     log_format: Annotated[
         OutputFormat,
@@ -96,7 +107,7 @@ class RouterOptions:
 
 
 def serve(**options: object) -> None:
-    """Run the reference router: a proxy whose requests stay with workers of one revision.
+    """Run the reference router: a proxy that serves each request from one revision.
 
     It serves no request until it gets a router policy that names its revision. It answers /livez, /readyz
     and /metrics itself, and sends everything else to workers. After SIGTERM it drains, then exits.
@@ -130,9 +141,7 @@ def _build_config(args: RouterOptions) -> "RouterConfig":
     from gitops_rollout.router.reference.state import AGGREGATED, DISAGGREGATED  # noqa: PLC0415
 
     if args.token_file is None and not (args.client_ca and args.client_name):
-        raise BadSettings(
-            "the API needs authentication: give --token-file, or --client-ca with --client-name"
-        )
+        raise BadSettings("the API needs authentication: use --token-file, or --client-ca with --client-name")
     if (args.certificate is None) is not (args.key is None) or (args.client_ca and not args.certificate):
         raise BadSettings("TLS needs --certificate and --key, and so does --client-ca")
     certificates = None

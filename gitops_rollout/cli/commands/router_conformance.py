@@ -36,7 +36,7 @@ class ConformanceOptions:
         str,
         Argument(
             metavar="URL",
-            help=f"The management API: http://HOST:PORT, or with another path than {ROUTER_POLICY_PATH}",
+            help=f"URL of the management API (default path: {ROUTER_POLICY_PATH})",
         ),
     ]
     requests: Annotated[
@@ -45,22 +45,32 @@ class ConformanceOptions:
     ] = None
     ready: Annotated[
         str | None,
-        Option("--ready", metavar="URL", help="Its readiness probe (default: /readyz of --requests)"),
+        Option(
+            "--ready", metavar="URL", help="The router's readiness probe (default: /readyz of --requests)"
+        ),
     ] = None
     token_file: Annotated[
         Path | None, Option("--token-file", help="File with a bearer token for the API", callback=expand_home)
     ] = None
     certificate: Annotated[
         Path | None,
-        Option("--certificate", help="Client certificate for the API (PEM)", callback=expand_home),
+        Option(
+            "--certificate", metavar="FILE", help="Client certificate for the API (PEM)", callback=expand_home
+        ),
     ] = None
     key: Annotated[
-        Path | None, Option("--key", help="Private key of the client certificate (PEM)", callback=expand_home)
+        Path | None,
+        Option(
+            "--key", metavar="FILE", help="Private key of the client certificate (PEM)", callback=expand_home
+        ),
     ] = None
     ca: Annotated[
         Path | None,
         Option(
-            "--ca", help="CA of the router's certificate (PEM) (default: the system's)", callback=expand_home
+            "--ca",
+            metavar="FILE",
+            help="CA of the router's certificate (PEM; default: the system's)",
+            callback=expand_home,
         ),
     ] = None
     server_name: Annotated[
@@ -70,7 +80,7 @@ class ConformanceOptions:
         str, Option("--revision", help="The router's revision, if it does not report one")
     ] = ""
     disaggregated: Annotated[
-        bool, Option("--disaggregated", help="Its requests take a decode and a prefill worker")
+        bool, Option("--disaggregated", help="The router sends each request to a decode and a prefill worker")
     ] = False
     only: Annotated[
         list[str] | None, Option("--only", metavar="CHECK", help="Run only this check; may be repeated")
@@ -84,8 +94,8 @@ class ConformanceOptions:
         Option(
             "--register",
             metavar="COMMAND",
-            help="Command that registers a worker, with {name}, {revision}, {role} and {url} (default: its "
-            "API)",
+            help="Command that registers a worker, with {name}, {revision}, {role} and {url} (default: the "
+            "reference router's API)",
         ),
     ] = ""
     known: Annotated[
@@ -105,17 +115,22 @@ class ConformanceOptions:
         ),
     ] = ""
     disturb: Annotated[
-        bool, Option("--disturb", help="Test it although it holds a policy and may serve users")
+        bool, Option("--disturb", help="Test even a router that has a policy and may be serving users")
     ] = False
-    patience: Annotated[int, Option("--patience", min=1, help="Timeout of each wait, in seconds")] = 10
+    patience: Annotated[int, Option("--patience", metavar="SECONDS", min=1, help="Timeout of each wait")] = 10
     form: FormatOption = OutputFormat.TEXT
 
 
 def conformance(**options: object) -> None:
-    """Test a router against the management API. Every check names the clause of the API that it tests.
+    r"""Test a router against the management API.
 
-    It starts test workers of two revisions, binds the router to each in turn, and checks where requests go.
-    It replaces the router's policy: use a router without users, and restart it afterwards.
+    Every check names the clause of the API that it tests. The suite starts test workers of two revisions,
+    binds the router to each in turn, and checks where requests go. It replaces the router's policy: use a
+    router without users, and restart it afterwards.
+
+    Example:
+      gitops-rollout router conformance http://127.0.0.1:9090 \
+        --requests http://127.0.0.1:8000 --token-file token
 
     Exit codes: 0 no check failed, 1 the test cannot run, 2 bad usage, 3 a check failed.
     """

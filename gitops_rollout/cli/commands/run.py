@@ -29,7 +29,7 @@ MetricsListen = Annotated[
         "--metrics-listen",
         metavar="HOST:PORT",
         envvar="GITOPS_ROLLOUT_METRICS_LISTEN",
-        help="Serve only /metrics and the probes here, unless the settings have metricsListen",
+        help="Address for /metrics and the probes; the setting metricsListen overrides it",
     ),
 ]
 
@@ -37,9 +37,12 @@ MetricsListen = Annotated[
 def run(
     config: Config = None, log_format: LogFormat = OutputFormat.TEXT, metrics_listen: MetricsListen = None
 ) -> None:
-    """Poll all pipelines until SIGTERM. Each output gets one pass at a time.
+    """Run passes for all pipelines until SIGTERM, as a service.
 
-    The settings are read again when their file changes, and at SIGHUP.
+    The settings file is reloaded when it changes, and on SIGHUP. Logs go to standard error.
+
+    Example:
+      gitops-rollout run -c gitops-rollout.yaml --log-format json
     """
     file = SettingsFile(config or DEFAULT_SETTINGS_FILE, partial(_load_with_default, metrics_listen))
     settings = file.read(file.path)

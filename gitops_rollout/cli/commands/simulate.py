@@ -6,6 +6,7 @@ simulation is in the `simulate` package.
 
 import inspect
 import os
+import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
@@ -66,11 +67,12 @@ _ACTOR_COLOURS = {
     "service": "green",
 }
 _CONTROLLER_HELP = (
-    f"Controller to simulate. ModelServing: {', '.join(Kthena)}. Graph: {', '.join(Dynamo)} [default: "
-    "follows --kthena and --dynamo]"
+    f"Controller to simulate. ModelServing: {', '.join(Kthena)}. Graph: {', '.join(Dynamo)} (default: "
+    "from --kthena and --dynamo)"
 )
-_FAULTS_HELP = "none, some (everyday ones), all, or a comma-separated list: " + ", ".join(
-    fault_descriptions()
+_FAULTS_HELP = (
+    "Faults to inject: none, some (the common ones), all, or a comma-separated list of "
+    + ", ".join(fault_descriptions())
 )
 
 
@@ -88,7 +90,10 @@ class SimulateOptions:
     policy: Annotated[
         list[Path] | None,
         typer.Option(
-            "--policy", help="File with its policy, or its route; may be repeated", callback=expand_home
+            "--policy",
+            metavar="FILE",
+            help="File with the workload's policy or route; may be repeated",
+            callback=expand_home,
         ),
     ] = None
     faults: Annotated[str, typer.Option("--faults", help=_FAULTS_HELP)] = "none"
@@ -97,7 +102,10 @@ class SimulateOptions:
     ] = 0
     form: FormatOption = OutputFormat.TEXT
     svg: Annotated[
-        Path | None, typer.Option("--svg", help="Write a picture of the run there", callback=expand_home)
+        Path | None,
+        typer.Option(
+            "--svg", metavar="FILE", help="Write a chart of the run to this file", callback=expand_home
+        ),
     ] = None
     kthena: KthenaOption = None
     dynamo: DynamoOption = None
@@ -112,21 +120,23 @@ class SimulateOptions:
 
 
 def simulate(**options: object) -> None:
-    """Simulate a whole rollout, and check every safety invariant after each step.
+    """Simulate a whole rollout without a cluster, and check its safety invariants.
 
-    The plan, the commits and the gates are the real ones; the cluster, its controller, the gateway, Argo CD
-    or Flux, and the users who merge are simulated. Start with the two manifests alone, add the policy, then
-    `--faults some` and `--faults all` under several seeds.
+    The plan, the commits and the gates are real. The cluster, its controller, the gateway, Argo CD or Flux,
+    and the reviewers are simulated. A rollout that is held by a partition, a pause, a freeze or its policy
+    passes, and the output shows where it stops.
 
-    A rollout that is held by a partition, a pause, a freeze or its policy passes; the output shows where it
-    stops.
+    Examples:
+      gitops-rollout simulate old.yaml new.yaml --policy policy.yaml
+      gitops-rollout simulate old.yaml new.yaml --faults all --seed 7
 
-    Exit codes: 0 fine, 1 an invariant broke or the rollout does not end, 2 bad usage, 3 input was refused.
+    Exit codes: 0 passed, 1 an invariant was violated or the rollout does not end, 2 bad usage, 3 input was
+    refused.
     """
     args = SimulateOptions(**options)  # type: ignore[arg-type]
     faults = _parse_faults(args.faults)
     try:
-        with console.spinner("Playing"):
+        with console.spinner("Simulating"):
             source = _read_input(args)
             run = run_simulation(source, faults, args.seed)
     except NotPlayable as error:
@@ -224,8 +234,8 @@ def _print_text(run: SimulationResult, faults: Faults, seed: int) -> None:
 
 def _timeline_table(rows: tuple[TimelineRow, ...]) -> Table:
     table = Table(box=None, pad_edge=False)
-    for name in ("STEP", "TIME", "WHO", "DOES", "REPLICAS", "REQUESTS"):
-        table.add_column(name, no_wrap=name != "DOES")
+    for name in ("TICK", "TIME", "ACTOR", "EVENT", "REPLICAS", "TRAFFIC"):
+        table.add_column(name, no_wrap=name != "EVENT")
     for row in rows:
         colour = _ACTOR_COLOURS.get(row.actor, "default")
         step, time, actor, action = _event_cells(row)
@@ -234,27 +244,30 @@ def _timeline_table(rows: tuple[TimelineRow, ...]) -> Table:
 
 
 def _event_cells(row: TimelineRow) -> tuple[str, str, str, str]:
-    """Return the STEP, TIME, WHO and DOES cells of a timeline row."""
-    return f"{row.tick:>4}", f"{row.now:%d %b %H:%M:%S}", row.actor, row.action
+    """Return the TICK, TIME, ACTOR and EVENT cells of a timeline row."""
+    # The simulator's own words stay in the JSON output, where scripts may match them.
+    actor = "user" if row.actor == "people" else row.actor
+    action = re.sub(r"^asks ", "opens gate ", row.action).replace("takes over the route", "applies the route")
+    return f"{row.tick:>4}", f"{row.now:%d %b %H:%M:%S}", actor, action
 
 
 def _state_cells(row: TimelineRow) -> tuple[str, str]:
-    """Return the REPLICAS and REQUESTS cells of a timeline row."""
-    requests = format_traffic(row)
-    return format_replicas(row), f"requests {requests}" if requests else ""
+    """Return the REPLICAS and TRAFFIC cells of a timeline row."""
+    traffic = format_traffic(row)
+    return format_replicas(row), f"traffic {traffic}" if traffic else ""
 
 
 def _print_verdict(run: SimulationResult) -> None:
     checked = len(INVARIANTS) + len(PASS_AND_RUN_INVARIANTS)
     for finding in run.violations:
-        console.err.print(f"[red]broken[/] {escape(str(finding))}")
+        console.err.print(f"[red]violated[/] {escape(str(finding))}")
     if run.succeeded:
         if run.deliberate_hold:
-            console.out.print(f"It holds at {escape(run.deliberate_hold)}.")
-        console.out.print(f"[green]Fine[/]: {run.steps} steps, {checked} invariants held after each of them.")
+            console.out.print(f"The rollout is held at {escape(run.deliberate_hold)}.")
+        console.out.print(f"[green]Passed[/]: {checked} invariants held in all {run.steps} ticks.")
     else:
-        summary = plural(len(run.violations), "finding")
-        console.out.print(f"[red]Not fine[/]: {summary} in {run.steps} steps.")
+        summary = plural(len(run.violations), "violation")
+        console.out.print(f"[red]Failed[/]: {summary} in {run.steps} ticks.")
 
 
 def _run_json(run: SimulationResult, faults: Faults, seed: int) -> Object:

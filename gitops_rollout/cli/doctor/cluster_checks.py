@@ -53,7 +53,8 @@ def check_clock(local_time: datetime, server_time: datetime) -> Finding:
         return Finding(Answer.YES, f"within {MAX_CLOCK_SKEW} s of the API server's")
     direction, drains = ("ahead of", "early") if ahead > 0 else ("behind", "late")
     return Finding(
-        Answer.NO, f"{abs(ahead)} s {direction} the API server's, so drains end {drains}: set both by NTP"
+        Answer.NO,
+        f"{abs(ahead)} s {direction} the API server's, so drains end {drains}: synchronize both with NTP",
     )
 
 
@@ -134,7 +135,7 @@ def check_controllers(
 
 def _check_kthena_version(possible: Sequence[str], planned: str) -> Finding:
     if planned in possible:
-        return Finding(Answer.YES, f"its CRD fits Kthena {planned}")
+        return Finding(Answer.YES, f"its CRD matches Kthena {planned}")
     message = f"its CRD belongs to Kthena {possible[0]}, not {planned}: write `kthena: {possible[0]}`"
     return Finding(Answer.NO, message)
 
@@ -166,7 +167,7 @@ def check_gateways(observer: ClusterObserver, fleet: Fleet, kthena: Kthena | Non
 def _check_model_route(observer: ClusterObserver, key: WorkloadKey, gateway: Gateway) -> Finding:
     finding = check_no_rival_route(gateway, key.namespace, observer.router_objects(key.namespace))
     if finding.answer is Answer.YES:
-        return Finding(Answer.YES, f"no other ModelRoute takes the requests of {gateway.replaces}")
+        return Finding(Answer.YES, f"no other ModelRoute takes the traffic of {gateway.replaces}")
     return finding
 
 

@@ -25,7 +25,7 @@ from gitops_rollout.rollout.state.inputs import PublishedState
 from gitops_rollout.rollout.state.metric_subjects import subject_of
 from gitops_rollout.rollout.state.metric_window import metric_checks
 
-_NO_SERVER = "no Prometheus answers it: name one under `metrics:` in the settings"
+_NO_SERVER = "no Prometheus is configured: add one under `metrics:` in the settings"
 
 
 def try_metric_checks(runner: PipelineRunner, fleet: Fleet, now: datetime) -> Iterator[tuple[str, Finding]]:

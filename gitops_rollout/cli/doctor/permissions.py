@@ -74,7 +74,9 @@ def check_permissions(
             missing, lambda permission: (permission.resource, permission.namespace)
         )
     )
-    return Finding(Answer.NO, f"our account may not {'; '.join(lines)}. The roles are in deploy/components")
+    return Finding(
+        Answer.NO, f"the service's account may not {'; '.join(lines)}. The roles are in deploy/components"
+    )
 
 
 def _observe_permissions(fleet: Fleet, resource_name_of: ResourceLookup) -> Iterator[Permission]:

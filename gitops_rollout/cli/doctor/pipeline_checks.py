@@ -31,10 +31,10 @@ from gitops_rollout.rollout.state.gate import GATE_REF_PREFIX
 
 _YES = Finding(Answer.YES)
 _PROTECTED_MESSAGE = (
-    "its protection refuses our commits, which blocks rollouts and rollbacks: let our account push there "
-    "(docs/guides/forges.md)"
+    "its protection rejects the service's commits, which blocks rollouts and rollbacks: allow the service's "
+    "account to push to it (docs/guides/forges.md)"
 )
-_HIDDEN_RULE_MESSAGE = "a rule protects it; only administrators can see whether our account may push"
+_HIDDEN_RULE_MESSAGE = "a rule protects it; only administrators can see whether the service may push"
 
 ConnectionCheck = Callable[[], Finding]
 """A check of one connection. It may raise RolloutError."""
@@ -130,7 +130,7 @@ def _check_source(runner: PipelineRunner) -> Finding:
     branch = runner.pipeline.source.branch
     if runner.source.refs(f"refs/heads/{branch}"):
         return _YES
-    return Finding(Answer.NO, f"it has no branch {branch}: push it, or name another under source")
+    return Finding(Answer.NO, f"it has no branch {branch}: push it, or set source.branch")
 
 
 def _check_gate_branches(runner: PipelineRunner) -> Finding:
@@ -163,4 +163,4 @@ def _check_forge(runner: PipelineRunner, forge_settings: ForgeSettings) -> Findi
 def _check_metrics(metrics: Metrics) -> Finding:
     if metrics.at("vector(1)", [datetime.now(UTC)]):
         return _YES
-    return Finding(Answer.NO, "it responds, but gives a wrong result for a constant query")
+    return Finding(Answer.NO, "it responds, but returns a wrong result for a constant query")

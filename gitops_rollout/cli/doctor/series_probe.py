@@ -91,7 +91,7 @@ class SeriesProbe:
                 Answer.UNKNOWN, f"part of its query is empty: {self._find_cause(missing[0]).description}"
             )
         if values:
-            return Finding(Answer.YES, f"its query gives {max(values):.4g}")
+            return Finding(Answer.YES, f"its query returns {max(values):.4g}")
         # The required series exist, yet there is no value. A custom query may have further matchers that
         # select nothing; otherwise only requests are lacking.
         empty = (
@@ -125,7 +125,7 @@ class SeriesProbe:
         # Matchers are sorted broadest first, so the first is normally the metric's name.
         if index == 0:
             cause = f"metric absent: Prometheus has no {metric}"
-            remedy = "scrape the pods (deploy/checks), switch on their metrics, or correct the check"
+            remedy = "scrape the pods (deploy/checks), enable their metrics, or correct the check"
         elif self._exists([*matchers[:index], _Matcher(culprit.label, "!=", "")]):
             cause = f"no matching series: {metric} exists, but not with {culprit}"
             remedy = "check that these pods run and that a PodMonitor selects them, or correct the query"

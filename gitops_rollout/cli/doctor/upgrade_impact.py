@@ -36,7 +36,7 @@ def predict_upgrade_impact(
     """
     refs = runner.output.refs(f"refs/heads/{runner.pipeline.output.branch}")
     if not refs:
-        raise Refused("nothing is published yet: gitops-rollout once")
+        raise Refused("nothing is published yet; first run: gitops-rollout once")
     runner.output.fetch(refs)
     (head,) = refs.values()
     output = read_output(runner.output, head, runner.pipeline.output.root)
@@ -93,5 +93,7 @@ def _predict_for_workload(
         if impact.restarts != "no" and file.state.candidate is not None:
             impact = replace(impact, advice=f"finish or abort its rollout; {impact.advice}")
         elif impact.restarts != "no" and predict(kind, published).restarts == "no":
-            impact = replace(impact, advice="the output protects it: wait until that is applied")
+            impact = replace(
+                impact, advice="it is parked on the output branch: wait until the cluster has applied that"
+            )
         yield location.key, impact

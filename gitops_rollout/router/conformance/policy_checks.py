@@ -30,7 +30,7 @@ async def check_authentication(bench: Bench) -> None:
     policy = json.dumps(bench.build_policy(bench.revision_a)).encode()
     for token, client_description in (
         ("", "shows nothing"),
-        ("conformance-of-nobody", "shows an unknown token"),
+        ("conformance-of-nobody", "sends an unknown token"),
     ):
         for method, body in (("GET", None), ("PUT", policy)):
             try:
@@ -65,7 +65,7 @@ async def check_acknowledgement(bench: Bench) -> None:
     status = await bench.get_status()
     expect(
         _version(status) == bench.last_version,
-        f"version {bench.last_version} was taken; asked what it holds {status}",
+        f"version {bench.last_version} was accepted, but on a GET {status}",
     )
 
 

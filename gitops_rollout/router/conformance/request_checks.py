@@ -43,7 +43,10 @@ async def check_atomic_change(bench: Bench) -> None:
         ambiguous = [revisions for revisions in during if len(revisions) != 1]
         expect(not ambiguous, f"while it changes, a request goes to {_names(*ambiguous[:1])}")
         misrouted = [revisions for revisions in after if revisions != {chosen}]
-        expect(not misrouted, f"after it has taken {chosen}, a request goes to {_names(*misrouted[:1])}")
+        expect(
+            not misrouted,
+            f"after it accepted a policy for {chosen}, a request goes to {_names(*misrouted[:1])}",
+        )
 
 
 async def check_completion(bench: Bench) -> None:
@@ -55,7 +58,7 @@ async def check_completion(bench: Bench) -> None:
     await bench.put(bench.build_policy(bench.revision_b))
     request.may_finish.set()
     outcome = await _wait_for_outcome(answer)
-    expect(outcome.complete, "a running response breaks off when the policy changes")
+    expect(outcome.complete, "a running response is aborted when the policy changes")
     expect(
         request.revisions == {bench.revision_a},
         f"a running response restarts at {_names(request.revisions)}",
@@ -142,7 +145,7 @@ async def check_in_flight_count(bench: Bench) -> None:
     during = await _in_flight(bench)
     request.may_finish.set()
     if not (await _wait_for_outcome(answer)).complete:
-        raise NotTested("its answers break off when the policy changes")
+        raise NotTested("its responses are aborted when the policy changes")
     expect(bool(during), f"a request of {bench.revision_a} is running, but it reports {during} in flight")
 
     async def is_drained() -> bool:

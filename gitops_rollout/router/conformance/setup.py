@@ -100,7 +100,7 @@ async def _register_worker(bench: Bench, worker: FakeWorker) -> None:
     status = await bench.put_json(url, body)
     if status != 200:
         raise Refused(
-            f"it registers no workers at {WORKERS_PATH} ({status}): say --register COMMAND, "
+            f"it registers no workers at {WORKERS_PATH} ({status}): use --register COMMAND, "
             "or --known with two "
             "revisions that it has workers of"
         )
@@ -112,7 +112,7 @@ async def _run_command(command: list[str]) -> None:
     except OSError as error:
         raise Refused(f"{command[0]} cannot be run: {error.strerror}") from None
     if await process.wait() != 0:
-        raise Refused(f"{shlex.join(command)} has failed with {process.returncode}")
+        raise Refused(f"{shlex.join(command)} exited with {process.returncode}")
 
 
 async def _restart_router(bench: Bench, command: str) -> None:

@@ -100,7 +100,7 @@ class ManagementApi:
 
         Clients resend the same policy constantly, so repeats are not logged.
         """
-        line = f"policy {version}: {message or 'taken'}"
+        line = f"policy {version}: {message or 'accepted'}"
         if line != self._last_logged:
             log.info("%s", line)
         self._last_logged = line

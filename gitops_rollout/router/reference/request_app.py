@@ -68,7 +68,9 @@ class RequestApp(Collector):
         """Yield the current Prometheus metrics."""
         router, by_revision = self.router, self.router.workers.by_revision()
         yield GaugeMetricFamily(
-            f"{_PREFIX}_policy_version", "The policy that is held; 0: none", router.policy.version
+            f"{_PREFIX}_policy_version",
+            "The version of the current policy; 0 if there is none",
+            router.policy.version,
         )
         yield GaugeMetricFamily(f"{_PREFIX}_ready", "Whether requests may be sent here", router.ready)
         in_flight = GaugeMetricFamily(

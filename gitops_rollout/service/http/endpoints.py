@@ -83,7 +83,7 @@ class Endpoints:
         stack = ExitStack()
         url = stack.enter_context(serve_http(address, self._routes(setting), setting))
         self._listeners[setting] = address, stack
-        log.info("the page is at %s" if setting == _MAIN else "metrics are at %s/metrics", url)
+        log.info("the dashboard is at %s" if setting == _MAIN else "metrics are at %s/metrics", url)
 
     def _routes(self, setting: str) -> list["BaseRoute"]:
         from gitops_rollout.service.dashboard.routes import Dashboard  # noqa: PLC0415
@@ -119,5 +119,5 @@ class Endpoints:
         """Read the current webhook secrets. Raises CredentialsRefused if webhooks are not configured."""
         reference = self.jobs.active_settings.settings.webhooks
         if reference is None:
-            raise CredentialsRefused("webhooks are disabled: name their secret under webhooks")
+            raise CredentialsRefused("webhooks are disabled: set their secret under webhooks")
         return secret_from_settings(reference).read_all()

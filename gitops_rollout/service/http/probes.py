@@ -52,11 +52,11 @@ class HealthProbes:
         awaiting_first_pass = self.liveness.awaiting_first_pass(pipelines)
         failures = self.board.failure_summaries(detailed=detailed)
         lines = [
-            f"{name}: {'not looked at yet' if name in awaiting_first_pass else failures.get(name, 'ok')}\n"
+            f"{name}: {'no pass yet' if name in awaiting_first_pass else failures.get(name, 'ok')}\n"
             for name in pipelines
         ]
         if settings_error := self.settings_error():
             reason = settings_error if detailed else "see the log"
-            lines.append(f"new settings are refused, the former ones are in force: {reason}\n")
+            lines.append(f"the new settings were refused, and the previous ones stay in effect: {reason}\n")
         no_pass_finished = bool(pipelines) and awaiting_first_pass == pipelines
         return PlainTextResponse("".join(lines), 503 if no_pass_finished else 200)

@@ -59,7 +59,7 @@ class Webhooks:
         if name is not None and name not in self.pipelines:
             raise HTTPException(404, "there is no such pipeline")
         if (name, digest) in self.recent_digests:
-            return PlainTextResponse("this came before\n")
+            return PlainTextResponse("duplicate delivery, ignored\n")
         self.recent_digests[name, digest] = None
         while len(self.recent_digests) > _MAX_DIGESTS:
             self.recent_digests.popitem(last=False)

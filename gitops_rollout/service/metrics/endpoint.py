@@ -17,8 +17,8 @@ from gitops_rollout.service.metrics.store import COUNTERS, PIPELINE_GAUGES, Metr
 from gitops_rollout.service.metrics.workload_metrics import WORKLOAD_GAUGES, WORKLOAD_LABELS
 
 PROCESS_GAUGES = {
-    "rollout_build_info": "The version that runs.",
-    "rollout_settings_accepted": "0 while the settings file is refused, and former settings are in force.",
+    "rollout_build_info": "The running version.",
+    "rollout_settings_accepted": "0 while the settings file is refused, and the previous one is in effect.",
 }
 """Name → help text of the gauges about the service as a whole."""
 

@@ -23,7 +23,7 @@ COUNTERS: Mapping[str, tuple[str, tuple[str, ...]]] = {
     "rollout_passes": ("Passes by result: wrote, rested or failed.", ("pipeline", "result")),
     "rollout_pass_seconds": ("Total time spent in passes.", ("pipeline",)),
     "rollout_commits": ("Commits that passes published.", ("pipeline",)),
-    "rollout_completions": ("Rollouts that ended with another stable revision.", WORKLOAD_LABELS),
+    "rollout_completions": ("Rollouts that ended with a new stable revision.", WORKLOAD_LABELS),
     "rollout_given_up": ("Rejected revisions: declined, aborted or failed.", (*WORKLOAD_LABELS, "why")),
     "rollout_restarts_avoided": (
         "Pods that the controller would have restarted needlessly.",
@@ -38,7 +38,7 @@ COUNTERS: Mapping[str, tuple[str, tuple[str, ...]]] = {
 """Counter name without `_total` → its help text and label names."""
 PIPELINE_GAUGES: Mapping[str, tuple[str, tuple[str, ...]]] = {
     "rollout_last_pass_timestamp_seconds": ("Time of the last successful pass.", ("pipeline",)),
-    "rollout_pipeline_failing": ("The error that passes end with, while it lasts.", ("pipeline", "reason")),
+    "rollout_pipeline_failing": ("The error that currently makes passes fail.", ("pipeline", "reason")),
     "rollout_failure": (
         "A failure of the forge, the cluster, applying, metrics or anything else, while it lasts.",
         ("pipeline", "component", "reason", "namespace", "workload"),

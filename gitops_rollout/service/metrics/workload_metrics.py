@@ -15,17 +15,17 @@ WORKLOAD_LABELS = ("pipeline", "namespace", "kind", "workload")
 """The labels that identify a workload in every per-workload metric."""
 WORKLOAD_GAUGES: Mapping[str, tuple[str, tuple[str, ...]]] = {
     "rollout_revision_info": (
-        "Which revisions serve, and as what: stable or candidate.",
+        "The published revisions, each with its role: stable or candidate.",
         ("revision", "role"),
     ),
     "rollout_state": ("State of a workload: the reason that `status` shows.", ("state",)),
     "rollout_blocked": ("Codes that block a workload or refuse its spec.", ("reason",)),
     "rollout_traffic_share": (
-        "Share of the requests that is published for a revision, 0 to 1.",
+        "Published traffic weight of a revision, 0 to 1.",
         ("revision",),
     ),
     "rollout_policy_version": ("Version of the router policy.", ()),
-    "rollout_check_passed": ("Result of a check of the current step: 1 good, 0 bad.", ("check",)),
+    "rollout_check_passed": ("Result of a check of the current step: 1 passed, 0 failed.", ("check",)),
     "rollout_route_gate": ("Whether a condition of the route holds, where it is observed.", ("condition",)),
     "rollout_routable_replicas": (
         "Serving replicas, if a cluster is observed.",

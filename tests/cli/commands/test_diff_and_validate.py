@@ -141,13 +141,13 @@ def test_validate_reports_every_problem_of_every_file(tmp_path: Path) -> None:
     )
     result = run("validate", tmp_path)
     assert result.code == 3
-    assert result.out == "1 workload fine, 3 problems.\n"
+    assert result.out == "1 workload valid, 3 problems.\n"
 
 
 def test_validate_takes_revisions_of_git(team: Team, monkeypatch: pytest.MonkeyPatch) -> None:
     team.commit({"chat.yaml": serving()})
     monkeypatch.chdir(team.source)
-    assert run("validate", gitrepo.head(team.source)).out == "1 workload fine, 0 problems.\n"
+    assert run("validate", gitrepo.head(team.source)).out == "1 workload valid, 0 problems.\n"
 
 
 NAMED = serving(policy="careful")

@@ -18,7 +18,7 @@ def as_json(text: str) -> str:
 def test_file_given_as_an_argument_is_read_whatever_its_extension(tmp_path: Path, name: str) -> None:
     text = as_json(serving()) if name.lower().endswith("json") else serving()
     (tmp_path / name).write_text(text, encoding="utf-8")
-    assert run("validate", tmp_path / name).out.startswith("1 workload fine")
+    assert run("validate", tmp_path / name).out.startswith("1 workload valid")
 
 
 def test_a_named_file_that_cannot_be_read_is_an_error(tmp_path: Path) -> None:

@@ -89,7 +89,7 @@ def test_overlay_finds_its_base_and_names_it_from_here(tmp_path, monkeypatch, bu
     if is_checkout:
         gitrepo.git(tmp_path, "init", "--quiet")
     monkeypatch.chdir(tmp_path / "apps")
-    assert run("validate", "prod/kustomization.yaml").out == "1 workload fine, 0 problems.\n"
+    assert run("validate", "prod/kustomization.yaml").out == "1 workload valid, 0 problems.\n"
     write(tmp_path, {"base/chat.yaml": PLAIN.replace("replicas: 4", "replicas: -1")})
     assert [error["file"] for error in run("validate", "prod", "-o", "json").json["errors"]] == [
         "../base/chat.yaml"
@@ -106,7 +106,7 @@ def test_base_outside_the_checkout_is_refused_as_in_a_pass(tmp_path, builds):
 def test_settings_in_the_current_folder_choose_paths_and_namespace(checkout):
     commit(checkout, {"gitops-rollout.yaml": settings("defaultNamespace: team"), "specs/chat.yaml": PLAIN})
     write(checkout, {"specs/chat.yaml": PLAIN.replace("engine:1", "engine:2")})
-    assert run("validate", ".").out == "1 workload fine, 0 problems.\n"
+    assert run("validate", ".").out == "1 workload valid, 0 problems.\n"
     assert verdicts(run("diff", "HEAD", ".", "-o", "json")) == {"team": "RESTART"}
     assert verdicts(run("diff", "HEAD", "specs", "-n", "other", "-o", "json")) == {"other": "RESTART"}
 
@@ -199,7 +199,7 @@ def test_named_chart_is_rendered_with_each_revisions_values(checkout):
     )
     assert result.out.startswith("ms/talk -n prod: RESTART")
     assert "engine:b → engine:c" in result.out
-    assert run("validate", "specs/llm").out == "1 workload fine, 0 problems.\n"
+    assert run("validate", "specs/llm").out == "1 workload valid, 0 problems.\n"
     assert run("validate", "specs", "-f", "prod.yaml").code == 2
 
 
@@ -225,7 +225,7 @@ def test_moved_submodule_is_not_no_change(checkout):
     gitrepo.git(shared, "init", "--quiet")
     commit(shared, {})
     commit(checkout, {"specs/chat.yaml": serving(), ".gitmodules": SUBMODULE})
-    assert run("validate", "specs").out == "1 workload fine, 0 problems.\n"
+    assert run("validate", "specs").out == "1 workload valid, 0 problems.\n"
     assert run("diff", "HEAD", ".", "--exit-code").code == 0
     commit(shared, {"talk.yaml": serving("talk", "engine:2")})
     result = run("diff", "HEAD", ".", "--exit-code", "-o", "json")

@@ -82,8 +82,8 @@ def test_each_cause_of_missing_data_is_named(tmp_path: Path) -> None:
     assert result.code == 3, result.err
     rows = {row["check"]: row for row in result.json["checks"]}
     for name, fine, words in (
-        ("errors: ms/busy", "yes", "its query gives 0.25; podTargetLabels is untested"),
-        ("errors: ms/kept", "yes", f"candidate {revision}: its query gives 0.25"),
+        ("errors: ms/busy", "yes", "its query returns 0.25; podTargetLabels is untested"),
+        ("errors: ms/kept", "yes", f"candidate {revision}: its query returns 0.25"),
         ("errors: ms/dropped", "no", "add gitops-rollout.io/revision to podTargetLabels"),
         ("errors: ms/unscraped", "no", 'but not with pod=~"unscraped'),
         ("errors: ms/idle", "unknown", "no traffic"),

@@ -62,7 +62,7 @@ def test_a_failing_pipeline_does_not_stop_the_other(team: Team, tmp_path: Path) 
     log = read_log_until_published(service, team, "engine:1")
     team.commit({"other.yaml": serving("other"), "chat.yaml": serving(replicas=5)})
     log += read_log_until_published(service, team, "replicas: 5")
-    page = re.search(r"the page is at (\S+)", log)
+    page = re.search(r"the dashboard is at (\S+)", log)
     assert page is not None
     shown = urlopen(page[1]).read().decode()
     assert ("serving/chat" in shown, "<strong>bad0</strong>" in shown) == (True, True)
@@ -131,7 +131,7 @@ def write_webhook_settings(team: Team) -> Path:
 
 def send_webhook(log: str) -> None:
     """Send a webhook to the address that the service announced in `log`."""
-    page = re.search(r"the page is at (\S+)", log)
+    page = re.search(r"the dashboard is at (\S+)", log)
     assert page is not None
     with urlopen(Request(f"{page[1]}/webhooks/good", b"{}", {"X-Gitlab-Token": "a-secret"})) as answer:
         assert answer.status == 202

@@ -50,7 +50,7 @@ def wait_for_dashboard(service: "subprocess.Popen[str]") -> Callable[[str], str]
     """Wait until the dashboard is up, and return a function that fetches a path from it."""
     assert service.stderr is not None
     announcement = next(
-        match for line in service.stderr if (match := re.search(r"the page is at (\S+)", line))
+        match for line in service.stderr if (match := re.search(r"the dashboard is at (\S+)", line))
     )
 
     return lambda path: requests.get(announcement[1] + path, timeout=30).text
@@ -77,7 +77,7 @@ def test_valid_settings_apply_without_a_restart_and_invalid_ones_are_refused(
     wait_until(lambda: get("/readyz") == "other: ok\noutput: ok\n" and "replicas: 5" in team.published())
     service.terminate()
     _, log = service.communicate(timeout=60)
-    assert (log.count("are refused"), service.returncode, "Traceback" in log) == (1, 0, False)
+    assert (log.count("were refused"), service.returncode, "Traceback" in log) == (1, 0, False)
 
 
 def test_a_pipeline_that_leaves_the_settings_finishes_its_pass(team: Team, tmp_path: Path) -> None:
