@@ -37,7 +37,7 @@ def test_change_is_simulated_to_completion(files: Path) -> None:
     result = simulate(files, "--policy", str(files / "plain.yaml"))
     assert result.exit_code == 0
     assert [line for line in result.stdout.splitlines() if "merges complete" in line]
-    assert result.stdout.splitlines()[-1].startswith("Fine")
+    assert result.stdout.splitlines()[-1].startswith("Passed")
 
 
 def test_merged_gates_follow_the_policy(files: Path) -> None:
@@ -80,7 +80,7 @@ def test_svg_is_well_formed_and_names_the_gates(files: Path) -> None:
 def test_suspended_rollout_holds_without_a_violation(files: Path) -> None:
     (files / "held.yaml").write_text(f"{PLAIN}  suspend: true\n")
     result = simulate(files, "--policy", str(files / "held.yaml"))
-    assert (result.exit_code, "It holds at stable" in result.stdout) == (0, True)
+    assert (result.exit_code, "The rollout is held at stable" in result.stdout) == (0, True)
 
 
 @pytest.mark.parametrize("version", [*Kthena])

@@ -126,7 +126,7 @@ def test_the_commands_of_an_example_can_be_copied(folder: str, program: Path, tm
         command, cwd=page.parent, env=environment, capture_output=True, text=True, check=False
     )
     assert result.returncode == 0, result.stderr
-    assert ("RESTART" in result.stdout) or ("Fine" in result.stdout)
+    assert ("RESTART" in result.stdout) or ("Passed" in result.stdout)
 
 
 @dataclass(frozen=True)
