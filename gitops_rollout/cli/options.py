@@ -112,7 +112,7 @@ DynamoOption = Annotated[
     str | None,
     typer.Option("--dynamo", metavar="MODE", help=_DYNAMO_HELP, rich_help_panel=SPECS_PANEL),
 ]
-_KNOWN_FIELD_HELP = "Accept a CRD field that gitops-rollout does not know, such as spec.a.b; may be repeated"
+_KNOWN_FIELD_HELP = "Accept a CRD field that this program does not know, such as spec.a.b; may be repeated"
 KnownFields = Annotated[
     list[str] | None,
     typer.Option("--known-field", metavar="PATH", help=_KNOWN_FIELD_HELP, rich_help_panel=SPECS_PANEL),

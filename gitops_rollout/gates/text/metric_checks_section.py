@@ -122,7 +122,7 @@ def _result_lines(subject: QuerySubject, step: Step, observation: Observation) -
 
 def _manual_query_lines(subject: QuerySubject, step: Step) -> Iterator[str]:
     """Yield queries for the reviewer to run. Each returns a single result that covers the whole soak."""
-    yield f"Check before you merge: run these queries for step {step.name}; gitops-rollout has no results."
+    yield f"Check before you merge: run these queries for step {step.name}; they have no results yet."
     for check in metric_checks(step):
         yield f"- not evaluated: {checks.describe_check(check, _soak_seconds(step))}"
         yield _query_line(check, subject, _soak_seconds(step))

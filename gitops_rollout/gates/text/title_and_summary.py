@@ -126,9 +126,9 @@ def _describe_checks(context: GateContext, gate: Gate) -> str:
     state = context.state
     is_verified = state.accepted.parsed_policy.proof is Proof.CLUSTER and required_facts(state, gate)
     cluster = (
-        "gitops-rollout checked the cluster before it opened this gate"
+        "the cluster was checked automatically before this gate opened"
         if is_verified
-        else "gitops-rollout has not checked the cluster, so confirm the list below before you merge"
+        else "the cluster was not checked automatically; confirm the list below before you merge"
     )
     return "; ".join([*summarize_metric_checks(context), cluster])
 

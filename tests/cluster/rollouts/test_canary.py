@@ -46,7 +46,7 @@ def test_a_gate_states_that_merging_also_approves_the_traffic_shift(canary: Stag
     message = gitrepo.git(canary.team.output, "log", "-1", "--format=%B", branch)
     assert "3/4: 2 of 4 groups, 50% of traffic → " in message
     assert "the candidate gets 50% of traffic without another gate" in message
-    assert "- Checks: gitops-rollout checked the cluster before it opened this gate" in message
+    assert "- Checks: the cluster was checked automatically before this gate opened" in message
 
 
 def test_status_waits_for_the_sync_right_after_a_commit(canary: Stage) -> None:

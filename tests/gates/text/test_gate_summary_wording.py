@@ -41,7 +41,7 @@ def test_summary_lists_effect_next_step_restarts_and_how_to_stop() -> None:
         "- On merge: step 2 of 3 runs vllm 2 on 2 of 4 groups (so far: 1 of 4 groups)",
         "- Change: vllm 1 → vllm 2",
         "- Pods: restarts 1 pod (whole rollout: 4 pods)",
-        "- Checks: gitops-rollout has not checked the cluster, so confirm the list below before you merge",
+        "- Checks: the cluster was not checked automatically; confirm the list below before you merge",
         "- Next: this step soaks for 30m, then step 3 (`100pct`) gets its own gate",
         "- To abort: run `gitops-rollout abort ms/chat -n serving`",
         "- To decline: run `gitops-rollout gate decline ms/chat -n serving`; "
