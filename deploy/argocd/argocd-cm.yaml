@@ -1,12 +1,12 @@
 # kubectl -n argocd patch configmap argocd-cm --patch-file deploy/argocd/argocd-cm.yaml
 #
-# For people and alerts: nothing waits for what is said here. Written without Lua's libraries, which
-# Argo CD keeps from custom checks.
+# Health checks for people and alerts; no rollout step waits for them. They use none of Lua's libraries,
+# because Argo CD disables those for custom checks.
 data:
   application.resourceTrackingMethod: annotation
 
-  # Argo CD knows no health of a ModelServing. While a partition holds, the groups below it are meant to
-  # stay on the earlier revision: healthy is "everything that may have moved has moved", not "everything".
+  # Argo CD has no health check for a ModelServing. Groups below the partition are meant to stay on the earlier
+  # revision, so it is healthy once all other groups are updated.
   resource.customizations.health.workload.serving.volcano.sh_ModelServing: |
     local status = obj.status
     if status == nil or (status.observedGeneration or 0) < obj.metadata.generation then
@@ -37,8 +37,8 @@ data:
     end
     return {status = "Progressing", message = "groups are not available yet"}
 
-  # Argo CD knows no health of a graph. The operator says Ready of the generation that it has seen; an update that
-  # it has begun is not over while the condition still speaks of the pods before it.
+  # Argo CD has no health check for a graph. Ready refers to the generation that the operator has observed. During
+  # an update it can still describe the old pods, so the update must have ended too.
   resource.customizations.health.nvidia.com_DynamoGraphDeployment: |
     local status = obj.status
     if status == nil or (status.observedGeneration or 0) ~= obj.metadata.generation then
@@ -63,8 +63,8 @@ data:
     end
     return {status = "Progressing", message = said}
 
-  # In place of Argo CD's own check, which is content with one parent of several and does not read
-  # PartiallyInvalid: a route is Accepted as soon as one of its rules is.
+  # This replaces Argo CD's own check, which passes when any one parent accepts the route, and ignores
+  # PartiallyInvalid. A route is Accepted as soon as one of its rules is.
   resource.customizations.health.gateway.networking.k8s.io_HTTPRoute: |
     local parents = (obj.status or {}).parents or {}
     local function current(condition)
@@ -116,7 +116,7 @@ data:
     end
     return {status = "Healthy", message = "accepted by every parent"}
 
-  # No gateway looks at a pool before a route names it. A pool that waits for its gate is as it should be.
+  # A gateway writes no status to a pool until a route names it, so a pool without a status is healthy.
   resource.customizations.health.inference.networking.k8s.io_InferencePool: |
     local parents = (obj.status or {}).parents or {}
     if #parents == 0 then

@@ -1,4 +1,4 @@
-# The objects beside the workloads, in their namespaces. No finalizer: a folder that is removed leaves its objects behind.
+# The pass-through objects of each namespace. There is no finalizer, so objects stay when their folder is removed.
 apiVersion: argoproj.io/v1alpha1
 kind: ApplicationSet
 metadata:

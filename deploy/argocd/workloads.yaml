@@ -1,5 +1,5 @@
 # One Application for each capacity/ and each traffic/ of the output branch. They never wait for each
-# other: the order is that of the commits. Dots in the name, because a namespace has none.
+# other, because commits set the order. Names are joined with dots, which a namespace cannot contain.
 apiVersion: argoproj.io/v1alpha1
 kind: ApplicationSet
 metadata:
@@ -19,10 +19,10 @@ spec:
       name: '{{index .path.segments 1}}.{{index .path.segments 2}}.{{.path.basename}}'
       annotations:
         argocd.argoproj.io/manifest-generate-paths: .
-        # Roles and containers stand in lists: only the API server's own comparison knows their defaults.
+        # Only a server-side diff knows the defaults inside lists, such as roles and containers.
         argocd.argoproj.io/compare-options: ServerSideDiff=true
       finalizers:
-      # A folder that is removed takes its objects with it. Those under Delete=false stay.
+      # Removing a folder deletes its objects, except those with Delete=false.
       - resources-finalizer.argocd.argoproj.io
     spec:
       project: default
@@ -32,13 +32,13 @@ spec:
         path: '{{.path.path}}'
       destination:
         server: https://kubernetes.default.svc
-        # For files that name none; a ReferenceGrant names the namespace of what it opens.
+        # Only for files without a namespace. A ReferenceGrant is in the namespace of its backend.
         namespace: '{{index .path.segments 1}}'
-      # No ignoreDifferences. A count that an autoscaler owns is not in the file (`replicasFrom: Cluster`), and one
-      # that is in the file is meant: ignored, it would leave a partition counted for fewer replicas than run.
+      # Do not add ignoreDifferences. An autoscaler's count is not in the file (`replicasFrom: Cluster`). Ignoring a
+      # published count would leave a partition that was computed for another number of replicas.
       syncPolicy:
-        # No retry: a sync that is tried again stays on the commit that it began with, and an old
-        # commit would be applied after a newer one.
+        # Do not add retry. A retried sync keeps its original commit, so it would apply an old commit after a
+        # newer one.
         automated:
           prune: true
           selfHeal: true

@@ -3,7 +3,7 @@ kind: Deployment
 metadata:
   name: gitops-rollout
 spec:
-  # A second process does no harm (every push is a compare-and-swap) and no good: the slower one only loses races.
+  # A second process is safe, because every push is a compare-and-swap, but it only helps with overlays/replicas.
   replicas: 1
   strategy:
     type: Recreate
@@ -52,13 +52,13 @@ spec:
       - name: settings
         configMap:
           name: gitops-rollout
-      # Made by you and never in Git: see the top of gitops-rollout.yaml for its keys. Read at each
-      # use, so that a rotated token needs no restart.
+      # Create this Secret yourself; the top of gitops-rollout.yaml lists its keys. They are read at each use, so
+      # a rotated token needs no restart.
       - name: git
         secret:
           secretName: gitops-rollout-git
           defaultMode: 0440
-      # Clones and parse results; all of it can be made again.
+      # Clones and parsed specs. Use a persistent volume to detect a rewound output branch across restarts.
       - name: cache
         emptyDir:
           sizeLimit: 3Gi

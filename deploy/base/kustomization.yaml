@@ -11,7 +11,7 @@ resources:
 - networkpolicy.yaml
 - deployment.yaml
 configMapGenerator:
-# The name ends in a digest of the content: another setting is another pod.
+# The name ends in a hash of the content, so changing a setting replaces the pod.
 - name: gitops-rollout
   files:
   - gitops-rollout.yaml

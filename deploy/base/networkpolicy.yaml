@@ -1,4 +1,4 @@
-# No pod calls in (the kubelet and port-forward do); out go name look-ups, Git over HTTPS or SSH, and queries.
+# Blocks all ingress; probes and port-forward still work. Allows egress for DNS, HTTPS, SSH and Prometheus.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:

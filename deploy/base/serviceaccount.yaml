@@ -1,4 +1,4 @@
-# gitops-rollout reads and writes Git only: nothing is bound to this account and no pod gets its token.
+# The base only uses Git, so this account has no permissions and its token is not mounted. Components add both.
 apiVersion: v1
 kind: ServiceAccount
 metadata:

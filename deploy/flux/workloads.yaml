@@ -1,6 +1,6 @@
-# One Kustomization for each folder of the output, so that an object that the API server refuses stops its own
-# workload and no other. Which there are stands in the output (`output.flux: true` in the settings); how each is
-# applied stands here.
+# One Kustomization for each folder of the output, so that an object that the API server rejects holds up no
+# other folder. The output lists the folders (`output.flux: true` in the settings), and the patches below configure
+# their Kustomizations.
 apiVersion: kustomize.toolkit.fluxcd.io/v1
 kind: Kustomization
 metadata:
@@ -14,11 +14,11 @@ spec:
   interval: 10m
   retryInterval: 15s
   timeout: 1m
-  # A folder that is gone takes its Kustomization with it, and that what it applied. What is protected stays.
+  # Removing a folder deletes its Kustomization, which deletes its unprotected objects.
   prune: true
   deletionPolicy: Orphan
   patches:
-  # What all of them have. A way back is held up by the health of what stood before for `timeout` at most.
+  # Settings for all folders. The health check of the previous commit can delay an abort by up to `timeout`.
   - target:
       kind: Kustomization
       labelSelector: gitops-rollout.io/part
@@ -46,7 +46,7 @@ spec:
         prune: true
         deletionPolicy: MirrorPrune
         wait: true
-  # A folder of other objects that is gone leaves its objects behind.
+  # Pass-through objects stay when their folder is removed.
   - target:
       kind: Kustomization
       labelSelector: gitops-rollout.io/part=others
@@ -58,13 +58,13 @@ spec:
       spec:
         prune: true
         deletionPolicy: Orphan
-        # Secrets that SOPS encrypted are published as they are. A cloud KMS, or a key that the controller
-        # itself has, needs nothing more. For an age or OpenPGP key, name its Secret in flux-system.
+        # SOPS-encrypted Secrets are published unchanged. A cloud KMS, or a key mounted in the controller,
+        # needs nothing more. For an age or OpenPGP key, name its Secret in flux-system.
         decryption:
           provider: sops
           # secretRef:
           #   name: sops-keys
-  # Namespaces and CRDs hold everything else: nothing of them is pruned, whatever the output says.
+  # Cluster-scoped objects are never pruned, because deleting a namespace or CRD deletes everything in it.
   - target:
       kind: Kustomization
       labelSelector: gitops-rollout.io/part=cluster
@@ -86,12 +86,12 @@ spec:
         name: every
       spec:
         healthCheckExprs:
-        # Kthena says Available when no group is on its way, whatever a partition holds back; what it holds back is
-        # meant to stay, so that the groups above it have to be updated, and no other. Roles that roll on their own
-        # have partitions of their own: there only the condition counts.
+        # Kthena reports Available whenever no group is updating, regardless of the partition. So also require that
+        # all groups above the partition are updated. Under RoleRollingUpdate each role has its own partition, and
+        # only the condition is checked.
         - apiVersion: workload.serving.volcano.sh/v1alpha1
           kind: ModelServing
-          # has(status.…) is an error while there is no status at all: managedFields tell whether there is one.
+          # has(status.…) fails on an object without a status, so check managedFields for one first.
           inProgress: |-
             has(metadata.managedFields)
             && !metadata.managedFields.exists(m, has(m.fieldsV1) && 'f:status' in m.fieldsV1)
@@ -110,7 +110,7 @@ spec:
                   : [0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10].exists(t, [0, 1, 2, 3, 4, 5, 6, 7, 8, 9].exists(u,
                     string(10 * t + u) + '%' == p && 100 * (n[1] + 1) > n[0] * (100 - 10 * t - u))))
                 : n[1] >= n[0]))
-        # The operator says Ready of the generation that it has seen. A graph that it has not seen is in progress.
+        # Ready refers to the generation that the operator has observed. Until then, the graph is in progress.
         - apiVersion: nvidia.com/v1beta1
           kind: DynamoGraphDeployment
           inProgress: |-
@@ -152,9 +152,9 @@ spec:
       metadata:
         name: every
       spec:
-        # has(status.parents) is an error while there is no status at all: managedFields tell whether there is one.
+        # has(status.parents) fails on an object without a status, so check managedFields for one first.
         healthCheckExprs:
-        # A route is Accepted as soon as one of its rules is: PartiallyInvalid tells that another was dropped.
+        # A route is Accepted as soon as one of its rules is. PartiallyInvalid means that another was dropped.
         - apiVersion: gateway.networking.k8s.io/v1
           kind: HTTPRoute
           inProgress: |-
@@ -181,7 +181,7 @@ spec:
               && ['Accepted', 'ResolvedRefs'].all(t, p.conditions.exists(c, c.type == t && c.status == 'True'
                 && has(c.observedGeneration) && c.observedGeneration == metadata.generation))
               && !p.conditions.exists(c, c.type == 'PartiallyInvalid' && c.status == 'True')))
-        # No gateway looks at a pool before a route names it: one without a status is as it should be.
+        # A gateway writes no status to a pool until a route names it, so a pool without a status is healthy.
         - apiVersion: inference.networking.k8s.io/v1
           kind: InferencePool
           failed: |-

@@ -1,4 +1,4 @@
-# kubectl apply -k manifests/admission: what the API server itself refuses, whoever asks. Needs Kubernetes 1.30.
+# Admission policies that protect published objects: docs/guides/direct-apply.md. They need Kubernetes 1.30.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources:

@@ -1,5 +1,5 @@
-# An older text never comes after a newer one: a sync that is late, or tried again, changes nothing (argo-cd #11494).
-# To go back on purpose, say so on the object first, and take it away afterwards:
+# Rejects an older version of an object after a newer one, so that a late or retried sync changes nothing.
+# To apply an older version on purpose, annotate the object first, and remove the annotation afterwards:
 #   kubectl annotate modelserving chat gitops-rollout.io/allow-older=why
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy

@@ -1,5 +1,5 @@
-# What was published is changed and deleted by those in the ConfigMap `writers` alone. Controllers may write status,
-# scale, finalizers and labels of their own as ever: only the spec and the marks of gitops-rollout are guarded.
+# Only the accounts in the ConfigMap `writers` may change or delete published objects. This guards the spec and the
+# metadata of gitops-rollout, so controllers can still write status, scale, finalizers and their own labels.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
@@ -35,7 +35,7 @@ spec:
       apiVersions: [v1]
       operations: [UPDATE, DELETE]
       resources: [services]
-    # A recorded revision that is gone cannot be rolled back to. Its data is immutable as it is.
+    # A deleted revision cannot be rolled back to. Updates need no guard, because its data is immutable.
     - apiGroups: [apps]
       apiVersions: [v1]
       operations: [DELETE]
@@ -71,5 +71,5 @@ spec:
   paramRef:
     name: writers
     namespace: gitops-rollout
-    # Without the list nobody changes anything: better than that everybody does.
+    # If the ConfigMap is missing, reject every change rather than allow every change.
     parameterNotFoundAction: Deny

@@ -1,5 +1,5 @@
-# The scheduler of a ModelServing is fixed at its birth (Kthena #1799): another one would make every pod anew, past any
-# partition. No schedulerName is volcano, and an empty one is the default scheduler.
+# Rejects a new scheduler for an existing ModelServing, because Kthena would re-create every pod regardless of the
+# partition. A missing schedulerName means volcano, and an empty one means the default scheduler.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:

@@ -1,4 +1,4 @@
-# Who may change what gitops-rollout has published, one name a line. Keep of `accounts` who applies your output, and add
+# The accounts and groups that may change published objects, one per line. Remove the appliers that you do not use. Add
 # controllers that write specs, such as an autoscaler that does not use the scale subresource.
 apiVersion: v1
 kind: ConfigMap

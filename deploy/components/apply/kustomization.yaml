@@ -1,4 +1,4 @@
-# The service may apply the output to the cluster that it runs in. Goes with components/observe and `apply: true`.
+# Lets the service apply the output to its own cluster. It needs components/observe and `apply: true`.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 resources:

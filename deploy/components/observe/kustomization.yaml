@@ -1,4 +1,4 @@
-# The service may look at the cluster that it runs in, and change nothing there. With it go `cluster: {inCluster: true}`.
+# Gives the service read access to its own cluster. It needs `cluster: {inCluster: true}` in the settings.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 resources:
@@ -10,7 +10,7 @@ patches:
     name: gitops-rollout
   patch: |
     - {op: replace, path: /spec/template/spec/automountServiceAccountToken, value: true}
-# The API server is asked at its own port, which is 443 or 6443.
+# Allow the API server's own port, which is usually 443 or 6443.
 - target:
     kind: NetworkPolicy
     name: gitops-rollout

@@ -11,7 +11,7 @@ subjects:
   name: gitops-rollout
   namespace: gitops-rollout
 ---
-# Leave it out where no Dynamo graph goes on by what is observed: it lets the service read what any pod serves.
+# This lets the service send GET requests to any pod. Remove it unless a Dynamo graph uses `proof: Cluster`.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
 metadata:

@@ -1,5 +1,5 @@
-# Every workload in one. Health is reported, and nothing waits for it: a rollback that follows an unhealthy
-# candidate is held up for `timeout` at most.
+# All workloads in one Kustomization. No rollout step waits for its health, but the health check of a broken
+# candidate can delay an abort by up to `timeout`.
 apiVersion: kustomize.toolkit.fluxcd.io/v1
 kind: Kustomization
 metadata:
@@ -16,12 +16,12 @@ spec:
   deletionPolicy: Orphan
   wait: true
   healthCheckExprs:
-  # Kthena says Available when no group is on its way, whatever a partition holds back; what it holds back is
-  # meant to stay, so that the groups above it have to be updated, and no other. Roles that roll on their own
-  # have partitions of their own: there only the condition counts.
+  # Kthena reports Available whenever no group is updating, regardless of the partition. So also require that
+  # all groups above the partition are updated. Under RoleRollingUpdate each role has its own partition, and
+  # only the condition is checked.
   - apiVersion: workload.serving.volcano.sh/v1alpha1
     kind: ModelServing
-    # has(status.…) is an error while there is no status at all: managedFields tell whether there is one.
+    # has(status.…) fails on an object without a status, so check managedFields for one first.
     inProgress: |-
       has(metadata.managedFields)
       && !metadata.managedFields.exists(m, has(m.fieldsV1) && 'f:status' in m.fieldsV1)
@@ -40,7 +40,7 @@ spec:
             : [0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10].exists(t, [0, 1, 2, 3, 4, 5, 6, 7, 8, 9].exists(u,
               string(10 * t + u) + '%' == p && 100 * (n[1] + 1) > n[0] * (100 - 10 * t - u))))
           : n[1] >= n[0]))
-  # The operator says Ready of the generation that it has seen. A graph that it has not seen is in progress.
+  # Ready refers to the generation that the operator has observed. Until then, the graph is in progress.
   - apiVersion: nvidia.com/v1beta1
     kind: DynamoGraphDeployment
     inProgress: |-

@@ -1,5 +1,5 @@
-# Namespaces, CRDs and whatever else has no namespace. It never prunes: a dropped line would take a namespace
-# with all that runs in it. What left the source for good is yours to delete.
+# Namespaces, CRDs and other cluster-scoped objects. They are never pruned, because deleting a namespace deletes
+# everything in it. Delete obsolete ones yourself.
 apiVersion: kustomize.toolkit.fluxcd.io/v1
 kind: Kustomization
 metadata:

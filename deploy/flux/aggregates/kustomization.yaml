@@ -1,11 +1,11 @@
-# The small alternative: one Kustomization for the capacity of all workloads. Its price: one object that the
-# API server refuses holds up every other workload, ways back included.
+# An alternative to ../workloads.yaml, with one Kustomization for all workloads. One object that the API server
+# rejects then holds up every workload, including aborts.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 namespace: flux-system
 resources:
 - ../source
 - capacity.yaml
-# Add these when the output has them: a path that is missing is an error to Flux, and an alert.
+# Add these once the output has their folders. Flux reports a missing path as an error.
 # - traffic.yaml
 # - cluster.yaml

@@ -1,6 +1,6 @@
-# The routes, their pools and their grants. Health is reported, and nothing waits for it: neither
-# rollouts-capacity for this nor this for rollouts-capacity. No targetNamespace: a grant stands in the
-# namespace of what it opens, and Flux would move it.
+# All routes, pools and ReferenceGrants. Do not add dependsOn between this and rollouts-capacity: in an abort,
+# traffic must leave an unhealthy candidate. Do not add targetNamespace: Flux would move a ReferenceGrant out of
+# the namespace of its backend.
 apiVersion: kustomize.toolkit.fluxcd.io/v1
 kind: Kustomization
 metadata:
@@ -16,9 +16,9 @@ spec:
   prune: true
   deletionPolicy: Orphan
   wait: true
-  # has(status.parents) is an error while there is no status at all: managedFields tell whether there is one.
+  # has(status.parents) fails on an object without a status, so check managedFields for one first.
   healthCheckExprs:
-  # A route is Accepted as soon as one of its rules is: PartiallyInvalid tells that another was dropped.
+  # A route is Accepted as soon as one of its rules is. PartiallyInvalid means that another was dropped.
   - apiVersion: gateway.networking.k8s.io/v1
     kind: HTTPRoute
     inProgress: |-
@@ -45,7 +45,7 @@ spec:
         && ['Accepted', 'ResolvedRefs'].all(t, p.conditions.exists(c, c.type == t && c.status == 'True'
           && has(c.observedGeneration) && c.observedGeneration == metadata.generation))
         && !p.conditions.exists(c, c.type == 'PartiallyInvalid' && c.status == 'True')))
-  # No gateway looks at a pool before a route names it: one without a status is as it should be.
+  # A gateway writes no status to a pool until a route names it, so a pool without a status is healthy.
   - apiVersion: inference.networking.k8s.io/v1
     kind: InferencePool
     failed: |-

@@ -1,4 +1,4 @@
-# The service applies the output to the cluster that it runs in (`apply: true`): docs/guides/direct-apply.md. Nobody else may then.
+# The service applies the output to its own cluster, so no other tool may: docs/guides/direct-apply.md.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 namespace: gitops-rollout

@@ -1,4 +1,4 @@
-# The service looks at the cluster that it runs in and changes nothing there; Argo CD or Flux applies the output.
+# The service only reads its own cluster. Argo CD or Flux applies the output.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 namespace: gitops-rollout

@@ -1,4 +1,4 @@
-# Three replicas that share the outputs of the settings among them: docs/operate/deploy.md#several-replicas.
+# Three replicas that divide the output branches among them: docs/operate/deploy.md#several-replicas.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 namespace: gitops-rollout
@@ -26,7 +26,7 @@ patches:
         topologyKey: kubernetes.io/hostname
         whenUnsatisfiable: ScheduleAnyway
         labelSelector: {matchLabels: {app.kubernetes.io/name: gitops-rollout}}
-# The API server is asked at its own port, which is 443 or 6443.
+# Allow the API server's own port, which is usually 443 or 6443.
 - target:
     kind: NetworkPolicy
     name: gitops-rollout

@@ -1,4 +1,4 @@
-# Each replica says by a Lease that it lives, and removes those of replicas that are long gone.
+# Each replica renews its own Lease, and deletes Leases that expired long ago.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
@@ -7,7 +7,7 @@ rules:
 - apiGroups: [coordination.k8s.io]
   resources: [leases]
   verbs: [list, create, patch, delete]
-# What receivers of `notify` were told, for whichever replica tells them next.
+# ConfigMaps record the notifications that were sent, so that another replica does not repeat them.
 - apiGroups: [""]
   resources: [configmaps]
   verbs: [get, create, patch]

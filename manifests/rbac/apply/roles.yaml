@@ -1,4 +1,4 @@
-# What applying the output takes besides (`apply: true`). Bind it to the service's account alone.
+# Additional permissions for `apply: true`. Bind them only to the service's account.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -30,7 +30,7 @@ rules:
   resources: [services]
   verbs: [get, list, create, patch, delete]
 ---
-# The objects beside the workloads (`others: Publish`): name the kinds that your source has, and no more.
+# For pass-through objects (`others: Publish`). List exactly the kinds that your source has.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -40,7 +40,7 @@ rules:
   resources: [configmaps, serviceaccounts, persistentvolumeclaims]
   verbs: [get, list, create, patch, delete]
 ---
-# What was applied last is kept in the service's own namespace, and so is nobody else's to write.
+# The inventory of applied objects is kept in the service's own namespace, where other teams cannot write.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:

@@ -1,4 +1,4 @@
-# What looking at a cluster takes (`cluster:` in the settings). It changes nothing, and reads no Secret.
+# Permissions for observing a cluster (`cluster:` in the settings). They are read-only, and exclude Secrets.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -43,7 +43,7 @@ rules:
   resources: [customresourcedefinitions]
   verbs: [get]
 ---
-# Frontends of Dynamo graphs are asked what they serve, through the API server. Without graphs nobody needs it.
+# Lets the service query the frontends of Dynamo graphs through the API server. Only graphs need it.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:

@@ -1,4 +1,4 @@
-# What showing rollouts in a cluster takes (`cluster: {status: true}`). It touches nothing that serves.
+# Permissions for showing rollouts to kubectl (`cluster: {status: true}`). They cannot change a workload.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
