@@ -22,7 +22,7 @@ from gitops_rollout.__main__ import main
 _CLIENT_SCRIPT = """#!/bin/bash
 exec 3<>/dev/tcp/127.0.0.1/{port}
 printf '%s\\0' "$$" "$#" "$@" >&3
-read -r code <&3
+read -r -u 3 code
 exit "${{code:-137}}"
 """
 
