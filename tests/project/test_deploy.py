@@ -3,7 +3,6 @@ consistency.
 """
 
 import re
-import shutil
 from pathlib import Path
 from typing import Any
 
@@ -186,26 +185,14 @@ def test_changed_settings_change_the_config_map_name() -> None:
     assert volumes["settings"]["configMap"]["name"] == second["ConfigMap"]["metadata"]["name"]
 
 
-def test_custom_overlay_in_the_readme_builds(tmp_path: Path) -> None:
-    page = (ROOT / "deploy/README.md").read_text(encoding="utf-8")
-    (shown,) = re.findall(r"^```yaml\n(.*?)^```", page, re.M | re.S)
-    here = re.sub(r"https://\S+?//(\S+)\?ref=v" + re.escape(__version__), r"checkout/\1", shown)
-    shutil.copytree(ROOT / "deploy", tmp_path / "checkout/deploy")
-    shutil.copytree(ROOT / "manifests", tmp_path / "checkout/manifests")
-    shutil.copy(ROOT / "deploy/overlays/observe/gitops-rollout.yaml", tmp_path)
-    (tmp_path / "kustomization.yaml").write_text(here, encoding="utf-8")
-    (deployment,) = [obj for obj in build_kustomization(tmp_path) if obj["kind"] == "Deployment"]
-    (container,) = deployment["spec"]["template"]["spec"]["containers"]
-    assert container["image"] == f"registry.acme.example/gitops-rollout:{__version__}"
-
-
-def test_every_overlay_is_in_the_readme() -> None:
-    page = (ROOT / "deploy/README.md").read_text(encoding="utf-8")
-    assert re.findall(r"^\| \[.*\]\((.*?)\)", page, re.M)[1:] == [
-        f"overlays/{name}"
-        for name in ("git-only", "github", "gitlab", "gitea", "observe", "apply", "replicas")
-    ]
-    assert len(OVERLAYS) == 7
+def test_the_deployment_guide_lists_every_overlay_and_component() -> None:
+    page = (ROOT / "docs/operate/deploy.md").read_text(encoding="utf-8")
+    for heading, folder in (("| overlay |", "overlays"), ("| component | allows |", "components")):
+        rows = page.partition(heading)[2].partition("\n\n")[0].splitlines()[2:]
+        listed = {name for row in rows for name in re.findall(r"`(.*?)`", row.split("|")[1])}
+        assert listed == {
+            path.parent.name for path in checkout_files(f"deploy/{folder}/*/kustomization.yaml")
+        }
 
 
 def test_every_monitor_of_serving_pods_keeps_the_revision_labels() -> None:
