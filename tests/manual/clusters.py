@@ -2,11 +2,14 @@
 
 import json
 from contextlib import contextmanager
+from pathlib import Path
+from tempfile import TemporaryDirectory
 
 import yaml
 
+from tests.cli.documentation.test_examples import build_every_commit
 from tests.servers.api_server import serve
-from tests.servers.crds import KTHENA
+from tests.servers.crds import KTHENA, PLURALS
 from tests.shared import shared
 
 
@@ -52,6 +55,12 @@ def define_kind(server, api_version, kind):
 def define_monitoring(server):
     for kind in ("PodMonitor", "PrometheusRule"):
         define_kind(server, "monitoring.coreos.com/v1", kind)
+
+
+def sync_like_flux(pipeline):
+    with TemporaryDirectory() as folder:
+        for manifest in build_every_commit(pipeline.team.output, Path(folder))[0]:
+            assert pipeline.server.apply(manifest, PLURALS[manifest["kind"]]).status in (200, 201)
 
 
 def get(guide, arguments):

@@ -4,19 +4,14 @@ Flux and a chart registry do not run here. The HelmRelease has a stand-in CRD, t
 Flux's place, and `helm pull` unpacks a local archive.
 """
 
-from pathlib import Path
-from tempfile import TemporaryDirectory
-
 import pytest
 
 from tests import gitrepo
-from tests.cli.documentation.test_examples import build_every_commit
 from tests.cluster.support.applying import create_applying_pipeline
-from tests.manual.clusters import connect, define_kind
+from tests.manual.clusters import connect, define_kind, sync_like_flux
 from tests.manual.guide import follows, read_blocks
 from tests.programs import program
 from tests.project.checkout import ROOT
-from tests.servers.crds import PLURALS
 from tests.source.helm.charts import LABELLED_SERVING, SETTINGS, chart_file, labelled_chart, pack
 
 PAGE = "guides/helm.md"
@@ -59,12 +54,6 @@ def install_release(guide, pipeline, helm):
         "spec": {"suspend": True},
     }
     assert pipeline.server.apply(release, "helmreleases").status == 201
-
-
-def sync_like_flux(pipeline):
-    with TemporaryDirectory() as folder:
-        for manifest in build_every_commit(pipeline.team.output, Path(folder))[0]:
-            assert pipeline.server.apply(manifest, PLURALS[manifest["kind"]]).status in (200, 201)
 
 
 def remove_helm_as_manager(guide):
