@@ -16,9 +16,10 @@ from typing import NamedTuple
 from gitops_rollout.analysis.preset_check import SHORT_WINDOW, grid_since_warmup
 from gitops_rollout.analysis.preset_queries import Query, read_counts
 from gitops_rollout.analysis.significance import MAX_INCONCLUSIVE_SOAKS
+from gitops_rollout.analysis.wording import describe_bounds, format_value
 from gitops_rollout.api.metrics.pod_selectors import MetricSource
-from gitops_rollout.api.metrics.presets import COUNTERS, MEASURES, REQUESTS, CounterRole, Preset
-from gitops_rollout.api.policy.checks import Check, build_check_query, describe_limits, describe_measure
+from gitops_rollout.api.metrics.presets import COUNTERS, REQUESTS, CounterRole, Preset
+from gitops_rollout.api.policy.checks import Check, build_check_query
 from gitops_rollout.ports import Series
 from gitops_rollout.rollout.state.facts import Answer, Finding
 from gitops_rollout.rollout.state.metric_window import (
@@ -51,7 +52,7 @@ def judge_samples(check: Check, schedule: QuerySchedule, series: Sequence[Series
     worst = max(values, default=None)
     if worst is None:
         return Finding(Answer.UNKNOWN, "there is no data")
-    message = f"{_describe_worst(check, worst)}; good is {describe_limits(check)}"
+    message = _describe_worst(check, worst)
     if worst.beyond > 0:
         return Finding(Answer.NO, message)
     covered = {_milliseconds(sample.at) for sample in values}
@@ -68,12 +69,13 @@ def _sampled_values(
     for series in result:
         labels = ", ".join(f'{name}="{value}"' for name, value in sorted(series.labels.items()))
         for at, value in series.samples:
-            beyond = _excess(check, value)
+            beyond = excess_over_limits(check, value)
             if _milliseconds(at) in moments and (isfinite(value) or beyond > 0):
                 yield SampledValue(beyond, value, at, labels)
 
 
-def _excess(check: Check, value: float) -> float:
+def excess_over_limits(check: Check, value: float) -> float:
+    """Return how far a value is beyond a check's limits; negative if it is within them."""
     over = value - check.maximum if check.maximum is not None else -float("inf")
     under = check.minimum - value if check.minimum is not None else -float("inf")
     return max(over, under)
@@ -85,11 +87,10 @@ def _milliseconds(seconds: float) -> int:
 
 
 def _describe_worst(check: Check, worst: SampledValue) -> str:
-    """Describe the worst value: `p95 time to first token at worst 1.4 s (2026-05-01T12:17:00Z)`."""
-    unit = MEASURES[check.preset].unit if check.preset is not None else ""
+    """Describe the worst value: `worst value 1.4 (limit 1) at 2026-05-01T12:17:00Z`."""
     labels = f" of {{{worst.labels}}}" if worst.labels else ""
     when = format_timestamp(datetime.fromtimestamp(worst.at, UTC))
-    return f"{describe_measure(check)} at worst {worst.value:.4g}{unit}{labels} ({when})"
+    return f"worst value {format_value(check, worst.value)} ({describe_bounds(check)}){labels} at {when}"
 
 
 _TOTALLING_FUNCTIONS = re.compile(r"\b(increase|delta|changes|resets|sum_over_time|count_over_time)\s*\(")

@@ -23,11 +23,12 @@ from gitops_rollout.analysis.significance import (
     Rules,
     Tally,
 )
+from gitops_rollout.analysis.wording import describe_bounds, format_fraction, format_value
 from gitops_rollout.api.duration import format_duration
 from gitops_rollout.api.metrics.engines import Engine
 from gitops_rollout.api.metrics.pod_selectors import MetricSource, find_metric_source
 from gitops_rollout.api.metrics.presets import COUNTERS, MEASURES, PREFIX_CACHE, CounterRole, Preset
-from gitops_rollout.api.policy.checks import Check, describe_limits
+from gitops_rollout.api.policy.checks import Check
 from gitops_rollout.rollout.state.facts import Answer, Finding
 from gitops_rollout.rollout.state.metric_window import DEFAULT_SOAK_SECONDS, Soak
 from gitops_rollout.rollout.state.timestamps import format_timestamp
@@ -35,7 +36,7 @@ from gitops_rollout.rollout.state.timestamps import format_timestamp
 SHORT_WINDOW = 120
 """The shortest window, in seconds, in which a check can fail before its soak is over."""
 _SLICE_SECONDS, _MAX_RECENT_SECONDS, _DAY = 15, 1800, 86_400
-_QUANTILE = 0.95
+QUANTILE = 0.95
 _SLOW_SHARE = 0.2
 """Slow means above the lowest bucket edge that at most this share of stable's requests exceeds."""
 _TOLERATED, _TOLERATED_ERRORS = 0.01, 0.002
@@ -166,13 +167,13 @@ class _Evaluation:
             return verdict._replace(answer=Answer.YES, remark="this step needs no more requests")
         return verdict
 
-    def _build_finding(self, verdict: Judgement, tally: Tally, value: str, expectation: str) -> Finding:
+    def _build_finding(self, verdict: Judgement, tally: Tally, value: str, note: str = "") -> Finding:
         requests = tally.total(verdict.start, verdict.end)
         length, end = (
             format_duration((verdict.end - verdict.start) * self.grid.step),
             format_timestamp(self.grid.time(verdict.end)),
         )
-        parts = (f"{value} ({requests:.0f} requests in {length} until {end})", expectation, verdict.remark)
+        parts = (f"{value}, {requests:.0f} requests in {length} until {end}", note, verdict.remark)
         return Finding(verdict.answer, "; ".join(filter(None, parts)))
 
     def _judge_limits(self, check: Check) -> Iterator[Finding]:
@@ -184,7 +185,7 @@ class _Evaluation:
         for bound, is_minimum in ((check.maximum, False), (check.minimum, True)):
             if bound is None:
                 continue
-            bad, share = (counts.slower_than(bound), 1 - _QUANTILE) if measure.unit else (counts.bad, bound)
+            bad, share = (counts.slower_than(bound), 1 - QUANTILE) if measure.unit else (counts.bad, bound)
             tally = Tally(bad, counts.total)
             if is_minimum:
                 # A minimum for the bad share is a maximum for the share of all other requests.
@@ -193,11 +194,9 @@ class _Evaluation:
             else:
                 verdict = self._decide(tally, Limit(share))
             span = verdict.start, verdict.end
-            value = counts.quantile(_QUANTILE, *span) if measure.unit else tally.share(*span)
-            expectation = f"good is {describe_limits(replace(check, max_ratio=None))}"
-            yield self._build_finding(
-                verdict, tally, f"{measure.description} {value:.4g}{measure.unit}", expectation
-            )
+            value = counts.quantile(QUANTILE, *span) if measure.unit else tally.share(*span)
+            measured = f"{measure.description} {format_value(check, value)} ({describe_bounds(check)})"
+            yield self._build_finding(verdict, tally, measured)
 
     def _judge_ratio(self) -> Iterator[Finding]:
         """Judge `maxRatio` by comparing the candidate with stable."""
@@ -210,8 +209,8 @@ class _Evaluation:
         if not MEASURES[self.preset].unit:
             yield self._compare(MEASURES[self.preset].description, counts.bad, stable.bad, stable)
             return
-        for edge in _slow_edges(counts, stable):
-            label = f"share slower than {edge:g} s is"
+        for edge in slow_edges(counts, stable):
+            label = f"share slower than {edge:g} s"
             yield self._compare(label, counts.slower_than(edge), stable.slower_than(edge), stable)
 
     def _compare(
@@ -220,8 +219,7 @@ class _Evaluation:
         """Judge the candidate's share of bad requests against `maxRatio` times stable's."""
         counts, (_, paired), ratio = self._candidate, self._stable_baseline, self.check.max_ratio or 0
         tally = Tally(bad, counts.total)
-        tolerated = _TOLERATED_ERRORS if self.preset is Preset.ERRORS else _TOLERATED
-        limit = Limit(tolerated, ratio, Tally(stable_bad, stable.total), paired)
+        limit = Limit(tolerated_share(self.preset), ratio, Tally(stable_bad, stable.total), paired)
         verdict = self._decide(tally, limit)
         # New pods start with an empty prefix cache, which slows their first token. Judge again without that
         # time.
@@ -232,11 +230,10 @@ class _Evaluation:
             )
             verdict = waiting if warm_verdict.answer is Answer.UNKNOWN else warm_verdict
         stable_count, total = limit.stable_counts(verdict.start, verdict.end)
-        value = f"{label} {tally.share(verdict.start, verdict.end):.4g}, stable's {stable_count / total:.4g}"
-        expectation = f"good is at most {ratio:g} times stable's{_describe_caches(counts, stable)}"
-        return self._build_finding(
-            verdict, tally, value if paired else f"{value} before this step", expectation
-        )
+        own = format_fraction(tally.share(verdict.start, verdict.end))
+        baseline = format_fraction(stable_count / total) + ("" if paired else " before this step")
+        value = f"{label} {own} (limit {ratio:g} times stable's {baseline})"
+        return self._build_finding(verdict, tally, value, _describe_caches(counts, stable))
 
     def _judge_without_stable(self) -> Iterator[Finding]:
         """Judge `maxRatio` when stable has too few requests to compare with.
@@ -253,7 +250,7 @@ class _Evaluation:
         # No share exceeds a limit of 1, so this only demands enough requests.
         tally = Tally(self._candidate.bad, self._candidate.total)
         verdict = self._decide(tally, Limit(1))
-        yield self._build_finding(verdict, tally, "not compared, because stable served too few requests", "")
+        yield self._build_finding(verdict, tally, "not compared, because stable served too few requests")
 
     def _count_cold_slices(self, stable: Counts) -> int:
         """Count the slices until the candidate's prefix cache was warm; 0 without cache metrics.
@@ -304,8 +301,13 @@ class _Evaluation:
             tally, self._candidate.scraped, limit, replace(self.rules, history_truncated=True)
         ).decide()
         if verdict.answer is Answer.NO:
-            value = f"share of requests for an unknown model {tally.share(verdict.start, verdict.end):.4g}"
+            value = f"{format_fraction(tally.share(verdict.start, verdict.end))} ask for an unknown model"
             yield self._build_finding(verdict, tally, value, "check the name of the served model")
+
+
+def tolerated_share(preset: Preset) -> float:
+    """Return the share of bad requests that `maxRatio` allows even if stable has none."""
+    return _TOLERATED_ERRORS if preset is Preset.ERRORS else _TOLERATED
 
 
 def _ran_alongside(stable: Counts, candidate: Counts) -> bool:
@@ -315,7 +317,7 @@ def _ran_alongside(stable: Counts, candidate: Counts) -> bool:
     return enough and any(requests[len(requests) // 2 :])
 
 
-def _slow_edges(candidate: Counts, stable: Counts) -> list[float]:
+def slow_edges(candidate: Counts, stable: Counts) -> list[float]:
     """Choose the one or two latencies above which a request counts as slow.
 
     They are histogram bucket edges, if possible ones that both revisions have, so that nothing is
@@ -343,7 +345,7 @@ def _cache_hits(counts: Counts) -> Tally:
 def _describe_caches(candidate: Counts, stable: Counts) -> str:
     candidate_share, stable_share = _cache_hits(candidate).share(), _cache_hits(stable).share()
     return (
-        f"; prefix cache hits {candidate_share:.0%}, stable's {stable_share:.0%}"
+        f"prefix cache hits {candidate_share:.0%}, stable's {stable_share:.0%}"
         if candidate_share or stable_share
         else ""
     )

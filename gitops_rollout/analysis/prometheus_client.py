@@ -38,12 +38,17 @@ PAUSES = Pauses()
 class PrometheusClient:
     """A client for the server in a pipeline's `metrics` settings."""
 
-    def __init__(self, settings: MetricsSettings, timeout_seconds: float) -> None:
-        """Check the settings without sending a request. The timeout applies to each request."""
+    def __init__(
+        self, settings: MetricsSettings, timeout_seconds: float, pauses: Pauses | None = None
+    ) -> None:
+        """Check the settings without sending a request. The timeout applies to each request.
+
+        A client with its own `pauses` does not pause the others when the server sends it a Retry-After.
+        """
         if settings.ca_file is not None and not Path(settings.ca_file).is_file():
             raise BadSettings(f"metrics.caFile: {settings.ca_file} is not a file")
         self._settings, self._timeout_seconds = settings, timeout_seconds
-        self._session = Session()
+        self._session, self._pauses = Session(), pauses or PAUSES
         self._tenant = f"{settings.url} {settings.headers}"
 
     def at(self, query: str, moments: Sequence[datetime]) -> tuple[Series, ...]:
@@ -102,11 +107,11 @@ class PrometheusClient:
     def _obey_retry_after(self, response: HttpResponse) -> None:
         seconds = parse_retry_after(response.headers.get("Retry-After", ""))
         if response.status in (429, 503) and seconds:
-            PAUSES.start(self._tenant, seconds)
+            self._pauses.start(self._tenant, seconds)
             self._raise_if_paused()
 
     def _raise_if_paused(self) -> None:
-        if not PAUSES.wait(self._tenant, deadline=PAUSES.clock()):
+        if not self._pauses.wait(self._tenant, deadline=self._pauses.clock()):
             raise MetricsUnavailable("it is overloaded; queries pause until its Retry-After has passed")
 
     def _request_headers(self) -> dict[str, str]:

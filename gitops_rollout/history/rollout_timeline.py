@@ -1,18 +1,22 @@
 """Reconstruct the timeline of a workload's current or most recent rollout from the output branch.
 
-Each commit becomes a row with the published replicas and traffic shares of each revision. The dashboard draws
+Each commit becomes a row with the published pods and traffic weights of each revision. The dashboard draws
 the result.
 """
 
 from collections.abc import Iterable, Mapping
 from dataclasses import replace
-from datetime import UTC, datetime
 from fractions import Fraction
 
 from gitops_rollout.api.workload import WorkloadKey
-from gitops_rollout.history.output_history import OutputHistory
+from gitops_rollout.history.output_history import OutputHistory, read_recorded_workload
 from gitops_rollout.kinds.protocol import Kind
+from gitops_rollout.report.outline import build_outline
+from gitops_rollout.report.pass_report import WorkloadReport
+from gitops_rollout.report.revision_rows import build_revision_rows
+from gitops_rollout.revision.history import History
 from gitops_rollout.rollout.state.model import RolloutFile, State
+from gitops_rollout.rollout.state.timestamps import parse_timestamp
 from gitops_rollout.rollout.strategies.candidate_size import component_sizes
 from gitops_rollout.rollout.traffic import routing
 from gitops_rollout.timeline.rows import ReplicaCount, Timeline, TimelineRow
@@ -24,29 +28,25 @@ ReplicasByRevision = Mapping[str, Mapping[str, int]]
 def read_rollout_timeline(history: OutputHistory, key: WorkloadKey) -> Timeline:
     """Return the timeline of the current or most recent rollout, one row per commit, oldest first.
 
-    The cluster is not consulted, so every published replica is counted as serving.
+    The cluster is not consulted, so every published pod is counted as ready. A row's `replicas` are pods,
+    because the replicas of different components cannot be added up.
     """
-    location = history.location_of(key)
-    if location is None:
+    location, published = history.location_of(key), read_recorded_workload(history, key)
+    if location is None or published is None:
         return Timeline((), ())
-    versions = ((version.commit, version.file) for version in location.versions(history.head))
-    records = _latest_rollout((commit, file) for commit, file in versions if file is not None)
-    rows = []
-    for tick, (commit, file) in enumerate(reversed(records)):
-        now = datetime.fromtimestamp(history.output.info(commit).committed, UTC)
-        rows.append(_row(location.kind, tick, now, file))
+    files = _latest_rollout(version.file for version in location.versions(history.head) if version.file)
+    rows = [_row(location.kind, published.history, tick, file) for tick, file in enumerate(reversed(files))]
     # Repeat the last row one tick later; otherwise the current state would have no width in the chart.
     closing_row = [replace(rows[-1], tick=len(rows), actor="", action="")] if rows else []
     return Timeline(tuple(rows), (*rows, *closing_row))
 
 
-def _latest_rollout(versions: Iterable[tuple[str, RolloutFile]]) -> list[tuple[str, RolloutFile]]:
+def _latest_rollout(versions: Iterable[RolloutFile]) -> list[RolloutFile]:
     """Return the versions of the most recent rollout, newest first, down to the idle one that preceded it."""
-    selected: list[tuple[str, RolloutFile]] = []
+    selected: list[RolloutFile] = []
     in_rollout = False
     for version in versions:
-        _, file = version
-        state = file.state
+        state = version.state
         is_idle = state.offered is None and state.candidate is None
         if is_idle and not in_rollout:
             selected = [version]  # of the idle versions after the rollout, keep only the oldest
@@ -58,20 +58,20 @@ def _latest_rollout(versions: Iterable[tuple[str, RolloutFile]]) -> list[tuple[s
     return selected
 
 
-def _row(kind: Kind, tick: int, now: datetime, file: RolloutFile) -> TimelineRow:
+def _row(kind: Kind, history: History, tick: int, file: RolloutFile) -> TimelineRow:
     state = file.state
     # A gate sets the sequence number in `fence` ahead of the state's, so this version is a merged gate.
-    merged = file.approved is not None and file.fence.seq != state.seq
-    action = f"merges {file.approved.step}" if merged and file.approved is not None else ""
+    merged = file.approved if file.fence.seq != state.seq else None
+    outline = build_outline(kind, file.key, history, (state, None), lambda _commit: "")
+    revisions = build_revision_rows(WorkloadReport(file.key, state, outline=outline), state)
     replicas = published_replicas(kind.under(state.strategy), state)
-    total = {name: sum(counts.values()) for name, counts in replicas.items()}
     ordinary_shares, header_shares = _traffic_shares(state)
     return TimelineRow(
         tick,
-        now,
+        parse_timestamp(state.since.changed),
         "people" if merged else "service",
-        action,
-        {name: ReplicaCount(count, count) for name, count in total.items()},
+        f"merges {merged.step}" if merged else _phase(state, [step.name for step in outline.steps]),
+        {row.id: ReplicaCount(row.pods, row.pods) for row in revisions if row.pods is not None},
         {
             name: {component: ReplicaCount(count, count) for component, count in counts.items()}
             for name, counts in replicas.items()
@@ -79,6 +79,16 @@ def _row(kind: Kind, tick: int, now: datetime, file: RolloutFile) -> TimelineRow
         ordinary_shares,
         header_shares,
     )
+
+
+def _phase(state: State, step_names: list[str]) -> str:
+    """Name the part of the rollout that a state belongs to, such as `step 2`."""
+    if state.candidate is None:
+        return "stable"
+    if state.offered is None:
+        return "abort"
+    step = state.published.step
+    return f"step {step_names.index(step) + 1}" if step in step_names else "rollout"
 
 
 def published_replicas(kind: Kind, state: State) -> ReplicasByRevision:

@@ -1,7 +1,7 @@
 """The timeline of a rollout: one row per action, with the replicas and traffic at that moment.
 
 The simulator and the dashboard build a `Timeline`. The functions here format its rows as text, and
-`render_timeline_svg` draws it.
+`render_timeline_svg` draws a simulation's.
 """
 
 from collections.abc import Mapping

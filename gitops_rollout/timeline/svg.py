@@ -1,6 +1,6 @@
 """Draw a rollout's timeline as SVG: replicas and traffic by revision, over time.
 
-The charts are stacked and share one horizontal axis of ticks, which the image labels "step". Each merged gate
+The charts are stacked and share one horizontal axis of ticks, labelled with their times. Each merged gate
 (the pull request that approves a rollout step) is a vertical line through all charts. Replicas that are not
 ready yet are drawn in a lighter shade. The colours suit both light and dark backgrounds.
 """
@@ -19,7 +19,7 @@ _MAX_LABELS, _LABEL_SPACING = (
 )  # the most gates that get labels, and the minimum distance between labels
 _CHAR_WIDTH = 6.6  # the approximate width of one character
 _COLOURS = ("#3b7dd8", "#e08a1e", "#2f9e6e", "#a05bc5", "#c2485d")
-_NO_ROUTE = "there is no route: requests go to all ready replicas alike"
+_NO_ROUTE = "no route: traffic is spread evenly over the ready replicas"
 _STYLE = """
   .ink{fill:#24292f} .line{stroke:#d0d7de} .page{fill:#ffffff} .gate{stroke:#57606a}
   @media (prefers-color-scheme: dark){
@@ -72,7 +72,7 @@ def render_timeline_svg(title: str, timeline: Timeline, names: Mapping[str, str]
     charts, axis = _build_charts(samples), _build_axis(timeline)
     routed = any(row.plain_traffic for row in samples)
     colours = {name: _COLOURS[index % len(_COLOURS)] for index, name in enumerate(timeline.revisions)}
-    height = charts[-1].bottom + 44
+    height = charts[-1].bottom + 28
     parts = [
         f'<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 {_WIDTH} {height}" role="img">',
         f"<title>{escape(title)}</title>",
@@ -95,7 +95,7 @@ def _build_charts(samples: Sequence[TimelineRow]) -> list[Chart]:
         "replicas", _TOP, 130, _axis_marks(max_replicas), "", _ready_replicas, _starting_replicas
     )
     requests = Chart(
-        "requests",
+        "traffic",
         replicas.bottom + _GAP,
         130,
         (0, 50, 100),
@@ -261,14 +261,13 @@ def _draw_legend(colours: Mapping[str, str], names: Mapping[str, str]) -> list[s
 
 
 def _draw_tick_labels(bottom: int, samples: Sequence[TimelineRow], axis: Axis) -> list[str]:
-    """Label up to seven ticks with their number and time."""
+    """Label up to seven ticks with their time."""
     parts = []
     for tick in sorted({round(axis.last * part / 6) for part in range(7)}):
         x = axis.x(tick)
         anchor = "start" if tick == 0 else "end" if tick == axis.last else "middle"
         now = next((row.now for row in reversed(samples) if row.tick <= tick), None)
-        parts.append(_draw_text(x, bottom + 18, f"step {tick}", anchor))
-        parts += [_draw_text(x, bottom + 34, f"{now:%d %b %H:%M}", anchor)] if now is not None else []
+        parts += [_draw_text(x, bottom + 18, f"{now:%d %b %H:%M}", anchor)] if now is not None else []
     return parts
 
 

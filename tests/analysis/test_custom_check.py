@@ -59,8 +59,7 @@ def test_a_gap_at_the_end_or_over_most_of_the_soak_is_unknown(prometheus, start,
 
 def test_a_failure_reports_the_worst_value_and_its_time(prometheus: str) -> None:
     message = judge(prometheus, soak_schedule("failing", ERRORS)).description
-    assert message.startswith("share of failed requests at worst 0.1 (2026-05-01T12:2")
-    assert message.endswith("; good is at most 0.01")
+    assert message.startswith("worst value 10% (limit 1%) at 2026-05-01T12:2")
 
 
 def test_samples_before_the_soak_are_ignored(prometheus: str) -> None:
@@ -73,4 +72,5 @@ def test_one_bad_series_fails_the_check(prometheus: str) -> None:
     )
     finding = judge(prometheus, soak_schedule("good", by_pod))
     assert finding.answer is NO
-    assert 'at worst 0 of {gitops_rollout_io_revision="quiet"}' in finding.description
+    assert finding.description.startswith("worst value 0 (")
+    assert 'of {gitops_rollout_io_revision="quiet"}' in finding.description

@@ -14,6 +14,7 @@ from gitops_rollout.api.settings.schema import settings_from_urls
 from gitops_rollout.api.settings.settings import Settings
 from gitops_rollout.history.output_history import open_output_history
 from gitops_rollout.pipeline.runner import open_pipeline
+from gitops_rollout.service.dashboard.live_data import LiveData
 from gitops_rollout.service.dashboard.routes import Dashboard
 from gitops_rollout.service.dashboard.status_board import StatusBoard
 from gitops_rollout.service.http.probes import HealthProbes
@@ -64,7 +65,9 @@ def serve_dashboard(team: Team) -> Iterator[DashboardServer]:
     board, liveness = StatusBoard(), Liveness()
     with open_pipeline(config, pipeline) as runner:
         board.record_pass(runner.status(datetime.now(UTC)))
-    dashboard = Dashboard(board, lambda _, head: open_output_history(config, pipeline, head))
+    dashboard = Dashboard(
+        board, lambda _, head: open_output_history(config, pipeline, head), LiveData(board, lambda: config)
+    )
     routes = [*HealthProbes([pipeline.name], board, liveness).routes(), *dashboard.routes()]
     with serve_http(("127.0.0.1", 0), routes) as url:
         yield DashboardServer(url, board, liveness)

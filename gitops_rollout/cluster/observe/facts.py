@@ -341,7 +341,7 @@ class FactEvaluator:
         return check_route_uncontested(wanted, self.namespace, self.objects.routes)
 
     def _check_accepted(self) -> Finding:
-        """Check that the published route is in force; yes if the workload has none."""
+        """Check that the published route is in effect; yes if the workload has none."""
         if self._route is None:
             return Finding(Answer.YES)
         (published, live), objects = self._route, self.objects
@@ -358,7 +358,7 @@ class FactEvaluator:
         This is the same for all revisions.
         """
         if self._check_accepted().answer is not Answer.YES:
-            return Finding(Answer.UNKNOWN, "its route is not in force yet")
+            return Finding(Answer.UNKNOWN, "its route is not in effect yet")
         route = self._route[1] if self._route is not None else None
         # `accepted` holds the settings that were last accepted from the source; it is unrelated to the route.
         wait = timedelta(seconds=self.state.accepted.parsed_policy.timeouts.drain)

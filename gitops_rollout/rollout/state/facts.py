@@ -23,7 +23,7 @@ class Answer(StrEnum):
 
 
 class FactType(StrEnum):
-    """The types of fact. The members' docstrings are published in docs/internals/planner.md."""
+    """The types of fact."""
 
     LIVE = "Live"
     """The cluster has applied every published object of the workload, and holds no other object of it."""

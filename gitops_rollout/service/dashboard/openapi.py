@@ -1,6 +1,6 @@
 """The OpenAPI description of the dashboard's JSON API.
 
-The schemas of rollouts, steps and events are generated from their dataclasses; the rest is written by hand.
+The schemas of rollouts, steps, events and series are generated from their dataclasses.
 """
 
 from functools import cache
@@ -10,6 +10,7 @@ from pydantic import TypeAdapter
 
 from gitops_rollout import __version__
 from gitops_rollout.history.events import Event
+from gitops_rollout.service.dashboard.live_data import CheckSeries
 from gitops_rollout.service.dashboard.rollout_detail import Stage
 from gitops_rollout.service.dashboard.rows import Row
 
@@ -26,7 +27,7 @@ _FAILURE_FIELDS = (
     "since",
 )
 _REVISION_PARAMETER = {
-    "description": "A revision to compare; by default the offered revision is compared with stable",
+    "description": "A revision to compare; by default stable and the new or else the previous one",
     "schema": {"type": "string"},
 }
 
@@ -40,7 +41,9 @@ def openapi_document() -> dict[str, Any]:
         "paths": {
             "/api/v1/rollouts": {"get": _get_operation("Every rollout, blocked ones first", "Rollouts")},
             "/api/v1/rollouts/{pipeline}/{namespace}/{kind}/{name}": {
-                "get": _get_operation("One rollout: its steps, revisions, and what happened", "Detail"),
+                "get": _get_operation(
+                    "One rollout: its steps, revisions, events, pods and check series", "Detail"
+                ),
                 "parameters": [
                     *(
                         {"name": name, "in": "path", "required": True, "schema": _nonempty_string()}
@@ -72,7 +75,7 @@ def _schemas() -> dict[str, Any]:
             }
         ),
     }
-    for name, model in (("Rollout", Row), ("Step", Stage), ("Event", Event)):
+    for name, model in (("Rollout", Row), ("Step", Stage), ("Event", Event), ("CheckSeries", CheckSeries)):
         schema = TypeAdapter(model).json_schema(ref_template="#/components/schemas/{model}")
         schemas |= schema.pop("$defs", {})
         schemas[name] = schema
@@ -81,8 +84,9 @@ def _schemas() -> dict[str, Any]:
     listed = {"version": {"type": "integer"}, "failing": _string_map(), "rollouts": _array_of("Rollout")}
     schemas["Rollouts"] = _object({**listed, "failures": _array_of("Failure")})
     detail = {"steps": _array_of("Step"), "revisions": _array_of("Revision"), "events": _array_of("Event")}
-    detail["failures"] = _array_of("Failure")
-    compared = {"type": ["object", "null"], "description": "What `to` changes against `from`"}
+    detail |= {"failures": _array_of("Failure"), "series": _array_of("CheckSeries")}
+    detail["pods"] = schemas["Rollout"]["properties"].pop("pods")
+    compared = {"type": ["object", "null"], "description": "The changes from revision `from` to `to`"}
     schemas["Detail"] = {"allOf": [_ref("Rollout"), _object({**detail, "comparison": compared})]}
     return schemas
 
@@ -92,8 +96,8 @@ def _get_operation(summary: str, schema_name: str) -> dict[str, Any]:
         str(status): {"description": why, "content": {"application/json": {"schema": _ref("Error")}}}
         for status, why in (
             (401, "A token is required"),
-            (404, "There is none"),
-            (503, "The output cannot be read now"),
+            (404, "There is no such rollout or revision"),
+            (503, "The output branch cannot be read"),
         )
     }
     success = {"description": summary, "content": {"application/json": {"schema": _ref(schema_name)}}}

@@ -3,15 +3,21 @@
 Autoescaping is on, because much of the text comes from specs and is untrusted.
 """
 
+import re
 from collections.abc import Mapping
-from functools import cache
+from datetime import UTC, datetime
+from functools import cache, partial
 
 from jinja2 import Environment, PackageLoader, StrictUndefined, select_autoescape
 from markupsafe import Markup
 
 from gitops_rollout.api.codes import load_explanations
 from gitops_rollout.api.duration import format_duration
+from gitops_rollout.api.text.wording import plural
+from gitops_rollout.kinds.registry import kind_named
 from gitops_rollout.output.render.diff_text import change_lines, component_line
+from gitops_rollout.rollout.state.timestamps import format_timestamp
+from gitops_rollout.service.dashboard.wording import describe_failing, describe_step_size
 
 
 @cache
@@ -30,7 +36,16 @@ def _environment() -> Environment:
         "code": _link_code,
         "linked": _link_trailing_code,
         "drawn": _trusted_svg,
-        "parted": _split_revision_label,
+        "described": _revision_description,
+        "plural": plural,
+        "timestamp": _timestamp,
+        "sentence": _capitalize,
+        "code_spans": partial(_wrap_matches, r"`([^`]+)`", Markup("<code>{}</code>")),
+        "timed": _mark_times,
+        "kind": lambda short: getattr(kind_named(short), "kind", short),
+        "without_mail": partial(re.sub, r" <[^<>]*>", ""),
+        "failing": describe_failing,
+        "step_size": describe_step_size,
     }
     return environment
 
@@ -61,7 +76,27 @@ def _trusted_svg(svg: str) -> Markup:
     return Markup(svg)  # noqa: S704
 
 
-def _split_revision_label(revision: str) -> tuple[str, str]:
-    """Split `r4f… (vllm:0.10.2, commit 8a…)` into the revision id and its description."""
-    name, _, description = revision.partition(" (")
-    return name, description.removesuffix(")")
+def _revision_description(label: str) -> str:
+    """Return the images in a label such as `r4f… (vllm:0.10.2, commit 8a…)`."""
+    return label.partition(" (")[2].removesuffix(")").split(", commit ")[0]
+
+
+def _capitalize(text: str) -> str:
+    """Begin a text with a capital, unless its first word is a name such as `p95` or `chat-0`."""
+    return text[:1].upper() + text[1:] if text.partition(" ")[0].rstrip(":;,").isalpha() else text
+
+
+def _mark_times(text: str) -> Markup:
+    """Escape a text, and mark its RFC 3339 times so that the browser shows them in local time."""
+    pattern = r"(\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ)"
+    return _wrap_matches(pattern, Markup('<time datetime="{0}" data-form="date">{0}</time>'), text)
+
+
+def _wrap_matches(pattern: str, element: Markup, text: str) -> Markup:
+    """Escape a text, and put the group of each match into an element."""
+    parts = re.split(pattern, text)
+    return Markup().join(element.format(part) if index % 2 else part for index, part in enumerate(parts))
+
+
+def _timestamp(seconds: int) -> str:
+    return format_timestamp(datetime.fromtimestamp(seconds, UTC))

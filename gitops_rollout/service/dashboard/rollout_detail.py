@@ -9,10 +9,10 @@ from dataclasses import dataclass
 from gitops_rollout.api.impact import Impact
 from gitops_rollout.api.json_values import Object
 from gitops_rollout.api.policy.policy import Step
-from gitops_rollout.api.text.wording import plural
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.diff.revisions import compare_revisions
 from gitops_rollout.history.events import Event, read_events
+from gitops_rollout.history.latest_attempt import Attempt, find_latest_attempt
 from gitops_rollout.history.output_history import OutputHistory, read_recorded_workload
 from gitops_rollout.history.rollout_timeline import read_rollout_timeline
 from gitops_rollout.kinds.protocol import Kind
@@ -21,7 +21,9 @@ from gitops_rollout.revision.describe import describe_revisions
 from gitops_rollout.rollout.state.gate import rollout_steps
 from gitops_rollout.rollout.state.inputs import PublishedState
 from gitops_rollout.rollout.state.model import State
-from gitops_rollout.timeline.svg import render_timeline_svg
+from gitops_rollout.service.dashboard.pages import render_page
+from gitops_rollout.service.dashboard.timeline_chart import build_timeline_chart
+from gitops_rollout.service.dashboard.wording import describe_replicas, describe_traffic
 
 _MAX_EVENTS = 30
 DONE, NOW, NEXT = "done", "now", "next"
@@ -47,7 +49,7 @@ class RolloutDetail:
 
     stages: tuple[Stage, ...]
     picture: str
-    """The rollout's timeline as SVG."""
+    """The published pods and traffic of the latest rollout as SVG; empty if they have not changed."""
     revisions: tuple[Object, ...]
     names: dict[str, str]
     """Revision id → the id followed by a description, such as its image and commit."""
@@ -56,57 +58,60 @@ class RolloutDetail:
     impact: Impact | None
     """The changes from revision `old` to `new`; None if they are the same revision."""
     events: tuple[Event, ...]
+    steps: tuple[Step, ...] = ()
+    """The steps of the rollout that is proposed or running, or else of the latest attempt."""
+    attempt: Attempt | None = None
+    can_roll_back: bool = False
+    """Whether no rollout is running, and an earlier stable revision is recorded."""
 
 
 def read_rollout_detail(
-    output_history: OutputHistory, key: WorkloadKey, compared: tuple[str, str] | None
+    output_history: OutputHistory,
+    key: WorkloadKey,
+    compared: tuple[str, str] | None,
+    *,
+    forward: bool = False,
 ) -> RolloutDetail | None:
     """Read one rollout, or return None if it is not published.
 
-    `compared` names the two revisions to diff; by default the offered revision is compared with stable.
+    `compared` names the two revisions to diff. By default stable is compared with the new revision, or else
+    with the previous one. With `forward`, that previous revision comes first, so that the diff shows the
+    latest change.
     Raises Refused if the published record cannot be trusted.
     """
     published, location = read_recorded_workload(output_history, key), output_history.location_of(key)
     if published is None or location is None:
         return None
     state, kind = published.file.state, location.kind.under(published.file.state.strategy)
-    old, new = compared or (state.stable, _default_comparison(published))
+    old, new = compared or _default_comparison(published, forward=forward)
     names = describe_revisions(published.history, [revision.id for revision in published.history])
-    timeline = read_rollout_timeline(output_history, key)
+    chart = build_timeline_chart(read_rollout_timeline(output_history, key))
+    states = (version.file.state for version in location.versions(output_history.head) if version.file)
+    attempt = find_latest_attempt(location.kind, published, states)
     return RolloutDetail(
         _stages(kind, state),
-        render_timeline_svg(
-            f"{key.namespace}/{key.name}",
-            timeline,
-            {name: _label_description(label) for name, label in names.items()},
-        ),
+        render_page("timeline.html", {"chart": chart, "names": names}) if chart else "",
         tuple(history_json(published)),
         names,
         old,
         new,
         compare_revisions(location.kind, published, old, new) if old != new else None,
         tuple(read_events(output_history, key, _MAX_EVENTS)),
+        attempt.steps if attempt is not None and state.offered is None else rollout_steps(kind, state),
+        attempt,
+        state.candidate is None and any(map(published.history.get, state.stables)),
     )
 
 
-def _default_comparison(published: PublishedState) -> str:
-    """Return the revision to compare with stable: the upcoming one, or else the previous stable."""
-    state = published.file.state
-    return state.offered or state.candidate or next(iter(state.stables), state.stable)
-
-
-def _label_description(label: str) -> str:
-    """Return the text in the parentheses of a revision label such as `r4f… (vllm:0.10.2)`."""
-    return label.partition(" (")[2].removesuffix(")")
-
-
-def _describe_traffic(step: Step) -> str:
-    """Describe the traffic that a step sends to the candidate."""
-    if step.traffic is None:
-        return ""
-    marked = ["those with the canary header"] if step.traffic.header else []
-    weight = [f"{step.traffic.weight} % of the requests"] if step.traffic.weight else []
-    return " and ".join([*weight, *marked])
+def _default_comparison(published: PublishedState, *, forward: bool) -> tuple[str, str]:
+    """Return the revisions to compare. They are the same only if no other is recorded."""
+    state, history = published.file.state, published.history
+    upcoming = state.offered or state.candidate or (state.rejected and state.rejected.revision)
+    if upcoming and history.get(upcoming):
+        return state.stable, upcoming
+    others = (*state.stables, *(revision.id for revision in reversed(history.revisions)))
+    previous = next((name for name in others if name != state.stable and history.get(name)), state.stable)
+    return (previous, state.stable) if forward else (state.stable, previous)
 
 
 def _stages(kind: Kind, state: State) -> tuple[Stage, ...]:
@@ -122,10 +127,8 @@ def _stages(kind: Kind, state: State) -> tuple[Stage, ...]:
     return tuple(
         Stage(
             step.name,
-            f"{step.replicas} of the replicas"
-            if step.replicas.percent
-            else plural(int(step.replicas.number), "replica"),
-            _describe_traffic(step),
+            describe_replicas(step),
+            describe_traffic(step),
             step.soak,
             DONE if index <= reached else NOW if index == reached + 1 else NEXT,
         )

@@ -1,7 +1,8 @@
 """The HTTP routes of the dashboard and its JSON API. All are read-only.
 
 The list of rollouts comes from the `StatusBoard` in memory. The steps, revisions and events of a single
-rollout are read on request from the output branch, at the commit that the last pass saw.
+rollout are read on request from the output branch, at the commit that the last pass saw. `LiveData` adds
+cached reads of the cluster and of Prometheus.
 """
 
 from collections.abc import Callable, Mapping
@@ -22,9 +23,12 @@ from gitops_rollout.history.output_history import OutputHistory
 from gitops_rollout.kinds.registry import kind_named
 from gitops_rollout.report.json_output import impact_json
 from gitops_rollout.service.dashboard.event_stream import stream_changes
+from gitops_rollout.service.dashboard.live_data import CheckSeries, LiveData
 from gitops_rollout.service.dashboard.openapi import openapi_document
+from gitops_rollout.service.dashboard.overview import Filter, build_overview
 from gitops_rollout.service.dashboard.pages import render_page
 from gitops_rollout.service.dashboard.rollout_detail import RolloutDetail, read_rollout_detail
+from gitops_rollout.service.dashboard.rollout_page import RolloutPage
 from gitops_rollout.service.dashboard.rows import Row
 from gitops_rollout.service.dashboard.status_board import StatusBoard
 from gitops_rollout.service.http.authentication import STILL_AUTHORIZED
@@ -48,6 +52,8 @@ class Dashboard:
 
     board: StatusBoard
     open_history: OpenHistory
+    live: LiveData | None = None
+    """Reads the pods and plots that no pass provides; None to show the board and Git only."""
 
     def routes(self) -> list[BaseRoute]:
         """Return the routes of the pages, the event stream, the API and the static files."""
@@ -64,16 +70,31 @@ class Dashboard:
         ]
 
     def list_page(self, _request: Request) -> Response:
-        """Render the list of all rollouts, blocked ones first."""
-        context = {"rows": self.board.sorted_rows(), "failures": self.board.current_failures()}
+        """Render the rollouts that match the query parameters, failures first."""
+        overview = build_overview(self._rows(), Filter.from_query(_request.query_params))
+        context = {"overview": overview, "failures": self.board.current_failures()}
         return HTMLResponse(render_page("rollouts.html", context), headers=SECURITY_HEADERS)
 
     def rollout_page(self, request: Request) -> Response:
         """Render one rollout. The query parameters `from` and `to` select the revisions to compare."""
-        row, details = self._load_rollout(request)
+        row, detail, error, status = self._load_row(request), None, "", 200
+        try:
+            detail = self._load_detail(request, row, forward=True)
+        except HTTPException as failure:
+            # The row's health and commands are needed most when the output branch is broken.
+            error, status = failure.detail, failure.status_code
         shared = [failure for failure in self.board.failures.get(row.pipeline, ()) if not failure.workload]
-        context = {"row": row, "one": details, "failures": {row.pipeline: shared}}
-        return HTMLResponse(render_page("rollout.html", context), headers=SECURITY_HEADERS)
+        page = RolloutPage(
+            row, detail, self._series(row, detail), self.board.cli_options.get(row.pipeline, "")
+        )
+        has_cluster = row.place in self.board.unobserved.get(row.pipeline, ())
+        context = {
+            "page": page,
+            "error": error,
+            "failures": {row.pipeline: shared},
+            "has_cluster": has_cluster,
+        }
+        return HTMLResponse(render_page("rollout.html", context), status, SECURITY_HEADERS)
 
     def explanation_page(self, request: Request) -> Response:
         """Render the documentation of a code or a state, like the `explain` command."""
@@ -91,16 +112,20 @@ class Dashboard:
 
     def list_json(self, _request: Request) -> Response:
         """Return all rollouts as JSON."""
-        rows = [row.to_json() for row in self.board.sorted_rows()]
+        rows = [row.to_json() for row in self._rows()]
         failures = {"failing": self.board.failure_summaries(), "failures": self._failures_json()}
         return _json_response({"version": self.board.version, **failures, "rollouts": rows})
 
     def rollout_json(self, request: Request) -> Response:
-        """Return one rollout as JSON, with its steps, revisions and events."""
-        row, details = self._load_rollout(request)
-        return _json_response(
-            {**row.to_json(), **_detail_json(details), "failures": self._failures_json(row)}
-        )
+        """Return one rollout as JSON, with its steps, revisions, events, pods and check series."""
+        row = self._load_row(request)
+        detail = self._load_detail(request, row)
+        observed = {
+            "pods": None if row.pods is None else [asdict(pod) for pod in row.pods],
+            "series": [asdict(series) for series in self._series(row, detail)],
+        }
+        failures = self._failures_json(row)
+        return _json_response({**row.to_json(), **_detail_json(detail), **observed, "failures": failures})
 
     def _failures_json(self, row: Row | None = None) -> list[Object]:
         """Return all failures, or those that affect one workload."""
@@ -115,29 +140,46 @@ class Dashboard:
         """Return the OpenAPI description of this API."""
         return _json_response(openapi_document())
 
-    def _load_rollout(self, request: Request) -> tuple[Row, RolloutDetail | None]:
-        """Return the row and the details of the rollout in the URL. Raises HTTPException with 404 or 503."""
+    def _rows(self) -> tuple[Row, ...]:
+        return self.board.sorted_rows(self.live.observed_rows([*self.board.heads]) if self.live else None)
+
+    def _load_row(self, request: Request) -> Row:
+        """Return the row of the rollout in the URL. Raises HTTPException with 404."""
         parameters = request.path_params
-        row = self.board.row("/".join(parameters[name] for name in ("pipeline", "namespace", "kind", "name")))
-        head, kind = self.board.heads.get(parameters["pipeline"]), kind_named(parameters["kind"])
-        if row is None or kind is None:
+        place = "/".join(parameters[name] for name in ("pipeline", "namespace", "kind", "name"))
+        observed = self.live.observed_rows([parameters["pipeline"]]) if self.live else None
+        row = self.board.row(place, observed)
+        if row is None:
             raise HTTPException(404, "there is no such rollout")
-        if head is None:
-            return row, None
+        return row
+
+    def _load_detail(self, request: Request, row: Row, *, forward: bool = False) -> RolloutDetail | None:
+        """Read a rollout from the output branch. Raises HTTPException with 404 or 503."""
+        head, kind = self.board.heads.get(row.pipeline), kind_named(row.kind)
+        if head is None or kind is None:
+            return None
         old, new = request.query_params.get("from"), request.query_params.get("to")
-        key = WorkloadKey(row.namespace, kind.kind, row.name)
+        key, compared = WorkloadKey(row.namespace, kind.kind, row.name), (old, new) if old and new else None
         try:
             with self.open_history(row.pipeline, head) as output_history:
-                return row, read_rollout_detail(output_history, key, (old, new) if old and new else None)
+                return read_rollout_detail(output_history, key, compared, forward=forward)
         except Refused as error:
             raise HTTPException(404, str(error)) from None
         except RolloutError as error:
-            raise HTTPException(503, f"the output cannot be read now: {error}") from None
+            raise HTTPException(503, f"the output branch cannot be read: {error}") from None
+
+    def _series(self, row: Row, detail: RolloutDetail | None) -> tuple[CheckSeries, ...]:
+        attempt = detail.attempt if detail is not None else None
+        return self.live.check_series(row, attempt) if self.live and attempt else ()
 
 
 def error_response(request: Request, error: Exception) -> Response:
     """Render an error as JSON for API paths, and as HTML otherwise."""
-    status, why = (error.status_code, error.detail) if isinstance(error, HTTPException) else (500, "an error")
+    status, why = (
+        (error.status_code, error.detail)
+        if isinstance(error, HTTPException)
+        else (500, "unexpected error; see the log")
+    )
     if request.url.path.startswith("/api/"):
         response: Response = _json_response({"error": why}, status)
     else:

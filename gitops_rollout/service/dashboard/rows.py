@@ -1,21 +1,35 @@
 """The summary of one workload: a row on the dashboard, an item of the API, and the data of a notification.
 
-A `Row` is built from a workload's pass report, without I/O. The names, fields and docstrings of `Row` and
-`Proof` appear in the OpenAPI description.
+A `Row` is built from a workload's pass report and the view that the terminal also shows, without I/O. The
+names, fields and docstrings of `Row` and of the types in it appear in the OpenAPI description.
 """
 
-from dataclasses import asdict, dataclass
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
+from datetime import UTC, datetime
+from functools import cache
+from typing import ClassVar
 
+from pydantic import ConfigDict, TypeAdapter
+from pydantic.alias_generators import to_camel
+
+from gitops_rollout.api.failures import Failure
 from gitops_rollout.api.json_values import Object
+from gitops_rollout.api.text.masking import mask_text
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.kinds.registry import kind_named, workload_ref
+from gitops_rollout.report.check_rows import CheckRow
+from gitops_rollout.report.health import AWAITED_FACTS, Evidence, Health, diagnose
 from gitops_rollout.report.pass_report import WorkloadReport
+from gitops_rollout.report.revision_rows import RevisionRow
 from gitops_rollout.report.workload_status import (
     Waiting,
     WorkloadStatus,
     describe_candidate_extent,
-    status_of,
 )
+from gitops_rollout.report.workload_view import Change, Position, view_of
+from gitops_rollout.rollout.state.external_checks import CheckState, ExternalCheck
+from gitops_rollout.rollout.state.facts import FactType, ObservedPod
 from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.strategies.candidate_size import component_sizes
 
@@ -44,6 +58,19 @@ class Proof:
     answer: str
     what: str
     since: str
+    awaited: str = ""
+    """Completes "waiting for …" if the next step lacks this condition; otherwise empty."""
+
+
+@dataclass(frozen=True, slots=True)
+class ExternalVerdict:
+    """The state of an external check, with the reason, the report's URL and the time of its verdict."""
+
+    name: str
+    state: CheckState
+    reason: str = ""
+    link: str = ""
+    at: str = ""
 
 
 @dataclass(frozen=True, slots=True)
@@ -53,6 +80,8 @@ class Row:
     `replicas` and `requests` are the candidate's shares in percent. They are null without a candidate, and
     `requests` also without a route.
     """
+
+    __pydantic_config__: ClassVar[ConfigDict] = ConfigDict(alias_generator=to_camel)
 
     pipeline: str
     kind: str
@@ -77,6 +106,20 @@ class Row:
     link: str = ""
     """The web URL of the gate's pull request; empty if there is none."""
     proofs: tuple[Proof, ...] = ()
+    health: Health = Health.HEALTHY
+    cause: str = ""
+    """The reason for `health`, in one line."""
+    since: str = ""
+    until: str = ""
+    """When the cause will end, such as a soak. Like `since`, it is in RFC 3339, or empty if unknown."""
+    position: Position | None = None
+    change: Change | None = None
+    published: tuple[RevisionRow, ...] = ()
+    checks: tuple[CheckRow, ...] = ()
+    external_checks: tuple[ExternalVerdict, ...] = ()
+    warnings: tuple[str, ...] = ()
+    pods: tuple[ObservedPod, ...] | None = None
+    """None if the cluster was not read. The API lists them only for a single rollout."""
 
     @property
     def place(self) -> str:
@@ -96,18 +139,20 @@ class Row:
 
     def to_json(self) -> Object:
         """Return the row in the form that the OpenAPI description specifies."""
-        members = asdict(self)
-        return {
-            **members,
-            "problems": [*self.problems],
-            "proofs": [asdict(proof) for proof in self.proofs],
-            "href": f"/api/v1/rollouts/{self.place}",
-        }
+        members = row_adapter().dump_python(self, mode="json", by_alias=True, exclude={"pods"})
+        return {**members, "href": f"/api/v1/rollouts/{self.place}"}
 
 
-def build_row(pipeline: str, report: WorkloadReport, options: str = "") -> Row:
+@cache
+def row_adapter() -> TypeAdapter[Row]:
+    """Return the serializer of rows, which also generates their JSON schema."""
+    return TypeAdapter(Row)
+
+
+def build_row(pipeline: str, report: WorkloadReport, options: str = "", now: datetime | None = None) -> Row:
     """Build the row of a workload. `options` is appended to the commands that the row suggests."""
-    key, state, status = report.key, report.state, status_of(report, options=options)
+    view = view_of(report, now or datetime.now(UTC), options=options)
+    key, state, status = report.key, report.state, view.status
     kind = kind_named(key.kind)
     return Row(
         pipeline,
@@ -126,11 +171,57 @@ def build_row(pipeline: str, report: WorkloadReport, options: str = "") -> Row:
         status.waiting,
         report.gate_branch,
         tuple(str(problem) for problem in (*report.blocked, *report.problems)),
-        report.pull_request_url if report.pull_request_url.startswith(("https://", "http://")) else "",
-        tuple(
-            Proof(str(fact), report.seen.answer_to(fact), finding.description, finding.since)
-            for fact, finding in sorted(report.seen.findings.items(), key=lambda item: item[0])
-        ),
+        _web_url(report.pull_request_url),
+        _proofs(report),
+        view.health,
+        view.cause,
+        view.since,
+        view.until,
+        view.position,
+        view.change,
+        view.revisions,
+        view.checks,
+        tuple(map(_external_verdict, report.external_checks)),
+        tuple(map(str, report.notes)),
+        report.seen.observed_pods,
+    )
+
+
+def with_failures(row: Row, failures: Sequence[Failure]) -> Row:
+    """Add the failures that affect a workload to its row. Idle passes change them but rebuild no row."""
+    if own := [str(failure.problem) for failure in failures if failure.workload]:
+        row = replace(row, urgency=BLOCKED, problems=(*row.problems, *own))
+    # An otherwise healthy workload shows what the failures alone mean for the health.
+    healthy = WorkloadReport(WorkloadKey(row.namespace, row.kind, row.name))
+    diagnosis = diagnose(Evidence(healthy, "Stable", (), (), failures, datetime.now(UTC)))
+    return replace(row, **diagnosis._asdict()) if diagnosis.health.rank < row.health.rank else row
+
+
+def _web_url(url: str) -> str:
+    return url if url.startswith(("https://", "http://")) else ""
+
+
+def _proofs(report: WorkloadReport) -> tuple[Proof, ...]:
+    # Checks have their own fields.
+    awaited = {fact for fact in report.unproven if fact.type not in (FactType.PASSED, FactType.VERDICT)}
+    return tuple(
+        Proof(
+            str(fact),
+            report.seen.answer_to(fact),
+            finding.description,
+            finding.since,
+            AWAITED_FACTS[fact.type] if fact in awaited else "",
+        )
+        for fact, finding in sorted(report.seen.findings.items(), key=lambda item: item[0])
+    )
+
+
+def _external_verdict(check: ExternalCheck) -> ExternalVerdict:
+    verdict = check.verdict
+    if verdict is None:
+        return ExternalVerdict(check.name, check.state)
+    return ExternalVerdict(
+        check.name, check.state, mask_text(verdict.reason), _web_url(verdict.link), verdict.at
     )
 
 

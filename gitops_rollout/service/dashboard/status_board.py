@@ -7,8 +7,8 @@ version number, which lets open pages know when to refresh.
 
 import re
 from collections import deque
-from collections.abc import Iterable
-from dataclasses import dataclass, field, replace
+from collections.abc import Iterable, Iterator, Mapping
+from dataclasses import dataclass, field
 from datetime import UTC, datetime
 from threading import Lock
 
@@ -16,15 +16,18 @@ from gitops_rollout.api.failures import Component, Failure, with_start_times
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.report.failures import failures_of
-from gitops_rollout.report.pass_report import Report
+from gitops_rollout.report.pass_report import Report, WorkloadReport
 from gitops_rollout.report.printed_commands import complete_commands
 from gitops_rollout.rollout.state.timestamps import format_timestamp
-from gitops_rollout.service.dashboard.rows import BLOCKED, Row, build_row
+from gitops_rollout.service.dashboard.rows import Row, build_row, with_failures
 
 _MESSAGE_WITH_CODE = re.compile(r"(.*) \[(\w+)\]", re.DOTALL)
 """Splits `message [code]`."""
 _MAX_CHANGES = 1_000
 """The number of recent changes kept for browsers that reconnect to the event stream."""
+
+ObservedRows = Mapping[str, tuple[Row, Row]]
+"""`Row.place` → a row as the pass left it, and the same row after its pods were read."""
 
 
 @dataclass(slots=True)
@@ -46,24 +49,28 @@ class StatusBoard:
     """Pipeline, or `notify NAME` for a receiver → its failures, including the one in `pass_errors`."""
     cli_options: dict[str, str] = field(default_factory=dict)
     """Pipeline → the command-line options appended to the suggested commands in its rows."""
+    unobserved: dict[str, dict[str, tuple[Row, WorkloadReport]]] = field(default_factory=dict)
+    """Pipeline with a cluster → `Row.place` → the row and report of a workload whose pods no pass reads."""
 
     def knows(self, pipeline: str) -> bool:
         """Return whether a pass of the pipeline has been recorded."""
         return pipeline in self.heads
 
-    def record_pass(self, report: Report, options: str = "") -> None:
+    def record_pass(self, report: Report, options: str = "", *, has_cluster: bool = False) -> None:
         """Record the report of a pass. Rows of workloads that the pass skipped are kept."""
         report = complete_commands(report, options)
-        updates = [
-            (build_row(report.pipeline, workload, options), workload.removed) for workload in report.workloads
-        ]
+        updates = [(build_row(report.pipeline, workload, options), workload) for workload in report.workloads]
         self.set_failures(report.pipeline, failures_of(report))
         with self._lock:
             self.pass_errors.pop(report.pipeline, None)
             if report.output_commit and not report.idle:
                 self.heads[report.pipeline], self.cli_options[report.pipeline] = report.output_commit, options
-            for row, removed in updates:
-                if removed:
+            unobserved = self.unobserved.setdefault(report.pipeline, {})
+            for row, workload in updates:
+                unobserved.pop(row.place, None)
+                if has_cluster and workload.state is not None and row.pods is None:
+                    unobserved[row.place] = row, workload
+                if workload.removed:
                     self.rows.pop(row.place, None)
                 elif self.rows.get(row.place) == row:
                     continue
@@ -122,34 +129,39 @@ class StatusBoard:
             self.pass_errors.pop(pipeline, None)
             self.failures.pop(pipeline, None)
             self.cli_options.pop(pipeline, None)
+            self.unobserved.pop(pipeline, None)
             self._record_change("")
 
     def _record_change(self, path: str) -> None:
         self.version += 1
         self.changes.append((self.version, path))
 
-    def sorted_rows(self) -> tuple[Row, ...]:
+    def unobserved_workloads(self, pipeline: str) -> list[tuple[Row, WorkloadReport]]:
+        """Return a copy of a pipeline's entries in `unobserved`."""
+        with self._lock:
+            return [*self.unobserved.get(pipeline, {}).values()]
+
+    def sorted_rows(self, observed: ObservedRows | None = None) -> tuple[Row, ...]:
         """Return all rows, blocked ones first, then by urgency and waiting time."""
         with self._lock:
             rows = [*self.rows.values()]
-        problems = self._workload_problems()
-        return tuple(sorted((_with_problems(row, problems) for row in rows), key=lambda row: row.sort_key))
+        return tuple(sorted(self._completed(rows, observed or {}), key=lambda row: row.sort_key))
 
-    def row(self, path: str) -> Row | None:
+    def row(self, path: str, observed: ObservedRows | None = None) -> Row | None:
         """Return one row with its workload's failures added, or None if there is none."""
         row = self.rows.get(path)
-        return None if row is None else _with_problems(row, self._workload_problems())
+        return None if row is None else next(self._completed([row], observed or {}))
 
-    def _workload_problems(self) -> dict[tuple[str, str, str], list[str]]:
-        problems: dict[tuple[str, str, str], list[str]] = {}
-        for pipeline, failures in self.current_failures().items():
-            for failure in failures:
-                key = pipeline, failure.namespace, failure.workload
-                problems.setdefault(key, []).append(str(failure.problem))
-        return problems
-
-
-def _with_problems(row: Row, problems: dict[tuple[str, str, str], list[str]]) -> Row:
-    """Add a workload's failures to its row. They are stored apart, since idle passes do not rebuild rows."""
-    own = problems.get((row.pipeline, row.namespace, row.name))
-    return replace(row, urgency=BLOCKED, problems=(*row.problems, *own)) if own else row
+    def _completed(self, rows: Iterable[Row], observed: ObservedRows) -> Iterator[Row]:
+        """Add the failures to each row, and the observation of its pods unless it has changed since."""
+        failures: dict[tuple[str, ...], list[Failure]] = {}
+        for pipeline, listed in self.current_failures().items():
+            for failure in listed:
+                scope = (failure.namespace, failure.workload) if failure.workload else ()
+                failures.setdefault((pipeline, *scope), []).append(failure)
+        for row in rows:
+            before, after = observed.get(row.place, (row, row))
+            current = after if before is row or before == row else row
+            own = failures.get((row.pipeline, row.namespace, row.name), [])
+            affecting = [*own, *failures.get((row.pipeline,), [])]
+            yield with_failures(current, affecting) if affecting else current

@@ -14,14 +14,16 @@ from urllib.parse import quote
 from gitops_rollout.api.failures import Component, Failure
 from gitops_rollout.api.json_values import Object
 from gitops_rollout.api.settings.settings import NotificationFormat
+from gitops_rollout.report.health import Health
 from gitops_rollout.rollout.state.timestamps import format_timestamp
 from gitops_rollout.service.dashboard.rows import AT_REST, Row
+from gitops_rollout.service.dashboard.wording import describe_failing, describe_next_action, list_commands
 
 SentStamps = Mapping[str, str]
 """The last stamp sent to a receiver, by `Row.place` or `failure_key`."""
 
 SILENT_STATES = frozenset({"Soaking", "Closed", "Following", "WaitingForProof", "Draining", "PassDue"})
-"""States that a rollout leaves by itself. They cause no notification."""
+"""States that a rollout leaves by itself. They cause no notification, unless its pods or checks fail."""
 _MAX_LISTED_FAILURES = 3
 """The maximum number of failures that one chat message lists."""
 
@@ -36,16 +38,23 @@ class RolloutNotification:
     @property
     def headline(self) -> str:
         """Return the headline."""
-        return f"{self.row.typed}: {self.row.state}, {self.row.message}"
+        row = self.row
+        return f"{row.namespace}/{row.name} in pipeline {row.pipeline}: {row.cause}"
 
     @property
     def detail_lines(self) -> tuple[str, ...]:
-        """Return the lines below the headline: who must act, and the commands that they can run."""
-        waiting = self.row.waiting
-        if waiting is None:
-            return ()
-        abort_line = [f"to abort: {waiting.back}"] if waiting.back else []
-        return str(waiting), *abort_line
+        """Return the lines below the headline: the state, the change, the pull request and the commands."""
+        row = self.row
+        step = f", step {row.position.number} of {len(row.position.steps)}" if row.position else ""
+        lines = (
+            ("Health", f"{row.health.replace('-', ' ')} ({row.state}){step}"),
+            ("Change", row.change.summary) if row.change else ("Revision", row.stable),
+            *(("Problem", problem) for problem in row.problems[:_MAX_LISTED_FAILURES]),
+            ("Pull request", row.link),
+            ("Next", describe_next_action(row)),
+            *list_commands(row),
+        )
+        return tuple(f"{label}: {text}" for label, text in lines if text)
 
     @property
     def event_attributes(self) -> Object:
@@ -82,7 +91,7 @@ class FailureNotification:
 
     @property
     def headline(self) -> str:
-        return f"{self.pipeline}: {self.component} {'is failing' if self.failures else 'works again'}"
+        return f"{self.pipeline}: {describe_failing(self.component, recovered=not self.failures)}"
 
     @property
     def detail_lines(self) -> tuple[str, ...]:
@@ -143,7 +152,8 @@ def rollout_stamp(row: Row) -> str:
 
     The message is left out: new wording is no change.
     """
-    return " ".join((row.state, row.candidate.partition(" ")[0], row.branch))
+    stamp = " ".join((row.state, row.candidate.partition(" ")[0], row.branch))
+    return f"{stamp} failed" if row.state in SILENT_STATES and row.health is Health.FAILED else stamp
 
 
 def rollout_notifications(sent: SentStamps, rows: Iterable[Row]) -> Iterator[RolloutNotification]:
@@ -154,7 +164,8 @@ def rollout_notifications(sent: SentStamps, rows: Iterable[Row]) -> Iterator[Rol
     for row in rows:
         current = rollout_stamp(row)
         new_and_at_rest = row.place not in sent and row.urgency == AT_REST
-        if row.state not in SILENT_STATES and not new_and_at_rest and sent.get(row.place) != current:
+        is_silent = row.state in SILENT_STATES and row.health is not Health.FAILED
+        if not is_silent and not new_and_at_rest and sent.get(row.place) != current:
             identity = f"{row.place} {current} {row.waiting.since if row.waiting else ''}"
             yield RolloutNotification(_digest(identity), row)
 

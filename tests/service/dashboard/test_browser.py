@@ -22,7 +22,7 @@ COLOURS = """() => {
     const own = getComputedStyle(one).backgroundColor;
     return own.startsWith("rgba") ? paper(one.parentElement) : own;
   };
-  return [...document.querySelectorAll("body *:not(svg *, progress)")]
+  return [...document.querySelectorAll("body *:not(svg *)")]
     .filter((one) => [...one.childNodes].some((node) => node.nodeType === 3 && node.data.trim()))
     .map((one) => [one.textContent, getComputedStyle(one).color, paper(one)]);
 }"""
@@ -32,28 +32,48 @@ def fail_to_open_history(pipeline: str, head: str) -> OutputHistory:
     raise AssertionError(f"nobody opens {pipeline} at {head} for the list")
 
 
-def test_a_thousand_rollouts_are_searched_in_the_page(browser: Page) -> None:
+def test_a_thousand_rollouts_are_paged_and_filtered(browser: Page) -> None:
     board = StatusBoard()
     keys = [WorkloadKey("serving", "ModelServing", f"model-{number}") for number in range(1_000)]
     board.record_pass(Report("default", "a", "b", tuple(map(WorkloadReport, keys))))
+    board.record_pass(Report("other", "a", "b", (WorkloadReport(keys[99]),)))
     with serve_http(("127.0.0.1", 0), Dashboard(board, fail_to_open_history).routes()) as url:  # type: ignore[arg-type]
-        browser.goto(f"{url}/?q=model-99+refused")
-        assert (browser.locator(".row").count(), browser.locator(".row:visible").count()) == (1_000, 11)
+        browser.goto(url)
+        browser.get_by_role("link", name="Next").click()
+        expect(browser.get_by_text("Page 2 of 11")).to_be_visible()
+        expect(browser.locator(".row")).to_have_count(100)
+        browser.get_by_role("searchbox").fill("model-99 refused")
+        expect(browser.locator(".row")).to_have_count(12)
+        browser.get_by_label("Pipeline").select_option("default")
+        expect(browser.locator(".row")).to_have_count(11)
+        browser.reload()
+        expect(browser.locator(".row")).to_have_count(11)
+        browser.get_by_role("link", name="0 Healthy").click()
+        expect(browser.get_by_text("No workload matches")).to_be_visible()
+
+
+def test_a_command_is_copied(browser: Page, page: DashboardServer) -> None:
+    browser.context.grant_permissions(["clipboard-read", "clipboard-write"])
+    browser.goto(page.url + PATHS[1])
+    browser.get_by_role("button", name="Copy the command: Abort").click()
+    expect(browser.get_by_text("Copied")).to_be_visible()
+    assert browser.evaluate("navigator.clipboard.readText()") == "gitops-rollout abort ms/chat -n serving"
 
 
 def test_the_keyboard_alone_finds_a_rollout_and_opens_it(browser: Page, page: DashboardServer) -> None:
     browser.goto(page.url)
     browser.keyboard.type("/chat")
-    for key in ("Tab", "Tab", "Enter"):
+    expect(browser.locator(".row")).to_have_count(1)
+    for key in ["Tab"] * (browser.locator(".tile").count() + 1) + ["Enter"]:
         browser.keyboard.press(key)
     expect(browser.get_by_role("heading", level=1)).to_contain_text("serving/chat")
 
 
-@pytest.mark.parametrize("focused", ["summary", "main a", "select", "button"])
+@pytest.mark.parametrize("focused", [".tile", "main a", "select", "button"])
 def test_live_update_keeps_the_keyboard_focus(browser: Page, page: DashboardServer, focused: str) -> None:
-    browser.goto(page.url + (PATHS[0] if focused in ("summary", "main a") else PATHS[1]))
+    browser.goto(page.url + (PATHS[0] if focused in (".tile", "main a") else PATHS[1]))
     browser.locator(focused).last.focus()
-    browser.evaluate("() => readAgain()")
+    browser.evaluate("() => refresh()")
     expect(browser.locator(focused).last).to_be_focused()
 
 

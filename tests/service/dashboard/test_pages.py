@@ -1,5 +1,6 @@
 """Test the dashboard's HTML pages, JSON API, event stream and probes over HTTP, with real rollouts."""
 
+import re
 from http.client import HTTPConnection
 from typing import Any
 
@@ -17,8 +18,11 @@ CHAT = "default/serving/ms/chat"
 
 def test_rollouts_that_need_action_are_listed_before_stable_ones(page: DashboardServer) -> None:
     home = page("/")
-    assert (home.status, home.text.index("Somebody has the move") < home.text.index("At rest")) == (200, True)
-    assert "engine:2" in home.text
+    assert (home.status, re.findall(r'class="row ([\w-]+)"', home.text)) == (
+        200,
+        ["failed", "needs-approval", "healthy"],
+    )
+    assert "engine 1 → 2" in home.text
 
 
 def test_spec_content_is_html_escaped(page: DashboardServer) -> None:

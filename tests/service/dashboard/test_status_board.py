@@ -6,6 +6,7 @@ from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.report.pass_report import Report, WorkloadReport
 from gitops_rollout.rollout.state.facts import Answer, Fact, FactType, Finding, Observation
 from gitops_rollout.service.dashboard.pages import render_page
+from gitops_rollout.service.dashboard.rollout_page import RolloutPage
 from gitops_rollout.service.dashboard.rows import build_row
 from gitops_rollout.service.dashboard.status_board import StatusBoard
 from gitops_rollout.service.liveness import HUNG_AFTER_SECONDS, Liveness
@@ -35,11 +36,14 @@ def test_row_links_the_pull_request_and_shows_the_age_of_a_finding() -> None:
     fact, since = Fact(FactType.ROUTABLE, "r1"), "2026-05-01T12:00:00Z"
     seen = Observation({fact: Answer.NO}, findings={fact: Finding(Answer.NO, "1 of 4 answers", since)})
     row = build_row(
-        "default", WorkloadReport(CHAT, pull_request_url="https://git.example.test/a/b/pulls/7", seen=seen)
+        "default",
+        WorkloadReport(
+            CHAT, pull_request_url="https://git.example.test/a/b/pulls/7", seen=seen, unproven=(fact,)
+        ),
     )
-    shown = render_page("rollout.html", {"row": row, "one": None})
+    shown = render_page("rollout.html", {"page": RolloutPage(row), "error": "", "failures": {}})
     assert 'href="https://git.example.test/a/b/pulls/7"' in shown
-    assert f'1 of 4 answers since <time datetime="{since}"' in shown
+    assert f'1 of 4 answers (began <time datetime="{since}"' in shown
     assert build_row("default", WorkloadReport(CHAT, pull_request_url="javascript:alert(1)")).link == ""
 
 

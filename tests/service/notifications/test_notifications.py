@@ -21,6 +21,7 @@ from gitops_rollout.api.settings.settings import NotificationFormat, NotifySetti
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.errors import ReceiverUnavailable
 from gitops_rollout.net.retry_after import Pauses
+from gitops_rollout.report.health import Health
 from gitops_rollout.report.pass_report import WorkloadReport
 from gitops_rollout.service.dashboard.rows import NEEDS_USER, Row, build_row
 from gitops_rollout.service.notifications import http_receiver as receiver_module
@@ -30,7 +31,9 @@ from gitops_rollout.service.notifications.notifier import FileDeliveryRecord, No
 
 NOW = datetime(2026, 5, 1, tzinfo=UTC)
 STABLE_ROW = replace(
-    build_row("default", WorkloadReport(WorkloadKey("serving", "ModelServing", "chat"))), state="Stable"
+    build_row("default", WorkloadReport(WorkloadKey("serving", "ModelServing", "chat"))),
+    state="Stable",
+    health=Health.HEALTHY,
 )
 
 
@@ -40,7 +43,7 @@ def waiting_row(gate: str) -> Row:
         state="WaitingForGate",
         urgency=NEEDS_USER,
         branch=f"gate/{gate}",
-        message="<!here> may go",
+        cause="<!here> may go",
     )
 
 
@@ -64,7 +67,7 @@ def test_each_change_is_sent_once(tmp_path: Path) -> None:
         [waiting_row("1")],
         [waiting_row("1")],
         [waiting_row("2")],
-        [replace(STABLE_ROW, message="in other words")],
+        [replace(STABLE_ROW, cause="in other words")],
     ):
         Notifier(recorder, NotificationFormat.SLACK, FileDeliveryRecord(tmp_path / "told")).notify(rows, NOW)
     assert len(set(recorder.ids)) == len(recorder.ids) == 3
@@ -91,6 +94,26 @@ def test_states_that_need_no_action_are_not_sent(tmp_path: Path) -> None:
     assert recorder.ids == []
 
 
+def test_a_failure_during_a_silent_state_is_sent_once(tmp_path: Path) -> None:
+    recorder = RecordingReceiver()
+    notifier = Notifier(recorder, NotificationFormat.SLACK, FileDeliveryRecord(tmp_path / "told"))
+    for health in (Health.PROGRESSING, Health.FAILED, Health.PROGRESSING, Health.FAILED):
+        notifier.notify([replace(STABLE_ROW, state="WaitingForProof", health=health)], NOW)
+    assert len(recorder.ids) == 1
+
+
+def test_chat_message_names_the_pipeline_the_change_and_the_commands(page) -> None:
+    row = replace(page.board.row("default/serving/ms/chat"), link="https://git.example.test/pulls/7")
+    text = json.loads(encode_message(NotificationFormat.SLACK, RolloutNotification("1", row), NOW))["text"]
+    assert text.startswith("*serving/chat in pipeline default: needs approval")
+    assert {
+        "Health: needs approval (WaitingForGate), step 2 of 3",
+        "Change: engine 1 → 2",
+        "Pull request: https://git.example.test/pulls/7",
+        "Abort: gitops-rollout abort ms/chat -n serving",
+    } <= set(text.splitlines())
+
+
 def test_mentions_and_links_are_escaped_in_chat_messages() -> None:
     message = json.loads(
         encode_message(NotificationFormat.SLACK, RolloutNotification("1", waiting_row("1")), NOW)
@@ -99,7 +122,7 @@ def test_mentions_and_links_are_escaped_in_chat_messages() -> None:
     assert "&lt;!here&gt;" in message["text"]
     card = encode_message(
         NotificationFormat.TEAMS,
-        RolloutNotification("1", replace(STABLE_ROW, message="[x](http://evil)")),
+        RolloutNotification("1", replace(STABLE_ROW, cause="[x](http://evil)")),
         NOW,
     )
     assert "\\[x\\](" in json.loads(card)["attachments"][0]["content"]["body"][0]["text"]

@@ -1,68 +1,130 @@
-// Search, times in words, and a page that reads itself again when something has changed. Without it all is there.
-const words = new Intl.RelativeTimeFormat(document.documentElement.lang, { numeric: "auto" });
+// Live updates, filtering while typing, local times and copy buttons. Every page also works without this script.
+const REFRESH_MS = 15000; // pods and plots change without a pass
+const LOADING_MS = 2000;
+const relative = new Intl.RelativeTimeFormat(document.documentElement.lang, { numeric: "auto" });
 const units = [["day", 86400], ["hour", 3600], ["minute", 60], ["second", 1]];
+const live = document.getElementById("live");
+const filter = document.getElementById("filter");
 
-function tellTimes() {
-  for (const time of document.querySelectorAll("time[datetime]")) {
-    const seconds = (new Date(time.dateTime) - Date.now()) / 1000;
-    const [unit, size] = units.find(([, size]) => Math.abs(seconds) >= size) ?? units[3];
-    time.textContent = words.format(Math.round(seconds / size), unit);
-    time.title = time.dateTime;
+function clock(moment, more = {}) {
+  return moment.toLocaleTimeString([], { hour: "2-digit", minute: "2-digit", hourCycle: "h23", ...more });
+}
+
+function showTimes() {
+  for (const element of document.querySelectorAll("[datetime]")) {
+    const moment = new Date(element.getAttribute("datetime"));
+    if (Number.isNaN(moment.getTime())) continue;
+    const seconds = (moment - Date.now()) / 1000;
+    const [unit, size] = units.find(([, size]) => Math.abs(seconds) >= 2 * size) ?? units[3];
+    const isRelative = element.dataset.form === "relative";
+    element.textContent = isRelative ? relative.format(Math.round(seconds / size), unit) : clock(moment);
+    if (element.dataset.form === "date" && moment.toDateString() !== new Date().toDateString()) {
+      const day = moment.toLocaleDateString([], { month: "short", day: "numeric" });
+      element.textContent = `${day} ${element.textContent}`;
+    }
+    element.setAttribute("title", moment.toLocaleString());
   }
 }
 
-function search() {
-  const box = document.getElementById("search");
-  if (!box) return;
-  const asked = box.value.trim().toLowerCase().split(/\s+/).filter(Boolean);
-  let found = 0;
-  for (const row of document.querySelectorAll("[data-find]")) {
-    row.hidden = !asked.every((word) => row.dataset.find.includes(word));
-    found += !row.hidden;
-  }
-  for (const group of document.querySelectorAll(".group")) {
-    group.hidden = !group.querySelector("[data-find]:not([hidden])");
-    if (asked.length) group.open = true;
-  }
-  const none = document.getElementById("none");
-  if (none) none.hidden = found > 0 || !asked.length;
+function showConnection(isConnected) {
+  live.textContent = isConnected ? "Live" : "Disconnected: this may be out of date";
+  live.classList.toggle("failed", !isConnected);
 }
 
-// Where a keyboard stops, and what tells one stop from the others when the page has been read again.
-const stops = () => [...document.querySelectorAll("main :is(a, summary, select, button)")];
-const nameOf = (one) => `${one.tagName} ${one.getAttribute("href") ?? one.name ?? one.parentElement.className}`;
-
-async function readAgain() {
-  const answer = await fetch(location.href);
-  if (!answer.ok) return;
-  const page = new DOMParser().parseFromString(await answer.text(), "text/html");
-  const open = new Map([...document.querySelectorAll("details")].map((one) => [one.className, one.open]));
-  const focused = stops().includes(document.activeElement) && nameOf(document.activeElement);
-  const chosen = new Map([...document.querySelectorAll("select[data-chosen]")].map((one) => [one.name, one.value]));
+// Replace the content, keeping the focus and everything that the user has opened, chosen or scrolled.
+function replaceContent(page) {
+  const all = (selector) => [...document.querySelectorAll(`main :is(${selector})`)];
+  const nameOf = (element) => `${element.tagName} ${element.id || element.getAttribute("href") || element.parentElement.id}`;
+  const controls = "a, summary, select, button, [tabindex]";
+  const focused = all(controls).includes(document.activeElement) && nameOf(document.activeElement);
+  const kept = [["details", "open"], ["select[data-chosen]", "value"], [".timeline", "scrollLeft"]].flatMap(
+    ([selector, property]) => all(selector).map((element) => [element.id, property, element[property]]),
+  );
   document.querySelector("main").replaceWith(document.adoptNode(page.querySelector("main")));
   document.title = page.title;
-  for (const one of document.querySelectorAll("details")) one.open = open.get(one.className) ?? one.open;
-  for (const one of document.querySelectorAll("select")) {
-    if (chosen.has(one.name)) one.value = one.dataset.chosen = chosen.get(one.name);
+  for (const [id, property, value] of kept) {
+    const element = document.getElementById(id);
+    if (!element) continue;
+    element[property] = value;
+    if (property === "value") element.dataset.chosen = "";
   }
-  tellTimes();
-  search();
-  stops().find((one) => nameOf(one) === focused)?.focus({ preventScroll: true });
+  showTimes();
+  all(controls).find((element) => nameOf(element) === focused)?.focus({ preventScroll: true });
 }
 
-const live = document.getElementById("live");
+let timer, running = false, due = false;
+
+function scheduleRefresh() {
+  clearTimeout(timer);
+  timer = setTimeout(refreshIfIdle, document.querySelector("[data-loading]") ? LOADING_MS : REFRESH_MS);
+}
+
+// One request at a time: changes that arrive during it cause a single further one.
+async function refresh() {
+  due = true;
+  if (running) return;
+  running = true;
+  while (due) {
+    due = false;
+    try {
+      const response = await fetch(location.href);
+      const page = new DOMParser().parseFromString(await response.text(), "text/html");
+      const isOurs = page.querySelector("main#main") !== null;
+      if (isOurs) replaceContent(page);
+      showConnection(isOurs);
+    } catch {
+      showConnection(false);
+    }
+  }
+  running = false;
+  scheduleRefresh();
+}
+
+// A hidden tab causes no load, and a refresh must not drop the text that the user is selecting.
+function refreshIfIdle() {
+  const selection = getSelection();
+  const isSelecting = !selection.isCollapsed && document.querySelector("main").contains(selection.anchorNode);
+  if (document.hidden || isSelecting) scheduleRefresh();
+  else refresh();
+}
+
+async function copy(button) {
+  const command = button.previousElementSibling;
+  try {
+    await navigator.clipboard.writeText(command.textContent);
+    button.textContent = "Copied";
+  } catch {
+    // The clipboard API needs HTTPS or localhost.
+    getSelection().selectAllChildren(command);
+    button.textContent = document.execCommand("copy") ? "Copied" : "Selected";
+  }
+}
+
 const events = new EventSource("/events");
-events.onopen = () => { live.textContent = "Live"; };
-events.onerror = () => { live.textContent = "Not connected; it tries again."; };
-events.addEventListener("changed", () => { readAgain(); });
-document.addEventListener("input", (event) => { if (event.target.id === "search") search(); });
-document.addEventListener("change", (event) => { event.target.dataset.chosen = event.target.value; });
+events.onopen = () => showConnection(true);
+events.onerror = () => showConnection(false);
+events.addEventListener("changed", (event) => {
+  const place = decodeURIComponent(location.pathname).replace("/rollouts/", "");
+  if (filter || JSON.parse(event.data).some((changed) => !changed || changed === place)) refreshIfIdle();
+});
+document.addEventListener("visibilitychange", refreshIfIdle);
+
+filter?.addEventListener("submit", (event) => event.preventDefault());
+filter?.addEventListener("input", () => {
+  const query = new URLSearchParams([...new FormData(filter)].filter(([, value]) => value));
+  history.replaceState(null, "", query.size ? `/?${query}` : "/");
+  refresh();
+});
+document.addEventListener("change", (event) => { event.target.dataset.chosen = ""; });
+document.addEventListener("click", (event) => { if (event.target.matches(".copy")) copy(event.target); });
 document.addEventListener("keydown", (event) => {
   const box = document.getElementById("search");
   if (event.key === "/" && box && document.activeElement !== box) { event.preventDefault(); box.focus(); }
 });
-const asked = new URLSearchParams(location.search).get("q");
-if (asked && document.getElementById("search")) document.getElementById("search").value = asked;
-search();
-tellTimes();
-setInterval(tellTimes, 30000);
+document.addEventListener("pointerover", (event) => {
+  for (const chart of document.querySelectorAll("[data-readout]")) delete chart.dataset.readout;
+  const { at, values } = event.target.dataset ?? {};
+  if (values) event.target.closest(".chart").dataset.readout = `${clock(new Date(at), { second: "2-digit" })}  ${values}`;
+});
+showTimes();
+scheduleRefresh();

@@ -1,0 +1,212 @@
+"""Measure a metric check over time, for the candidate and for stable, so that it can be plotted.
+
+A preset is computed from the same counters as its verdict, in a short moving window. The verdict also tests
+for statistical significance, so a single point beyond a limit need not fail the check. A check costs at most
+two range queries of at most `MAX_POINTS` moments each.
+"""
+
+from collections.abc import Callable, Iterator, Sequence
+from dataclasses import dataclass
+from functools import partial
+from math import isfinite
+
+from gitops_rollout.analysis.custom_check import excess_over_limits
+from gitops_rollout.analysis.preset_check import QUANTILE, SHORT_WINDOW, slow_edges, tolerated_share
+from gitops_rollout.analysis.preset_queries import Counts, Query, TimeGrid, read_counts
+from gitops_rollout.analysis.significance import Limit, Tally
+from gitops_rollout.api.metrics.pod_selectors import QuerySubject, find_metric_source
+from gitops_rollout.api.metrics.presets import COUNTERS, MEASURES, Preset
+from gitops_rollout.api.policy.checks import Check, build_check_query, needs_stable
+from gitops_rollout.rollout.state.metric_window import query_window_seconds
+
+MAX_POINTS = 180
+SECONDS, FRACTION = "seconds", "fraction"
+_MIN_STEP, _MIN_MARGIN, _MAX_SPAN = 15, 120, 6 * 3600
+
+_Values = Sequence[float | None]
+
+
+@dataclass(frozen=True, slots=True)
+class Point:
+    """The values of a check at one moment, in seconds since 1970. Null means no data, or no such limit."""
+
+    at: int
+    candidate: float | None
+    stable: float | None
+    maximum: float | None
+    minimum: float | None
+
+
+@dataclass(frozen=True, slots=True)
+class Plot:
+    """One quantity of a check over time. Each point covers the `window` seconds before it.
+
+    `unit` is `seconds`, `fraction` (of all requests), or empty for a custom query.
+    """
+
+    measure: str
+    unit: str
+    window: int
+    points: tuple[Point, ...]
+
+
+@dataclass(frozen=True, slots=True)
+class CheckRun:
+    """One check during one attempt to roll out a revision. Times are seconds since 1970."""
+
+    subject: QuerySubject
+    definitions: tuple[tuple[int, Check], ...]
+    """The check as each step defines it, with the start of that step; oldest first."""
+    soak: int
+    started: int
+    ended: int | None
+    """When the candidate became stable or its rollback began; None while it is rolling out."""
+
+    @property
+    def check(self) -> Check:
+        """Return the latest definition."""
+        return self.definitions[-1][1]
+
+    def check_at(self, moment: int) -> Check:
+        """Return the definition that was in effect at a moment, or else the first."""
+        earlier = (check for since, check in reversed(self.definitions) if since <= moment)
+        return next(earlier, self.definitions[0][1])
+
+    def grid(self, now: int) -> TimeGrid:
+        """Return the slices to plot: the attempt with a margin around it, or the last hours of a long one."""
+        last = now if self.ended is None else self.ended
+        first = max(self.started, last - max(_MAX_SPAN, 2 * self.soak))
+        margin = max(_MIN_MARGIN, (last - first) // 8)
+        start, end = first - margin, min(now, last + margin)
+        step = _MIN_STEP * max(1, -(-(end - start) // (_MIN_STEP * MAX_POINTS)))
+        return TimeGrid.between(start, end, step)
+
+
+def measure_check(run: CheckRun, now: int, query: Query) -> tuple[Plot, ...]:
+    """Return the plots of a check. Raises whatever `query` raises.
+
+    There is one, unless a latency has both a limit in seconds and a `maxRatio`.
+    """
+    grid, preset = run.grid(now), run.check.preset
+    if not grid.slice_count:
+        return ()
+    if preset is None:
+        return (_plot_custom_query(run, grid, query),)
+    return tuple(_plot_preset(run, preset, grid, query))
+
+
+def _moments(grid: TimeGrid) -> list[int]:
+    return [grid.start + grid.step * (index + 1) for index in range(grid.slice_count)]
+
+
+def _plot_custom_query(run: CheckRun, grid: TimeGrid, query: Query) -> Plot:
+    check, window, moments = run.check, query_window_seconds(run.soak), _moments(grid)
+
+    def worst_values(promql: str) -> _Values:
+        by_moment: dict[int, list[float]] = {}
+        for series in query(promql, [grid.time(index + 1) for index in range(grid.slice_count)]):
+            for at, value in series.samples:
+                if isfinite(value):
+                    by_moment.setdefault(round(at), []).append(value)
+        excess = partial(excess_over_limits, check)
+        return [max(by_moment.get(moment, ()), key=excess, default=None) for moment in moments]
+
+    own = build_check_query(check, run.subject, window)
+    # A query that already compares the revisions, or that selects neither, has no separate value for stable.
+    stable = run.subject.stable
+    other = build_check_query(check, stable, window) if stable and not needs_stable(check) else own
+    stable_values = worst_values(other) if other != own else [None] * len(moments)
+    points = _points(run, moments, (worst_values(own), stable_values))
+    return Plot("query result", "", window if "{window}" in (check.query or "") else 0, points)
+
+
+def _plot_preset(run: CheckRun, preset: Preset, grid: TimeGrid, query: Query) -> Iterator[Plot]:
+    check, measure, moments = run.check, MEASURES[preset], _moments(grid)
+    candidate, stable = _read_both(run, preset, grid, query)
+    size = max(1, min(SHORT_WINDOW, run.soak) // grid.step)
+    windows = [(max(0, end - size), end) for end in range(1, grid.slice_count + 1)]
+
+    def plot(name: str, unit: str, values: Callable[[Counts], _Values], limits: _Values = ()) -> Plot:
+        points = _points(run, moments, (values(candidate), values(stable)), limits, absolute=unit == own_unit)
+        return Plot(name, unit, size * grid.step, points)
+
+    def shares(bad: Sequence[float], counts: Counts) -> _Values:
+        tally = Tally(bad, counts.total)
+        return [tally.share(*window) if tally.total(*window) > 0 else None for window in windows]
+
+    def latencies(counts: Counts) -> _Values:
+        total = counts.total
+        return [counts.quantile(QUANTILE, *span) if any(total[slice(*span)]) else None for span in windows]
+
+    def relative_limits(stable_bad: Sequence[float]) -> _Values:
+        if check.max_ratio is None or not any(stable.total):
+            return ()
+        baseline = Tally(stable_bad, stable.total)
+        limit = Limit(tolerated_share(preset), check.max_ratio, baseline, stable_is_concurrent=True)
+        # Like the verdict, take stable's share over a whole soak.
+        return [limit.allowed_share(max(0, end - run.soak // grid.step), end) for _, end in windows]
+
+    own_unit = SECONDS if measure.unit else FRACTION
+    if own_unit == FRACTION:
+        limits = relative_limits(stable.bad)
+        yield plot(measure.description, FRACTION, lambda counts: shares(counts.bad, counts), limits)
+        return
+    yield plot(measure.description, SECONDS, latencies)
+    if check.max_ratio is not None and any(stable.total):
+        edge = slow_edges(candidate, stable)[0]
+        yield plot(
+            f"share of requests slower than {edge:g} s",
+            FRACTION,
+            lambda counts: shares(counts.slower_than(edge), counts),
+            relative_limits(stable.slower_than(edge)),
+        )
+
+
+def _read_both(run: CheckRun, preset: Preset, grid: TimeGrid, query: Query) -> tuple[Counts, Counts]:
+    """Read the counters of the candidate and of stable."""
+
+    def read(subject: QuerySubject | None) -> Counts:
+        source = find_metric_source(subject, preset, run.check.engine) if subject else None
+        if source is None:
+            return Counts([False] * grid.slice_count, {}, {})
+        return read_counts(query, source, COUNTERS[preset, source.engine], grid)
+
+    source, candidate = find_metric_source(run.subject, preset, run.check.engine), read(run.subject)
+    if source is None or not source.shared:
+        return candidate, read(run.subject.stable)
+    # The same pods serve both revisions, so their requests are stable's until the candidate starts.
+    before = [moment <= run.started for moment in _moments(grid)]
+    return _only(candidate, [not earlier for earlier in before]), _only(candidate, before)
+
+
+def _only(counts: Counts, kept: Sequence[bool]) -> Counts:
+    """Return the counts with all other slices emptied."""
+
+    def masked(values: Sequence[float]) -> list[float]:
+        return [value * keep for value, keep in zip(values, kept, strict=True)]
+
+    return Counts(
+        counts.scraped,
+        {role: masked(values) for role, values in counts.by_role.items()},
+        {edge: masked(values) for edge, values in counts.buckets.items()},
+    )
+
+
+def _points(
+    run: CheckRun,
+    moments: Sequence[int],
+    values: tuple[_Values, _Values],
+    relative_limits: _Values = (),
+    *,
+    absolute: bool = True,
+) -> tuple[Point, ...]:
+    """Combine values with their limits. `absolute` says whether `max` and `min` are in this plot's unit."""
+    (candidate, stable), points = values, []
+    for index, moment in enumerate(moments):
+        check = run.check_at(moment)
+        maxima = (check.maximum if absolute else None, relative_limits[index] if relative_limits else None)
+        maximum = min((limit for limit in maxima if limit is not None), default=None)
+        points.append(
+            Point(moment, candidate[index], stable[index], maximum, check.minimum if absolute else None)
+        )
+    return tuple(points)

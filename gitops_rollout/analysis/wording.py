@@ -1,0 +1,23 @@
+"""Format the measured values and the limits of checks for users."""
+
+from gitops_rollout.api.metrics.presets import MEASURES
+from gitops_rollout.api.policy.checks import Check
+
+
+def format_fraction(fraction: float) -> str:
+    """Format a share of requests as a percentage: `8.891%`."""
+    return f"{100 * fraction:.4g}%"
+
+
+def format_value(check: Check, value: float) -> str:
+    """Format a value in the unit of a check: `0.48 s`, `1.5%`, or a plain number for a custom query."""
+    if check.preset is None:
+        return f"{value:.6g}"
+    unit = MEASURES[check.preset].unit
+    return f"{value:.4g}{unit}" if unit else format_fraction(value)
+
+
+def describe_bounds(check: Check) -> str:
+    """Describe a check's `min` and `max`: `limit 1 s`, or `minimum 5, limit 20`."""
+    bounds = (("minimum", check.minimum), ("limit", check.maximum))
+    return ", ".join(f"{word} {format_value(check, bound)}" for word, bound in bounds if bound is not None)

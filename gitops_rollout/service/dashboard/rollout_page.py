@@ -1,0 +1,147 @@
+"""Arrange the data of one rollout into the sections of its page: steps, pods, checks and commands. No I/O."""
+
+from collections import Counter
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+
+from gitops_rollout.analysis.wording import describe_bounds
+from gitops_rollout.api.policy.checks import Check, OnFailure
+from gitops_rollout.api.policy.policy import Step
+from gitops_rollout.report.check_rows import CheckResult
+from gitops_rollout.report.replica_counts import ComponentReplicas
+from gitops_rollout.report.revision_rows import RevisionRow
+from gitops_rollout.report.workload_view import StepState
+from gitops_rollout.rollout.state.facts import ObservedPod, PodState
+from gitops_rollout.service.dashboard.check_chart import CheckChart, build_check_chart
+from gitops_rollout.service.dashboard.live_data import LOADING, CheckSeries
+from gitops_rollout.service.dashboard.rollout_detail import RolloutDetail
+from gitops_rollout.service.dashboard.rows import Row
+from gitops_rollout.service.dashboard.wording import describe_next_action, list_commands
+
+
+@dataclass(frozen=True, slots=True)
+class ComponentPods:
+    """The observed pods of one component, beside its published replicas if it has any."""
+
+    name: str
+    replicas: ComponentReplicas | None
+    pods: Sequence[ObservedPod]
+    """Those that are not ready come first."""
+
+    @property
+    def counts(self) -> Counter[PodState]:
+        return Counter(pod.state for pod in self.pods)
+
+
+@dataclass(frozen=True, slots=True)
+class RevisionPods:
+    """The pods of one revision. `published` is None for pods of revisions that are no longer published."""
+
+    published: RevisionRow | None
+    components: Sequence[ComponentPods]
+
+
+@dataclass(frozen=True, slots=True)
+class CheckPanel:
+    """One metric check: its current or final result, if it has one, and its charts."""
+
+    check: Check
+    result: CheckResult | None
+    detail: str
+    series: CheckSeries | None
+    charts: Sequence[CheckChart]
+
+    @property
+    def is_loading(self) -> bool:
+        return self.series is not None and self.series.error == LOADING
+
+    @property
+    def rule(self) -> str:
+        """Describe the limits, and the consequence of breaching them."""
+        check = self.check
+        ratio = f"at most {check.max_ratio:g} times stable" if check.max_ratio else ""
+        outcome = f"a failure {'holds' if check.on_failure is OnFailure.HOLD else 'aborts'} the rollout"
+        return "; ".join(filter(None, (describe_bounds(check), ratio, outcome)))
+
+
+@dataclass(frozen=True, slots=True)
+class RolloutPage:
+    """The content of one rollout's page. `detail` is None if nothing is published or readable."""
+
+    row: Row
+    detail: RolloutDetail | None = None
+    series: Sequence[CheckSeries] = ()
+    cli_options: str = ""
+
+    @property
+    def is_completed(self) -> bool:
+        """Return whether the steps and checks are those of the rollout that made the stable revision."""
+        return self.detail is not None and self.detail.attempt is not None and self.row.change is None
+
+    @property
+    def is_stopped(self) -> bool:
+        """Return whether the new revision failed, was aborted or was declined."""
+        return any(state is StepState.STOPPED for _, state in self.steps)
+
+    @property
+    def steps(self) -> list[tuple[Step, StepState]]:
+        """Return the steps of the current or latest rollout."""
+        if self.detail is None:
+            return []
+        if self.row.position is None:
+            return [(step, StepState.DONE) for step in self.detail.steps if self.is_completed]
+        states = {step.name: step.state for step in self.row.position.steps}
+        return [(step, states[step.name]) for step in self.detail.steps if step.name in states]
+
+    @property
+    def revisions(self) -> list[RevisionPods]:
+        """Return the pods of each published revision, then all others. A shared pod is listed for both."""
+        pods, published = self.row.pods or (), self.row.published
+        groups = [
+            RevisionPods(row, _by_component([pod for pod in pods if row.id in pod.revisions], row.components))
+            for row in published
+        ]
+        others = [pod for pod in pods if not any(row.id in pod.revisions for row in published)]
+        return [*groups, RevisionPods(None, _by_component(others, ()))] if others else groups
+
+    @property
+    def checks(self) -> list[CheckPanel]:
+        """Return the metric checks of the latest attempt, failed ones first."""
+        return sorted(self._check_panels(), key=lambda panel: panel.result is not CheckResult.FAILED)
+
+    def _check_panels(self) -> Iterator[CheckPanel]:
+        attempt = self.detail.attempt if self.detail is not None else None
+        if attempt is None:
+            return
+        numbers = {step.name: index + 1 for index, step in enumerate(attempt.steps)}
+        events = [(at, f"step {numbers.get(name, name)}") for at, name in attempt.step_starts]
+        if attempt.ended is not None:
+            events.append((attempt.ended, "completed" if self.is_completed else "aborted"))
+        results = {row.name: (row.result, row.detail) for row in self.row.checks}
+        failed, _, measured = attempt.failed_check.partition(": ")
+        results.setdefault(failed, (CheckResult.FAILED, measured))
+        by_name = {series.name: series for series in self.series}
+        for check in attempt.definitions:
+            series = by_name.get(check.name)
+            charts = [build_check_chart(plot, events) for plot in series.plots] if series else []
+            yield CheckPanel(check, *results.get(check.name, (None, "")), series, charts)
+
+    @property
+    def commands(self) -> list[tuple[str, str]]:
+        """Return the commands that apply now, each with a label."""
+        if self.detail is not None and self.detail.can_roll_back and self.row.waiting is None:
+            return [("Roll back", f"gitops-rollout rollback {self.row.typed}{self.cli_options}")]
+        return list_commands(self.row)
+
+    @property
+    def instruction(self) -> str:
+        return describe_next_action(self.row)
+
+
+def _by_component(pods: Sequence[ObservedPod], published: Sequence[ComponentReplicas]) -> list[ComponentPods]:
+    replicas = {component.name: component for component in published}
+    ordered = sorted(pods, key=lambda pod: (pod.state is not PodState.FAILING, pod.state is PodState.READY))
+    return [
+        ComponentPods(name, replicas.get(name), [pod for pod in ordered if pod.component == name])
+        for name in sorted({*replicas, *(pod.component for pod in pods)})
+    ]
