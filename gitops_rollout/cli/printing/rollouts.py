@@ -178,4 +178,4 @@ def show_policies(origins: Mapping[WorkloadKey, Iterable[FieldOrigin]]) -> None:
     for key, fields in origins.items():
         out.print(f"\n[bold]{workload_ref(key)}[/] policy")
         for field in fields:
-            out.print(f"  {escape(field.field)}: {escape(field.value)}  [dim]({escape(field.origin)})[/]")
+            out.print(f"  {escape(field.label)}: {escape(field.value)}  [dim]({escape(field.origin)})[/]")
