@@ -11,13 +11,18 @@ from dataclasses import dataclass
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.settings.settings import Pipeline, Settings
 from gitops_rollout.api.workload import WorkloadKey
+from gitops_rollout.cluster.observe.controller_version import ControllerVersions
 from gitops_rollout.errors import Refused
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.kinds.registry import kinds_of, workload_ref
 from gitops_rollout.output.own_commits import OwnCommits
 from gitops_rollout.output.published_state import read_published_state
 from gitops_rollout.output.workload_folder import WorkloadLocation
-from gitops_rollout.pipeline.connections import commit_identity, open_output_for_reading
+from gitops_rollout.pipeline.connections import (
+    commit_identity,
+    open_output_for_reading,
+    pipeline_cache_folder,
+)
 from gitops_rollout.pipeline.runner import PipelineRunner
 from gitops_rollout.ports import Repository
 from gitops_rollout.rollout.state.inputs import PublishedState
@@ -55,9 +60,15 @@ def fetch_output_history(runner: PipelineRunner) -> OutputHistory | None:
 @contextmanager
 def open_output_history(settings: Settings, pipeline: Pipeline, head: str) -> Iterator[OutputHistory]:
     """Open a view of the output branch at `head` in a separate clone, which running passes do not use."""
-    kinds = {kind.kind: kind for kind in kinds_of(pipeline).values()}
+    kinds = {kind.kind: kind for kind in kinds_of(with_detected_version(settings, pipeline)).values()}
     with open_output_for_reading(settings, pipeline, head) as output:
         yield OutputHistory(output, pipeline.output.root, head, kinds, str(commit_identity(settings)))
+
+
+def with_detected_version(settings: Settings, pipeline: Pipeline) -> Pipeline:
+    """Return the pipeline with the controller version that its passes found in the cluster."""
+    versions = ControllerVersions.read(pipeline_cache_folder(settings, pipeline) / "controllers.json")
+    return versions.with_detected_version(pipeline)
 
 
 def read_recorded_workload(history: OutputHistory, key: WorkloadKey) -> PublishedState | None:

@@ -15,6 +15,7 @@ from gitops_rollout.report.outline import build_outline
 from gitops_rollout.report.pass_report import WorkloadReport
 from gitops_rollout.report.revision_rows import build_revision_rows
 from gitops_rollout.revision.history import History
+from gitops_rollout.rollout.controller_profile import select_profile
 from gitops_rollout.rollout.state.model import RolloutFile, State
 from gitops_rollout.rollout.state.timestamps import parse_timestamp
 from gitops_rollout.rollout.strategies.candidate_size import component_sizes
@@ -35,7 +36,8 @@ def read_rollout_timeline(history: OutputHistory, key: WorkloadKey) -> Timeline:
     if location is None or published is None:
         return Timeline((), ())
     files = _latest_rollout(version.file for version in location.versions(history.head) if version.file)
-    rows = [_row(location.kind, published.history, tick, file) for tick, file in enumerate(reversed(files))]
+    kind = select_profile(location.kind, published)
+    rows = [_row(kind, published.history, tick, file) for tick, file in enumerate(reversed(files))]
     # Repeat the last row one tick later; otherwise the current state would have no width in the chart.
     closing_row = [replace(rows[-1], tick=len(rows), actor="", action="")] if rows else []
     return Timeline(tuple(rows), (*rows, *closing_row))

@@ -5,7 +5,7 @@ query at a time, and none of it can delay or influence a pass. Nothing is stored
 """
 
 import time
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Mapping
 from contextlib import closing
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
@@ -20,10 +20,10 @@ from gitops_rollout.cluster.observe.observer import ClusterObserver
 from gitops_rollout.cluster.status.live_status import LiveStatus
 from gitops_rollout.errors import NoAnswer, RolloutError
 from gitops_rollout.history.latest_attempt import Attempt
-from gitops_rollout.history.output_history import open_output_history
+from gitops_rollout.history.output_history import open_output_history, with_detected_version
 from gitops_rollout.net.retry_after import Pauses
 from gitops_rollout.pipeline.connections import open_cluster, pipeline_cache_folder
-from gitops_rollout.report.pass_report import Report
+from gitops_rollout.report.pass_report import Report, WorkloadReport
 from gitops_rollout.rollout.state.metric_window import query_window_seconds
 from gitops_rollout.service.dashboard.background_cache import BackgroundCache
 from gitops_rollout.service.dashboard.rows import Row, build_row
@@ -47,6 +47,15 @@ class CheckSeries:
 
 
 @dataclass(frozen=True, slots=True)
+class _Reading:
+    """The observation of one workload, and the row that it makes of the board's row `base`."""
+
+    base: Row
+    report: WorkloadReport
+    row: Row
+
+
+@dataclass(frozen=True, slots=True)
 class LiveData:
     """The dashboard's own reads of the cluster and of Prometheus."""
 
@@ -55,18 +64,24 @@ class LiveData:
     now: Callable[[], datetime] = lambda: datetime.now(UTC)
     wait: float = 2
     """The seconds for which a request waits for fresh data, before it uses the cached data."""
-    _pods: BackgroundCache[ObservedRows] = field(default_factory=lambda: BackgroundCache(15, capacity=10_000))
+    _pods: BackgroundCache[Mapping[str, _Reading]] = field(
+        default_factory=lambda: BackgroundCache(15, capacity=10_000)
+    )
     _series: BackgroundCache[tuple[CheckSeries, ...]] = field(default_factory=lambda: BackgroundCache(30))
     _pauses: Pauses = field(default_factory=Pauses)
 
     def observed_rows(self, pipelines: Iterable[str]) -> ObservedRows:
         """Return the rows of these pipelines that no pass observes, completed with their pods."""
-        rows: dict[str, tuple[Row, Row]] = {}
-        deadline = time.monotonic() + self.wait
+        rows, deadline = {}, time.monotonic() + self.wait
         for name in pipelines:
-            if self.board.unobserved.get(name):
-                wait = max(0, deadline - time.monotonic())
-                rows |= self._pods.get(name, partial(self._read_pods, name), wait) or {}
+            if not self.board.unobserved.get(name):
+                continue
+            wait = max(0, deadline - time.monotonic())
+            readings = self._pods.get(name, partial(self._read_pods, name), wait) or {}
+            for row, report in self.board.unobserved_workloads(name):
+                if (reading := readings.get(row.place)) is not None:
+                    is_current = reading.base is row or reading.base == row
+                    rows[row.place] = reading.row if is_current else self._row(name, report, reading.report)
         return rows
 
     def check_series(self, row: Row, attempt: Attempt) -> tuple[CheckSeries, ...]:
@@ -81,31 +96,26 @@ class LiveData:
     def _pipeline(self, name: str) -> Pipeline | None:
         return next((pipeline for pipeline in self.settings().pipelines if pipeline.name == name), None)
 
-    def _read_pods(self, name: str) -> ObservedRows:
-        """Observe a pipeline's workloads as the `status` command does."""
-        settings, pipeline, now = self.settings(), self._pipeline(name), self.now()
-        workloads, head = self.board.unobserved_workloads(name), self.board.heads.get(name)
-        if pipeline is None or pipeline.cluster is None or head is None:
+    def _row(self, pipeline: str, report: WorkloadReport, observed: WorkloadReport) -> Row:
+        """Build a row from a pass's report and an observation, which may be of an earlier state."""
+        seen = replace(observed.seen, answers=report.seen.answers, findings=report.seen.findings)
+        sync_status = observed.sync_status if observed.state == report.state else None
+        merged = replace(report, seen=seen, sync_status=sync_status, previous_state=observed.state)
+        return build_row(pipeline, merged, self.board.cli_options.get(pipeline, ""), self.now())
+
+    def _read_pods(self, name: str) -> Mapping[str, _Reading]:
+        pipeline, workloads = self._pipeline(name), self.board.unobserved_workloads(name)
+        head = self.board.heads.get(name)
+        if pipeline is None or head is None:
             return {}
-        folder = pipeline_cache_folder(settings, pipeline) / "read-cluster"
-        report = Report(name, "", head, tuple(workload for _, workload in workloads))
+        blank = (WorkloadReport(report.key, report.state) for _, report in workloads)
         try:
-            with (
-                closing(
-                    ClusterObserver(partial(open_cluster, pipeline.cluster, folder, settings.timeout))
-                ) as observer,
-                open_output_history(settings, pipeline, head) as history,
-            ):
-                live = LiveStatus(
-                    history.output, history.root, head, history.kinds, observer, history.committer
-                )
-                report = live.with_replica_counts(live.with_sync_status(report), now)
+            result = _observe(self.settings(), pipeline, Report(name, "", head, tuple(blank)), self.now())
         except RolloutError:
             return {}  # the passes report an unreadable output branch; the pods stay unknown
-        options = self.board.cli_options.get(name, "")
         return {
-            row.place: (row, build_row(name, observed, options, now))
-            for (row, _), observed in zip(workloads, report.workloads, strict=True)
+            row.place: _Reading(row, observed, self._row(name, report, observed))
+            for (row, report), observed in zip(workloads, result.workloads, strict=True)
         }
 
     def _read_series(self, settings: MetricsSettings, runs: Iterable[CheckRun]) -> tuple[CheckSeries, ...]:
@@ -123,6 +133,20 @@ class LiveData:
                 error = outage = f"Prometheus: {failure}"
             series.append(replace(_without_plots(run, error), plots=plots))
         return tuple(series)
+
+
+def _observe(settings: Settings, pipeline: Pipeline, report: Report, now: datetime) -> Report:
+    """Add the sync status and the pods to a report, as the `status` command does."""
+    # A clone is locked while it is read. With a cache of its own, a large fleet does not delay other pages.
+    folder, head = pipeline_cache_folder(settings, pipeline) / "pods", report.output_commit or ""
+    own_settings, pipeline = replace(settings, cache=str(folder)), with_detected_version(settings, pipeline)
+    connect = partial(open_cluster, pipeline.cluster, folder / "cluster", settings.timeout)
+    with (
+        closing(ClusterObserver(connect)) as observer,
+        open_output_history(own_settings, pipeline, head) as history,
+    ):
+        live = LiveStatus(history.output, history.root, head, history.kinds, observer, history.committer)
+        return live.with_replica_counts(live.with_sync_status(report), now)
 
 
 def _without_plots(run: CheckRun, error: str) -> CheckSeries:

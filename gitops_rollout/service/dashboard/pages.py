@@ -41,6 +41,7 @@ def _environment() -> Environment:
         "timestamp": _timestamp,
         "sentence": _capitalize,
         "code_spans": partial(_wrap_matches, r"`([^`]+)`", Markup("<code>{}</code>")),
+        "with_images": _add_images,
         "timed": _mark_times,
         "kind": lambda short: getattr(kind_named(short), "kind", short),
         "without_mail": partial(re.sub, r" <[^<>]*>", ""),
@@ -79,6 +80,16 @@ def _trusted_svg(svg: str) -> Markup:
 def _revision_description(label: str) -> str:
     """Return the images in a label such as `r4f… (vllm:0.10.2, commit 8a…)`."""
     return label.partition(" (")[2].removesuffix(")").split(", commit ")[0]
+
+
+def _add_images(text: str, labels: Mapping[str, str]) -> str:
+    """Add its images to each revision id in a text."""
+
+    def describe(word: re.Match[str]) -> str:
+        images = _revision_description(labels.get(word[0], ""))
+        return f"{word[0]} ({images})" if images else word[0]
+
+    return re.sub(r"[\w-]++(?! \()", describe, text)
 
 
 def _capitalize(text: str) -> str:

@@ -18,6 +18,7 @@ from gitops_rollout.history.rollout_timeline import read_rollout_timeline
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.report.json_output import history_json
 from gitops_rollout.revision.describe import describe_revisions
+from gitops_rollout.rollout.controller_profile import select_profile
 from gitops_rollout.rollout.state.gate import rollout_steps
 from gitops_rollout.rollout.state.inputs import PublishedState
 from gitops_rollout.rollout.state.model import State
@@ -82,12 +83,13 @@ def read_rollout_detail(
     published, location = read_recorded_workload(output_history, key), output_history.location_of(key)
     if published is None or location is None:
         return None
-    state, kind = published.file.state, location.kind.under(published.file.state.strategy)
+    state, profile = published.file.state, select_profile(location.kind, published)
+    kind = profile.under(state.strategy)
     old, new = compared or _default_comparison(published, forward=forward)
     names = describe_revisions(published.history, [revision.id for revision in published.history])
     chart = build_timeline_chart(read_rollout_timeline(output_history, key))
     states = (version.file.state for version in location.versions(output_history.head) if version.file)
-    attempt = find_latest_attempt(location.kind, published, states)
+    attempt = find_latest_attempt(profile, published, states)
     return RolloutDetail(
         _stages(kind, state),
         render_page("timeline.html", {"chart": chart, "names": names}) if chart else "",

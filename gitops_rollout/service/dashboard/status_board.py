@@ -26,8 +26,8 @@ _MESSAGE_WITH_CODE = re.compile(r"(.*) \[(\w+)\]", re.DOTALL)
 _MAX_CHANGES = 1_000
 """The number of recent changes kept for browsers that reconnect to the event stream."""
 
-ObservedRows = Mapping[str, tuple[Row, Row]]
-"""`Row.place` → a row as the pass left it, and the same row after its pods were read."""
+ObservedRows = Mapping[str, Row]
+"""By `Row.place`, the rows that replace the board's because they also have the workload's pods."""
 
 
 @dataclass(slots=True)
@@ -68,7 +68,8 @@ class StatusBoard:
             unobserved = self.unobserved.setdefault(report.pipeline, {})
             for row, workload in updates:
                 unobserved.pop(row.place, None)
-                if has_cluster and workload.state is not None and row.pods is None:
+                is_watched = workload.depends_on_cluster and row.pods is not None
+                if has_cluster and workload.state is not None and not is_watched:
                     unobserved[row.place] = row, workload
                 if workload.removed:
                     self.rows.pop(row.place, None)
@@ -153,15 +154,14 @@ class StatusBoard:
         return None if row is None else next(self._completed([row], observed or {}))
 
     def _completed(self, rows: Iterable[Row], observed: ObservedRows) -> Iterator[Row]:
-        """Add the failures to each row, and the observation of its pods unless it has changed since."""
+        """Add the failures to each row, or to its counterpart in `observed`."""
         failures: dict[tuple[str, ...], list[Failure]] = {}
         for pipeline, listed in self.current_failures().items():
             for failure in listed:
                 scope = (failure.namespace, failure.workload) if failure.workload else ()
                 failures.setdefault((pipeline, *scope), []).append(failure)
         for row in rows:
-            before, after = observed.get(row.place, (row, row))
-            current = after if before is row or before == row else row
+            current = observed.get(row.place, row)
             own = failures.get((row.pipeline, row.namespace, row.name), [])
             affecting = [*own, *failures.get((row.pipeline,), [])]
             yield with_failures(current, affecting) if affecting else current
