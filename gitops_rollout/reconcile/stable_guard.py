@@ -59,9 +59,8 @@ def guard_stable(
             desired = replace(desired, awaited_rollouts=desired.awaited_rollouts or reason)
     elif senders.unreadable:
         message = (
-            f"the service's account may not list {', '.join(senders.unreadable)} in "
-            f"{location.key.namespace}. Check yourself that none of them selects only the old pods, or "
-            "grant the permission"
+            f"this account may not list {', '.join(senders.unreadable)} in {location.key.namespace}. Check "
+            "yourself that none of them selects only the old pods, or grant the permission"
         )
         notes.append(Problem(code=SELECTORS_UNCHECKED, message=message))
     if desired != inputs.desired:

@@ -101,7 +101,7 @@ class _Validator:
 
     def _check_length(self, count: int, schema: Schema, path: Path) -> None:
         if count < schema.min_length:
-            self.report(path, "REQUIRED", f"at least {schema.min_length} must be written")
+            self.report(path, "REQUIRED", f"{count} entries, at least {schema.min_length} are required")
         elif schema.max_length is not None and count > schema.max_length:
             self.report(path, "RANGE", f"{count} entries, at most {schema.max_length} are allowed")
 
@@ -113,7 +113,9 @@ class _Validator:
         elif schema.max_length is not None and len(value) > schema.max_length:
             self.report(path, "RANGE", f"{len(value)} characters, at most {schema.max_length} are allowed")
         elif schema.pattern is not None and not schema.pattern.search(value):
-            self.report(path, "FORMAT", f"{_format_value(value)} does not look like {schema.pattern.pattern}")
+            self.report(
+                path, "FORMAT", f"{_format_value(value)} does not match the pattern {schema.pattern.pattern}"
+            )
 
     def check_number(self, value: Json, schema: Schema, path: Path) -> None:
         number = int_if_whole(value) if isinstance(value, float) else value
@@ -131,7 +133,7 @@ class _Validator:
 
     def check_int_or_string(self, value: Json, schema: Schema, path: Path) -> None:
         if isinstance(value, float) and not isinstance(int_if_whole(value), int):
-            raise WrongType(f'a CRD takes no number with a fraction here; quote it: "{value}"')
+            raise WrongType(f'the CRD does not allow a decimal number here; quote it: "{value}"')
         if isinstance(value, str):
             # An int-or-string field with a pattern is how a CRD declares a quantity.
             if schema.pattern is not None and not schema.pattern.search(value):
@@ -172,7 +174,7 @@ def _format_value(value: Json) -> str:
     return f'"{word}"' if isinstance(value, str) else word
 
 
-_KNOWN_FIELDS_HINT = "say that your CRD has it (`knownFields` in the settings, --known-field)"
+_KNOWN_FIELDS_HINT = "declare that your CRD has it (`knownFields` in the settings, --known-field)"
 
 
 def _unknown_field_message(name: str, fields: Mapping[str, Schema]) -> str:

@@ -120,7 +120,7 @@ class KubernetesApplier:
     def delete(self, version: str, live: Object) -> bool | Refusal:
         metadata = mapping(live.get("metadata"))
         preconditions = {name: metadata[name] for name in ("uid", "resourceVersion") if name in metadata}
-        with api_errors(f"{live.get('kind')}: to delete it"):
+        with api_errors(f"{live.get('kind')} (to delete one)"):
             try:
                 self._server.resource(version, text(live.get("kind"))).delete(
                     name=metadata.get("name"),
@@ -166,7 +166,7 @@ class KubernetesApplier:
         return self._server.resource("v1", "ConfigMap")
 
     def _list_inventory(self, selector: str) -> list[Object]:
-        with api_errors("what was applied before"):
+        with api_errors("the inventory ConfigMaps"):
             response = self._config_maps.get(
                 namespace=self._settings.namespace, label_selector=selector, serialize=False
             )
@@ -174,7 +174,7 @@ class KubernetesApplier:
 
     def _write_inventory(self, body: Object) -> Object | None:
         exists = at(body, "metadata", "resourceVersion") is not None
-        with api_errors("records of what is applied"):
+        with api_errors("the inventory ConfigMaps (to write one)"):
             try:
                 write = self._config_maps.replace if exists else self._config_maps.create
                 return _parse_body(write(body=body, namespace=self._settings.namespace, serialize=False))
@@ -190,7 +190,7 @@ class KubernetesApplier:
 
     def _patch_metadata(self, version: str, live: Object, change: Object) -> Object:
         name = name_of(live, "")
-        with api_errors(f"{name}: to own it"):
+        with api_errors(f"{name} (to adopt it)"):
             response = self._server.resource(version, name.kind).patch(
                 name=name.name,
                 namespace=name.namespace,

@@ -166,7 +166,7 @@ def api_errors(what: str) -> Iterator[None]:
     try:
         yield
     except ForbiddenError:
-        raise NotReadable(f"our account may not get {what}") from None
+        raise NotReadable(f"this account may not access {what}") from None
     except UnauthorizedError:
         raise ClusterUnavailable("it refuses the credentials") from None
     except DynamicApiError as error:

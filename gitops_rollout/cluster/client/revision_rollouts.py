@@ -22,7 +22,7 @@ from gitops_rollout.rollout.state.rollout_file import API_VERSION
 
 _KIND = "RevisionRollout"
 _REFUSALS = {
-    403: "the service's account may not write it",
+    403: "this account may not write it",
     404: "it is gone, or its namespace is not there yet, or its CRD is an older one",
     409: "another client has changed it",
     422: "the server finds it invalid",

@@ -101,7 +101,10 @@ def warn_obsolete_picker_config(graph: GraphManifest) -> Iterator[Problem]:
         if component.type != "epp" or version is None or version < _NATIVE_PICKER_SINCE:
             continue
         if component.as_v1beta1.get("eppConfig") is not None:
-            message = "endpoint pickers from runtime 1.5.0 on take no eppConfig; newer operators refuse it"
+            message = (
+                "from runtime 1.5.0 on, an endpoint picker has no eppConfig, and newer operators refuse it; "
+                "remove it"
+            )
             yield problem(f"{component.path}.eppConfig", "RUNTIME_VERSION", message)
 
 

@@ -258,7 +258,7 @@ def _cycle_problem(entry: Entry) -> Problem:
 
 
 def _suspected_base_problem(entry: Entry, refused: str) -> Problem:
-    message = f"not built: {refused} cannot be read and may take objects from here"
+    message = f"not built: {refused} cannot be read, and may use this folder as a base"
     return Problem(file=entry.path, code="KUSTOMIZE_FAILED", message=message)
 
 

@@ -166,7 +166,7 @@ RULES: tuple[Rule, ...] = (
             and use.policy.capacity != UNLIMITED
             and not _drops_inherited(use, "capacity")
         ),
-        "without a route, stable gives up replicas early only to stay within maxSurge; write maxSurge, too",
+        "without a route, stable is scaled down early only to stay within maxSurge; write maxSurge, too",
     ),
     Rule("renames", "renames_graph", lambda use: not use.is_parallel, _PARALLEL_ONLY),
     Rule("renamesGraph", "renames_graph", lambda use: not use.is_parallel, _PARALLEL_ONLY),

@@ -125,7 +125,7 @@ def test_an_unreadable_cluster_makes_the_status_unknown(seen: ObservedPipeline) 
         "cannot read the cluster: it refuses our credentials",
     )
     status, _, message = seen.applied(UNPRIVILEGED_TOKEN)
-    assert (status, "our account may not get" in message) == ("Unknown", True)
+    assert (status, "this account may not access" in message) == ("Unknown", True)
     status, _, message = seen.applied(port=1)
     assert (status, "it does not answer" in message) == ("Unknown", True)
 

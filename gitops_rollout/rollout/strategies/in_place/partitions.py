@@ -35,7 +35,10 @@ from gitops_rollout.rollout.state.partition_math import ReplicaBounds, build_sta
 from gitops_rollout.rollout.strategies.parallel import sizing
 from gitops_rollout.rollout.transitions import ADVANCING, classify_gate
 
-_RAISED = "the partition was raised in the source: stable keeps {}, and the candidate gives them back"
+_RAISED = (
+    "the partition was raised in the source: stable keeps {}, so the candidate's replicas among them return "
+    "to stable"
+)
 """The note for a floor that the user raised in mid-rollout. Takes the list of changed partitions."""
 _PAUSED = "paused in the source: its whole release group waits until you end the pause"
 """The end of the note that names the paused components."""
