@@ -82,7 +82,7 @@ def test_every_licence_allows_redistribution() -> None:
 
 def test_every_threat_in_the_security_policy_cites_existing_tests() -> None:
     table = (
-        (ROOT / "SECURITY.md").read_text(encoding="utf-8").partition("| held by |\n")[2].partition("\n\n")[0]
+        (ROOT / "SECURITY.md").read_text(encoding="utf-8").partition("| Tests |\n")[2].partition("\n\n")[0]
     )
     cited = [re.findall(r"`(\S+)::(\w+)`", row) for row in table.splitlines()[1:]]
     assert cited

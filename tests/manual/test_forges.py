@@ -1,0 +1,98 @@
+"""Follow docs/guides/forges.md: on a real Gitea, and against the API descriptions of GitHub and GitLab.
+
+GitHub and GitLab cannot run here, so stand-ins for `gh` and `curl` record the requests.
+"""
+
+import json
+import re
+from pathlib import Path
+from urllib.parse import parse_qsl, urlsplit
+
+import pytest
+import yaml
+
+from gitops_rollout.api.settings.schema import read_settings
+from gitops_rollout.api.settings.settings import Credentials, ForgeKind, Secret
+from tests.forge.support import gitea_testbed
+from tests.forge.support.api_specs import description
+from tests.forge.support.api_specs.description import ApiDescription
+from tests.forge.support.team import create_team
+from tests.forge.support.testbed import MEL, STRANGER
+from tests.manual.guide import follows
+from tests.reconcile.support.world import image
+from tests.servers.gitea import PASSWORD
+
+DESCRIPTIONS = Path(description.__file__).parent
+
+
+def forge_kind(guide):
+    (pipeline,) = read_settings(yaml.safe_load(guide.block("pipelines:"))).pipelines
+    return pipeline.forge.kind
+
+
+def check_post(forge, path, body):
+    described = ApiDescription(DESCRIPTIONS / f"{forge}.json")
+    described.check_question(described.operation("POST", path), {}, json.loads(body))
+
+
+@follows("guides/forges.md", "GitHub")
+def test_the_github_app_and_ruleset_match_the_api_description(guide):
+    calls = guide.stand_in("gh", "cat > body.json")
+    guide.run()
+    (path,) = re.findall(r"--method POST (\S+)", calls.read_text())
+    check_post("github", f"/{path}", (guide.folder / "body.json").read_text())
+
+    query = dict(parse_qsl(urlsplit(guide.block("apps/new", "text").strip()).query))
+    permissions = {name: value for name, value in query.items() if value in ("read", "write")}
+    document = json.loads((DESCRIPTIONS / "github.json").read_text(encoding="utf-8"))
+    known = document["components"]["schemas"]["app-permissions"]["properties"]
+    assert permissions
+    assert all(value in known[name]["enum"] for name, value in permissions.items())
+    assert forge_kind(guide) is ForgeKind.GITHUB
+
+
+@follows("guides/forges.md", "GitLab")
+def test_the_gitlab_requests_match_the_api_description(guide):
+    calls = guide.stand_in("curl")
+    guide.environment["TOKEN"] = "maintainer"
+    guide.run()
+    posts = re.findall(r"/api/v4(\S+) --data (\{.*?\})", calls.read_text(), re.DOTALL)
+    assert len(posts) == 4
+    for path, body in posts:
+        check_post("gitlab", path, body)
+    assert forge_kind(guide) is ForgeKind.GITLAB
+
+
+@follows("guides/forges.md", "Gitea and Forgejo", "Check the setup")
+def test_the_gitea_account_rolls_out_on_a_protected_branch(guide, populated, tmp_path, monkeypatch):
+    forge = gitea_testbed.create_testbed(populated, tmp_path)
+    guide.environment |= {
+        "FORGE": populated.url,
+        "REPOSITORY": forge.repository,
+        "ADMIN": f"root:{PASSWORD}",
+        "PASSWORD": "another-password",
+        "CURL_CA_BUNDLE": str(populated.authority),
+    }
+    guide.run(until="doctor")
+
+    monkeypatch.setenv("ACCOUNT", "gitops-rollout")
+    account = Credentials(Secret(env="ACCOUNT"), Secret(str(guide.folder / "token")))
+    team = create_team(forge, tmp_path, account)
+    guide.replace("https://git.example.com/team/specs", team.source)
+    guide.replace("https://git.example.com/platform/rollouts", forge.url)
+    guide.replace("/secrets", guide.folder)
+    guide.replace("type: gitea", f"type: gitea, caFile: {populated.authority}")
+    (guide.folder / "gitops-rollout.yaml").write_text(guide.block("pipelines:"))
+    guide.run()
+
+    team.offer("vllm:2")
+    number = team.request().number
+    with pytest.raises(AssertionError, match="protected branch"):
+        forge.push("main", who=MEL)
+    with pytest.raises(AssertionError, match="405"):
+        forge.merge(MEL, number)
+    forge.approve(STRANGER, number)
+    forge.approve("root", number)
+    forge.merge(MEL, number)
+    team.settle()
+    assert image(team) == "vllm:2"
