@@ -19,14 +19,11 @@ NOT_CODES = {
     *(verdict.value for verdict in Verdict),
     *("TRUE", "FALSE", "YES", "NO", "ON", "OFF", "NULL", "HEAD"),
     *("HOME", "PATH", "TMPDIR", "LC_ALL", "XDG_CACHE_HOME", "GITOPS_ROLLOUT_METRICS_LISTEN"),
-    *("GITOPS_ROLLOUT_USER_TOKEN", "ADDED", "CHANGED", "REMOVED", "ID"),
-    *("HTTP_PROXY", "HTTPS_PROXY", "ALL_PROXY", "NO_PROXY", "GOMAXPROCS", "TZ", "UTC", "GMT"),
+    *("GITOPS_ROLLOUT_USER_TOKEN", "ADDED", "CHANGED", "REMOVED"),
+    *("HTTP_PROXY", "HTTPS_PROXY", "ALL_PROXY", "GOMAXPROCS", "TZ", "UTC", "GMT"),
     *("GROUP_SIZE", "ENTRY_ADDRESS", "WORKER_INDEX"),
     *("DYN_NAMESPACE", "DYN_NAMESPACE_PREFIX"),
-    *("REVISION", "CONTROLLER", "COMMAND", "CHECK", "FINE", "WHAT", "RESULT", "CLAUSE", "WORKER", "POLICY"),
-    *("URL", "URI", "DNS", "RESTARTS", "PODS", "GPUS"),
-    *("WORKLOAD", "STATE", "STABLE", "CANDIDATE", "PUBLISHED", "REQUESTS", "ROUTABLE"),
-    *("BEFORE", "AFTER", "STEP", "VERSION", "TIME", "WHO", "DOES", "REPLICAS", "CLUSTER"),
+    *("WORKER", "POLICY", "URI", "DNS"),
     *("GET", "POST", "PUT", "DELETE", "PATCH", "OPTIONS", "CONNECT", "TRACE", "CORS", "TCP", "UDP", "SCTP"),
     *("VLLM", "SGLANG", "TRTLLM", "DYNAMO"),
 }  # fmt: skip
@@ -35,12 +32,23 @@ WITHOUT_CODES = ("compat/", "git/", "net/", "forge/providers/", "cluster/client/
 
 
 def string_constants() -> Iterator[str]:
-    """Yield the string constants of the package, each of which might be a code."""
+    """Yield the string constants of the package, each of which might be a code.
+
+    In the command line's modules, a single word is a heading or a metavar unless it is passed as `code`.
+    """
     for path in PACKAGE.rglob("*.py"):
-        if not path.relative_to(PACKAGE).as_posix().startswith(WITHOUT_CODES):
-            for node in ast.walk(ast.parse(path.read_text(encoding="utf-8"))):
-                if isinstance(node, ast.Constant) and isinstance(node.value, str):
-                    yield node.value
+        name = path.relative_to(PACKAGE).as_posix()
+        if name.startswith(WITHOUT_CODES):
+            continue
+        nodes = list(ast.walk(ast.parse(path.read_text(encoding="utf-8"))))
+        passed_as_code = {
+            node.value for node in nodes if isinstance(node, ast.keyword) and node.arg == "code"
+        }
+        for node in nodes:
+            if not isinstance(node, ast.Constant) or not isinstance(node.value, str):
+                continue
+            if not name.startswith("cli/") or "_" in node.value or node in passed_as_code:
+                yield node.value
 
 
 def leaf_error_names(error: type[Exception]) -> Iterator[str]:
