@@ -136,16 +136,15 @@ class ServiceJobs:
         settings, now = self.active_settings.settings, datetime.now(UTC)
         if settings.listen is None and settings.metrics_listen is None and not settings.notify:
             return
-        options = settings.pipeline_option(report.pipeline)
         # The baseline is the state of all workloads, against which the metrics count later changes. It is
         # missing after a start or a takeover; the board is also rebuilt if its command options changed.
         if not (self._is_on_board(report.pipeline) and self.metrics.has_baseline(report.pipeline)):
             status = runner.status(now)
-            self.board.record_pass(replace(status, failures=report.failures), options)
+            self._update_board(runner, replace(status, failures=report.failures))
             self.metrics.record_baseline(status)
             self.parking_monitors[report.pipeline] = ParkingMonitor()
             self.parking_monitors[report.pipeline].update_after_pass(status)
-        self.board.record_pass(report, options)
+        self._update_board(runner, report)
         # Count the needless restarts that were avoided, and estimate the GPU time that this saved. They have
         # two sources: equivalent rewrites of a spec, which `record_pass` counts, and controller upgrades that
         # parking (a partition kept at 100% between rollouts) made harmless.
@@ -181,10 +180,12 @@ class ServiceJobs:
         # Probe without workloads, which skips the gates: the owner may be opening their pull requests right
         # now.
         failures = runner.probe(replace(report, workloads=())).failures
-        self.board.record_pass(
-            replace(report, failures=failures), self.active_settings.settings.pipeline_option(name)
-        )
+        self._update_board(runner, replace(report, failures=failures))
         self.metrics.forget(name)
+
+    def _update_board(self, runner: PipelineRunner, report: Report) -> None:
+        options = self.active_settings.settings.pipeline_option(report.pipeline)
+        self.board.record_pass(report, options, has_cluster=runner.cluster_observer is not None)
 
     def _is_on_board(self, name: str) -> bool:
         """Return whether the board has all workloads of a pipeline, with up-to-date suggested commands."""

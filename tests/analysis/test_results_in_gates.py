@@ -47,7 +47,7 @@ def test_the_next_gate_shows_the_check_results_of_the_soak(world: World, tmp_pat
     assert "- Checks: ttft failed; errors passed; " in message
     assert "Check before you merge: ttft failed." in message
     assert f"Checks of {revision} at step 1," in message
-    assert "- passed: errors: share of failed requests 0 (" in message
+    assert "- passed: errors: share of failed requests 0% (" in message
     assert "- failed: ttft: p95 time to first token 4." in message
     assert [(name, finding.answer) for name, finding in report.checks.items()] == [
         ("errors", Answer.YES),

@@ -86,6 +86,7 @@ class Endpoints:
         log.info("the dashboard is at %s" if setting == _MAIN else "metrics are at %s/metrics", url)
 
     def _routes(self, setting: str) -> list["BaseRoute"]:
+        from gitops_rollout.service.dashboard.live_data import LiveData  # noqa: PLC0415
         from gitops_rollout.service.dashboard.routes import Dashboard  # noqa: PLC0415
         from gitops_rollout.service.http.authentication import TokenGuard  # noqa: PLC0415
         from gitops_rollout.service.http.probes import HealthProbes  # noqa: PLC0415
@@ -105,7 +106,9 @@ class Endpoints:
         if not is_main:
             return [*health.routes(), *metrics.routes()]
         dashboard = Dashboard(
-            jobs.board, lambda name, head: open_output_history(active.settings, pipelines[name], head)
+            jobs.board,
+            lambda name, head: open_output_history(active.settings, pipelines[name], head),
+            LiveData(jobs.board, lambda: active.settings),
         )
         protected = TokenGuard(self._tokens).protect([*metrics.routes(), *dashboard.routes()])
         return [*health.routes(), *protected, *Webhooks(pipelines, self._secrets, self.wake).routes()]
