@@ -180,7 +180,7 @@ class Guide:
         """Run any command in this session. Return its standard output and standard error, interleaved."""
         state, log = self._scratch / "environment", self._scratch / f"output-{len(self._processes)}"
         preamble = f"set -aeuo pipefail; trap 'env -0 > {state}' EXIT\n"
-        with log.open("wb") as file:
+        with log.open("ab") as file:
             process = subprocess.Popen(
                 ["bash", "-c", preamble + script],
                 cwd=self.folder,

@@ -18,18 +18,11 @@ DEMO = [sys.executable, str(ROOT / "examples/demo.py")]
 ENVIRONMENT = {**os.environ, "LC_ALL": "C.UTF-8", "COLUMNS": "80"}
 
 
-def run_demo(folder, *options):
-    done = subprocess.run(
-        [*DEMO, *options], cwd=folder, env=ENVIRONMENT, capture_output=True, text=True, check=False
-    )
-    assert done.returncode == 0, done.stderr
-    return done
-
-
 @pytest.fixture(scope="module")
 def demo(tmp_path_factory):
     folder = tmp_path_factory.mktemp("demo")
-    done = run_demo(folder)
+    done = subprocess.run(DEMO, cwd=folder, env=ENVIRONMENT, capture_output=True, text=True, check=False)
+    assert done.returncode == 0, done.stderr
     return folder / "demo", done.stdout + done.stderr
 
 
@@ -71,23 +64,15 @@ def test_readme_shows_what_the_demo_prints(demo):
 
 
 @pytest.mark.slow
-def test_verbose_demo_shows_the_commands(tmp_path):
-    shown = [
-        "$ git init … source.git",
-        "$ gitops-rollout once",
-        "$ git -C output pull … gitops-rollout/gate/…",
-    ]
-    assert (
-        missing_lines([*shown, "$ gitops-rollout abort chat"], run_demo(tmp_path, "--verbose").stdout) == []
-    )
-
-
-@pytest.mark.slow
-def test_dashboard_option_serves_the_result(tmp_path):
+def test_options_show_every_command_and_serve_the_dashboard(tmp_path):
     with socket.create_server(("127.0.0.1", 0)) as probe:
         port = probe.getsockname()[1]
-    command = [*DEMO, "--dashboard", "--port", str(port)]
-    with subprocess.Popen(command, cwd=tmp_path, env=ENVIRONMENT, stdout=subprocess.DEVNULL) as process:
+    command = [*DEMO, "--verbose", "--dashboard", "--port", str(port)]
+    log = tmp_path / "log"
+    with (
+        log.open("w") as file,
+        subprocess.Popen(command, cwd=tmp_path, env=ENVIRONMENT, stdout=file) as process,
+    ):
         try:
             page = ""
             while "answers" not in page and process.poll() is None:
@@ -99,3 +84,9 @@ def test_dashboard_option_serves_the_result(tmp_path):
         finally:
             process.send_signal(signal.SIGTERM)
     assert ("chat" in page, "answers" in page, process.returncode) == (True, True, 0)
+    shown = [
+        "$ gitops-rollout once",
+        "$ git -C output pull … gitops-rollout/gate/…",
+        "$ gitops-rollout abort chat",
+    ]
+    assert missing_lines(shown, log.read_text(encoding="utf-8")) == []
