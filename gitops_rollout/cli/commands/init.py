@@ -1,58 +1,159 @@
-"""The `init` command: write a minimal settings file for two repositories."""
+"""The `init` command: inspect the specs and a cluster, then write settings and canary policies."""
 
-import shlex
+import os
+from collections.abc import Mapping
+from dataclasses import replace
 from pathlib import Path
-from typing import Annotated
 
 import typer
 
-from gitops_rollout.api.controllers import LATEST_KTHENA, NEWEST_KTHENA
-from gitops_rollout.api.json_values import Object
-from gitops_rollout.api.settings.schema import read_settings
-from gitops_rollout.api.settings.settings import ConfigMapMode
-from gitops_rollout.cli.options import FormatOption, KthenaOption, OutputFormat, expand_home
+from gitops_rollout.api.json_values import Object, mapping
+from gitops_rollout.api.settings.settings import ConfigMapMode, Settings
+from gitops_rollout.cli.init import options, printing
+from gitops_rollout.cli.options import (
+    DynamoOption,
+    DynamoVersionOption,
+    FormatOption,
+    KthenaOption,
+    OutputFormat,
+)
 from gitops_rollout.cli.printing import console
-from gitops_rollout.cli.selection import absolute_repository_url, parse_kthena_option
+from gitops_rollout.cli.selection import (
+    absolute_repository_url,
+    parse_dynamo_option,
+    parse_dynamo_version_option,
+    parse_kthena_option,
+)
 from gitops_rollout.documents.emit import emit
 from gitops_rollout.errors import BadSettings
+from gitops_rollout.onboarding.live_cluster import read_cluster
+from gitops_rollout.onboarding.planner import propose
+from gitops_rollout.onboarding.proposal.result import Proposal, Request
+from gitops_rollout.onboarding.proposal.summary import summarize
+from gitops_rollout.onboarding.repository import OpenedSource, locate_checkout, open_specs
+from gitops_rollout.onboarding.survey import SourceFiles
 from gitops_rollout.pipeline.settings_file import DEFAULT_SETTINGS_FILE
+
+_REMOTE_TIMEOUT = 20
 
 
 def init(
-    source: Annotated[str, typer.Argument(help="URL or path of the spec repository")],
-    output: Annotated[str, typer.Argument(help="URL or path of the output repository")],
-    config: Annotated[
-        Path, typer.Option("--config", "-c", help="Where the settings are written", callback=expand_home)
-    ] = DEFAULT_SETTINGS_FILE,
+    source: options.Source = None,
+    output: options.Output = None,
+    config: options.Config = DEFAULT_SETTINGS_FILE,
     kthena: KthenaOption = None,
     form: FormatOption = OutputFormat.TEXT,
+    *,
+    dynamo: DynamoOption = None,
+    dynamo_version: DynamoVersionOption = None,
+    path: options.Paths = None,
+    source_branch: options.SourceBranch = None,
+    output_branch: options.OutputBranch = None,
+    password_file: options.PasswordFile = None,
+    forge: options.Forge = None,
+    namespace: options.Namespace = None,
+    context: options.Contexts = None,
+    kubeconfig: options.Kubeconfig = None,
+    prometheus: options.Prometheus = None,
+    apply: options.Apply = False,
+    gateway: options.Gateway = "",
+    gateway_implementation: options.Implementation = "",
+    hostname: options.Hostname = "",
+    automatic: options.Automatic = False,
+    no_policy: options.NoPolicy = False,
+    dry_run: options.DryRun = False,
 ) -> None:
-    """Write a settings file from two repository URLs."""
-    pipeline: Object = {
-        "name": "default",
-        "source": {"url": absolute_repository_url(source), "branch": "main", "paths": ["specs"]},
-        "output": {"url": absolute_repository_url(output), "branch": "main", "root": "rollouts"},
-        "configMaps": ConfigMapMode.VERSIONED.value,
+    """Write settings and propose a canary policy.
+
+    It finds the workloads in the specs, and proposes a validated canary policy for each that has none. A
+    cluster is read only if you name one. It only creates files: it never overwrites, commits or pushes.
+
+    Examples:
+      gitops-rollout init
+      gitops-rollout init --context production --gateway gateways/edge
+      gitops-rollout init specs.git rollouts.git --kthena v1.1
+    """
+    if os.path.lexists(config) and not dry_run:
+        raise BadSettings(f"{config} already exists; edit it, choose another path, or add --dry-run")
+    url = None if source is None else absolute_repository_url(source)
+    checkout = locate_checkout(url, Path.cwd())
+    if (url := checkout.url if checkout else url) is None:
+        raise BadSettings("this is not a Git checkout; run init in one, or name SOURCE and OUTPUT")
+    credentials: Object = {"passwordFile": options.absolute(password_file)}
+    optional: Object = {
+        "kthena": _text(parse_kthena_option(kthena)),
+        "dynamo": _text(parse_dynamo_option(dynamo)),
+        "dynamoVersion": parse_dynamo_version_option(dynamo_version),
+        "defaultNamespace": namespace,
+        "credentials": {"source": credentials, "output": credentials} if password_file else None,
+        "forge": None if forge is None else {"type": forge},
+        "metrics": None if prometheus is None else {"url": prometheus},
     }
-    version = parse_kthena_option(kthena)
-    pipeline["kthena"] = str(version or LATEST_KTHENA)
-    settings: Object = {"interval": "30s", "pipelines": [pipeline]}
-    read_settings(settings)
-    try:
-        with config.open("x", encoding="utf-8") as file:
-            file.write(emit(settings))
-    except FileExistsError:
-        raise BadSettings(f"{config} already exists; edit it, or choose another path") from None
-    except OSError as error:
-        raise BadSettings(f"{config}: {error.strerror}") from None
-    option = "" if config == DEFAULT_SETTINGS_FILE else f" --config {shlex.quote(str(config))}"
+    pipeline: Object = {
+        "source": {"url": url, "branch": source_branch or "main"},
+        "output": {
+            "url": url if output is None else absolute_repository_url(output),
+            "branch": output_branch or (options.OWN_OUTPUT_BRANCH if output is None else "main"),
+            "root": "rollouts",
+        },
+        "configMaps": ConfigMapMode.VERSIONED.value,
+        **{name: value for name, value in optional.items() if value is not None},
+    }
+    request = Request(
+        pipeline,
+        options.parse_paths(path or (), checkout),
+        options.parse_clusters(context or (), options.absolute(kubeconfig)),
+        options.parse_gateway(gateway, gateway_implementation, hostname),
+        automatic=automatic,
+        applies=apply,
+        proposes_policies=not no_policy,
+        has_checkout=checkout is not None,
+        names_output=output is not None,
+    )
+    options.check_combination(request)
+    settings = Settings((options.validate_pipeline(pipeline),), timeout=_REMOTE_TIMEOUT)
+    with console.spinner("Looking at the specs"), open_specs(settings, checkout, source_branch) as opened:
+        proposal = _propose(request, opened)
+    folder = checkout.root if checkout else config.parent / printing.PROPOSAL_FOLDER
+    new_files = {Path(os.path.relpath(folder / name)): content for name, content in proposal.files.items()}
+    files = {**new_files, config: emit(proposal.settings, sort=False)}
+    if not dry_run:
+        _create(files, config)
+    printing.warn_of_source(opened)
+    console.show_problems(proposal.problems, ())
     if form is OutputFormat.JSON:
-        console.show_json({"file": str(config), "settings": settings})
-        return
-    console.out.print(f"Wrote {config}: it reads specs/ of branch main, and writes rollouts/ on branch main.")
-    if version is None:
-        console.out.print(
-            f"It says `kthena: {LATEST_KTHENA}`, which rolls out in one step. If you run another version, "
-            f"such as {NEWEST_KTHENA}, change that."
-        )
-    console.out.print(f"Next: gitops-rollout plan{option}, then gitops-rollout once{option}")
+        details: Object = {"proposal": {"folder": str(folder), **proposal.to_json()}} if opened.tree else {}
+        console.show_json({"file": str(config), "settings": proposal.settings, **details})
+    elif dry_run:
+        printing.show_sections(summarize(proposal))
+        for file, content in files.items():
+            typer.echo(f"\n--- # {file}\n{content}", nl=False)
+    else:
+        printing.show_sections([*summarize(proposal), ("Wrote", [*map(str, files)])])
+        printing.show_next_steps(proposal, opened, checkout, config, [*new_files])
+
+
+def _text(value: object) -> str | None:
+    return None if value is None else str(value)
+
+
+def _propose(request: Request, opened: OpenedSource) -> Proposal:
+    source: Object = {**mapping(request.pipeline["source"]), "branch": opened.branch}
+    files = SourceFiles(opened.tree, opened.commit) if opened.tree else None
+    return propose(replace(request, pipeline={**request.pipeline, "source": source}), files, read_cluster)
+
+
+def _create(files: Mapping[Path, str], config: Path) -> None:
+    """Create all files, or none. Raises BadSettings."""
+    created: list[Path] = []
+    try:
+        for file, content in files.items():
+            if file != config:
+                file.parent.mkdir(parents=True, exist_ok=True)
+            with file.open("x", encoding="utf-8") as stream:
+                created.append(file)
+                stream.write(content)
+    except OSError as error:
+        for file in created:
+            file.unlink()
+        raise BadSettings(f"{error.filename}: {error.strerror}. Nothing was written") from None

@@ -1,0 +1,171 @@
+"""Declare and parse the options of `init`."""
+
+import os
+import re
+from collections.abc import Sequence
+from pathlib import Path
+from typing import Annotated
+
+import typer
+
+from gitops_rollout.api.gateway_profiles import PROFILES
+from gitops_rollout.api.json_values import Object
+from gitops_rollout.api.settings.locations import normalize_folder
+from gitops_rollout.api.settings.settings import Pipeline
+from gitops_rollout.cli.options import (
+    expand_home,
+)
+from gitops_rollout.errors import BadSettings
+from gitops_rollout.onboarding.live_cluster import current_context
+from gitops_rollout.onboarding.planner import parse_pipeline
+from gitops_rollout.onboarding.proposal.result import Request
+from gitops_rollout.onboarding.proposal.routes import GatewayChoice
+from gitops_rollout.onboarding.repository import Checkout
+
+OWN_OUTPUT_BRANCH = "rollouts"
+"""The output branch if the source repository also holds the output."""
+_GIT, _CLUSTER, _POLICY = "Repositories", "Cluster", "Proposed policies"
+
+
+def _option(flag: str, metavar: str | None, panel: str, description: str) -> object:
+    return typer.Option(flag, metavar=metavar, help=description, rich_help_panel=panel)
+
+
+Source = Annotated[
+    str | None, typer.Argument(help="URL or path of the spec repository (default: this checkout's origin)")
+]
+Output = Annotated[
+    str | None,
+    typer.Argument(
+        help=f"URL or path of the output repository (default: branch {OWN_OUTPUT_BRANCH} of the source)"
+    ),
+]
+Config = Annotated[Path, typer.Option("--config", "-c", help="Settings file to write", callback=expand_home)]
+Paths = Annotated[
+    list[str] | None,
+    _option("--path", "FOLDER", _GIT, "Folder with specs; may be repeated (default: detected)"),
+]
+SourceBranch = Annotated[
+    str | None,
+    _option("--source-branch", "BRANCH", _GIT, "Branch with the specs (default: the default branch)"),
+]
+OutputBranch = Annotated[
+    str | None, _option("--output-branch", "BRANCH", _GIT, "Branch that Argo CD or Flux applies")
+]
+PasswordFile = Annotated[
+    Path | None,
+    _option("--password-file", "FILE", _GIT, "File with a token for both repositories, over HTTPS"),
+]
+Forge = Annotated[
+    str | None,
+    _option("--forge", "TYPE", _GIT, "Open gates as pull requests: github, gitlab, gitea or forgejo"),
+]
+Namespace = Annotated[
+    str | None,
+    typer.Option("--namespace", "-n", help="Namespace of manifests that name none", rich_help_panel=_CLUSTER),
+]
+Contexts = Annotated[
+    list[str] | None,
+    _option(
+        "--context", "[PIPELINE=]NAME", _CLUSTER, "Kubeconfig context to inspect and observe; may be repeated"
+    ),
+]
+Kubeconfig = Annotated[
+    Path | None,
+    _option("--kubeconfig", "FILE", _CLUSTER, "Kubeconfig; alone, it selects its current context"),
+]
+Prometheus = Annotated[
+    str | None,
+    _option("--prometheus", "URL", _CLUSTER, "Prometheus for the checks (default: detected in the cluster)"),
+]
+Apply = Annotated[
+    bool, _option("--apply", None, _CLUSTER, "Let the service apply the output, without Argo CD or Flux")
+]
+Gateway = Annotated[
+    str, _option("--gateway", "[NAMESPACE/]NAME", _POLICY, "Gateway for workloads without a route")
+]
+Implementation = Annotated[
+    str, _option("--gateway-implementation", "NAME", _POLICY, f"One of {', '.join(PROFILES)}")
+]
+Hostname = Annotated[
+    str, _option("--hostname", "HOST", _POLICY, "Hostname of new routes, such as {name}.example.com")
+]
+Automatic = Annotated[
+    bool, _option("--automatic", None, _POLICY, "Advance without approvals while the checks pass")
+]
+NoPolicy = Annotated[bool, _option("--no-policy", None, _POLICY, "Write only the settings")]
+DryRun = Annotated[bool, typer.Option("--dry-run", help="Print the files instead of writing them")]
+
+
+def absolute(file: Path | None) -> str | None:
+    return None if file is None else str(expand_home(file).absolute())
+
+
+def parse_paths(paths: Sequence[str], checkout: Checkout | None) -> tuple[str, ...]:
+    """Return folders of the repository. In a checkout, a path may also start from the current folder."""
+    folders = []
+    for path in paths:
+        local = Path(path).resolve()
+        is_local = checkout is not None and local.is_dir() and local.is_relative_to(checkout.root.resolve())
+        try:
+            folders.append(
+                normalize_folder(
+                    os.path.relpath(local, checkout.root.resolve()) if checkout and is_local else path
+                )
+            )
+        except ValueError as error:
+            raise BadSettings(f"--path: {error}") from None
+    return tuple(dict.fromkeys(folders))
+
+
+def parse_clusters(contexts: Sequence[str], kubeconfig: str | None) -> dict[str, Object]:
+    if kubeconfig and not contexts:
+        contexts = [f"={current_context(kubeconfig)}"]
+    clusters: dict[str, Object] = {}
+    for argument in contexts:
+        pipeline, name = argument.split("=", 1) if "=" in argument else ("", argument)
+        if pipeline in clusters or not name:
+            raise BadSettings("--context: name one context, or one PIPELINE=CONTEXT for each pipeline")
+        clusters[pipeline] = {"context": name, **({"kubeconfig": kubeconfig} if kubeconfig else {})}
+    return clusters
+
+
+def parse_gateway(gateway: str, implementation: str, hostname: str) -> GatewayChoice:
+    if gateway and not re.fullmatch(r"([a-z0-9][-a-z0-9]*/)?[a-z0-9][-a-z0-9.]*", gateway):
+        raise BadSettings("--gateway: write NAME or NAMESPACE/NAME, in lower case")
+    if implementation and implementation.lower() not in PROFILES:
+        raise BadSettings(f"--gateway-implementation: write one of {', '.join(PROFILES)}")
+    if hostname and not re.fullmatch(r"(\*\.)?([-a-z0-9.]|\{name\}|\{namespace\})+", hostname):
+        raise BadSettings("--hostname: write a lower-case hostname, which may contain {name} and {namespace}")
+    namespace, _, name = gateway.rpartition("/")
+    return GatewayChoice(name, namespace, implementation.lower(), hostname)
+
+
+def check_combination(request: Request) -> None:
+    for flag, is_set in (("--automatic", request.automatic), ("--apply", request.applies)):
+        if is_set and not request.clusters:
+            raise BadSettings(f"{flag} needs a cluster; add --context")
+    if not request.proposes_policies and (request.automatic or request.gateway != GatewayChoice()):
+        raise BadSettings("--no-policy cannot be combined with --automatic, --gateway or --hostname")
+
+
+_OPTION_BY_SETTING = {
+    "source.url": "SOURCE",
+    "source.branch": "--source-branch",
+    "output.url": "OUTPUT",
+    "output.branch": "--output-branch",
+    "defaultNamespace": "--namespace",
+    "metrics.url": "--prometheus",
+    "forge.type": "--forge",
+}
+
+
+def validate_pipeline(fields: Object) -> Pipeline:
+    """Validate the settings that the options give. Raises BadSettings, which names the option."""
+    try:
+        return parse_pipeline(fields)
+    except BadSettings as error:
+        message = str(error)
+    for setting, option in _OPTION_BY_SETTING.items():
+        message = message.replace(f"pipelines[0].{setting}:", f"{option}:")
+    raise BadSettings(message.replace("pipelines[0]: ", ""))

@@ -1,0 +1,86 @@
+"""Read the objects that `init` needs from a cluster. Only GET requests are sent."""
+
+from contextlib import closing, suppress
+from pathlib import Path
+from tempfile import TemporaryDirectory
+
+from gitops_rollout.api.json_values import Object
+from gitops_rollout.api.settings.settings import ClusterSettings
+from gitops_rollout.errors import BadSettings, ClusterUnavailable, NotReadable, NotServed
+from gitops_rollout.kinds.autoscalers.targets import API_VERSIONS
+from gitops_rollout.kinds.registry import KINDS
+from gitops_rollout.onboarding.proposal.cluster_facts import GROVE_CRD, LEADER_WORKER_SET_CRD, ClusterFacts
+from gitops_rollout.pipeline.connections import MAX_CLUSTER_TIMEOUT, open_cluster
+from gitops_rollout.ports import Cluster
+from gitops_rollout.traffic.gateway_api.defaults import GATEWAY_GROUP
+from gitops_rollout.traffic.kthena import objects as router
+from gitops_rollout.traffic.pools import INFERENCE_GROUP
+
+_LISTED = {
+    **{kind.kind: kind.api_versions for kind in KINDS.values()},
+    **{kind: (version,) for kind, version in API_VERSIONS.items()},
+    **dict.fromkeys(("Gateway", "GatewayClass", "HTTPRoute"), (f"{GATEWAY_GROUP}/v1",)),
+    **dict.fromkeys(("ModelRoute", "ModelServer"), (router.API_VERSION,)),
+    "InferencePool": (f"{INFERENCE_GROUP}/v1",),
+    "Service": ("v1",),
+    "Deployment": ("apps/v1",),
+}
+"""The kinds to list, each with the API versions to try."""
+_CRD = "CustomResourceDefinition"
+
+
+def current_context(kubeconfig: str | None) -> str:
+    """Return the current context of a kubeconfig. Raises BadSettings."""
+    # Imported lazily: the Kubernetes client is slow to load.
+    from kubernetes.config import list_kube_config_contexts  # noqa: PLC0415
+    from kubernetes.config.config_exception import ConfigException  # noqa: PLC0415
+    from yaml import YAMLError  # noqa: PLC0415
+
+    try:
+        return str(list_kube_config_contexts(kubeconfig)[1]["name"])
+    except (ConfigException, OSError, YAMLError, TypeError):
+        raise BadSettings(f"--kubeconfig: {kubeconfig} is not a kubeconfig with a current context") from None
+
+
+def read_cluster(settings: ClusterSettings) -> ClusterFacts:
+    """Read a cluster, leaving out the kinds that the user may not list. Raises ClusterUnavailable."""
+    with (
+        TemporaryDirectory() as folder,
+        closing(open_cluster(settings, Path(folder), MAX_CLUSTER_TIMEOUT)) as cluster,
+    ):
+        try:
+            return _read(cluster)
+        except ClusterUnavailable as error:
+            failure = ClusterUnavailable(f"the cluster of context {settings.context} cannot be read: {error}")
+            failure.add_note("nothing was written. Try again, or leave out --context and --kubeconfig")
+            raise failure from None
+
+
+def _read(cluster: Cluster) -> ClusterFacts:
+    objects: list[Object] = []
+    crds: dict[str, Object] = {}
+    forbidden = []
+    for kind, versions in _LISTED.items():
+        try:
+            objects += _list(cluster, kind, *versions)
+        except NotReadable:
+            forbidden.append(kind)
+    try:
+        for name in (
+            *(kind.observed.definition for kind in KINDS.values()),
+            GROVE_CRD,
+            LEADER_WORKER_SET_CRD,
+        ):
+            if (crd := cluster.live("apiextensions.k8s.io/v1", _CRD, "", name)) is not None:
+                crds[name] = crd
+    except NotReadable:
+        # A partial answer could hide Grove.
+        crds, forbidden = {}, [*forbidden, _CRD]
+    return ClusterFacts(tuple(objects), crds, tuple(forbidden))
+
+
+def _list(cluster: Cluster, kind: str, *versions: str) -> tuple[Object, ...]:
+    for version in versions:
+        with suppress(NotServed):
+            return cluster.listed(version, kind, "", {})
+    return ()

@@ -1,0 +1,232 @@
+"""Build the proposal of `init`: survey the folders, form pipelines, then choose each workload's policy."""
+
+import posixpath
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass, field, replace
+
+from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence
+from gitops_rollout.api.problems import Problem
+from gitops_rollout.api.settings.schema import read_settings
+from gitops_rollout.api.settings.settings import ClusterSettings, Pipeline
+from gitops_rollout.api.text.wording import first_few, plural
+from gitops_rollout.api.workload import WorkloadKey
+from gitops_rollout.errors import BadSettings
+from gitops_rollout.onboarding.policies import choose_policies, place_policies
+from gitops_rollout.onboarding.proposal import canary, charts, layout
+from gitops_rollout.onboarding.proposal.cluster_facts import ClusterFacts
+from gitops_rollout.onboarding.proposal.result import Proposal, Request, WorkloadProposal
+from gitops_rollout.onboarding.proposal.routes import RouteFinder
+from gitops_rollout.onboarding.proposal.settings import (
+    Notes,
+    assign_clusters,
+    complete_pipeline,
+    describe_live,
+    describe_unmanaged,
+)
+from gitops_rollout.onboarding.survey import SourceFiles, Survey
+from gitops_rollout.source.helm.chart_files import read_chart_name
+
+DEFAULT_PATHS = ("specs",)
+ReadCluster = Callable[[ClusterSettings], ClusterFacts]
+
+
+def propose(request: Request, files: SourceFiles | None, read_cluster: ReadCluster) -> Proposal:
+    """Return the proposal. `files` is None if the source cannot be read. Raises BadSettings."""
+    return _Planner(request, files, read_cluster).run()
+
+
+def parse_pipeline(fields: Object) -> Pipeline:
+    """Validate the settings of one pipeline, apart from the others. Raises BadSettings."""
+    return read_settings({"pipelines": [{**fields, "after": []}]}).pipelines[0]
+
+
+@dataclass
+class _Planner:
+    """The state of one proposal while it is built."""
+
+    request: Request
+    files: SourceFiles | None
+    read_cluster: ReadCluster
+    notes: Notes = field(default_factory=Notes)
+    workloads: list[WorkloadProposal] = field(default_factory=list)
+    problems: list[Problem] = field(default_factory=list)
+    managed: set[WorkloadKey] = field(default_factory=set)
+    model_routes: set[tuple[str, str]] = field(default_factory=set)
+    keeps_default_layout: bool = False
+    """Whether the settings stay one pipeline that reads `specs`, so that scripts need no further step."""
+
+    def run(self) -> Proposal:
+        fallback = layout.Environment(layout.DEFAULT_PIPELINE, self.request.paths or DEFAULT_PATHS)
+        environments = (self._find_environments(self.files) if self.files else []) or [fallback]
+        assigned = assign_clusters(environments, self.request.clusters)
+        facts: dict[ClusterSettings | None, ClusterFacts] = {None: ClusterFacts()}
+        pipelines: list[Json] = []
+        for environment in environments:
+            chosen = self._chosen_fields(
+                environment, assigned.get(environment.name), is_alone=len(environments) == 1
+            )
+            cluster = parse_pipeline(chosen).cluster
+            if cluster is not None and cluster not in facts:
+                facts[cluster] = self.read_cluster(cluster)
+            fields = complete_pipeline(chosen, environment, facts[cluster], self.notes)
+            pipelines.append(self._add_policies(fields, facts[cluster], is_alone=len(environments) == 1))
+        for cluster_facts in facts.values():
+            self.notes.found += describe_unmanaged(cluster_facts, self.managed, self.model_routes)
+        settings: Object = {"interval": "30s", "pipelines": pipelines}
+        read_settings(settings)
+        notes = (
+            tuple(dict.fromkeys(lines)) for lines in (self.notes.found, self.notes.assumed, self.notes.to_do)
+        )
+        added = self.files.added if self.files else {}
+        return Proposal(
+            settings, added, tuple(self.workloads), *notes, problems=tuple(dict.fromkeys(self.problems))
+        )
+
+    def _chosen_fields(
+        self, environment: layout.Environment, cluster: Object | None, *, is_alone: bool
+    ) -> Object:
+        chosen = dict(self.request.pipeline)
+        if not is_alone:
+            chosen["output"] = {**mapping(chosen["output"]), "root": f"rollouts/{environment.name}"}
+        if cluster is not None:
+            return {**chosen, "cluster": cluster, **({"apply": True} if self.request.applies else {})}
+        if self.request.clusters:
+            name = environment.name
+            self.notes.assumed.append(
+                f"Pipeline {name} runs in another cluster. Name it with --context {name}=CONTEXT."
+            )
+        return chosen
+
+    def _find_environments(self, files: SourceFiles) -> list[layout.Environment]:
+        if missing := [path for path in self.request.paths if not files.has_files(path)]:
+            raise BadSettings(f"--path: there are no files below {missing[0] or '.'} in the source")
+        if not files.has_files(""):
+            return []
+        survey = Survey(files, parse_pipeline(self.request.pipeline), self.request.paths)
+        if not self.request.paths and files.has_files(DEFAULT_PATHS[0]):
+            usual = replace(survey, scope=DEFAULT_PATHS)
+            survey = usual if any(unit.workloads or unit.is_broken for unit in usual.units) else survey
+        if self.request.proposes_policies:
+            survey = self._add_releases(survey)
+        is_scripted = self.request.names_output and not self.request.paths and survey.scope == DEFAULT_PATHS
+        self.keeps_default_layout = is_scripted and not layout.share_workloads(survey.units)
+        if self.keeps_default_layout:
+            return [layout.single_environment(survey.units, survey.scope)]
+        environments = layout.group_environments(survey.units, survey.scope)
+        paths = [path for environment in environments for path in environment.paths]
+        unread = [
+            unit.folder
+            for unit in survey.units
+            if unit.folder and not any(layout.contains(path, unit.folder) for path in paths)
+        ]
+        if environments and unread:
+            self.notes.assumed.append(
+                f"Not part of any pipeline: {first_few(unread)}. To choose the folders, use --path."
+            )
+        if not environments:
+            self.notes.found.append("No ModelServing or DynamoGraphDeployment. Put yours into specs/.")
+        return environments
+
+    def _add_releases(self, survey: Survey) -> Survey:
+        """Propose a ChartRelease for each chart with workloads that the source does not define otherwise."""
+        unreleased = survey.unreleased_charts
+        existing = {(key.kind, key.name) for unit in survey.units for key in unit.workloads}
+        for chart in unreleased:
+            if not chart or chart in survey.scope:
+                self.notes.to_do.append(
+                    f"The chart {chart or '.'} needs a ChartRelease outside its own folder."
+                )
+                continue
+            files = survey.files
+            name = layout.dns_label(read_chart_name(files.tree, files.commit, chart))
+            paths = (entry.path for entry in files.base.walk(files.commit))
+            values = charts.find_values_files(chart, paths, is_only_chart=len(unreleased) == 1) or {"": ""}
+            parent = posixpath.join(next(iter(survey.scope), ""), "releases")
+            releases = {
+                files.free_path(posixpath.join(parent, environment), name): charts.render_release(
+                    name, chart, file
+                )
+                for environment, file in values.items()
+            }
+            extended = replace(survey, files=files.with_files(releases))
+            rendered = files.with_files(releases).read(
+                _reading(survey.pipeline, [posixpath.dirname(min(releases))])
+            )
+            failures = [problem for problem in rendered.problems if problem.file in releases]
+            if failures:
+                self.notes.to_do.append(
+                    f"Write a ChartRelease for {chart}. With its default values: {failures[0].message}"
+                )
+            elif existing.isdisjoint((key.kind, key.name) for key in rendered.specs):
+                self.notes.assumed.append(f"The release of chart {chart} is called {name}.")
+                survey = extended
+        self.files = survey.files
+        return survey
+
+    def _add_policies(self, fields: Object, cluster: ClusterFacts, *, is_alone: bool) -> Object:
+        """Propose the policies of one pipeline, and return its settings with any folder that they need."""
+        pipeline, files = replace(parse_pipeline(fields), one_of_several=not is_alone), self.files
+        if files is None or not all(map(files.has_files, pipeline.source.paths)):
+            return fields
+        source = files.read(pipeline)
+        self.problems += source.problems
+        self.managed |= {*source.specs, *source.refused}
+        self.model_routes |= source.passthrough.router_objects.routes.keys()
+        where = (
+            f"{first_few([path or '.' for path in pipeline.source.paths])} of branch {pipeline.source.branch}"
+        )
+        after = f", after {' and '.join(map(str, sequence(fields['after'])))}" if "after" in fields else ""
+        label = "" if is_alone else f": pipeline {pipeline.name}{after}"
+        self.notes.found.insert(
+            len({workload.pipeline for workload in self.workloads}),
+            f"{plural(len(source.specs) + len(source.refused), 'workload')} in {where}{label}.",
+        )
+        if not self.request.proposes_policies:
+            return fields
+        finder = RouteFinder(source, cluster, self.request.gateway)
+        capabilities = canary.Capabilities(
+            pipeline.observes, pipeline.metrics is not None, self._is_automatic(pipeline)
+        )
+        options = {
+            key: canary.list_options(finder, key, capabilities)
+            for key in sorted(source.specs)
+            if not canary.has_policy(source, key)
+        }
+        placement = place_policies(files, pipeline, {key: source.specs.file(key) for key in options})
+        chosen = choose_policies(files, pipeline, cluster, placement, options)
+        for key in sorted(source.specs):
+            live = describe_live(source.kinds[key.kind], source.specs[key], cluster)
+            if key not in chosen:
+                self.problems += source.policy(key).problems
+                self.workloads.append(WorkloadProposal(pipeline.name, key, None, live=live))
+                continue
+            best, objections = chosen[key]
+            reasons = canary.explain_limits(finder, best, objections)
+            file = placement.paths[key] if best.needs_policy else ""
+            self.workloads.append(WorkloadProposal(pipeline.name, key, best, file, reasons, live))
+        added = placement.render([best for best, _ in chosen.values()])
+        self.files = files.with_files(added)
+        return self._with_folder(fields, placement.new_folder) if added and placement.new_folder else fields
+
+    def _is_automatic(self, pipeline: Pipeline) -> bool:
+        if self.request.automatic and not (pipeline.observes and pipeline.metrics):
+            raise BadSettings(f"--automatic: pipeline {pipeline.name} needs both --context and --prometheus")
+        return self.request.automatic
+
+    def _with_folder(self, fields: Object, folder: str) -> Object:
+        if self.keeps_default_layout or not self.request.has_checkout:
+            self.notes.to_do.append(
+                f"Once {folder} is committed, add it to source.paths of pipeline {fields['name']}."
+            )
+            return fields
+        return {
+            **fields,
+            "source": {
+                **mapping(fields["source"]),
+                "paths": [*sequence(at(fields, "source", "paths")), folder],
+            },
+        }
+
+
+def _reading(pipeline: Pipeline, paths: Sequence[str]) -> Pipeline:
+    return replace(pipeline, source=replace(pipeline.source, paths=tuple(paths)))

@@ -1,0 +1,94 @@
+"""Choose a policy for each workload of a pipeline, by validating the options in order."""
+
+import posixpath
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, replace
+
+from gitops_rollout.api.settings.settings import Pipeline
+from gitops_rollout.api.workload import WorkloadKey
+from gitops_rollout.documents.emit import emit
+from gitops_rollout.onboarding.proposal.canary import Canary, find_objections
+from gitops_rollout.onboarding.proposal.cluster_facts import ClusterFacts
+from gitops_rollout.onboarding.proposal.layout import contains
+from gitops_rollout.onboarding.proposal.policy_file import render_policy
+from gitops_rollout.onboarding.survey import SourceFiles, Survey
+
+POLICY_FOLDER = "rollout-policies"
+
+
+@dataclass(frozen=True, slots=True)
+class Placement:
+    """The files for the policies of one pipeline."""
+
+    paths: Mapping[WorkloadKey, str]
+    new_folder: str = ""
+    """A folder that must be added to `source.paths`, if any."""
+    needs_kustomization: bool = False
+    """Whether that folder is below a kustomization, where plain files are not read."""
+
+    def render(self, canaries: Sequence[Canary]) -> dict[str, str]:
+        """Return the content of each file."""
+        files = {self.paths[canary.key]: render_policy(canary) for canary in canaries if canary.needs_policy}
+        if files and self.needs_kustomization:
+            listing = emit({"resources": [posixpath.basename(path) for path in sorted(files)]})
+            files[f"{self.new_folder}/kustomization.yaml"] = listing
+        return files
+
+
+def place_policies(
+    files: SourceFiles, pipeline: Pipeline, spec_files: Mapping[WorkloadKey, str]
+) -> Placement:
+    """Put a policy beside a plain spec. For a kustomize build use a new folder, so that no file changes."""
+    discovered = Survey(files, pipeline, pipeline.source.paths).discovered
+    plain = {file.path for file in discovered.files}
+    unbuilt = [path for path in pipeline.source.paths if path not in discovered.kustomizations]
+    folder = (
+        posixpath.join(unbuilt[0], POLICY_FOLDER)
+        if unbuilt
+        else posixpath.join(POLICY_FOLDER, pipeline.label).rstrip("/")
+    )
+    paths = {}
+    for key, file in spec_files.items():
+        paths[key] = files.free_path(
+            posixpath.dirname(file) if file in plain else folder, f"{key.name}-rollout"
+        )
+        files = files.with_files({paths[key]: ""})
+    if unbuilt or not any(contains(folder, path) for path in paths.values()):
+        return Placement(paths)
+    return Placement(paths, folder, "" in discovered.kustomizations)
+
+
+def choose_policies(
+    files: SourceFiles,
+    pipeline: Pipeline,
+    cluster: ClusterFacts,
+    placement: Placement,
+    options: Mapping[WorkloadKey, Sequence[Canary]],
+) -> dict[WorkloadKey, tuple[Canary, tuple[str, ...]]]:
+    """Return each workload's first option without objections, and the objections to the earlier ones.
+
+    All workloads are read together in each round, because their routes may conflict.
+    """
+    remaining = {key: list(canaries) for key, canaries in options.items()}
+    objections: dict[WorkloadKey, list[str]] = {key: [] for key in options}
+    extended = _with_folder(pipeline, placement)
+    while tried := [canaries[0] for canaries in remaining.values() if canaries[0].needs_policy]:
+        source = files.with_files(placement.render(tried)).read(extended)
+        found = {canary.key: next(find_objections(source, cluster, canary), "") for canary in tried}
+        if not any(found.values()):
+            break
+        for key in filter(found.get, found):
+            objections[key].append(found[key])
+            remaining[key].pop(0)
+    return {key: (canaries[0], tuple(dict.fromkeys(objections[key]))) for key, canaries in remaining.items()}
+
+
+def _with_folder(pipeline: Pipeline, placement: Placement) -> Pipeline:
+    if not placement.new_folder:
+        return pipeline
+    source = pipeline.source
+    if placement.needs_kustomization:
+        return replace(
+            pipeline, source=replace(source, inner_paths=(*source.inner_paths, placement.new_folder))
+        )
+    return replace(pipeline, source=replace(source, paths=(*source.paths, placement.new_folder)))

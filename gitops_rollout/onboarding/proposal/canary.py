@@ -1,0 +1,209 @@
+"""List the rollouts that could suit a workload, best first, and find the objections to each.
+
+The rules of strategies, routes and checks are not repeated here. Each option is written as a RevisionRollout
+and read like any other source, and `find_objections` collects the resulting refusals and warnings.
+"""
+
+import re
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, replace
+
+from gitops_rollout.api.json_values import Object, at, text
+from gitops_rollout.api.policy.merge import PolicySelection, select_documents
+from gitops_rollout.api.policy.parsing import POLICY_ANNOTATION
+from gitops_rollout.api.policy.policy import BUILT_IN_POLICY
+from gitops_rollout.api.policy.strategy import Strategy
+from gitops_rollout.api.text.wording import first_few
+from gitops_rollout.api.workload import Spec, WorkloadKey
+from gitops_rollout.kinds.autoscalers import targets
+from gitops_rollout.kinds.registry import exposure_of
+from gitops_rollout.onboarding.proposal import steps
+from gitops_rollout.onboarding.proposal.checks import Checks, choose_checks
+from gitops_rollout.onboarding.proposal.cluster_facts import ClusterFacts, name_of, namespace_of
+from gitops_rollout.onboarding.proposal.routes import Route, RouteFinder
+from gitops_rollout.onboarding.proposal.steps import ProposedStep
+from gitops_rollout.passthrough import selectors
+from gitops_rollout.revision.record import NO_INJECTION, Revision
+from gitops_rollout.source.parsed_source import ObjectKey, Source
+from gitops_rollout.traffic.pools import NoPool, build_pool
+
+_BLOCKING_WARNINGS = ("STEPS_NOT_KEPT", "CHECK_INEFFECTIVE")
+_FALLBACK_REMEDY = re.compile(r"[;,.] (or )?write `?strategy: Whole`?\.?$", re.IGNORECASE)
+
+
+@dataclass(frozen=True, slots=True)
+class Capabilities:
+    """The features of a pipeline that a policy can rely on."""
+
+    observes: bool = False
+    has_metrics: bool = False
+    automatic: bool = False
+    """Whether the user wants gates that need no approval."""
+
+
+@dataclass(frozen=True, slots=True)
+class Canary:
+    """One way to roll out a workload. Without steps, all replicas are updated after one gate."""
+
+    key: WorkloadKey
+    steps: tuple[ProposedStep, ...] = ()
+    is_parallel: bool = False
+    route: Route | None = None
+    checks: Checks | None = None
+    is_autoscaled: bool = False
+    needs_manual_proof: bool = False
+    """The cluster is observed, but without Prometheus the checks would hold every rollout."""
+    automatic: bool = False
+    gpus: int = 0
+    surge_gpus: int = 0
+    notes: tuple[str, ...] = ()
+
+    @property
+    def needs_policy(self) -> bool:
+        """Whether it differs from the built-in policy."""
+        return bool(self.steps or self.checks or self.is_autoscaled or self.automatic)
+
+
+def has_policy(source: Source, key: WorkloadKey) -> bool:
+    """Return whether the source already has or names a policy for a workload."""
+    annotation = source.annotations.get(key, {}).get(POLICY_ANNOTATION)
+    selection = PolicySelection(
+        source.specs.file(key), source.policies.revision_rollouts.get(key), annotation
+    )
+    return bool(annotation or select_documents(selection, source.policies.rollout_policies))
+
+
+def list_options(finder: RouteFinder, key: WorkloadKey, capabilities: Capabilities) -> list[Canary]:
+    """Return the rollouts to try. The last one is the built-in policy, which always applies."""
+    spec, kind = finder.source.specs[key], finder.source.kinds[key.kind]
+    single = _single_step(finder, spec, capabilities)
+    parallel_kind = kind.under(Strategy.PARALLEL)
+    count = None if single.is_autoscaled else max(parallel_kind.counts(spec.controls).values(), default=0)
+
+    def parallel(chosen: tuple[ProposedStep, ...], route: Route | None = None) -> Canary:
+        surge = steps.surge_gpus(parallel_kind, spec, chosen)
+        notes = (*single.notes, *(route.notes if route else ()))
+        return replace(single, steps=chosen, is_parallel=True, route=route, surge_gpus=surge, notes=notes)
+
+    routes = finder.find(spec)
+    options = [parallel(steps.weighted_steps(count), route) for route in routes]
+    options += [parallel(steps.header_steps(count), route) for route in routes]
+    if kind.splits:
+        own_count = None if single.is_autoscaled else max(kind.counts(spec.controls).values(), default=0)
+        if own_count != 1 and not kind.promises(spec.controls).single_step_reason:
+            options.append(replace(single, steps=steps.replica_steps(own_count)))
+        options.append(parallel(steps.replica_steps(count)))
+    return [*options, single, Canary(key, gpus=single.gpus)]
+
+
+def _single_step(finder: RouteFinder, spec: Spec, capabilities: Capabilities) -> Canary:
+    """Return the rollout in one step, which has the settings that all options share."""
+    source, key = finder.source, spec.key
+    kind, servers = source.kinds[key.kind], source.passthrough.router_objects.servers
+    declared = (text(at(servers[name], "spec", "inferenceEngine")) for name in finder.model_servers(spec))
+    checks = choose_checks(
+        kind, spec, declared, rolls_back=capabilities.observes and capabilities.has_metrics
+    )
+    is_autoscaled = any(_autoscalers(source, finder.cluster, key))
+    lacks_metrics = capabilities.observes and not capabilities.has_metrics
+    notes = []
+    if checks is None:
+        notes.append(
+            "No checks: the spec does not reveal vLLM, SGLang, TensorRT-LLM or Dynamo. Add your own."
+        )
+    elif lacks_metrics and is_autoscaled:
+        checks = None
+        notes.append("No checks: an autoscaler needs Cluster proof, and checks then need --prometheus.")
+    elif checks.remedy:
+        notes.append(f"The checks have no data until you {checks.remedy}. Do that with your next change.")
+    if any(kind.floors(spec.controls).values()):
+        notes.append("The spec has a partition. Rollouts stop there until you remove it.")
+    return Canary(
+        key,
+        checks=checks,
+        is_autoscaled=is_autoscaled,
+        needs_manual_proof=lacks_metrics and checks is not None,
+        automatic=capabilities.automatic and checks is not None,
+        gpus=steps.total_gpus(kind, spec),
+        notes=tuple(notes),
+    )
+
+
+def _autoscalers(source: Source, cluster: ClusterFacts, key: WorkloadKey) -> Iterator[tuple[str, str]]:
+    """Yield the kind and name of each autoscaler, in the source or live, that sets a workload's replicas."""
+    written = (
+        (found.namespace, source.passthrough[found].value)
+        for found in source.passthrough
+        if found.kind in targets.API_VERSIONS
+    )
+    live = ((namespace_of(value), value) for value in cluster.of_kind(*targets.API_VERSIONS))
+    for namespace, autoscaler in (*written, *live):
+        for target in targets.find_targets(autoscaler):
+            scaled = WorkloadKey(target.namespace or namespace, target.kind, target.name)
+            if scaled == key and not target.scales_roles:
+                yield text(autoscaler["kind"]), name_of(autoscaler)
+
+
+def find_objections(source: Source, cluster: ClusterFacts, canary: Canary) -> Iterator[str]:
+    """Yield the reasons why a rollout would be refused, held or pointless. `source` includes its policy."""
+    key = canary.key
+    rollout = source.policies.revision_rollouts.get(key)
+    if rollout is None:
+        yield "the folder for its policy is not read"
+        return
+    merged = source.policy(key)
+    own_problems = (problem for problem in source.problems if problem.file == rollout.file)
+    yield from (problem.message for problem in (*own_problems, *merged.problems))
+    yield from (warning.message for warning in merged.warnings if warning.code in _BLOCKING_WARNINGS)
+    if not canary.is_parallel:
+        return
+    if merged.policy.gateway is not None:
+        revision = Revision("r0", "", 0, source.specs[key].text, NO_INJECTION, "")
+        try:
+            build_pool(source.kinds[key.kind].under(Strategy.PARALLEL), key, revision, merged.policy.gateway)
+        except NoPool as error:
+            yield str(error).replace(f" of {revision.id}", "")
+    yield from _rename_objections(source, cluster, key)
+
+
+def _rename_objections(source: Source, cluster: ClusterFacts, key: WorkloadKey) -> Iterator[str]:
+    """Yield the objects that would hold a rollout in which the workload gets another name."""
+    forecast = selectors.SelectorForecast(source, selectors.sender_keys_by_namespace(source))
+    yield from (warning.message for warning in forecast.warnings(key, source, renames=True))
+    written = {(found.kind, found.name) for found in source.passthrough if found.namespace == key.namespace}
+    for kind, name in set(_autoscalers(source, cluster, key)) - written:
+        yield f"{kind} {name} exists only in the cluster, so it cannot follow a new name. Commit it"
+    senders = [
+        selectors.read_sender(ObjectKey(key.namespace, "", text(live["kind"]), name_of(live)), live)
+        for live in cluster.of_kind(*selectors.SENDING_KINDS)
+        if namespace_of(live) == key.namespace
+        and (live["kind"], name_of(live)) not in written
+        and not _is_generated(live)
+    ]
+    spec_text, renamed = source.specs[key].text, replace(key, name=f"new-{key.name}")
+    before, after = exposure_of(spec_text, key, NO_INJECTION), exposure_of(spec_text, renamed, NO_INJECTION)
+    for stranded in selectors.find_stranded(
+        senders, before, after, lambda: selectors.other_pods(source, key)
+    ):
+        yield stranded.problem.message
+
+
+def _is_generated(live: Object) -> bool:
+    return bool(at(live, "metadata", "ownerReferences"))
+
+
+def explain_limits(finder: RouteFinder, chosen: Canary, objections: Sequence[str]) -> tuple[str, ...]:
+    """Explain why a workload does not get a better rollout than the chosen one."""
+    key = chosen.key
+    # The remedy that these messages offer is the rollout that was chosen instead.
+    reasons = tuple(dict.fromkeys(_FALLBACK_REMEDY.sub("", objection) for objection in objections))
+    if chosen.steps or reasons:
+        return reasons
+    kind, spec = finder.source.kinds[key.kind], finder.source.specs[key]
+    parallel = replace(BUILT_IN_POLICY, strategy=Strategy.PARALLEL, renames_graph=True)
+    # A Gateway would not help a graph that cannot run twice. The first fault is always the missing route.
+    if faults := list(kind.strategy_faults(spec, parallel))[1:]:
+        return (_FALLBACK_REMEDY.sub("", faults[0].message),)
+    gateways = ["/".join(name) for name in finder.gateways_for(key.namespace)]
+    choice = f"Choose one of {first_few(gateways)}" if gateways else "Name one"
+    return (f"splitting the traffic of a graph needs a Gateway. {choice} with --gateway NAMESPACE/NAME",)

@@ -1,0 +1,104 @@
+"""Write a proposed rollout as a commented RevisionRollout."""
+
+import json
+import re
+import textwrap
+from collections.abc import Iterator
+
+from gitops_rollout.api.json_values import Json, Object, mapping
+from gitops_rollout.api.policy.parsing import API_VERSION
+from gitops_rollout.documents.emit import emit
+from gitops_rollout.onboarding.proposal.canary import Canary
+from gitops_rollout.onboarding.proposal.checks import EQUAL_LOAD_RATIO, UNEQUAL_LOAD_RATIO
+
+SOAK = "10m"
+_WIDTH = 100
+
+
+def render_policy(canary: Canary) -> str:
+    """Return the content of the policy's file."""
+    key = canary.key
+    lines = [
+        *_comment("Proposed by `gitops-rollout init`. Review it, then commit it."),
+        f"apiVersion: {API_VERSION}",
+        "kind: RevisionRollout",
+        f"metadata: {_flow({'name': key.name, 'namespace': key.namespace})}",
+        "spec:",
+        *(f"  {line}" for line in _spec_lines(canary)),
+    ]
+    return "\n".join(lines) + "\n"
+
+
+def _spec_lines(canary: Canary) -> Iterator[str]:
+    yield f"workload: {canary.key.kind}/{canary.key.name}"
+    if canary.is_parallel:
+        surge = f" A rollout needs up to {canary.surge_gpus} more GPUs." if canary.surge_gpus > 1 else ""
+        yield from _comment(f"Each revision runs beside stable, as r<hash>-{canary.key.name}.{surge}")
+        yield from ("strategy: Parallel", "renames: Accepted")
+    if canary.is_autoscaled:
+        yield "replicasFrom: Cluster"
+    if canary.needs_manual_proof:
+        yield from _comment("Remove this once the settings name a Prometheus under `metrics`.")
+        yield "proof: Manual"
+    if canary.automatic:
+        yield from ("proof: Cluster", "gate: Automatic")
+    if canary.route is not None:
+        for note in canary.route.notes:
+            yield from _comment(note)
+        yield from _route_lines(canary.route.fields)
+    yield f"soak: {SOAK}"
+    yield from _step_and_check_lines(canary)
+
+
+def _route_lines(fields: Object) -> Iterator[str]:
+    if "route" in fields:
+        yield f"route: {_flow(fields['route'])}"
+    if gateway := mapping(fields.get("gateway")):
+        yield "gateway:"
+        yield from (f"  {name}: {_flow(value)}" for name, value in gateway.items())
+
+
+def _step_and_check_lines(canary: Canary) -> Iterator[str]:
+    checks, steps = canary.checks, [step.to_json() for step in canary.steps]
+    has_stricter_start = bool(checks and not checks.remedy and canary.steps and canary.steps[0].weight)
+    if steps:
+        yield "steps:"
+    if checks is not None and has_stricter_start:
+        for index, (name, value) in enumerate(steps.pop(0).items()):
+            yield f"{' ' if index else '-'} {name}: {_flow(value)}"
+        yield "  checks:"
+        yield from (f"  - {_flow(check)}" for check in checks.to_json(EQUAL_LOAD_RATIO))
+    yield from (f"- {_flow(step)}" for step in steps)
+    if checks is None:
+        return
+    if checks.remedy:
+        yield from _comment(f"These have no data until you {checks.remedy}. Set max to your own objective.")
+    else:
+        yield from _comment(
+            "maxRatio limits the share of requests with a slow first token, relative to stable."
+        )
+    if has_stricter_start:
+        yield from _comment(
+            "It is higher here because, after the first step, the candidate has more load per pod."
+        )
+    yield "checks:"
+    ratio = UNEQUAL_LOAD_RATIO if has_stricter_start else EQUAL_LOAD_RATIO
+    yield from (f"- {_flow(check)}" for check in checks.to_json(ratio))
+
+
+def _comment(sentences: str) -> list[str]:
+    return textwrap.wrap(
+        sentences, _WIDTH, initial_indent="# ", subsequent_indent="# ", break_on_hyphens=False
+    )
+
+
+def _flow(value: Json) -> str:
+    """Format a value on one line, quoting only the strings that need it."""
+    if isinstance(value, dict):
+        return "{" + ", ".join(f"{name}: {_flow(member)}" for name, member in value.items()) + "}"
+    if isinstance(value, list):
+        return "[" + ", ".join(map(_flow, value)) + "]"
+    is_plain = (
+        isinstance(value, str) and re.fullmatch(r"[\w./%-]+", value) and emit([value]) == f"- {value}\n"
+    )
+    return str(value) if is_plain else json.dumps(value)

@@ -1,0 +1,88 @@
+"""The request that `init` gets, and the proposal that it returns."""
+
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+
+from gitops_rollout.api.json_values import Json, Object
+from gitops_rollout.api.problems import Problem
+from gitops_rollout.api.workload import WorkloadKey
+from gitops_rollout.onboarding.proposal.canary import Canary
+from gitops_rollout.onboarding.proposal.routes import GatewayChoice
+
+
+@dataclass(frozen=True, slots=True)
+class Request:
+    """The user's choices. They take precedence over anything that is detected."""
+
+    pipeline: Object
+    """The fields that all pipelines of the settings share."""
+    paths: tuple[str, ...] = ()
+    clusters: Mapping[str, Object] = field(default_factory=dict)
+    """The `cluster` setting by pipeline. The name "" stands for all other pipelines."""
+    gateway: GatewayChoice = field(default_factory=GatewayChoice)
+    automatic: bool = False
+    proposes_policies: bool = True
+    applies: bool = False
+    """Whether the pipelines that have a cluster apply their output to it."""
+    has_checkout: bool = True
+    """Whether new files go straight into a working tree of the source."""
+    names_output: bool = False
+    """Whether both repositories were named, as in a script that goes on to run a plain `once`."""
+
+
+@dataclass(frozen=True, slots=True)
+class WorkloadProposal:
+    """The outcome for one accepted workload."""
+
+    pipeline: str
+    key: WorkloadKey
+    canary: Canary | None
+    """None if the workload keeps the policy that it has."""
+    file: str = ""
+    objections: tuple[str, ...] = ()
+    """The reasons why better rollouts are not possible."""
+    live: str = ""
+    """Its state in the cluster, if one was read."""
+
+    def to_json(self) -> Object:
+        """Describe it for `init -o json`."""
+        canary = self.canary or Canary(self.key)
+        return {
+            "pipeline": self.pipeline,
+            "namespace": self.key.namespace,
+            "kind": self.key.kind,
+            "name": self.key.name,
+            "file": self.file or None,
+            "canary": bool(canary.steps),
+            "steps": [step.to_json() for step in canary.steps],
+            "engine": canary.checks.engine.value if canary.checks else None,
+            "surgeGpus": canary.surge_gpus,
+            "notes": [*filter(None, (self.live, *self.objections, *canary.notes))],
+        }
+
+
+@dataclass(frozen=True, slots=True)
+class Proposal:
+    """The settings, the new files of the source, and the explanation of both."""
+
+    settings: Object
+    files: Mapping[str, str] = field(default_factory=dict)
+    """The content of each new file, by its path in the source."""
+    workloads: tuple[WorkloadProposal, ...] = ()
+    found: tuple[str, ...] = ()
+    assumed: tuple[str, ...] = ()
+    to_do: tuple[str, ...] = ()
+    problems: tuple[Problem, ...] = ()
+    """The refusals of the user's own files."""
+
+    def to_json(self) -> Object:
+        """Describe it for `init -o json`, without the settings."""
+        refused: list[Json] = [str(problem) for problem in self.problems]
+        return {
+            "files": dict(self.files),
+            "workloads": [workload.to_json() for workload in self.workloads],
+            "found": [*self.found],
+            "assumed": [*self.assumed],
+            "toDo": [*self.to_do],
+            "refused": refused,
+        }

@@ -1,0 +1,210 @@
+"""Find a route that can split a workload's traffic: an existing route, or a new one on a Gateway."""
+
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, field
+from functools import cached_property
+
+from gitops_rollout.api.gateway_profiles import profile_name_of
+from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
+from gitops_rollout.api.policy.gateway import HTTP_ROUTE, MODEL_ROUTE, Backend
+from gitops_rollout.api.policy.strategy import Strategy
+from gitops_rollout.api.workload import Spec, WorkloadKey
+from gitops_rollout.cluster.observe.traffic.route_acceptance import ParentRef
+from gitops_rollout.kinds.dynamograph.kind import DYNAMO_GRAPH
+from gitops_rollout.kinds.observation.endpoint import Endpoint
+from gitops_rollout.kinds.protocol import ROUTER
+from gitops_rollout.kinds.registry import exposure_of
+from gitops_rollout.onboarding.proposal.cluster_facts import ClusterFacts, name_of, namespace_of
+from gitops_rollout.passthrough.references import Ref, read_links
+from gitops_rollout.revision.record import NO_INJECTION
+from gitops_rollout.source.parsed_source import ObjectKey, Source
+from gitops_rollout.traffic.gateway_api.defaults import GATEWAY_GROUP
+from gitops_rollout.traffic.kthena import selection
+from gitops_rollout.traffic.kthena.objects import NamespacedName
+
+WORKLOAD_HEADER = "x-workload"
+"""Tells the workloads apart that get new routes on one Gateway, unless each has a hostname."""
+
+
+@dataclass(frozen=True, slots=True)
+class GatewayChoice:
+    """The user's options for new routes."""
+
+    name: str = ""
+    namespace: str = ""
+    """Empty for the workload's own."""
+    implementation: str = ""
+    hostname: str = ""
+    """`{name}` and `{namespace}` stand for the workload's."""
+
+
+@dataclass(frozen=True, slots=True)
+class Route:
+    """The routing fields of a RevisionRollout."""
+
+    fields: Object
+    title: str
+    notes: tuple[str, ...] = ()
+
+
+@dataclass(frozen=True)
+class RouteFinder:
+    """Finds routes for the workloads of one pipeline."""
+
+    source: Source
+    cluster: ClusterFacts = field(default_factory=ClusterFacts)
+    choice: GatewayChoice = field(default_factory=GatewayChoice)
+
+    def find(self, spec: Spec) -> list[Route]:
+        """Return the candidates, best first. A new route is offered only if the source has none."""
+        existing = [*self._model_routes(spec), *self._http_routes(spec)]
+        # Without a route, a ModelServing's traffic follows its replicas. A graph cannot do without one.
+        wants_route = spec.key.kind == DYNAMO_GRAPH.kind or bool(self.choice.name)
+        return existing or (list(self._new_route(spec)) if wants_route else [])
+
+    def model_servers(self, spec: Spec) -> list[NamespacedName]:
+        """Return the ModelServers of the source that select a workload."""
+        endpoints = selection.role_endpoints(self.source.kinds[spec.key.kind], spec.text, spec.key.name)
+        return selection.servers_of(self.source.passthrough.router_objects, spec.key, endpoints)
+
+    def gateways_for(self, namespace: str) -> list[NamespacedName]:
+        """Return the Gateways that a new route in this namespace could attach to."""
+        if self.choice.name:
+            return [(self.choice.namespace or namespace, self.choice.name)]
+        known = {*self._gateways, *(parent for _, parent in self._attachments)}
+        return sorted(name for name in known if self._admits(name, namespace))
+
+    def _model_routes(self, spec: Spec) -> Iterator[Route]:
+        objects = self.source.passthrough.router_objects
+        names = {name for server in self.model_servers(spec) for _, name in objects.routes_to(server)}
+        for name in sorted(names):
+            yield Route({"route": f"{MODEL_ROUTE}/{name}"}, f"{MODEL_ROUTE} {name}")
+
+    def _http_routes(self, spec: Spec) -> Iterator[Route]:
+        for key, route in self._objects(HTTP_ROUTE).items():
+            backends = read_links(key, route).backends if key.namespace == spec.key.namespace else ()
+            targets = [self._target(spec, backend) for backend in sorted(backends)]
+            # The generated route takes over every rule, so a route that also serves others is left alone.
+            if targets and all(targets) and all(target == targets[0] for target in targets):
+                parents = sequence(at(route, "spec", "parentRefs"))
+                gateway = ParentRef.read(next(iter(parents), {}), key.namespace).namespaced_name
+                fields = {**targets[0], **self._implementation(gateway)}
+                yield Route(
+                    {"route": f"{HTTP_ROUTE}/{key.name}", "gateway": fields}, f"{HTTP_ROUTE} {key.name}"
+                )
+
+    def _target(self, spec: Spec, backend: Ref) -> Object:
+        """Return the `gateway` fields that stand for a route's backend; empty if it is not the workload's."""
+        generated = exposure_of(spec.text, spec.key, NO_INJECTION).generated
+        service = self._objects("Service").get(ObjectKey(backend.namespace, "", backend.kind, backend.name))
+        selector = mapping(at(service, "spec", "selector"))
+        endpoints = self._entry_points(spec)
+        for component, endpoint in endpoints.items():
+            if backend.kind == Backend.POOL.value and backend.name == endpoint.pool:
+                return _backend_fields(component, endpoint)
+            own_service = f"{spec.key.name}-{component}".lower()
+            if backend.name == own_service and (backend.kind, backend.name) in generated:
+                return _backend_fields(component, endpoint)
+        if selector and len(selected := selection.matching_roles(selector, endpoints)) == 1:
+            ports = [mapping(port) for port in sequence(at(service, "spec", "ports"))]
+            port = ports[0].get("targetPort", ports[0].get("port")) if len(ports) == 1 else None
+            fields = _backend_fields(selected[0], endpoints[selected[0]])
+            return {**fields, "targetPort": port} if isinstance(port, int) else fields
+        return {}
+
+    def _entry_points(self, spec: Spec) -> dict[str, Endpoint]:
+        """Return the components that could receive requests: a graph's routers, or else all."""
+        kind = self.source.kinds[spec.key.kind].under(Strategy.PARALLEL)
+        endpoints = selection.role_endpoints(kind, spec.text, spec.key.name)
+        roles = kind.roles(spec.text)
+        return {name: found for name, found in endpoints.items() if roles.get(name) == ROUTER} or endpoints
+
+    def _new_route(self, spec: Spec) -> Iterator[Route]:
+        key, endpoints = spec.key, self._entry_points(spec)
+        gateways = self.gateways_for(key.namespace)
+        if len(gateways) != 1:
+            return
+        ((namespace, name),) = gateways
+        requests, description = self._requests(key, (namespace, name))
+        fields: Object = {"parentRefs": [{"name": name, "namespace": namespace}], **requests}
+        # An endpoint picker stands in front of any frontend. If several remain, validation asks for one.
+        pickers = {component: endpoint for component, endpoint in endpoints.items() if endpoint.pool}
+        if len(pickers or endpoints) == 1:
+            fields |= _backend_fields(*next(iter((pickers or endpoints).items())))
+        notes = [f"The new route takes {description}. Send your clients there before the first rollout."]
+        if key.kind == DYNAMO_GRAPH.kind:
+            notes[0] += " The operator's Services are renamed with each revision."
+        gateway_fields = {**fields, **self._implementation((namespace, name))}
+        yield Route({"gateway": gateway_fields}, f"a new {HTTP_ROUTE} on {namespace}/{name}", tuple(notes))
+
+    def _requests(self, key: WorkloadKey, gateway: NamespacedName) -> tuple[Object, str]:
+        """Return the hostnames and matches of a new route, which must not capture another's requests."""
+        match: Object = {"path": {"type": "PathPrefix", "value": "/v1"}}
+        template, is_alone = self.choice.hostname, len(self.source.specs) == 1
+        host = template.replace("{name}", key.name).replace("{namespace}", key.namespace)
+        hosts: Object = {"hostnames": [host]} if host else {}
+        is_shared = any(parent == gateway for _, parent in self._attachments)
+        if "{name}" in template or (is_alone and (host or not is_shared)):
+            return {**hosts, "matches": [match]}, f"{host}/v1" if host else "/v1 of any host"
+        value = f"{key.namespace}/{key.name}"
+        match["headers"] = [{"name": WORKLOAD_HEADER, "value": value}]
+        return {**hosts, "matches": [match]}, f"{host}/v1 with the header {WORKLOAD_HEADER}: {value}"
+
+    def _implementation(self, gateway: NamespacedName) -> Object:
+        class_name = text(at(self._gateways.get(gateway), "spec", "gatewayClassName"))
+        classes = (*self._objects("GatewayClass").values(), *self.cluster.of_kind("GatewayClass"))
+        controllers = (
+            text(at(found, "spec", "controllerName")) for found in classes if name_of(found) == class_name
+        )
+        name = self.choice.implementation or profile_name_of(next(controllers, ""))
+        return {"implementation": name} if name else {}
+
+    def _admits(self, gateway: NamespacedName, namespace: str) -> bool:
+        """Return whether a Gateway may accept routes from a namespace."""
+        if gateway not in self._gateways:
+            return (namespace, gateway) in self._attachments
+        listeners = sequence(at(self._gateways[gateway], "spec", "listeners"))
+        origins: set[str] = {
+            text(at(listener, "allowedRoutes", "namespaces", "from")) for listener in listeners
+        }
+        return namespace == gateway[0] or bool(origins & {"All", "Selector"})
+
+    @cached_property
+    def _gateways(self) -> dict[NamespacedName, Object]:
+        in_source = {
+            (key.namespace, key.name): value
+            for key, value in self._objects("Gateway").items()
+            if key.group == GATEWAY_GROUP
+        }
+        return in_source | {
+            (namespace_of(live), name_of(live)): live for live in self.cluster.of_kind("Gateway")
+        }
+
+    @cached_property
+    def _attachments(self) -> set[tuple[str, NamespacedName]]:
+        """The namespace of each known HTTPRoute, with each of its Gateways."""
+        routes: Sequence[tuple[str, Json]] = [
+            *((key.namespace, route) for key, route in self._objects(HTTP_ROUTE).items()),
+            *((namespace_of(route), route) for route in self.cluster.of_kind(HTTP_ROUTE)),
+        ]
+        parents = (
+            (namespace, ParentRef.read(reference, namespace))
+            for namespace, route in routes
+            for reference in sequence(at(route, "spec", "parentRefs"))
+        )
+        return {(namespace, parent.namespaced_name) for namespace, parent in parents if parent.is_gateway}
+
+    def _objects(self, kind: str) -> dict[ObjectKey, Object]:
+        return self._objects_by_kind.get(kind, {})
+
+    @cached_property
+    def _objects_by_kind(self) -> dict[str, dict[ObjectKey, Object]]:
+        objects = self.source.passthrough
+        return {
+            kind: {key: objects[key].value for key in sorted(objects) if key.kind == kind}
+            for kind in (HTTP_ROUTE, "Service", "Gateway", "GatewayClass")
+        }
+
+
+def _backend_fields(component: str, endpoint: Endpoint) -> Object:
+    return {"component": component, "backend": (Backend.POOL if endpoint.pool else Backend.SERVICE).value}

@@ -1,0 +1,146 @@
+"""Fill in a pipeline's settings from the options, the specs and the cluster, and explain each guess."""
+
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
+
+from gitops_rollout.api.controllers import LATEST_KTHENA, NEWEST_KTHENA
+from gitops_rollout.api.impact import Verdict
+from gitops_rollout.api.json_values import Object, at, mapping, text
+from gitops_rollout.api.text.wording import first_few
+from gitops_rollout.api.workload import Spec, WorkloadKey
+from gitops_rollout.errors import BadSettings
+from gitops_rollout.kinds.dynamograph.kind import DYNAMO_GRAPH
+from gitops_rollout.kinds.modelserving.kind import MODEL_SERVING
+from gitops_rollout.kinds.protocol import Kind
+from gitops_rollout.kinds.registry import workload_ref
+from gitops_rollout.onboarding.proposal.cluster_facts import ClusterFacts
+from gitops_rollout.onboarding.proposal.layout import Environment
+
+NO_NAMESPACE = "gitops-rollout-no-namespace"
+"""The default namespace during a survey. It reveals the manifests that name none."""
+
+
+@dataclass(slots=True)
+class Notes:
+    """The sentences that explain a proposal."""
+
+    found: list[str] = field(default_factory=list)
+    assumed: list[str] = field(default_factory=list)
+    to_do: list[str] = field(default_factory=list)
+
+
+def assign_clusters(environments: Sequence[Environment], clusters: Mapping[str, Object]) -> dict[str, Object]:
+    """Return the `cluster` setting of each pipeline that has one. Raises BadSettings for an unknown name.
+
+    Pipelines that define the same workload cannot share a cluster. The one that the context's name mentions
+    gets it, or else the first.
+    """
+    names = [environment.name for environment in environments]
+    if unknown := sorted(clusters.keys() - {"", *names}):
+        raise BadSettings(
+            f"--context: there is no pipeline {unknown[0]}; the pipelines are {', '.join(names)}"
+        )
+    assigned = {name: cluster for name, cluster in clusters.items() if name}
+    context = text(at(clusters.get(""), "context"))
+    taken: set[WorkloadKey] = set()
+    for environment in sorted(environments, key=lambda found: found.name not in context) if context else ():
+        if environment.name not in assigned and taken.isdisjoint(environment.workloads):
+            assigned[environment.name] = clusters[""]
+            taken |= environment.workloads
+    return assigned
+
+
+def complete_pipeline(
+    chosen: Object, environment: Environment, cluster: ClusterFacts, notes: Notes
+) -> Object:
+    """Return the settings of one pipeline. `chosen` has the fields that the user has decided."""
+    pipeline: Object = {"name": environment.name, **chosen}
+    pipeline["source"] = {**mapping(chosen["source"]), "paths": [path or "." for path in environment.paths]}
+    if environment.after:
+        pipeline["after"] = [*environment.after]
+    kinds = {key.kind for key in environment.workloads}
+    detected = {
+        "kthena": cluster.kthena,
+        "dynamo": cluster.dynamo,
+        "dynamoVersion": cluster.dynamo_version,
+    }
+    for name, value in detected.items():
+        if value is not None:
+            overridden = f"; you chose {chosen[name]}" if chosen.get(name, value) != value else ""
+            notes.found.append(f"The cluster has {name}: {value}{overridden}.")
+            pipeline.setdefault(name, str(value))
+    if "kthena" not in pipeline and kinds != {DYNAMO_GRAPH.kind}:
+        notes.assumed.append(f"Kthena {LATEST_KTHENA}. For another, such as {NEWEST_KTHENA}, use --kthena.")
+    pipeline.setdefault("kthena", str(LATEST_KTHENA))
+    if "dynamo" not in pipeline and DYNAMO_GRAPH.kind in kinds:
+        notes.assumed.append(
+            "Dynamo uses Grove only where a graph asks for it. If Grove is installed, use --dynamo grove."
+        )
+    if cluster.forbidden:
+        notes.assumed.append(
+            f"No {first_few(cluster.forbidden)} matters: you may not list them in all namespaces."
+        )
+    if cluster.crds:
+        missing = [
+            kind.kind
+            for kind in (MODEL_SERVING, DYNAMO_GRAPH)
+            if kind.observed.definition not in cluster.crds
+        ]
+        notes.to_do += [f"Install the CRD and controller of {kind}." for kind in missing if kind in kinds]
+    return pipeline | _namespace(chosen, environment, cluster, notes) | _metrics(chosen, cluster, notes)
+
+
+def _namespace(chosen: Object, environment: Environment, cluster: ClusterFacts, notes: Notes) -> Object:
+    unplaced = {(key.kind, key.name) for key in environment.workloads if key.namespace == NO_NAMESPACE}
+    if "defaultNamespace" in chosen or not unplaced:
+        return {}
+    running = {key.namespace for key in cluster.workloads if (key.kind, key.name) in unplaced}
+    if len(running) == 1:
+        notes.found.append(f"The manifests without a namespace run in {min(running)}.")
+        return {"defaultNamespace": min(running)}
+    notes.assumed.append("Manifests without a namespace go to `default`. For another, use --namespace.")
+    return {"defaultNamespace": "default"}
+
+
+def _metrics(chosen: Object, cluster: ClusterFacts, notes: Notes) -> Object:
+    urls = [] if "metrics" in chosen else cluster.prometheus_urls
+    if len(urls) == 1:
+        notes.found.append(f"Prometheus is at {urls[0]}. From outside the cluster, use --prometheus.")
+        return {"metrics": {"url": urls[0]}}
+    if urls:
+        notes.to_do.append(f"Choose a Prometheus with --prometheus: {first_few(urls)}.")
+    return {}
+
+
+def describe_live(kind: Kind, spec: Spec, cluster: ClusterFacts) -> str:
+    """Say how a workload that already runs will be adopted; empty if it does not run."""
+    live = cluster.workloads.get(spec.key)
+    if live is None:
+        return ""
+    if unsettled := kind.observed.unsettled(live):
+        return f"It runs, and is adopted once its update has ended: {unsettled}."
+    running = kind.observed.read(live)
+    if running is None or kind.impact(running, spec).verdict in (
+        Verdict.RESTART,
+        Verdict.TOPOLOGY,
+        Verdict.REJECT,
+    ):
+        return "It runs with another spec. That is adopted as stable, and yours rolls out through the gates."
+    return "It runs already, and is adopted without a restart."
+
+
+def describe_unmanaged(
+    cluster: ClusterFacts, managed: Collection[WorkloadKey], routes: Collection[tuple[str, str]]
+) -> Iterator[str]:
+    """Yield a sentence about the live workloads, and one about the ModelRoutes, that the source lacks."""
+    namespaces = {key.namespace for key in managed}
+    if others := sorted(workload_ref(key) for key in cluster.workloads if key not in managed):
+        yield f"Running, but not in the source: {first_few(others)}. To adopt one, commit its manifest."
+    live = (
+        (text(at(route, "metadata", "namespace")), text(at(route, "metadata", "name")))
+        for route in cluster.of_kind("ModelRoute")
+    )
+    if names := [
+        name for namespace, name in live if namespace in namespaces and (namespace, name) not in routes
+    ]:
+        yield f"ModelRoute {first_few(names)} is only in the cluster. Commit it to split its traffic."

@@ -1,0 +1,75 @@
+"""Describe a proposal to the user."""
+
+from collections.abc import Iterator
+
+from gitops_rollout.api.metrics.engines import Engine
+from gitops_rollout.api.text.wording import plural
+from gitops_rollout.kinds.registry import workload_ref
+from gitops_rollout.onboarding.proposal.canary import Canary
+from gitops_rollout.onboarding.proposal.policy_file import SOAK
+from gitops_rollout.onboarding.proposal.result import Proposal, WorkloadProposal
+
+_ENGINE_NAMES = {
+    Engine.VLLM: "vLLM",
+    Engine.SGLANG: "SGLang",
+    Engine.TRTLLM: "TensorRT-LLM",
+    Engine.DYNAMO: "Dynamo's frontend",
+}
+_MAX_DETAILED = 6
+"""With more workloads, only those with a limitation get more than a line."""
+
+
+def summarize(proposal: Proposal) -> Iterator[tuple[str, list[str]]]:
+    """Yield the sections of the summary, each as a heading and its entries."""
+    if proposal.found:
+        yield "Found", [*proposal.found]
+    if proposal.assumed:
+        yield "Assumed", [*proposal.assumed]
+    has_pipelines = len({workload.pipeline for workload in proposal.workloads}) > 1
+    is_brief = len(proposal.workloads) > _MAX_DETAILED
+    for workload in proposal.workloads:
+        title = workload_ref(workload.key) + (f" ({workload.pipeline})" if has_pipelines else "")
+        details = [] if is_brief or workload.canary is None else [*_describe(workload.canary)]
+        yield f"{title}: {_verdict(workload)}", [*details, *_limitations(workload)]
+    if proposal.workloads:
+        yield (
+            "Restarts",
+            ["None from these files. Pods are replaced only after a spec changes, one gate at a time."],
+        )
+
+
+def _verdict(workload: WorkloadProposal) -> str:
+    canary = workload.canary
+    if canary is None:
+        return "keeps its policy"
+    if not canary.steps:
+        return "no canary is possible; one gate updates all replicas"
+    if not canary.is_parallel:
+        return "canary in place, no extra GPUs"
+    if not canary.gpus:
+        return "Parallel canary"
+    scale = " at its written size" if canary.is_autoscaled else ""
+    return f"Parallel canary, up to {plural(canary.surge_gpus, 'GPU')} on top of {canary.gpus}{scale}"
+
+
+def _describe(canary: Canary) -> Iterator[str]:
+    if canary.route is not None:
+        weights = ", ".join(f"{step.weight}%" if step.weight else "x-canary header" for step in canary.steps)
+        yield f"Steps: {weights} of the traffic, through {canary.route.title}; {SOAK} each."
+        yield "Before the first step, the gate `attach` publishes the generated route."
+    elif len(canary.steps) > 1:
+        percentages = ", ".join(f"{step.percent}%" for step in canary.steps)
+        yield f"Steps: {percentages} of the replicas; {SOAK} each. Traffic follows the replicas."
+    elif canary.steps:
+        yield f"Steps: a new replica shares the traffic with the old one for {SOAK}."
+    if canary.checks is not None:
+        effect = "A failure rolls back" if canary.checks.rolls_back else "Gates show them to the reviewer"
+        yield f"Checks: errors and time to first token of {_ENGINE_NAMES[canary.checks.engine]}. {effect}."
+
+
+def _limitations(workload: WorkloadProposal) -> Iterator[str]:
+    canary = workload.canary
+    label = "Limited by" if canary is not None and canary.steps else "Reason"
+    yield from (f"{label}: {objection.rstrip('.')}." for objection in workload.objections)
+    yield from canary.notes if canary is not None else ()
+    yield from filter(None, [workload.live])

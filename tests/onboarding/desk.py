@@ -1,0 +1,77 @@
+"""Act as a new user in a checkout, and count the commands."""
+
+import re
+from pathlib import Path
+
+import yaml
+
+from tests import gitrepo
+from tests.cli.shell import run
+
+
+class Desk:
+    def __init__(self, folder):
+        self.folder = folder
+        self.origin = gitrepo.make_bare(folder / "specs.git")
+        self.checkout = folder / "checkout"
+        gitrepo.git(folder, "clone", "--quiet", str(self.origin), str(self.checkout))
+        self.commands = []
+
+    def write(self, files):
+        for name, content in files.items():
+            file = self.checkout / name
+            file.parent.mkdir(parents=True, exist_ok=True)
+            file.write_text(content, encoding="utf-8")
+
+    def has(self, files):
+        """Start from a repository with these files."""
+        self.write(files)
+        self.push()
+        self.commands.clear()
+
+    def push(self):
+        for arguments in (
+            ["add", "."],
+            ["commit", "--quiet", "-m", "Change"],
+            ["push", "--quiet", "origin", "HEAD"],
+        ):
+            self.commands.append(f"git {arguments[0]}")
+            gitrepo.git(self.checkout, *arguments)
+
+    def __call__(self, *arguments):
+        """Run a command that must succeed."""
+        self.commands.append(arguments[0])
+        result = run(*arguments)
+        assert result.code == 0, result.out + result.err
+        return result
+
+    def init(self, *arguments):
+        """Run init, and return its proposal."""
+        return self("init", *arguments, "-o", "json").json["proposal"]
+
+    @property
+    def pipelines(self):
+        return yaml.safe_load(Path("gitops-rollout.yaml").read_text(encoding="utf-8"))["pipelines"]
+
+    def policy(self, workload):
+        return yaml.safe_load((self.checkout / workload["file"]).read_text(encoding="utf-8"))["spec"]
+
+    def change_image(self, name):
+        """Give the last image of a file another tag: one hand-written line."""
+        file = self.checkout / name
+        text = file.read_text(encoding="utf-8")
+        last = list(
+            re.finditer(r"^[ -]*image: (?:&\S+ )?[\"']?[\w./${}-]+(:[^\s\"']+)?", text, re.MULTILINE)
+        )[-1]
+        start = last.start(1) if last[1] else last.end()
+        file.write_text(f"{text[:start]}:1.9.9{text[last.end() :]}", encoding="utf-8")
+
+    def gates(self):
+        """Map the step of each open gate to its commit message."""
+        names = [name for name in gitrepo.branches(self.origin) if name.startswith("gitops-rollout/gate/")]
+        return {
+            "-".join(name.rpartition("/")[2].split("-")[1:-1]): gitrepo.git(
+                self.origin, "log", "-1", "--format=%B", name
+            )
+            for name in names
+        }

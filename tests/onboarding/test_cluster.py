@@ -1,0 +1,113 @@
+"""Test what `init` learns from a cluster."""
+
+import json
+import secrets
+
+import pytest
+import yaml
+
+from gitops_rollout.onboarding.proposal.cluster_facts import GROVE_CRD, ClusterFacts
+from tests.cli.shell import run
+from tests.onboarding.specs import AUTOSCALER, GRAPH, serving
+from tests.servers import canned_http
+from tests.servers.crds import DYNAMO, GATEWAYS, KTHENA, PLURALS, ROUTES, install_crds
+from tests.servers.gateways import create_gateway
+
+
+@pytest.fixture
+def namespace(server, desk):
+    """A new namespace of a cluster with all CRDs. `../kubeconfig` leads to it."""
+    install_crds(server, KTHENA, DYNAMO, *ROUTES, *GATEWAYS)
+    name = f"first-{secrets.token_hex(4)}"
+    server.ask("POST", "/api/v1/namespaces", {"metadata": {"name": name}})
+    (desk.folder / "kubeconfig").write_text(json.dumps({**server.kubeconfig(), "current-context": "test"}))
+    return name
+
+
+def create(server, namespace, manifest):
+    value = yaml.safe_load(manifest)
+    value["metadata"]["namespace"] = namespace
+    answer = server.apply(value, PLURALS[value["kind"]], manager="kubectl")
+    assert answer.status == 201, answer.message
+
+
+def test_running_workload_reveals_its_namespace_and_is_adopted(server, desk, namespace):
+    manifest = serving(namespace).replace("  namespace: serving\n", "")
+    create(server, namespace, manifest)
+    desk.has({"specs/chat.yaml": manifest})
+    (workload,) = desk.init("--kubeconfig", "../kubeconfig")["workloads"]
+    (pipeline,) = desk.pipelines
+    assert (pipeline["defaultNamespace"], pipeline["kthena"], pipeline["cluster"]["context"]) == (
+        namespace,
+        "main",
+        "test",
+    )
+    assert "without a restart" in workload["notes"][0]
+    # Without Prometheus, Cluster proof would wait for the checks forever.
+    assert desk.policy(workload)["proof"] == "Manual"
+
+
+def test_autoscaler_outside_the_source_rules_out_a_rename(server, desk, namespace):
+    create(server, namespace, AUTOSCALER)
+    desk.has({"specs/chat.yaml": serving().replace("namespace: serving", f"namespace: {namespace}")})
+    (workload,) = desk.init("--kubeconfig", "../kubeconfig", "--kthena", "v1.0")["workloads"]
+    assert (workload["canary"], desk.policy(workload)["replicasFrom"]) == (False, "Cluster")
+    assert "HorizontalPodAutoscaler chat exists only in the cluster" in workload["notes"][0]
+
+
+def test_gateway_class_names_the_implementation(server, desk, namespace):
+    create_gateway(server, "traefik.io/gateway-controller", namespace, "edge")
+    desk.has({"specs/chat.yaml": GRAPH.replace("namespace: serving", f"namespace: {namespace}")})
+    (workload,) = desk.init("--kubeconfig", "../kubeconfig", "--gateway", "edge")["workloads"]
+    assert desk.policy(workload)["gateway"]["implementation"] == "traefik"
+    assert desk.pipelines[0]["dynamo"] == "managed"
+
+
+def test_cluster_is_read_only_if_named_and_must_then_answer(desk, monkeypatch):
+    desk.has({"specs/chat.yaml": serving()})
+    with canned_http.serve() as broken:
+        broken.reply = canned_http.Reply(500)
+        kubeconfig = {
+            "current-context": "test",
+            "clusters": [{"name": "it", "cluster": {"server": broken.url}}],
+            "contexts": [{"name": "test", "context": {"cluster": "it"}}],
+        }
+        (desk.folder / "kubeconfig").write_text(json.dumps(kubeconfig))
+        monkeypatch.setenv("KUBECONFIG", str(desk.folder / "kubeconfig"))
+        desk("init", "--dry-run")
+        assert broken.asked == []
+        assert run("init", "--kubeconfig", "../kubeconfig").code == 1
+    assert not (desk.checkout / "gitops-rollout.yaml").exists()
+
+
+def deployment(image):
+    return {"kind": "Deployment", "spec": {"template": {"spec": {"containers": [{"image": image}]}}}}
+
+
+def service(name, *ports):
+    return {
+        "kind": "Service",
+        "metadata": {"name": name, "namespace": "monitoring"},
+        "spec": {"ports": [*ports]},
+    }
+
+
+def test_images_and_crds_reveal_the_controllers():
+    images = (
+        "example.com/kthena-controller-manager:v1.1.2",
+        "example.com:5000/ai-dynamo/kubernetes-operator:1.6.1",
+    )
+    facts = ClusterFacts(
+        tuple(map(deployment, images)), {"dynamographdeployments.nvidia.com": {}, GROVE_CRD: {}}
+    )
+    assert (facts.kthena, facts.dynamo_version, facts.dynamo) == ("v1.1", "v1.6", "grove")
+
+
+def test_prometheus_is_told_from_the_services_around_it():
+    web = {"name": "http-web", "port": 9090}
+    services = (
+        service("stack-prometheus", {"name": "reloader-web", "port": 8080}, web),
+        service("prometheus-operated", web),
+        service("stack-prometheus-node-exporter", {"port": 9100}),
+    )
+    assert ClusterFacts(services).prometheus_urls == ["http://stack-prometheus.monitoring.svc:9090"]

@@ -1,0 +1,172 @@
+"""Test that `init` finds the branch and the folders of the usual repositories, and that its settings work."""
+
+import shutil
+
+import pytest
+
+from tests import gitrepo
+from tests.onboarding.specs import MODEL_ROUTE, MODEL_SERVER, WEB_APPLICATION, overlays, serving
+from tests.programs import program as find_program
+from tests.project.checkout import ROOT
+
+
+@pytest.fixture
+def tools(monkeypatch):
+    for name in ("kustomize", "helm"):
+        monkeypatch.setenv("PATH", find_program(name).rpartition("/")[0], prepend=":")
+
+
+def run_all(desk):
+    for pipeline in desk.pipelines:
+        desk("once", "-p", pipeline["name"])
+
+
+def paths(desk):
+    return {pipeline["name"]: pipeline["source"]["paths"] for pipeline in desk.pipelines}
+
+
+@pytest.mark.parametrize(
+    ("files", "expected"),
+    [
+        (["chat.yaml"], ["."]),
+        (["specs/team/chat.yaml", "examples/other.yaml"], ["specs"]),
+        (["k8s/models/chat.yaml", "k8s/models/more/other.yaml"], ["k8s"]),
+        (["one/chat.yaml", "two/other.yaml"], ["one", "two"]),
+    ],
+)
+def test_plain_files_reach_a_canary_gate(desk, files, expected):
+    desk.has({file: serving(file.rpartition("/")[2].removesuffix(".yaml")) for file in files})
+    desk("init")
+    desk("once")
+    desk.change_image(files[0])
+    desk.push()
+    desk("once")
+    assert paths(desk) == {"default": expected}
+    assert "ttft" in desk.gates()["canary"]
+
+
+def test_unrelated_manifests_are_left_out_and_routes_are_read(desk):
+    desk.has(
+        {
+            "k8s/models/chat.yaml": serving(),
+            "k8s/routing/route.yaml": f"{MODEL_ROUTE}---\n{MODEL_SERVER}",
+            "k8s/web/web.yaml": WEB_APPLICATION,
+            "mkdocs.yml": "site_name: docs\n",
+        }
+    )
+    proposal = desk.init()
+    assert paths(desk) == {"default": ["k8s/models", "k8s/routing"]}
+    assert (proposal["refused"], desk.policy(proposal["workloads"][0])["route"]) == ([], "ModelRoute/chat")
+    assert any("k8s/web" in note for note in proposal["assumed"])
+
+
+@pytest.mark.usefixtures("tools")
+@pytest.mark.parametrize("extra", ["", "namespace: llm-{name}\nnameSuffix: -{name}"], ids=["same", "renamed"])
+def test_overlays_become_pipelines_in_rollout_order(desk, extra):
+    desk.has(overlays("prod", "staging", extra=extra))
+    desk("init")
+    assert [(pipeline["name"], pipeline.get("after")) for pipeline in desk.pipelines] == [
+        ("staging", None),
+        ("prod", ["staging"]),
+    ]
+    assert gitrepo.git(desk.checkout, "diff", "--name-only") == ""
+    desk.push()
+    run_all(desk)
+    desk.change_image("apps/base/chat.yaml")
+    desk.push()
+    run_all(desk)
+    assert list(desk.gates()) == ["canary"]
+    assert "staging" in desk("status", "-p", "prod").out
+
+
+@pytest.mark.usefixtures("tools")
+@pytest.mark.parametrize("folder", ["", "specs/"])
+def test_single_kustomization_gets_its_policy_without_an_edit(desk, folder):
+    desk.has({f"{folder}chat.yaml": serving(), f"{folder}kustomization.yaml": "resources: [chat.yaml]\n"})
+    desk("init")
+    desk.push()
+    desk("once")
+    desk.change_image(f"{folder}chat.yaml")
+    desk.push()
+    desk("once")
+    assert list(desk.gates()) == ["canary"]
+
+
+@pytest.mark.usefixtures("tools")
+def test_settings_for_two_named_repositories_work_without_a_commit(desk):
+    desk.has({"specs/chat.yaml": serving(), "specs/kustomization.yaml": "resources: [chat.yaml]\n"})
+    proposal = desk.init(desk.origin, gitrepo.make_bare(desk.folder / "output.git"))
+    desk("once")
+    assert paths(desk) == {"default": ["specs"]}
+    assert "source.paths" in proposal["toDo"][0]
+
+
+def test_two_named_repositories_stay_one_pipeline_if_they_can(desk):
+    desk.has({"specs/staging/chat.yaml": serving("small"), "specs/prod/chat.yaml": serving()})
+    desk("init", desk.origin, gitrepo.make_bare(desk.folder / "output.git"))
+    desk("once")
+    assert paths(desk) == {"default": ["specs"]}
+
+
+@pytest.mark.usefixtures("tools")
+def test_overlays_of_clusters_are_kept_apart_and_a_broken_one_is_reported(desk):
+    desk.has(
+        {**overlays("east", "west"), "apps/overlays/prod/kustomization.yaml": "resources: [gone.yaml]\n"}
+    )
+    proposal = desk.init()
+    assert set(paths(desk)) == {"east", "west", "prod"}
+    assert [workload["canary"] for workload in proposal["workloads"]] == [True, True]
+    assert "apps/overlays/prod" in proposal["refused"][0]
+
+
+@pytest.mark.usefixtures("tools")
+def test_chart_gets_a_release_for_each_values_file(desk):
+    shutil.copytree(ROOT / "examples/11-helm-chart/specs/charts", desk.checkout / "charts")
+    desk.has(
+        {
+            "charts/llm/values-staging.yaml": "image: {tag: a}\n",
+            "envs/prod/values.yaml": "image: {tag: a}\nreplicas: 4\n",
+        }
+    )
+    proposal = desk.init("-n", "serving")
+    assert [(workload["pipeline"], len(workload["steps"])) for workload in proposal["workloads"]] == [
+        ("staging", 1),
+        ("prod", 3),
+    ]
+    desk.push()
+    run_all(desk)
+    assert "rollouts/prod/serving/llm/capacity/modelserving.yaml" in gitrepo.paths(desk.origin, "rollouts")
+
+
+@pytest.mark.usefixtures("tools")
+def test_chart_that_does_not_render_is_reported(desk):
+    shutil.copytree(ROOT / "examples/11-helm-chart/specs/charts", desk.checkout / "charts")
+    desk.has({"models/chat.yaml": serving()})
+    proposal = desk.init()
+    assert list(proposal["files"]) == ["models/chat-rollout.yaml"]
+    assert "set image.tag" in proposal["toDo"][0]
+
+
+def test_manifest_without_a_namespace_gets_the_chosen_one(desk):
+    desk.has({"specs/chat.yaml": serving().replace("  namespace: serving\n", "")})
+    assert any("--namespace" in note for note in desk.init("--dry-run")["assumed"])
+    assert desk.init("-n", "llm")["workloads"][0]["namespace"] == "llm"
+    assert desk.pipelines[0]["defaultNamespace"] == "llm"
+
+
+def test_remote_is_read_at_its_default_branch(desk, monkeypatch):
+    gitrepo.commit_files(desk.origin, "trunk", {"models/chat.yaml": serving()})
+    gitrepo.commit_files(desk.origin, "feature", {"README": "x"})
+    gitrepo.git(desk.origin, "symbolic-ref", "HEAD", "refs/heads/trunk")
+    monkeypatch.chdir(desk.folder)
+    desk("init", desk.origin)
+    assert desk.pipelines[0]["source"] == {"url": str(desk.origin), "branch": "trunk", "paths": ["models"]}
+    assert (desk.folder / "gitops-rollout-proposal/models/chat-rollout.yaml").is_file()
+    desk("once")
+
+
+def test_path_is_relative_to_the_current_folder(desk, monkeypatch):
+    desk.has({"k8s/one/chat.yaml": serving(), "k8s/two/other.yaml": serving("other")})
+    monkeypatch.chdir("k8s")
+    assert list(desk.init("--path", "two")["files"]) == ["k8s/two/other-rollout.yaml"]
+    assert (desk.checkout / "k8s/two/other-rollout.yaml").is_file()

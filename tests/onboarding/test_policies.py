@@ -1,0 +1,128 @@
+"""Test that the proposed policy fits the controller, the route, the engine and the size of a workload."""
+
+import pytest
+
+from tests.onboarding.specs import AUTOSCALER, GRAPH, MODEL_ROUTE, MODEL_SERVER, http_route, serving
+from tests.reconcile.support.specs import policy
+
+
+def propose(desk, *manifests, options=()):
+    """Run init, check that `validate` has no objection to its files, and return the first workload."""
+    desk.write({"specs/all.yaml": "---\n".join(manifests)})
+    workload = desk.init(*options)["workloads"][0]
+    warnings = desk("validate", "specs", "-o", "json").json["warnings"]
+    assert [warning for warning in warnings if warning["file"].endswith("-rollout.yaml")] == []
+    return workload
+
+
+@pytest.mark.parametrize(
+    ("replicas", "steps", "surge"),
+    [
+        (1, ["100%"], 1),
+        (2, ["50%", "100%"], 1),
+        (4, ["25%", "50%", "100%"], 2),
+        (20, ["10%", "50%", "100%"], 10),
+    ],
+)
+def test_steps_fit_the_replicas(desk, replicas, steps, surge):
+    workload = propose(desk, serving(replicas=replicas))
+    assert desk.policy(workload)["strategy"] == "Parallel"
+    assert ([step["replicas"] for step in workload["steps"]], workload["surgeGpus"]) == (steps, surge)
+
+
+def test_kthena_with_partitions_needs_no_extra_gpus(desk):
+    workload = propose(desk, serving(), options=["--kthena", "v1.1"])
+    assert (workload["canary"], workload["surgeGpus"], desk.policy(workload).get("strategy")) == (
+        True,
+        0,
+        None,
+    )
+
+
+def test_model_server_names_the_route_and_the_engine(desk):
+    written = desk.policy(propose(desk, serving(image="custom:1"), MODEL_ROUTE, MODEL_SERVER))
+    assert written["route"] == "ModelRoute/chat"
+    assert {check["engine"] for check in written["checks"]} == {"VLLM"}
+
+
+def test_selector_that_a_rename_would_strand_prevents_a_canary(desk):
+    workload = propose(desk, serving(), MODEL_SERVER)
+    assert not workload["canary"]
+    assert "ModelServer chat" in workload["notes"][0]
+
+
+def test_unknown_engine_gets_no_checks(desk):
+    workload = propose(desk, serving(image="nginx:1"))
+    assert (workload["engine"], "checks" in desk.policy(workload)) == (None, False)
+    assert "No checks" in workload["notes"][0]
+
+
+def test_engine_without_metrics_is_not_compared_with_stable(desk):
+    workload = propose(desk, serving(image="sglang:1"))
+    assert "--enable-metrics" in workload["notes"][0]
+    assert "maxRatio" not in desk.policy(workload)["checks"][1]
+
+
+def test_autoscaler_keeps_the_replica_count(desk):
+    workload = propose(desk, serving(), AUTOSCALER, options=["--kthena", "v1.1"])
+    assert (workload["canary"], desk.policy(workload)["replicasFrom"]) == (True, "Cluster")
+
+
+def test_graph_takes_over_its_own_route(desk):
+    written = desk.policy(propose(desk, GRAPH, http_route("chat-frontend")))
+    assert (written["route"], written["gateway"]["backend"]) == ("HTTPRoute/front", "Service")
+
+
+def test_route_that_also_serves_others_is_not_taken_over(desk):
+    workload = propose(desk, GRAPH, http_route("chat-frontend", "web"))
+    assert not workload["canary"]
+    assert "HTTPRoute front" in workload["notes"][0]
+
+
+def test_new_route_does_not_capture_the_requests_of_another(desk):
+    written = desk.policy(propose(desk, GRAPH, http_route("web")))
+    assert "route" not in written
+    assert written["gateway"]["parentRefs"] == [{"name": "edge", "namespace": "serving"}]
+    assert written["gateway"]["matches"][0]["headers"] == [{"name": "x-workload", "value": "serving/chat"}]
+
+
+def test_each_graph_gets_its_hostname(desk):
+    desk.write({"specs/all.yaml": f"{GRAPH}---\n{GRAPH.replace('name: chat', 'name: embed')}"})
+    workloads = desk.init("--gateway", "gateways/edge", "--hostname", "{name}.example.com")["workloads"]
+    hostnames = [desk.policy(workload)["gateway"]["hostnames"] for workload in workloads]
+    assert hostnames == [["chat.example.com"], ["embed.example.com"]]
+
+
+@pytest.mark.parametrize(
+    ("options", "reason"),
+    [
+        ([], "--gateway"),
+        (["--dynamo", "grove"], "Grove"),
+        (["--dynamo", "grove", "--gateway", "edge"], "Grove"),
+    ],
+)
+def test_graph_without_a_canary_says_why_and_keeps_its_checks(desk, options, reason):
+    workload = propose(desk, GRAPH, options=options)
+    assert (workload["canary"], workload["engine"]) == (False, "DYNAMO")
+    assert reason in workload["notes"][0]
+
+
+def test_existing_policies_and_bad_specs_stop_nothing(desk):
+    desk.write(
+        {
+            "specs/good.yaml": serving("good"),
+            "specs/bad.yaml": serving("bad", replicas=-1),
+            "specs/broken.yaml": "a: [",
+            "specs/own.yaml": serving("own").replace(
+                "metadata:", "metadata:\n  annotations: {gitops-rollout.io/policy: steps}"
+            ),
+            "specs/policy.yaml": policy(),
+        }
+    )
+    proposal = desk.init()
+    assert list(proposal["files"]) == ["specs/good-rollout.yaml"]
+    assert [problem.partition(".")[0] for problem in proposal["refused"]] == ["specs/bad", "specs/broken"]
+
+
+def test_name_that_yaml_would_misread_is_quoted(desk):
+    assert propose(desk, serving('"no"'))["canary"]
