@@ -147,8 +147,17 @@ def _rollout_faults(evidence: Evidence) -> Iterator[Diagnosis]:
 def _cluster_faults(evidence: Evidence) -> Iterator[Diagnosis]:
     report, sync = evidence.report, evidence.report.sync_status
     live = report.seen.findings.get(LIVE)
-    if report.seen.read_error or any(seen and seen.answer is Answer.UNKNOWN for seen in (sync, live)):
-        yield Diagnosis(Health.WARNING, "the cluster cannot be read")
+    if report.seen.read_error and sync is not None and sync.answer is not Answer.UNKNOWN:
+        # Its objects were read, so the cause is a permission or the controller's version.
+        yield Diagnosis(Health.WARNING, f"pods unknown: {report.seen.read_error}")
+    elif report.seen.read_error or any(seen and seen.answer is Answer.UNKNOWN for seen in (sync, live)):
+        is_outage = sync is not None or any(one.component is Component.CLUSTER for one in evidence.failures)
+        why = (
+            report.seen.read_error
+            if not is_outage and report.seen.read_error
+            else "the cluster cannot be read"
+        )
+        yield Diagnosis(Health.WARNING, why)
     for failure in evidence.failures:
         if failure.workload and failure.component is Component.APPLY:
             yield Diagnosis(Health.FAILED, f"not applied: {failure.problem.code}")
@@ -174,7 +183,9 @@ def _phase(evidence: Evidence) -> Iterator[Diagnosis]:
     if reason == "PassDue":
         yield _due_pass(report)
     elif reason == "Closed":
-        yield Diagnosis(Health.PAUSED, f"waiting for {report.closed}")
+        until = format_timestamp(report.gate_from) if report.gate_from is not None else ""
+        verb = "queued:" if "(maxConcurrent)" in report.closed else "waiting for"
+        yield Diagnosis(Health.PAUSED, f"{verb} {report.closed}", until=until)
     elif reason == "WaitingForCheck":
         yield Diagnosis(Health.NEEDS_APPROVAL, f"needs the verdict of check {report.awaited_checks[0].name}")
     elif reason == "Soaking" and report.gate_from is not None:

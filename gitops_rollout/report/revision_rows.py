@@ -1,6 +1,6 @@
 """The objects, pods, GPUs and traffic of each revision of a workload. No I/O."""
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 
 from gitops_rollout.api.policy.policy import ReplicasFrom
@@ -9,6 +9,7 @@ from gitops_rollout.kinds.registry import kind_named
 from gitops_rollout.report.outline import RevisionOutline
 from gitops_rollout.report.pass_report import WorkloadReport
 from gitops_rollout.report.replica_counts import ComponentReplicas
+from gitops_rollout.report.workload_status import describe_candidate_extent
 from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.strategies.candidate_size import component_sizes
 from gitops_rollout.rollout.strategies.graphs import graph_name_of
@@ -53,6 +54,9 @@ def build_revision_rows(report: WorkloadReport, state: State) -> tuple[RevisionR
 def _build_row(report: WorkloadReport, state: State, role: str, revision: str) -> RevisionRow:
     outline = report.outline.revisions.get(revision, RevisionOutline())
     desired, ready = _desired_replicas(report, state, revision), report.seen.serving_replicas.get(revision)
+    if shared := _shared_components(report, state):
+        changed = {name: count for name, count in desired.items() if name not in shared}
+        desired = {**changed, **_total_replicas(report, shared)} if role == "stable" else changed
     graph, weight = state.graph(revision), state.published.weight or 0
     sized = [part for part in outline.components if part.name in desired]
     # A router-only revision uses the workers of stable, whose GPUs are counted there.
@@ -75,9 +79,25 @@ def _build_row(report: WorkloadReport, state: State, role: str, revision: str) -
     )
 
 
+def _shared_components(report: WorkloadReport, state: State) -> set[str]:
+    """Return the unchanged components of a shared object, whose pods serve both revisions."""
+    pods = () if state.graphs or state.candidate is None else report.seen.observed_pods or ()
+    return {pod.component for pod in pods if len(pod.revisions) > 1}
+
+
+def _total_replicas(report: WorkloadReport, components: Iterable[str]) -> Thresholds:
+    """Add up the observed desired replicas of all revisions."""
+    by_revision = report.seen.desired_replicas.values()
+    return {name: sum(counts.get(name, 0) for counts in by_revision) for name in components}
+
+
 def _desired_replicas(report: WorkloadReport, state: State, revision: str) -> Thresholds:
     """Return a revision's replicas by component: as observed if that is current, or else as published."""
     observed, before = report.seen.desired_replicas.get(revision), report.previous_state or state
+    is_aborting = state.candidate is not None and state.offered is None and not state.graphs
+    if observed is not None and is_aborting and not describe_candidate_extent(report.key, state):
+        # Stable's template is restored above the partition, where the observer expects the candidate.
+        return _total_replicas(report, observed) if revision == state.stable else dict.fromkeys(observed, 0)
     # The cluster was compared with the output as it was before this pass.
     if observed is not None and _replica_inputs(before) == _replica_inputs(state):
         return observed

@@ -244,14 +244,14 @@ def _message_for_reason(reason: str, report: WorkloadReport, state: State) -> st
         "RollingBack": f"returning from {candidate} to {stable}{obstacle}",
         "Declined": f"the next step of {offered} was declined",
         "Aborted": f"{rejected} was aborted; {stable} remains stable",
-        "Failed": f"{rejected} {_why_failed(state)}; {stable} remains stable",
+        "Failed": f"{stable} remains stable; {rejected} {_why_failed(state)}",
         "ProgressDeadlineExceeded": f"{offered} is stuck: {step} waits for {missing_proof}",
         "Following": f"{offered} continues with step {step} in the next pass",
         "WaitingForCheck": f"{offered} waits for {_describe_awaited_checks(report)}",
         "WaitingForProof": f"{offered} waits for {missing_proof}",
         "Suspended": f"{offered} is suspended by its policy",
         "Soaking": f"{offered} is soaking at step {state.published.step}",
-        "Closed": f"{offered} waits for {report.closed}",
+        "Closed": f"{offered} waits: {report.closed}",
         "Attaching": f"its route changes when {route_change_trigger}; {stable} serves{obstacle}",
         "Draining": f"{candidate} gets no new requests; its pods stop when they have drained",
         "TrafficRefused": f"{offered} waits: its traffic cannot be split; see the warning",
@@ -378,7 +378,7 @@ def _waiting_for_closed_gate(report: WorkloadReport, until: str) -> _WaitRow:
     """Describe a wait for a gate that a freeze, a rollout window or another rollout keeps closed."""
     # `closed` is a message for users, so its wording is the only way to tell the causes apart.
     if until:
-        return f"{report.closed}, until {until}", _SERVICE, "", ""
+        return f"{report.closed} (until {until})", _SERVICE, "", ""
     if "freeze " in report.closed:
         return report.closed, "the freeze's owner", "end it, or remove its file", ""
     if "(maxConcurrent)" in report.closed:

@@ -41,6 +41,6 @@ def test_abort_fails_until_the_cluster_accepts_it(canary: ApplyingPipeline) -> N
         refused = canary(*abort)
     for ran, why in ((down, "does not answer"), (throttled, "429"), (refused, "chat is refused here")):
         first = ran.err.splitlines()[0]
-        assert (ran.code, "the cluster has not taken it" in first, why in first) == (1, True, True), first
+        assert (ran.code, "was not applied to the cluster" in first, why in first) == (1, True, True), first
     assert not runs_stable(canary)
     assert (canary(*abort).code, runs_stable(canary)) == (0, True)

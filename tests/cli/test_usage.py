@@ -18,7 +18,7 @@ from tests.reconcile.support.specs import serving
     "words",
     [
         "once --bogus", "diff onlyone", "init onlyone", "validate", "nonsense", "gate", "",
-        "history chat --source a --output b", "once --source a", "once --source a --output a",
+        "history pod/chat --source a --output b", "once --source a", "once --source a --output a",
         "once --source a --output b --output-branch -x", "status --config nowhere.yaml", "run",
         "once -o yaml --source a --output b", "once --source https://u:p@example.com/x --output b",
     ],
@@ -78,13 +78,13 @@ def test_other_branches_and_paths_can_be_named(team: Team) -> None:
     team.commit({"deep/chat.yaml": serving()})
     result = team("once", "--path", "specs/deep", "--output-branch", "rendered")
     assert result.code == 0
-    assert team("status", "--output-branch", "rendered").last == "Nothing waits for anybody."
+    assert "✔ 1 healthy" in team("status", "--output-branch", "rendered").out
 
 
 def test_a_second_pass_has_nothing_to_do(stable: Team) -> None:
-    assert stable("once").out.endswith("Nothing to write.\n")
-    assert stable("once").out == "Nothing new since the last pass.\n"
-    assert stable("sync").out == "Nothing new since the last pass.\n"
+    assert stable("once").out.endswith(", nothing to write\n  1 unchanged\n")
+    assert stable("once").out == "default: nothing new since the last pass\n"
+    assert stable("sync").out == "default: nothing new since the last pass\n"
 
 
 @pytest.mark.parametrize("command", [[BIN / "gitops-rollout"], [sys.executable, "-m", "gitops_rollout"]])

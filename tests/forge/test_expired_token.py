@@ -53,7 +53,7 @@ def test_an_expired_token_shows_until_it_is_replaced(ground, tmp_path, caplog, m
         run("once", "-c", ours)
     run("once", "-c", ours)
     idle, status = run("once", "-c", ours), run("status", "-c", ours)
-    assert idle.out == "Nothing new since the last pass.\nFailing: forge (FORGE_REFUSED).\n"
+    assert idle.out == "default: nothing new since the last pass\nFailing: forge (FORGE_REFUSED).\n"
     assert (status.last, "forge failing since 20" in status.err) == (idle.last, True)
     assert failure_codes(write_settings(ground, world, "same-token", "expired")) == ["FORGE_REFUSED"]
     on_call = write_settings(ground, world, "on-call", valid)

@@ -57,7 +57,7 @@ def check_journey(case, server, tmp_path, create_journey):
 
     failure = expected_failure(case)
     assert journey.status.reason == ("Failed" if failure else "Stable")
-    assert (failure or "everything is on") in journey.status.message
+    assert (failure or "all replicas are set to") in journey.status.message
     assert [version(pod) for pod in journey.pods if is_worker(pod)] == [OLD if failure else NEW] * REPLICAS
     assert journey.capacity[-1] == REPLICAS
     assert len(journey.stage.merged) == (0 if case.automatic else 1 if failure else case.steps)

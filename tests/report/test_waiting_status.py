@@ -21,7 +21,9 @@ def test_a_freeze_still_holds_and_is_reported_when_the_spec_is_unreadable(world:
     waiting = status_of(workload, Tense.IS).waiting
     assert world.gates() == []
     assert waiting is not None
-    assert "freeze incident (incident 4711) since 2026-04-30T00:00:00Z" in str(waiting)
+    assert "freeze incident (incident 4711) (until 2026-05-24T00:00:00Z) since 2026-04-30T00:00:00Z" in str(
+        waiting
+    )
     assert "opens at 2026-05-24T00:00:00Z" in str(waiting)
 
 

@@ -48,7 +48,7 @@ def test_model_server_keeps_its_pods_until_it_selects_both_revisions(scene, plac
         apply(ROUTING)
     stage.change("engine:1", "engine:2")
     assert "ModelServer chat" in status_of(stage.until("Closed")).message
-    assert "ModelServer chat" in " ".join(stage.typed("status").out.split())
+    assert "ModelServer chat" in " ".join(stage.typed("status", "chat").out.split())
     wait_until(lambda: scene.kthena.complete("chat") == "engine:1")
 
     if place == "cluster":

@@ -62,6 +62,7 @@ def list_gates(
             details = Details(workload, formatter.view(workload), formatter)
             details.show_heading("")
             details.show_summary()
+            details.show_changed_values()
             details.show_next()
     rollouts.show_all_problems(
         Report(report.pipeline, "", None, tuple(gated)), impacts=() if verbose else gated

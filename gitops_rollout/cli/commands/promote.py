@@ -42,6 +42,9 @@ def promote(aim: SelectedWorkload, options: PromoteOptions) -> None:
 
     Freezes and closed windows block it, unless it brings back a former stable revision. Where the forge
     requires reviews, it only merges the open gate, and only once that is reviewed.
+
+    Examples:
+      gitops-rollout promote chat --to 50%
     """
     command = Command(
         CommandKind.PROMOTE,

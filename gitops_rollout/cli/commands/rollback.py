@@ -36,11 +36,15 @@ class RollbackOptions:
 @with_workload
 @with_options(RollbackOptions)
 def rollback(aim: SelectedWorkload, options: RollbackOptions) -> None:
-    """Roll back to an earlier revision, until the source wants another one or you run `resume`.
+    """Return to an earlier revision, until the source changes or you run `resume`.
 
     This changes no pod until its gate is merged, unless you add --now. A former stable revision skips
     freezes, windows, soaks and the policy's steps. It needs one gate within the policy's rollbackWindow, and
     two beyond it. To stop a running rollout, use `abort`.
+
+    Examples:
+      gitops-rollout rollback chat --now
+      gitops-rollout rollback chat --to 3
     """
     command = Command(CommandKind.ROLLBACK, revision=options.to, reason=options.reason, immediate=options.now)
     deliver_and_exit(aim, command, options.form, timeout=options.timeout, verbose=options.verbose)
@@ -69,11 +73,16 @@ def abort(
     timeout: AnswerTimeout = ANSWER_TIMEOUT,
     verbose: Verbose = False,
 ) -> None:
-    """Roll back to stable, until the source wants another revision or you run `gate retry`.
+    """Stop a running rollout and return to stable.
+
+    The revision is not rolled out again until the source changes or you run `gate retry`.
 
     It needs no approval. If you may not push to the output branch, the command is sent to the service as a
     comment on the gate's pull request.
 
     Exit codes: 0 aborted, 1 not aborted or not confirmed, 2 bad usage, 3 aborted, but some spec is refused.
+
+    Examples:
+      gitops-rollout abort chat --reason "p99 is 9s"
     """
     deliver_and_exit(aim, Command(CommandKind.ABORT, reason=reason), form, timeout=timeout, verbose=verbose)

@@ -65,12 +65,16 @@ def status(
     *,
     verbose: Verbose = False,
 ) -> None:
-    """Show the state of every rollout, what it waits for, and who can move it.
+    """Show the health and position of every workload, or one workload in detail.
 
     Without a name, it prints one line per workload of all pipelines, failures first. With a name, it shows
     the step, the change, ready pods, GPUs, traffic, checks, and the commands to approve or abort.
 
     Exit codes: 0 in any state, 1 an error, 2 bad settings.
+
+    Examples:
+      gitops-rollout status
+      gitops-rollout status chat --watch
     """
     if workload is None:
         request = _Request([(selected, None) for selected in where], {}, namespace, form, verbose)

@@ -62,6 +62,9 @@ def wait(aim: SelectedWorkload, goal: GoalOption = WaitGoal.STABLE, timeout: Tim
     `--for check` waits until an external check can be evaluated.
 
     Exit codes: 0 reached, 1 not reached, 2 bad settings.
+
+    Examples:
+      gitops-rollout wait chat --for stable --timeout 30m
     """
     waiting, shown = "", None
     for report in poll_reports(aim.selected_pipeline, time.monotonic() + timeout_seconds(timeout)):

@@ -8,6 +8,7 @@ from gitops_rollout.api.impact import Verdict
 from gitops_rollout.api.text.wording import plural
 from gitops_rollout.cli.printing.layout import (
     HEALTH_MARKS,
+    cut,
     cut_middle,
     show_command,
     show_field,
@@ -16,6 +17,7 @@ from gitops_rollout.cli.printing.layout import (
 )
 from gitops_rollout.gates.text.external_checks_section import report_command
 from gitops_rollout.kinds.registry import workload_ref
+from gitops_rollout.output.render.diff_text import change_lines
 from gitops_rollout.report.check_rows import CheckResult
 from gitops_rollout.report.conditions import inspection_command
 from gitops_rollout.report.health import Health, format_span
@@ -48,6 +50,7 @@ _PURPOSES = {
 }
 """The heading for a suggested command, by its subcommand."""
 _MAX_PODS = 3
+_MAX_CHANGED_LINES = 6
 _NOTABLE_WAIT = timedelta(minutes=2)
 
 
@@ -73,7 +76,8 @@ class Details:
         headline = f"Failed: {cause}" if view.health is Health.FAILED else f"{cause[0].upper()}{cause[1:]}"
         reason = "" if view.status.reason.lower() in cause else f" ({view.status.reason})"
         show_field("Status", f"{mark} {headline}{reason}", colour)
-        if explain or (self.report.unproven and view.health is not Health.NEEDS_APPROVAL):
+        is_unclear = self.report.unproven or view.status.reason in ("Refused", "Blocked")
+        if explain or (is_unclear and view.health is not Health.NEEDS_APPROVAL):
             show_field("Detail", view.status.message)
         if view.position is not None:
             steps = "   ".join(f"{_STEP_MARKS[step.state]} {step.label}" for step in view.position.steps)
@@ -87,6 +91,15 @@ class Details:
             show_field("Images", ", ".join(images))
         if cost := describe_cost(self.report):
             show_field("", f"The whole rollout {cost}.")
+
+    def show_changed_values(self) -> None:
+        """Print the first few changed values. Images are left out, because the summary has them."""
+        changes = self.report.impact.changes if self.report.impact is not None else ()
+        lines = [line for one in changes if not one.path.endswith("/image") for line in change_lines(one)]
+        for line in lines[:_MAX_CHANGED_LINES]:
+            show_line(cut(f"  {line}", width()))
+        if lines[_MAX_CHANGED_LINES:]:
+            show_line(f"  … and {len(lines) - _MAX_CHANGED_LINES} more lines; --verbose shows all", "dim")
 
     def show_revisions(self) -> None:
         """Print the objects, pods, GPUs and traffic of each revision, and anything wrong in the cluster."""
@@ -127,8 +140,8 @@ class Details:
             yield "Pods", "Readiness is unknown, because no cluster is configured.", ""
         elif report.seen.read_error:
             yield "Pods", f"Readiness is unknown: {report.seen.read_error}", "yellow"
-        if sync is not None and sync.answer is not Answer.YES and sync.message != report.seen.read_error:
-            yield "Cluster", sync.message, "yellow"
+        if sync is not None and sync.message != report.seen.read_error:
+            yield "Cluster", sync.message, "" if sync.answer is Answer.YES else "yellow"
         route = routing.published_route(report.state) if report.state is not None else None
         if route is not None and any(row.header for row in self.view.revisions):
             yield "Header", f"{route.header.name}: {route.header.value} reaches the candidate", ""

@@ -62,6 +62,11 @@ def cut_middle(name: str, columns: int) -> str:
     return line if len(line) <= columns else f"{line[: kept - kept // 2]}{dots}{line[-(kept // 2) :]}"
 
 
+def wrap(text: str, columns: int) -> list[str]:
+    """Break a text into at least one line. Words and URLs stay whole."""
+    return textwrap.wrap(plain(text), max(1, columns), break_long_words=False, break_on_hyphens=False) or [""]
+
+
 def show_line(text: str, style: str = "") -> None:
     """Print a text as it is, on one line."""
     out.print(Text(plain(text), style))
@@ -71,8 +76,7 @@ def show_field(label: str, text: str, style: str = "", *, indent: int = _LABEL_W
     """Print `Label:   text`, wrapped below itself. Without a label, continue the field above."""
     line = plain(text)
     has_command = "gitops-rollout " in line or "kubectl " in line
-    room = max(20, width() - indent)
-    wrapped = textwrap.wrap(line, room, break_long_words=False, break_on_hyphens=False)
+    wrapped = wrap(line, max(20, width() - indent))
     for index, part in enumerate([line] if has_command else wrapped):
         heading = f"{label}:" if label and not index else ""
         out.print(Text.assemble(heading.ljust(indent), (part, style)))

@@ -9,7 +9,7 @@ from rich.text import Text
 
 from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.cli.printing.console import out
-from gitops_rollout.cli.printing.layout import HEALTH_MARKS, cut, cut_middle, plain, width
+from gitops_rollout.cli.printing.layout import HEALTH_MARKS, cut, cut_middle, plain, width, wrap
 from gitops_rollout.kinds.registry import workload_ref
 from gitops_rollout.report.health import Health
 from gitops_rollout.report.workload_view import WorkloadView, split_image
@@ -57,7 +57,7 @@ def sort_lines(lines: Sequence[Line]) -> list[Line]:
 
 
 def show_lines(lines: Sequence[Line], *, as_table: bool = False) -> None:
-    """Print the lines: as a table with a heading, or indented below the result of a command."""
+    """Print the lines: as a table with a heading, or indented, and then with each whole cause."""
     if not lines:
         return
     indent = "" if as_table else _GAP
@@ -81,7 +81,7 @@ def show_lines(lines: Sequence[Line], *, as_table: bool = False) -> None:
             cut_middle(cells[index], widths[heading] + spare * (heading == "WORKLOAD")).ljust(widths[heading])
             for heading, cells in columns.items()
         )
-        _show_line(line, indent, _GAP.join(cells))
+        _show_line(line, indent, _GAP.join(cells), wraps=not as_table)
 
 
 def _column_widths(columns: dict[str, list[str]], room: int, *, with_headings: bool) -> dict[str, int]:
@@ -95,14 +95,17 @@ def _column_widths(columns: dict[str, list[str]], room: int, *, with_headings: b
     return {**widths, "WORKLOAD": max((len("WORKLOAD") * with_headings, *fitting)) or len("WORKLOAD")}
 
 
-def _show_line(line: Line, indent: str, cells: str) -> None:
+def _show_line(line: Line, indent: str, cells: str, *, wraps: bool) -> None:
     mark, colour = HEALTH_MARKS[line.view.health]
     room = width() - len(indent) - 2 - len(cells) - len(_GAP)
-    text, extras = cut(line.text, room), ""
-    for extra in map(plain, filter(None, line.extras)):
+    first, *rest = wrap(line.text, room) if wraps else [line.text]
+    text, extras = cut(first, room), ""
+    for extra in map(plain, filter(None, () if rest else line.extras)):
         if cell_len(f"{text}{extras}; {extra}") <= room:
             extras += f"; {extra}"
     out.print(Text.assemble(indent, (plain(mark), colour), f" {cells}{_GAP}", (text, colour), extras))
+    for part in wrap(" ".join(rest), width() - len(indent) - 4) if rest else ():
+        out.print(Text(f"{indent}    {part}", colour))
     if line.below:
         out.print(Text(cut(f"{indent}    {line.below}", width()), "dim"))
 

@@ -129,6 +129,8 @@ def show_workload(
         show_field("Commit", report.change_summary)
     if long and report.impact is not None:
         show_impact(report.impact)
+    else:
+        details.show_changed_values()
     details.show_revisions()
     details.show_checks()
     details.show_next()

@@ -113,6 +113,6 @@ def test_every_command_supports_the_kind(team: Team, tmp_path: Path) -> None:
     )
     assert "RESTART, 8 pods, 64 GPUs" in run("diff", tmp_path / "old.yaml", tmp_path / "new.yaml").out
     assert "[REQUIRED]" in run("validate", tmp_path / "bad.yaml").err
-    assert "lws/chat -n serving  Stable" in team("status").out
+    assert "✔ lws/chat  stable" in team("status").out
     assert team("history", *CHAT).code == 0
     assert team("rollback", *CHAT, "--to", "r0000000000").code == 1

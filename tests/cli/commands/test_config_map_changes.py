@@ -100,8 +100,9 @@ def test_gate_status_and_history_describe_a_config_change(team):
     assert "+ dtype: fp8" in team("history", *CHAT, "--diff", old, new).out
     _, copy = yaml.safe_load_all(team("render", *CHAT, "--revision", new).out)
     assert "fp8" in copy["data"]["engine.yaml"]
-    for command in ("history", "status"):
-        assert f"ConfigMap {copy['metadata']['name']}" in team(command, *CHAT).out
+    assert "+ dtype: fp8" in team("status", *CHAT).out
+    for command in (["history"], ["status", "-v"]):
+        assert f"ConfigMap {copy['metadata']['name']}" in " ".join(team(*command, *CHAT).out.split())
 
 
 def test_gate_and_abort_name_the_setting_where_it_is_missing(team):

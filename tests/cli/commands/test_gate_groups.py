@@ -21,7 +21,7 @@ def test_a_group_is_listed_approved_and_declined_at_once(team: Team) -> None:
         team.commit({"policy.yaml": policy(), **files})
         assert run_with_gate_groups(team, "once").code == 0
     assert (
-        "2 of them at once: merge gitops-rollout/gate/_group/"
+        "2 of them at once, merge gitops-rollout/gate/_group/"
         in run_with_gate_groups(team, "gate", "list").out
     )
     assert run_with_gate_groups(team, "gate", "approve", *WORKLOAD_A, "--together").code == 0

@@ -50,14 +50,14 @@ def run_on_pipeline(team: Team, pipeline: str, *words: str) -> CommandResult:
 def test_production_waits_until_the_revision_is_stable_in_staging(team: Team) -> None:
     commit_image(team, "engine:2")
     assert (
-        "waits for staging, where ms/chat -n serving is PassDue"
+        "waiting for staging, where ms/chat -n serving is PassDue"
         in run_on_pipeline(team, "production", "once").out
     )
     run_on_pipeline(team, "staging", "once")
-    assert "is WaitingForGate" in run_on_pipeline(team, "production", "once").out
+    assert "is WaitingForGate" in " ".join(run_on_pipeline(team, "production", "once").out.split())
     for _ in ("all", "complete"):
         run_on_pipeline(team, "staging", "gate", "approve", *CHAT)
-    assert "waits for gate all" in run_on_pipeline(team, "production", "once").out
+    assert "needs approval: gate all" in run_on_pipeline(team, "production", "once").out
 
 
 def test_production_does_not_wait_for_the_replicas_gate_of_staging(team: Team) -> None:
@@ -67,8 +67,8 @@ def test_production_does_not_wait_for_the_replicas_gate_of_staging(team: Team) -
         "production/chat.yaml": serving(image="engine:2"),
     }
     gitrepo.commit_files(team.source, "main", files)
-    assert "ReplicasKept" in run_on_pipeline(team, "staging", "once").out
-    assert "waits for gate all" in run_on_pipeline(team, "production", "once").out
+    assert "needs approval: gate replicas" in run_on_pipeline(team, "staging", "once").out
+    assert "needs approval: gate all" in run_on_pipeline(team, "production", "once").out
 
 
 def test_abort_does_not_wait_for_staging(team: Team) -> None:
@@ -87,7 +87,7 @@ def test_workload_absent_from_staging_does_not_wait_and_everybody_is_warned(team
     for image in ("engine:1", "engine:2"):
         gitrepo.commit_files(team.source, "main", {"production/own.yaml": serving("own", image)})
         result = run_on_pipeline(team, "production", "once")
-    assert "ms/own -n serving: WaitingForGate" in result.out
+    assert "ms/own  step 1/1  needs approval" in result.out
     warning = "no counterpart is found in staging"
     assert warning in result.out + result.err
     status = run_on_pipeline(team, "production", "status")
@@ -135,7 +135,7 @@ def test_a_rollback_in_staging_closes_the_open_gate(team: Team) -> None:
     for _ in ("opens the gate", "could be cached"):
         run_on_pipeline(team, "production", "once")
     assert run_on_pipeline(team, "staging", "rollback", *CHAT).code == 0
-    assert "waits for staging" in run_on_pipeline(team, "production", "once").out
+    assert "waiting for staging" in run_on_pipeline(team, "production", "once").out
 
 
 @pytest.mark.slow
@@ -152,11 +152,13 @@ def test_overlays_that_rename_a_shared_base_wait_for_staging(tmp_path):
         gitrepo.commit_files(team.source, "main", {"base/chat.yaml": serving(image=image) + "# edited\n"})
         run_on_pipeline(team, "staging", "once")
         result = run_on_pipeline(team, "production", "once")
-    assert "staging, where ms/test-chat -n test is WaitingForGate" in result.out
+    assert "staging, where ms/test-chat -n test is WaitingForGate" in " ".join(result.out.split())
 
     staging = ("ms/test-chat", "-n", "test")
     run_on_pipeline(team, "staging", "abort", *staging)
-    assert "ms/test-chat -n test is Aborted" in run_on_pipeline(team, "production", "once").out
+    assert "ms/test-chat -n test is Aborted" in " ".join(
+        run_on_pipeline(team, "production", "once").out.split()
+    )
     gitrepo.commit_files(team.source, "main", {"staging/kustomization.yaml": "resources: ["})
     held = " ".join(run_on_pipeline(team, "production", "once").out.split())
     assert "partly unreadable and may hold the counterpart: repair it, or annotate" in held
@@ -167,7 +169,10 @@ def test_overlays_that_rename_a_shared_base_wait_for_staging(tmp_path):
     for _ in ("all", "complete"):
         run_on_pipeline(team, "staging", "gate", "approve", *staging)
     result = run_on_pipeline(team, "production", "once")
-    assert ("waits for gate all" in result.out, "COUNTERPART" in result.out + result.err) == (True, False)
+    assert ("needs approval: gate all" in result.out, "COUNTERPART" in result.out + result.err) == (
+        True,
+        False,
+    )
 
 
 @pytest.mark.parametrize("after", ["production", "nowhere"])
@@ -209,7 +214,7 @@ def test_a_change_to_a_config_map_of_the_base_waits_for_staging(tmp_path):
     assert not any("changed" in gitrepo.read(team.output, "main", path) for path in applied)
     for _ in ("all", "complete"):
         run_on_pipeline(team, "staging", "gate", "approve", "ms/test-chat", "-n", "serving")
-    assert "waits for gate all" in run_on_pipeline(team, "production", "once").out
+    assert "needs approval: gate all" in run_on_pipeline(team, "production", "once").out
 
 
 @pytest.mark.slow
@@ -223,6 +228,6 @@ def test_releases_of_one_chart_wait_for_staging_whatever_their_names_and_values(
     }
     pass_both(team, {**chart(serving=SERVING), **releases})
     printed = pass_both(team, chart(serving=SERVING.replace("engine:", "newer:")))
-    assert printed.count("waits for staging, where ms/chat-test -n test is WaitingForGate") == 2
+    assert printed.count("waiting for staging, where ms/chat-test -n test is WaitingForGate") == 2
     # Only the release with an unrelated name is in doubt.
     assert (printed.count("COUNTERPART_UNKNOWN"), "production/embed.yaml: metadata" in printed) == (1, True)

@@ -35,7 +35,7 @@ def test_json_lists_the_error_for_the_workload_and_at_the_top_level(refused: Tea
 def test_last_accepted_spec_stays_published(refused: Team) -> None:
     refused("once")
     assert "engine:1" in refused.published()
-    assert "stay in force" in refused("status", "ms/chat", "-n", "serving").out
+    assert "remain in effect" in " ".join(refused("status", "chat").out.split())
 
 
 def test_every_pass_exits_3_until_the_spec_is_fixed(refused: Team) -> None:
@@ -48,7 +48,8 @@ def test_refused_new_spec_is_reported_as_unpublished(team: Team) -> None:
     team.commit({"chat.yaml": BAD})
     result = team("once")
     assert result.code == 3
-    assert "nothing of it is published" in result.out
+    assert "✖ ms/chat  spec refused" in result.out
+    assert "so it is not published" in team("status", "chat").out
 
 
 def test_unreadable_file_leaves_its_workload_published(stable: Team) -> None:

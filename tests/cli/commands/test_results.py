@@ -46,7 +46,7 @@ def is_restored(team: Team) -> bool:
 def test_the_result_comes_before_other_workloads(canary: Team) -> None:
     result = canary("abort", *CHAT)
     assert (result.code, is_restored(canary)) == (0, True)
-    assert result.out.startswith("Aborted ms/chat -n serving: ")
+    assert result.out.startswith("Aborted ms/chat -n serving.\n")
 
 
 def test_a_repeated_abort_writes_nothing_and_says_so(canary: Team) -> None:
@@ -86,9 +86,9 @@ def test_a_refused_push_without_a_forge_names_the_command_to_run_in_the_pod(cana
 def test_a_rollback_after_completion_says_that_it_waits_and_how_to_publish_it(team: Team) -> None:
     _roll_out(team)
     result = team("rollback", *CHAT)
-    first = result.out.splitlines()[0]
+    first, _, command, *_ = result.out.splitlines()
     assert (result.code, "only opens a gate" in first, is_restored(team)) == (0, True, False)
-    pasted = run(*shlex.split(first.rpartition("gitops-rollout ")[2]), "--cache", team.folder / "cache")
+    pasted = run(*shlex.split(command)[1:], "--cache", team.folder / "cache")
     assert (pasted.code, is_restored(team)) == (0, True)
     assert pasted.out.startswith("Rollback published for ms/chat")
 

@@ -14,6 +14,11 @@ def commit_change(team: Team, image: str = "engine:2", **fields: object) -> None
     team.commit({"chat.yaml": serving(image=image, policy="steps", **fields)})  # type: ignore[arg-type]
 
 
+def details(team: Team, *options: str) -> str:
+    """Return the output of `status chat` with single spaces."""
+    return " ".join(team("status", "chat", *options).out.split())
+
+
 def reason_and_command(team: Team) -> tuple[str, str]:
     """Return the reason that `status` reports for `chat`, and the first two words of the suggested
     command.
@@ -31,7 +36,7 @@ def test_unpublished_workload_waits_for_a_pass(team: Team) -> None:
 
 def test_published_workload_is_stable(stable: Team) -> None:
     assert reason_and_command(stable) == ("Stable", "")
-    assert stable("status").last == "Nothing waits for anybody."
+    assert stable("status").out.splitlines()[1] == "✔ ms/chat   stable; engine 1"
 
 
 def test_source_change_before_a_pass_is_reported_as_pass_due(stable: Team) -> None:
@@ -45,7 +50,7 @@ def test_an_offered_revision_waits_for_its_gate(stable: Team) -> None:
     commit_change(stable)
     stable("once")
     assert reason_and_command(stable) == ("WaitingForGate", "gate approve")
-    assert f"merge {stable.gates()[0]}, or gitops-rollout gate approve" in stable("status").last
+    assert f"Merge {stable.gates()[0]}. To approve: gitops-rollout gate approve" in details(stable)
 
 
 def test_approval_opens_the_gate_of_the_next_step(stable: Team) -> None:
@@ -99,7 +104,7 @@ def test_suspended_policy_is_reported_as_the_reason(stable: Team) -> None:
     commit_change(stable)
     stable("once")
     assert reason_and_command(stable) == ("Suspended", "")
-    assert "set suspend: false; to abort: gitops-rollout abort" in stable("status").last
+    assert "Set suspend: false. To abort: gitops-rollout abort" in details(stable)
 
 
 def test_partition_in_the_source_is_reported_as_the_reason(stable: Team) -> None:
@@ -154,25 +159,23 @@ def test_unrecoverable_history_blocks_the_workload(stable: Team) -> None:
     gitrepo.point(stable.output, "main", root_commit)
     result = stable("once")
     assert (result.code, reason_and_command(stable)) == (0, ("Blocked", ""))
-    assert "  blocked " in result.err
+    assert "blocked ms/chat -n serving: " in result.err
     assert gitrepo.head(stable.output) == root_commit
 
 
-def test_summary_counts_waiting_workloads_and_names_the_longest_waiting(stable: Team) -> None:
+def test_summary_counts_waiting_workloads(stable: Team) -> None:
     stable.commit({"other.yaml": serving("other")})
     stable("once")
     stable.commit({"other.yaml": serving("other", "engine:2")})
     stable("once")
     commit_change(stable)
     stable("once")
-    last = stable("status").last
-    assert last.startswith("2 workloads wait; the longest: ms/")
-    assert "gitops-rollout gate approve" in last
+    assert "● 2 needs approval" in stable("status").out
 
 
 def test_an_empty_pipeline_says_so(team: Team) -> None:
     team.commit({"notes.yaml": "# nothing\n"})
-    assert team("status").last == "There is no workload in this pipeline yet."
+    assert team("status").last == "There are no workloads."
 
 
 @pytest.mark.parametrize("order", [["gate", "approve"], ["gate", "decline"], ["gate", "retry"], ["abort"]])
@@ -184,7 +187,7 @@ def test_inapplicable_command_writes_nothing_and_exits_1(stable: Team, order: li
 
 
 def test_a_name_in_another_namespace_is_suggested(stable: Team) -> None:
-    result = stable("abort", "ms/chat")
+    result = stable("abort", "ms/chat", "-n", "other")
     assert result.code == 1
     assert "is it ms/chat -n serving?" in result.err
 
@@ -193,10 +196,10 @@ def test_rollout_messages_show_progress_and_the_abort_command(stable: Team) -> N
     commit_change(stable)
     stable("once")
     outputs = [stable("gate", "approve", *CHAT).out, stable("status", *CHAT).out, stable("gate", "list").out]
-    assert all("; it is published for 1 of 4 groups" in output for output in outputs)
-    table = stable("status").out
-    assert "  1 of 4 groups  gate 50pct" in table
-    assert all("to abort: gitops-rollout abort ms/chat -n serving" in output for output in (*outputs, table))
+    assert all("✔ 1 replica   ● 50%   ○ 100%   (step 2 of 3)" in output for output in outputs)
+    assert all("To abort:\n  gitops-rollout abort ms/chat -n serving" in output for output in outputs)
+    assert "● ms/chat   2/3   needs approval: gate 50pct; engine 1 → 2" in stable("status").out
+    assert "; it is published for 1 of 4 groups" in details(stable, "-v")
 
 
 def test_progress_after_scaling_is_reported_as_an_upper_bound(stable: Team) -> None:
@@ -204,14 +207,16 @@ def test_progress_after_scaling_is_reported_as_an_upper_bound(stable: Team) -> N
     stable("once")
     stable("gate", "approve", *CHAT)
     commit_change(stable, replicas=6)
-    assert "; it is published for at most 3 of 6 groups" in stable("once").out
+    assert "; it is published for at most 3 of 6 groups" in " ".join(stable("once", "-v").out.split())
 
 
 def test_abort_is_published_for_all_groups_at_once(stable: Team) -> None:
     commit_change(stable)
     stable("once")
     stable("gate", "approve", *CHAT)
-    assert ", which is published for everything" in stable("abort", *CHAT).out
+    (chat,) = stable.json("abort", *CHAT)["workloads"]
+    assert ", which is published for all replicas" in chat["message"]
+    assert [row["pods"] for row in chat["capacity"]] == [4, 0]
 
 
 def test_abort_after_completion_suggests_rollback(stable: Team) -> None:
@@ -226,11 +231,9 @@ def test_status_shows_published_progress_while_a_pass_is_due(stable: Team) -> No
     commit_change(stable)
     stable("once")
     gitrepo.merge(stable.output, "main", stable.gates()[0])
-    cells = stable("status").out.splitlines()[1].split()
-    assert cells[3] == "PassDue"
-    assert cells[4].startswith("r")
-    assert cells[5].startswith("r")
-    assert cells[6:10] == ["1", "of", "4", "groups"]
+    (chat,) = stable.json("status")["workloads"]
+    assert (chat["reason"], [row["pods"] for row in chat["capacity"]]) == ("PassDue", [3, 1])
+    assert "◐ ms/chat   1/3   next pass: " in stable("status").out
 
 
 def test_unknown_policy_is_shown_in_the_table(stable: Team) -> None:
@@ -251,4 +254,5 @@ def test_promote_accepts_a_step_as_a_percentage(stable: Team) -> None:
 
 def test_plan_marks_a_new_workload_as_not_published_yet(team: Team) -> None:
     team.commit({"chat.yaml": serving()})
-    assert "not published yet" in team("plan").out
+    assert "the next pass writes 1 commit\n  ✔ ms/chat  publish r" in team("plan").out
+    assert "not published yet" in team("plan", "-v").out

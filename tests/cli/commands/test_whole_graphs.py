@@ -50,4 +50,4 @@ def test_pass_warns_that_revision_affinity_is_not_kept(graph: Team) -> None:
 def test_approval_publishes_the_whole_graph(graph: Team) -> None:
     graph.commit({"chat.yaml": GRAPH.replace("1.4.0", "1.5.0")})
     graph("once")
-    assert "; it is published for everything" in graph("gate", "approve", *CHAT).out
+    assert "; it is published for everything" in graph.json("gate", "approve", *CHAT)["result"]["message"]

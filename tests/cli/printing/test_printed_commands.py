@@ -68,7 +68,9 @@ def paste(command: str) -> CommandResult:
 
 
 def test_bare_status_covers_every_pipeline_and_its_commands_work(two: Team) -> None:
-    result = run("status", *SETTINGS)
+    rows = [line.split()[1:3] for line in run("status", *SETTINGS).out.splitlines()[1:4]]
+    assert rows == [["staging", "ms/chat"], ["prod", "ms/chat"], ["staging", "ms/lab"]]
+    result = run("status", "chat", *SETTINGS)
     printed = [command for command in commands_in(result.out) if "ms/chat" in command]
     assert (result.code, len(printed)) == (0, 4)
     assert [paste(command).out.split()[0] for command in printed] == ["Approved", "Aborted"] * 2

@@ -1,6 +1,4 @@
-"""Test output on a terminal (colours, and no truncated words at any width) and in a pipe (plain and
-complete).
-"""
+"""Test output on a terminal and in a pipe: its width, colours, encoding and progress."""
 
 import os
 import pty
@@ -10,7 +8,7 @@ import sys
 
 import pytest
 
-from tests.cli.shell import Team
+from tests.cli.shell import Team, start_process
 from tests.reconcile.support.specs import policy, serving
 
 ESCAPES = re.compile(r"\x1b\[[0-9;?]*[A-Za-z]")
@@ -61,49 +59,72 @@ def asked(stable: Team) -> Team:
 
 
 @pytest.mark.parametrize("columns", [40, 80, 140])
-def test_no_word_of_the_table_is_cut(asked: Team, columns: int) -> None:
+def test_the_overview_fits_the_terminal(asked: Team, columns: int) -> None:
     shown = ESCAPES.sub("", run_on_terminal(columns, "status", *asked.where))
-    words = shown.split()
-    assert {"ms/a-rather-long-name", "WaitingForGate", "Soaking", "Refused"} <= set(words)
-    assert {"STABLE", "WAITS"} <= set(words) or {"stable:", "waits"} <= set(words)
-    assert ("CANDIDATE" in words) == (columns >= 140)
+    rows = [line for line in shown.splitlines() if " ms/" in line]
+    assert [row[0] for row in rows] == ["✖", "●", "◐"]
+    assert max(map(len, rows)) <= columns
+    assert ("ms/a-rather-long-name" in shown) == (columns >= 80)
 
 
-def test_terminal_gets_colours_and_a_progress_message(asked: Team) -> None:
+def test_terminal_gets_colours_and_a_progress_message(asked: Team, monkeypatch) -> None:
     shown = run_on_terminal(80, "status", *asked.where)
-    assert "\x1b[33mWaitingForGate\x1b[0m" in shown
-    assert "Reading both repositories" in shown
+    assert "\x1b[31mspec refused: RANGE\x1b[0m" in shown
+    assert "Reading pipeline default" in shown
+    monkeypatch.setenv("NO_COLOR", "1")
+    assert re.findall(r"\x1b\[(?:\d;)?3\dm", run_on_terminal(80, "status", *asked.where)) == []
 
 
-def test_a_pipe_gets_every_column_on_one_line_and_no_colours(asked: Team) -> None:
-    result = asked("status")
-    rows = {line.split()[0]: line.split()[3:] for line in result.out.splitlines()[1:4]}
-    assert "\x1b" not in result.out + result.err
-    assert rows["ms/chat"][0] == "WaitingForGate"
-    assert rows["ms/chat"][-2:] == ["gate", "1"]
-    assert rows["ms/bad"][0] == "Refused"
-
-
-def test_workloads_that_need_action_are_listed_last(asked: Team) -> None:
-    asked.commit({"zz.yaml": serving("zz")})
+def test_a_pipe_gets_one_plain_line_per_workload_with_failures_first(asked: Team) -> None:
+    long_name = "llama-3-1-405b-instruct-fp8-disagg-h100-" + "east"
+    asked.commit(
+        {"a.yaml": serving("a"), "long.yaml": serving(long_name).replace("serving}", f"{'n' * 60}}}")}
+    )
     asked("once")
-    lines = asked("status").out.splitlines()
-    assert lines[1].startswith("ms/zz ")
-    assert "2 workloads wait; the longest: ms/" in lines[-1]
+    result = asked("status")
+    assert "\x1b" not in result.out + result.err
+    assert [line[0] for line in result.out.splitlines()[1:6]] == ["✖", "●", "◐", "✔", "✔"]
+    assert max(map(len, result.out.splitlines())) <= 80
+    assert "h100-east" in result.out
+    assert "[RANGE]" in result.err
+    assert len(asked.json("status", "-n", "serving")["workloads"]) == 4
+
+
+@pytest.mark.parametrize("variable", ["LC_ALL=C", "PYTHONIOENCODING=latin-1"])
+def test_output_is_ascii_without_utf_8(asked: Team, variable: str) -> None:
+    name, value = variable.split("=")
+    with start_process("status", "-v", *asked.where, **{name: value}) as process:
+        out, _ = process.communicate()
+    assert out.isascii()
+    assert "Change:  engine 1 -> 2" in out
+    assert "\\u" not in out
+
+
+def test_a_commit_subject_cannot_control_the_terminal(stable: Team, tmp_path) -> None:
+    checkout = tmp_path / "checkout"
+    subprocess.run(["git", "clone", "-q", "-b", "main", stable.source, checkout], check=True)
+    (checkout / "specs/chat.yaml").write_text(serving(image="engine:2", policy="steps"))
+    identity = ("-c", "user.name=Test", "-c", "user.email=test@example.com")
+    subprocess.run(["git", *identity, "commit", "-qam", "[red]:fire: \x1b[2J"], cwd=checkout, check=True)
+    subprocess.run(["git", "push", "-q"], cwd=checkout, check=True)
+    stable("once")
+    assert '"[red]:fire: ?[2J"' in stable("status", "chat").out
 
 
 def test_status_shows_the_abort_command_for_a_soaking_workload(asked: Team) -> None:
-    (line,) = (text for text in asked("status").out.splitlines() if "the soak of step 1 since" in text)
-    assert "to abort: gitops-rollout abort ms/a-rather-long-name -n serving" in line
+    result = asked("status", "a-rather-long-name")
+    assert "Soaking, 30m left" in result.out
+    assert result.last.startswith("  gitops-rollout abort ms/a-rather-long-name -n serving --source ")
+    assert result.last.endswith("--kthena main")
 
 
 def test_long_list_is_shortened_on_a_terminal_but_not_in_a_pipe(team: Team) -> None:
     team.commit({f"w{number}.yaml": serving(f"w{number}") for number in range(40)})
     shown = ESCAPES.sub("", run_on_terminal(80, "plan", *team.where))
-    assert shown.count(": Stable, ") == 30
-    assert "… and 10 more workloads; all of them: gitops-rollout status" in shown
+    assert shown.count(" publish r") == 30
+    assert "… and 10 more; `status` lists all" in shown
     result = team("once")
-    assert result.out.count(": Stable, ") == 40
+    assert result.out.count(" publish r") == 40
     assert result.err.count("ADOPTED_UNSEEN") == 1
 
 

@@ -180,5 +180,5 @@ def test_the_output_is_applied_even_if_our_push_is_rejected(team: ApplyingPipeli
 def test_missing_permissions_are_reported_and_a_later_pass_applies(team: ApplyingPipeline) -> None:
     team.commit({"notes.yaml": config(value="two")})
     ran = team("once", token=UNPRIVILEGED_TOKEN)
-    assert (ran.code, "not applied" in ran.err, "Committed" in ran.out) == (1, True, True)
+    assert (ran.code, "not applied" in ran.err, "→ output" in ran.out) == (1, True, True)
     assert team.once()["written"] == [f"ConfigMap/notes -n {team.namespace}"]

@@ -24,11 +24,8 @@ def test_counts_follow_the_pods_at_rest_and_in_a_rollout(groups):
     groups.change("0.10.1", "0.10.2")
     state = groups.until("WaitingForProof", merges=1).state
     assert counts(groups) == {("stable", "decode"): (3, 3), ("candidate", "decode"): (0, 1)}
-    assert "3/3 + 0/1" in groups.typed("status").out
-    assert (
-        f"candidate {state.candidate}: decode 0/1"
-        in groups.typed("status", "ms/chat", "-n", groups.namespace).out
-    )
+    shown = " ".join(groups.typed("status", "chat").out.split())
+    assert f"stable {state.stable} chat 3/3 3 candidate {state.candidate} chat 0/1 1" in shown
 
 
 def test_an_unreachable_cluster_gives_no_counts_rather_than_zeros(groups):

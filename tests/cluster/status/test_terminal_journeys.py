@@ -46,6 +46,7 @@ def test_a_crash_looping_candidate_is_failed_and_the_printed_abort_works(groups)
 
     abort = details.partition("To abort: gitops-rollout ")[2].partition(" --config")[0].split()
     assert shown(groups, *abort).startswith(f"Aborted ms/chat -n {groups.namespace}.")
+    assert f"stable {state.stable} chat 3/4 " in shown(groups, "status", "chat")
     groups.until("Aborted")
     assert "! ms/chat aborted" in shown(groups, "status")
 
