@@ -22,6 +22,8 @@ from gitops_rollout.rollout.strategies.candidate_size import component_sizes
 from gitops_rollout.rollout.traffic import routing
 from gitops_rollout.timeline.rows import ReplicaCount, Timeline, TimelineRow
 
+IDLE = "stable"
+"""The action of a row in which no candidate is published."""
 ReplicasByRevision = Mapping[str, Mapping[str, int]]
 """Replicas by revision and component."""
 
@@ -86,7 +88,7 @@ def _row(kind: Kind, history: History, tick: int, file: RolloutFile) -> Timeline
 def _phase(state: State, step_names: list[str]) -> str:
     """Name the part of the rollout that a state belongs to, such as `step 2`."""
     if state.candidate is None:
-        return "stable"
+        return IDLE
     if state.offered is None:
         return "abort"
     step = state.published.step

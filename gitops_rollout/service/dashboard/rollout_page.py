@@ -3,6 +3,7 @@
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
+from itertools import chain, repeat
 
 from gitops_rollout.analysis.wording import describe_bounds
 from gitops_rollout.api.policy.checks import Check, OnFailure
@@ -79,19 +80,29 @@ class RolloutPage:
         return self.detail is not None and self.detail.attempt is not None and self.row.change is None
 
     @property
-    def is_stopped(self) -> bool:
-        """Return whether the new revision failed, was aborted or was declined."""
-        return any(state is StepState.STOPPED for _, state in self.steps)
+    def stopped_at(self) -> int | None:
+        """Return the number of the step at which the new revision failed, was aborted or was declined."""
+        numbers = (number for number, (_, state) in enumerate(self.steps, 1) if state is StepState.STOPPED)
+        return next(numbers, None)
 
     @property
     def steps(self) -> list[tuple[Step, StepState]]:
         """Return the steps of the current or latest rollout."""
         if self.detail is None:
             return []
-        if self.row.position is None:
-            return [(step, StepState.DONE) for step in self.detail.steps if self.is_completed]
-        states = {step.name: step.state for step in self.row.position.steps}
-        return [(step, states[step.name]) for step in self.detail.steps if step.name in states]
+        steps, attempt = self.detail.steps, self.detail.attempt
+        if self.row.position is not None:
+            states = {step.name: step.state for step in self.row.position.steps}
+            return [(step, states[step.name]) for step in steps if step.name in states]
+        if self.is_completed:
+            return [(step, StepState.DONE) for step in steps]
+        # After an abort, only the history knows how far the rollout had come.
+        names = [step.name for step in steps]
+        if attempt is None or not attempt.step_starts or attempt.step_starts[-1][1] not in names:
+            return []
+        done = names.index(attempt.step_starts[-1][1])
+        reached = chain([StepState.DONE] * done, [StepState.STOPPED], repeat(StepState.UPCOMING))
+        return list(zip(steps, reached, strict=False))
 
     @property
     def revisions(self) -> list[RevisionPods]:

@@ -4,6 +4,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from itertools import groupby
 
+from gitops_rollout.history.rollout_timeline import IDLE
 from gitops_rollout.timeline.rows import Timeline, TimelineRow
 
 _MAX_COLUMNS = 24
@@ -39,6 +40,9 @@ def build_timeline_chart(timeline: Timeline) -> TimelineChart | None:
     # A merged gate changes the rollout's state only with the service's next commit.
     columns = (_column(row) for row in timeline.rows if not row.merged_gate)
     changes = [next(same) for _, same in groupby(columns, lambda new: (new.label, new.pods, new.traffic))]
+    # Of the commits before the first step, only the last is of interest.
+    while changes[1:] and changes[0].label == changes[1].label == IDLE:
+        del changes[0]
     first, *others, last = timeline.revisions
     roles = {first: "stable", **dict.fromkeys(others, "other"), last: "candidate"}
     return TimelineChart(tuple(changes[-_MAX_COLUMNS:]), roles)

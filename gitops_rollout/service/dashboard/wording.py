@@ -19,7 +19,7 @@ _COMMAND_LABELS = {
     "gitops-rollout gate retry": "Retry",
     "gitops-rollout abort": "Abort",
     "gitops-rollout resume": "Resume",
-    "gitops-rollout check": "Report a verdict",
+    "gitops-rollout check pass": "Pass the check",
     "gitops-rollout once": "Run a pass",
     "gitops-rollout": "Run",
     "kubectl get": "Inspect",

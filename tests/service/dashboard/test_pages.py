@@ -11,7 +11,9 @@ from referencing import Registry, Resource
 
 from gitops_rollout.errors import BadSettings
 from gitops_rollout.service.http.server import serve_http
-from tests.service.dashboard_server import DashboardServer
+from tests.cli.shell import create_team
+from tests.reconcile.support.specs import policy, serving
+from tests.service.dashboard_server import DashboardServer, serve_dashboard
 
 CHAT = "default/serving/ms/chat"
 
@@ -46,6 +48,34 @@ def test_any_two_revisions_are_compared(page: DashboardServer) -> None:
     back = page(f"/api/v1/rollouts/{CHAT}?from={new}&to={old}").json["comparison"]
     assert [(change["old"], change["new"]) for change in back["changes"]] == [("engine:2", "engine:1")]
     assert page(f"/api/v1/rollouts/{CHAT}?from={new}&to=r0").status == 404
+
+
+def test_a_bad_comparison_keeps_the_health_and_the_commands(page: DashboardServer) -> None:
+    response = page(f"/rollouts/{CHAT}?from=r0&to=r1")
+    assert (response.status, "r0 is not recorded" in response.text) == (404, True)
+    assert "gitops-rollout abort ms/chat" in response.text
+
+
+@pytest.mark.slow
+def test_an_aborted_rollout_keeps_its_step_and_its_change_until_a_new_revision_comes(tmp_path) -> None:
+    team = create_team(tmp_path)
+    steps = policy(spec="{steps: [1, 50%, 100%], checks: [{preset: ttft}]}")
+    for image in ("vllm:1", "vllm:2"):
+        team.commit({"policy.yaml": steps, "chat.yaml": serving(image=image, policy="steps")})
+        team.settle()
+    for command in ("gate approve", "abort", "gate approve"):
+        assert team(*command.split(), "ms/chat", "-n", "serving").code == 0
+        team.settle()
+    with serve_dashboard(team) as page:
+        text = page(f"/rollouts/{CHAT}").text
+    assert all(shown in text for shown in ("Stopped at step 1 of 3", "vllm:1 → vllm:2", "name no Prometheus"))
+    assert re.findall(r'<text class="strong"[^>]*>([^<]*)', text) == ["before", "step 1", "abort", "after"]
+
+    team.commit({"chat.yaml": serving(image="vllm:3", policy="steps")})
+    team.settle()
+    with serve_dashboard(team) as page:
+        assert page(f"/api/v1/rollouts/{CHAT}").json["series"] == []
+        assert "Step 1 of 3" in page(f"/rollouts/{CHAT}").text
 
 
 def test_api_responses_match_the_openapi_schemas(page: DashboardServer) -> None:
