@@ -8,7 +8,7 @@ import pytest
 from gitops_rollout.cli.commands import status
 from gitops_rollout.cli.selection import SelectedPipeline
 from gitops_rollout.report.pass_report import Report
-from tests.cli.shell import Team
+from tests.cli.shell import Team, start_process
 from tests.reconcile.support.specs import serving
 from tests.service.dashboard_server import team_settings
 
@@ -27,7 +27,7 @@ def test_idle_workload_satisfies_stable_and_rolled_back_but_not_gate(
     stable: Team, goal: str, code: int
 ) -> None:
     result = stable("wait", *CHAT, "--for", goal, "--timeout", "0")
-    assert (result.code, "ms/chat -n serving: Stable" in result.out) == (code, True)
+    assert (result.code, "✔ ms/chat  stable" in result.out) == (code, True)
 
 
 def test_wait_succeeds_for_an_open_gate_and_fails_after_a_decline(stable: Team) -> None:
@@ -51,3 +51,15 @@ def test_watch_reports_again_after_a_source_commit(stable: Team) -> None:
 def test_a_wrong_timeout_is_one_clear_error(stable: Team) -> None:
     result = stable("wait", *CHAT, "--timeout", "soon")
     assert (result.code, "write a duration such as 90s" in result.err) == (2, True)
+
+
+def test_watch_prints_again_when_a_workload_changes(stable: Team) -> None:
+    with start_process("status", "--watch", *stable.where, PYTHONUNBUFFERED="1", LC_ALL="C.UTF-8") as process:
+        rows = (line for line in process.stdout if "ms/chat" in line)
+        try:
+            first = next(rows)
+            stable.commit({"chat.yaml": serving(image="engine:2", policy="steps")})
+            second = next(rows)
+        finally:
+            process.terminate()
+    assert ("stable" in first, "next pass" in second) == (True, True)

@@ -95,9 +95,9 @@ def test_an_unapplied_workload_waits_for_a_sync(seen: ObservedPipeline) -> None:
 def test_an_applied_workload_is_reported_in_json_table_and_detail(seen: ObservedPipeline) -> None:
     seen.sync()
     assert seen.applied() == ("True", "Applied", "the cluster matches the output branch")
-    assert "CLUSTER" in seen.look().out
+    assert "0/4 ready" in seen.look().out
     assert (
-        "  cluster: the cluster matches the output branch\n"
+        "Cluster: the cluster matches the output branch\n"
         in seen.look(TOKEN, None, "ms/chat", "-n", seen.namespace).out
     )
 
