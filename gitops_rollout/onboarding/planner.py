@@ -15,7 +15,7 @@ from gitops_rollout.onboarding.policies import choose_policies, place_policies
 from gitops_rollout.onboarding.proposal import canary, charts, layout
 from gitops_rollout.onboarding.proposal.cluster_facts import ClusterFacts
 from gitops_rollout.onboarding.proposal.result import Proposal, Request, WorkloadProposal
-from gitops_rollout.onboarding.proposal.routes import RouteFinder
+from gitops_rollout.onboarding.proposal.routes import GatewayChoice, RouteFinder
 from gitops_rollout.onboarding.proposal.settings import (
     Notes,
     assign_clusters,
@@ -72,6 +72,11 @@ class _Planner:
             pipelines.append(self._add_policies(fields, facts[cluster], is_alone=len(environments) == 1))
         for cluster_facts in facts.values():
             self.notes.found += describe_unmanaged(cluster_facts, self.managed, self.model_routes)
+        routes = [
+            workload.canary.route for workload in self.workloads if workload.canary and workload.canary.route
+        ]
+        if self.request.gateway != GatewayChoice() and not any("gateway" in route.fields for route in routes):
+            self.notes.found.append("No workload gets an HTTPRoute, so the gateway options have no effect.")
         settings: Object = {"interval": "30s", "pipelines": pipelines}
         read_settings(settings)
         notes = (
@@ -105,7 +110,11 @@ class _Planner:
         survey = Survey(files, parse_pipeline(self.request.pipeline), self.request.paths)
         if not self.request.paths and files.has_files(DEFAULT_PATHS[0]):
             usual = replace(survey, scope=DEFAULT_PATHS)
-            survey = usual if any(unit.workloads or unit.is_broken for unit in usual.units) else survey
+            survey = (
+                usual
+                if any(unit.workloads or unit.is_broken or unit.has_unreadable_spec for unit in usual.units)
+                else survey
+            )
         if self.request.proposes_policies:
             survey = self._add_releases(survey)
         is_scripted = self.request.names_output and not self.request.paths and survey.scope == DEFAULT_PATHS

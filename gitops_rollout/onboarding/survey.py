@@ -15,7 +15,7 @@ from gitops_rollout.onboarding.overlay import OverlayTree
 from gitops_rollout.onboarding.proposal.layout import Unit
 from gitops_rollout.onboarding.proposal.settings import NO_NAMESPACE
 from gitops_rollout.ports import Trees
-from gitops_rollout.source.file_discovery import DiscoveredFiles, discover_files
+from gitops_rollout.source.file_discovery import DiscoveredFiles, SourceFile, discover_files
 from gitops_rollout.source.helm.release import list_named_paths
 from gitops_rollout.source.items import ItemCategory, ParsedFile, SourceItem
 from gitops_rollout.source.kustomize.folders import Kustomizations
@@ -96,14 +96,14 @@ class Survey:
         """The folders that are read on their own."""
         workloads = {folder: self._workloads(folder, items) for folder, items in self._items.items()}
         used = {name for items in self._items.values() for item in items for name in item.config_maps}
-        units = []
+        suspects, units = self._folders_with_unreadable_specs(), []
         for folder, items in sorted(self._items.items()):
             kinds = {item.kind for item in items}
             has_config = any(item.kind == "ConfigMap" and item.name in used for item in items)
             supports = (has_config or bool(kinds & _SUPPORTING_KINDS)) and not kinds & _APPLICATION_KINDS
             is_built = folder in self.discovered.kustomizations
             is_broken = not workloads[folder] and ("ChartRelease" in kinds or (is_built and not items))
-            units.append(Unit(folder, workloads[folder], supports, is_broken))
+            units.append(Unit(folder, workloads[folder], supports, is_broken, folder in suspects))
         return units
 
     @property
@@ -118,8 +118,21 @@ class Survey:
     def _mentions_workloads(self, chart: str) -> bool:
         tree = self.files.tree
         templates = (entry for entry in tree.walk(self.files.commit, chart) if "templates/" in entry.path)
-        contents = (tree.blob(entry.oid) for entry in templates if entry.size)
-        return any(kind.encode() in content for content in contents for _, kind in KINDS)
+        return any(_mentions_workload(tree.blob(entry.oid)) for entry in templates if entry.size)
+
+    def _folders_with_unreadable_specs(self) -> set[str]:
+        tree = self.files.tree
+        return {
+            posixpath.dirname(file.path)
+            for file, parsed_file in self._plain_files
+            if parsed_file.problem or any(item.category is ItemCategory.UNKNOWN for item in parsed_file.items)
+            if _mentions_workload(tree.blob(file.oid))
+        }
+
+    @cached_property
+    def _plain_files(self) -> list[tuple[SourceFile, ParsedFile]]:
+        files = self.discovered.files
+        return list(zip(files, self._reader.parser.parse_files(files), strict=True))
 
     @cached_property
     def _reader(self) -> SourceReader:
@@ -136,7 +149,7 @@ class Survey:
 
     def _parse(self) -> Iterator[tuple[str, ParsedFile]]:
         parser, found = self._reader.parser, self.discovered
-        for file, parsed_file in zip(found.files, parser.parse_files(found.files), strict=True):
+        for file, parsed_file in self._plain_files:
             yield posixpath.dirname(file.path), parsed_file
         kustomizations = Kustomizations(
             parser.repository,
@@ -161,3 +174,7 @@ class Survey:
             for item in items
             if item.category in (ItemCategory.SPEC, ItemCategory.REFUSED)
         )
+
+
+def _mentions_workload(content: bytes) -> bool:
+    return any(kind.encode() in content for _, kind in KINDS)

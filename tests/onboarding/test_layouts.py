@@ -170,3 +170,9 @@ def test_path_is_relative_to_the_current_folder(desk, monkeypatch):
     monkeypatch.chdir("k8s")
     assert list(desk.init("--path", "two")["files"]) == ["k8s/two/other-rollout.yaml"]
     assert (desk.checkout / "k8s/two/other-rollout.yaml").is_file()
+
+
+def test_folder_whose_only_spec_is_unreadable_is_reported(desk):
+    desk.has({"models/chat.yaml": serving().replace("namespace: serving", "namespace: <your-namespace>")})
+    assert "models/chat.yaml" in desk.init()["refused"][0]
+    assert paths(desk) == {"default": ["models"]}

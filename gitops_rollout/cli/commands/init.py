@@ -9,6 +9,7 @@ import typer
 
 from gitops_rollout.api.json_values import Object, mapping
 from gitops_rollout.api.settings.settings import ConfigMapMode, Settings
+from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.cli.init import options, printing
 from gitops_rollout.cli.options import (
     DynamoOption,
@@ -35,6 +36,7 @@ from gitops_rollout.onboarding.survey import SourceFiles
 from gitops_rollout.pipeline.settings_file import DEFAULT_SETTINGS_FILE
 
 _REMOTE_TIMEOUT = 20
+_MAX_LISTED_FILES = 8
 
 
 def init(
@@ -129,7 +131,9 @@ def init(
         for file, content in files.items():
             typer.echo(f"\n--- # {file}\n{content}", nl=False)
     else:
-        printing.show_sections([*summarize(proposal), ("Wrote", [*map(str, files)])])
+        printing.show_sections(
+            [*summarize(proposal), ("Wrote", [first_few([config, *new_files], _MAX_LISTED_FILES)])]
+        )
         printing.show_next_steps(proposal, opened, checkout, config, [*new_files])
 
 

@@ -6,9 +6,9 @@ and read like any other source, and `find_objections` collects the resulting ref
 
 import re
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 
-from gitops_rollout.api.json_values import Object, at, text
+from gitops_rollout.api.json_values import Object, at, mapping, text
 from gitops_rollout.api.policy.merge import PolicySelection, select_documents
 from gitops_rollout.api.policy.parsing import POLICY_ANNOTATION
 from gitops_rollout.api.policy.policy import BUILT_IN_POLICY
@@ -21,7 +21,7 @@ from gitops_rollout.onboarding.proposal import steps
 from gitops_rollout.onboarding.proposal.checks import Checks, choose_checks
 from gitops_rollout.onboarding.proposal.cluster_facts import ClusterFacts, name_of, namespace_of
 from gitops_rollout.onboarding.proposal.routes import Route, RouteFinder
-from gitops_rollout.onboarding.proposal.steps import ProposedStep
+from gitops_rollout.onboarding.proposal.steps import ProposedStep, Size
 from gitops_rollout.passthrough import selectors
 from gitops_rollout.revision.record import NO_INJECTION, Revision
 from gitops_rollout.source.parsed_source import ObjectKey, Source
@@ -54,8 +54,8 @@ class Canary:
     needs_manual_proof: bool = False
     """The cluster is observed, but without Prometheus the checks would hold every rollout."""
     automatic: bool = False
-    gpus: int = 0
-    surge_gpus: int = 0
+    size: Size = field(default_factory=Size)
+    surge: Size = field(default_factory=Size)
     notes: tuple[str, ...] = ()
 
     @property
@@ -81,9 +81,9 @@ def list_options(finder: RouteFinder, key: WorkloadKey, capabilities: Capabiliti
     count = None if single.is_autoscaled else max(parallel_kind.counts(spec.controls).values(), default=0)
 
     def parallel(chosen: tuple[ProposedStep, ...], route: Route | None = None) -> Canary:
-        surge = steps.surge_gpus(parallel_kind, spec, chosen)
+        surge = steps.surge_size(parallel_kind, spec, chosen)
         notes = (*single.notes, *(route.notes if route else ()))
-        return replace(single, steps=chosen, is_parallel=True, route=route, surge_gpus=surge, notes=notes)
+        return replace(single, steps=chosen, is_parallel=True, route=route, surge=surge, notes=notes)
 
     routes = finder.find(spec)
     options = [parallel(steps.weighted_steps(count), route) for route in routes]
@@ -93,7 +93,7 @@ def list_options(finder: RouteFinder, key: WorkloadKey, capabilities: Capabiliti
         if own_count != 1 and not kind.promises(spec.controls).single_step_reason:
             options.append(replace(single, steps=steps.replica_steps(own_count)))
         options.append(parallel(steps.replica_steps(count)))
-    return [*options, single, Canary(key, gpus=single.gpus)]
+    return [*options, single, Canary(key)]
 
 
 def _single_step(finder: RouteFinder, spec: Spec, capabilities: Capabilities) -> Canary:
@@ -116,6 +116,8 @@ def _single_step(finder: RouteFinder, spec: Spec, capabilities: Capabilities) ->
         notes.append("No checks: an autoscaler needs Cluster proof, and checks then need --prometheus.")
     elif checks.remedy:
         notes.append(f"The checks have no data until you {checks.remedy}. Do that with your next change.")
+    if capabilities.automatic and checks is None:
+        notes.append("Without checks, its gates still need your approval.")
     if any(kind.floors(spec.controls).values()):
         notes.append("The spec has a partition. Rollouts stop there until you remove it.")
     return Canary(
@@ -124,7 +126,7 @@ def _single_step(finder: RouteFinder, spec: Spec, capabilities: Capabilities) ->
         is_autoscaled=is_autoscaled,
         needs_manual_proof=lacks_metrics and checks is not None,
         automatic=capabilities.automatic and checks is not None,
-        gpus=steps.total_gpus(kind, spec),
+        size=steps.total_size(kind, spec),
         notes=tuple(notes),
     )
 
@@ -197,6 +199,12 @@ def explain_limits(finder: RouteFinder, chosen: Canary, objections: Sequence[str
     key = chosen.key
     # The remedy that these messages offer is the rollout that was chosen instead.
     reasons = tuple(dict.fromkeys(_FALLBACK_REMEDY.sub("", objection) for objection in objections))
+    if (
+        chosen.route
+        and not chosen.steps[0].weight
+        and "implementation" not in mapping(chosen.route.fields.get("gateway"))
+    ):
+        return ("only some gateways can weight two InferencePools. Name yours with --gateway-implementation",)
     if chosen.steps or reasons:
         return reasons
     kind, spec = finder.source.kinds[key.kind], finder.source.specs[key]

@@ -33,6 +33,8 @@ class Unit:
     """Whether it holds routes, policies or autoscalers, and no other application."""
     is_broken: bool = False
     """Whether it is a kustomization or a release that cannot be built, so that its content is unknown."""
+    has_unreadable_spec: bool = False
+    """Whether a file that cannot be read seems to hold a workload."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -109,7 +111,7 @@ def _group_workload_units(units: Sequence[Unit]) -> dict[str, list[Unit]]:
     by_environment: dict[str, list[Unit]] = {}
     for unit in units:
         is_overlay = posixpath.dirname(unit.folder) in parents and environment_of(unit.folder)
-        if unit.workloads or (unit.is_broken and (is_overlay or not parents)):
+        if unit.workloads or unit.has_unreadable_spec or (unit.is_broken and (is_overlay or not parents)):
             by_environment.setdefault(environment_of(unit.folder), []).append(unit)
     groups: dict[str, list[Unit]] = {}
     for environment, members in by_environment.items():

@@ -32,8 +32,8 @@ def render_policy(canary: Canary) -> str:
 def _spec_lines(canary: Canary) -> Iterator[str]:
     yield f"workload: {canary.key.kind}/{canary.key.name}"
     if canary.is_parallel:
-        surge = f" A rollout needs up to {canary.surge_gpus} more GPUs." if canary.surge_gpus > 1 else ""
-        yield from _comment(f"Each revision runs beside stable, as r<hash>-{canary.key.name}.{surge}")
+        name, surge = canary.key.name, canary.surge
+        yield from _comment(f"Each revision runs beside stable, as r<hash>-{name}. That adds up to {surge}.")
         yield from ("strategy: Parallel", "renames: Accepted")
     if canary.is_autoscaled:
         yield "replicasFrom: Cluster"

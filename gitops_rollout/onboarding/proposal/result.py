@@ -56,7 +56,7 @@ class WorkloadProposal:
             "canary": bool(canary.steps),
             "steps": [step.to_json() for step in canary.steps],
             "engine": canary.checks.engine.value if canary.checks else None,
-            "surgeGpus": canary.surge_gpus,
+            "surgeGpus": canary.surge.gpus,
             "notes": [*filter(None, (self.live, *self.objections, *canary.notes))],
         }
 

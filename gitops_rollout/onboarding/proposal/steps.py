@@ -6,6 +6,7 @@ from math import ceil
 
 from gitops_rollout.api.impact import Verdict
 from gitops_rollout.api.json_values import Object
+from gitops_rollout.api.text.wording import plural
 from gitops_rollout.api.workload import WHOLE, Spec
 from gitops_rollout.kinds.protocol import Kind
 
@@ -55,26 +56,41 @@ def header_steps(count: int | None) -> tuple[ProposedStep, ...]:
     return ProposedStep("canary", _first_percent(count or 0), 0), ProposedStep("all", 100, 100)
 
 
-def total_gpus(kind: Kind, spec: Spec) -> int:
-    """Return the GPUs that a workload requests."""
-    return sum(component.gpus for component in kind.footprint(spec, Verdict.NEW))
+@dataclass(frozen=True, slots=True)
+class Size:
+    """A number of pods, and their GPUs."""
+
+    pods: int = 0
+    gpus: int = 0
+
+    def __str__(self) -> str:
+        return plural(self.gpus, "GPU") if self.gpus else plural(self.pods, "pod")
 
 
-def surge_gpus(kind: Kind, spec: Spec, steps: Sequence[ProposedStep]) -> int:
-    """Return the most GPUs that a Parallel rollout uses beyond the workload's own.
+def total_size(kind: Kind, spec: Spec) -> Size:
+    """Return the pods and GPUs that a workload requests."""
+    parts = kind.footprint(spec, Verdict.NEW)
+    return Size(sum(part.pods for part in parts), sum(part.gpus for part in parts))
+
+
+def surge_size(kind: Kind, spec: Spec, steps: Sequence[ProposedStep]) -> Size:
+    """Return the most that a Parallel rollout uses beyond the workload's own size.
 
     At each step the candidate grows first, while stable still has the size that the step before left it.
+    Components that a planner or an adapter scales may start at their full size.
     """
     counts = kind.counts(spec.controls)
-    sized = [
-        (component.gpus, count)
-        for component in kind.footprint(spec, Verdict.NEW)
-        if (count := counts.get(component.name, counts.get(WHOLE, 0)))
-    ]
-    return max(
-        sum(gpus * (step.replicas(count) - _released(before, count)) // count for gpus, count in sized)
-        for before, step in zip((None, *steps), steps, strict=False)
-    )
+    scaled = kind.parallel.foreign(spec.text, spec.controls) if kind.parallel else frozenset()
+    pods, gpus = [], []
+    for before, step in zip((None, *steps), steps, strict=False):
+        extra = [
+            (part, count if part.name in scaled else step.replicas(count) - _released(before, count), count)
+            for part in kind.footprint(spec, Verdict.NEW)
+            if (count := counts.get(part.name, counts.get(WHOLE, 0)))
+        ]
+        pods.append(sum(part.pods * added // count for part, added, count in extra))
+        gpus.append(sum(part.gpus * added // count for part, added, count in extra))
+    return Size(max(pods), max(gpus))
 
 
 def _released(step: ProposedStep | None, count: int) -> int:

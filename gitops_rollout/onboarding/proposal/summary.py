@@ -3,7 +3,6 @@
 from collections.abc import Iterator
 
 from gitops_rollout.api.metrics.engines import Engine
-from gitops_rollout.api.text.wording import plural
 from gitops_rollout.kinds.registry import workload_ref
 from gitops_rollout.onboarding.proposal.canary import Canary
 from gitops_rollout.onboarding.proposal.policy_file import SOAK
@@ -34,7 +33,7 @@ def summarize(proposal: Proposal) -> Iterator[tuple[str, list[str]]]:
     if proposal.workloads:
         yield (
             "Restarts",
-            ["None from these files. Pods are replaced only after a spec changes, one gate at a time."],
+            ["None, if the cluster runs these specs. Later changes go through gates."],
         )
 
 
@@ -46,10 +45,8 @@ def _verdict(workload: WorkloadProposal) -> str:
         return "no canary is possible; one gate updates all replicas"
     if not canary.is_parallel:
         return "canary in place, no extra GPUs"
-    if not canary.gpus:
-        return "Parallel canary"
     scale = " at its written size" if canary.is_autoscaled else ""
-    return f"Parallel canary, up to {plural(canary.surge_gpus, 'GPU')} on top of {canary.gpus}{scale}"
+    return f"Parallel canary, adds up to {canary.surge} to its {canary.size.gpus or canary.size.pods}{scale}"
 
 
 def _describe(canary: Canary) -> Iterator[str]:
