@@ -19,7 +19,7 @@ def test_the_token_opens_the_dashboard_and_the_api(guide, stable, tmp_path, capl
         "output": {"url": str(stable.output)},
         "kthena": "main",
     }
-    blocks = yaml.safe_load(guide.block("auth:") + guide.block("notify:"))
+    blocks = yaml.safe_load("listen: 127.0.0.1:8080\n" + guide.block("auth:") + guide.block("notify:"))
     settings = read_settings({"cache": str(tmp_path / "service"), "pipelines": [pipeline], **blocks})
     assert [receiver.name for receiver in settings.notify] == ["team", "ops", "hub"]
     with run_service(replace(settings, listen=ANY_PORT, notify=()), caplog) as service:

@@ -135,7 +135,8 @@ class RolloutPage:
         for check in attempt.definitions:
             series = by_name.get(check.name)
             charts = [build_check_chart(plot, events) for plot in series.plots] if series else []
-            yield CheckPanel(check, *results.get(check.name, (None, "")), series, charts)
+            result, detail = results.get(check.name, (None, ""))
+            yield CheckPanel(check, result, detail, series, charts)
 
     @property
     def commands(self) -> list[tuple[str, str]]:

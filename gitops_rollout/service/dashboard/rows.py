@@ -19,7 +19,8 @@ from gitops_rollout.api.text.masking import mask_text
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.kinds.registry import kind_named, workload_ref
 from gitops_rollout.report.check_rows import CheckRow
-from gitops_rollout.report.health import AWAITED_FACTS, Evidence, Health, diagnose
+from gitops_rollout.report.conditions import AWAITED_FACTS
+from gitops_rollout.report.health import Evidence, Health, diagnose
 from gitops_rollout.report.pass_report import WorkloadReport
 from gitops_rollout.report.revision_rows import RevisionRow
 from gitops_rollout.report.workload_status import (
