@@ -7,7 +7,10 @@ from enum import StrEnum
 from gitops_rollout.report.pass_report import WorkloadReport
 from gitops_rollout.rollout.state.facts import Answer, Finding
 
-_MEASURING = re.compile(r"warming up|first window|[1-9]\d* requests (so far|in )|after the soak")
+_MEASURING = re.compile(
+    r"warming up|first window|no data yet|until the candidate is ready|after the soak"
+    r"|[1-9]\d* requests (so far|in )"
+)
 """Matches the undecided findings of a check that gets data. Any other undecided one counts as no data."""
 _DATA_STOPPED = re.compile(r"no recent data|finished lately")
 

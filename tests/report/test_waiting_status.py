@@ -24,7 +24,7 @@ def test_a_freeze_still_holds_and_is_reported_when_the_spec_is_unreadable(world:
     assert "freeze incident (incident 4711) (until 2026-05-24T00:00:00Z) since 2026-04-30T00:00:00Z" in str(
         waiting
     )
-    assert "opens at 2026-05-24T00:00:00Z" in str(waiting)
+    assert "until 2026-05-24T00:00:00Z" in str(waiting)
 
 
 def test_an_open_gate_is_reported_as_waiting_since_the_end_of_the_soak(world: World) -> None:

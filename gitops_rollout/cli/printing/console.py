@@ -5,7 +5,7 @@ output), warnings and errors to `err`. Nearly every command imports this module,
 """
 
 import json
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
 
 import typer
@@ -64,14 +64,17 @@ def spinner(message: str) -> Iterator[None]:
             yield
 
 
-def show_impact(impact: Impact) -> None:
-    """Print the impact of a change: the affected components, the old and new values, and the warnings."""
+def show_impact(impact: Impact, fit: Callable[[str], str] = str) -> None:
+    """Print the impact of a change: the affected components, the old and new values, and the warnings.
+
+    `fit` adapts each changed value to the output's encoding.
+    """
     for component in impact.components:
         if component.verdict is not Verdict.NO_CHANGE:
             out.print(f"  [{_VERDICT_COLOURS[component.verdict]}]{escape(component_line(component))}[/]")
     for change in impact.changes:
         for line in _truncate(change_lines(change)):
-            out.print(f"  {line}", markup=False, emoji=False)
+            out.print(f"  {fit(line)}", markup=False, emoji=False)
     for warning in impact.warnings:
         out.print(f"  [yellow]warning[/] {escape(str(warning))}")
 

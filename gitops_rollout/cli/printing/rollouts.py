@@ -15,7 +15,7 @@ from gitops_rollout.api.text.wording import first_few, plural
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.cli.printing.console import out, show_impact, show_message, show_problems
 from gitops_rollout.cli.printing.details import Details, describe_cost
-from gitops_rollout.cli.printing.layout import show_command, show_field, show_line
+from gitops_rollout.cli.printing.layout import plain, show_command, show_field, show_line
 from gitops_rollout.cli.printing.overview import Line, show_lines, sort_lines
 from gitops_rollout.kinds.registry import workload_ref
 from gitops_rollout.report.failures import FAILURE_WARNINGS, failures_of
@@ -128,7 +128,7 @@ def show_workload(
     if long and report.change_summary and formatter.tense is not Tense.IS:
         show_field("Commit", report.change_summary)
     if long and report.impact is not None:
-        show_impact(report.impact)
+        show_impact(report.impact, plain)
     else:
         details.show_changed_values()
     details.show_revisions()

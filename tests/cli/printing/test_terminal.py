@@ -78,7 +78,10 @@ def test_terminal_gets_colours_and_a_progress_message(asked: Team, monkeypatch) 
 def test_a_pipe_gets_one_plain_line_per_workload_with_failures_first(asked: Team) -> None:
     long_name = "llama-3-1-405b-instruct-fp8-disagg-h100-" + "east"
     asked.commit(
-        {"a.yaml": serving("a"), "long.yaml": serving(long_name).replace("serving}", f"{'n' * 60}}}")}
+        {
+            "a.yaml": serving("a"),
+            "long.yaml": serving(long_name).replace("namespace: serving", f"namespace: {'n' * 60}"),
+        }
     )
     asked("once")
     result = asked("status")

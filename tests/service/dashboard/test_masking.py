@@ -55,7 +55,8 @@ def test_diff_masks_credentials(team, form):
 
 @pytest.mark.parametrize("form", ["text", "json"])
 def test_status_masks_credentials(team, form):
-    assert_masked(team("status", "ms/chat", "-n", "serving", "-o", form).out)
+    assert_masked(team("status", "chat", "--verbose", "-o", form).out)
+    assert "hunter" not in team("status", "chat", "-o", form).out
 
 
 def test_gate_commits_mask_credentials(team):

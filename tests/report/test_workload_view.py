@@ -1,0 +1,61 @@
+"""Test the health that a workload's checks imply, and how its change is named."""
+
+from datetime import UTC, datetime
+
+import pytest
+
+from gitops_rollout.api.policy.policy import BUILT_IN_POLICY
+from gitops_rollout.api.workload import WorkloadKey
+from gitops_rollout.report.health import Health
+from gitops_rollout.report.outline import Outline, RevisionOutline
+from gitops_rollout.report.pass_report import WorkloadReport
+from gitops_rollout.report.workload_view import view_of
+from gitops_rollout.rollout.state.facts import Answer, Fact, FactType, Finding, Observation
+from gitops_rollout.rollout.state.model import Accepted, Identity, Since, State
+
+KEY = WorkloadKey("serving", "ModelServing", "chat")
+NOW, SOAK_END = datetime(2026, 1, 5, 12, tzinfo=UTC), datetime(2026, 1, 5, 12, 12, tzinfo=UTC)
+
+
+def soaking(**fields):
+    state = State(
+        seq=2,
+        workload=Identity(KEY.kind),
+        accepted=Accepted("", {}, BUILT_IN_POLICY.to_json()),
+        stable="r1",
+        candidate="r2",
+        offered="r2",
+        since=Since("2026-01-05T12:00:00Z"),
+        installation="prod",
+    )
+    return view_of(WorkloadReport(KEY, state, gate_from=SOAK_END, **fields), NOW)
+
+
+@pytest.mark.parametrize(
+    ("answer", "description", "health", "cause"),
+    [
+        (Answer.YES, "p95 0.4 s (limit 1 s)", Health.PROGRESSING, "soaking, 12m left"),
+        (Answer.NO, "p95 3 s (limit 1 s)", Health.FAILED, "check ttft failed: p95 3 s (limit 1 s)"),
+        (Answer.UNKNOWN, "warming up for another 1m", Health.PROGRESSING, "soaking, 12m left"),
+        (Answer.UNKNOWN, "there is no data", Health.WARNING, "check ttft has no data"),
+        (Answer.UNKNOWN, "0 requests so far; waiting for 50", Health.WARNING, "check ttft has no data"),
+        (Answer.UNKNOWN, "a reason of a later version", Health.WARNING, "check ttft has no data"),
+    ],
+)
+def test_a_check_decides_the_health_of_a_soak(answer, description, health, cause):
+    view = soaking(seen=Observation(findings={Fact(FactType.PASSED, "ttft"): Finding(answer, description)}))
+    assert (view.health, view.cause_at(NOW)) == (health, cause)
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "summary"),
+    [
+        ("host:5000/vllm:1 proxy:1", "host:5000/vllm:2 proxy:1", "vllm 1 → 2"),
+        ("vllm:1", "sglang:2", "vllm 1 → sglang 2"),
+        ("vllm", f"vllm@sha256:{'a' * 64}", "vllm latest → aaaaaaaaaaaa"),
+        ("old.example/vllm:1", "new.example/vllm:1", "vllm → new.example/vllm:1"),
+    ],
+)
+def test_the_change_names_the_images_that_differ(old, new, summary):
+    revisions = {"r1": RevisionOutline(tuple(old.split())), "r2": RevisionOutline(tuple(new.split()))}
+    assert soaking(outline=Outline(revisions=revisions)).change.summary == summary
