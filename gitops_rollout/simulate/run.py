@@ -79,6 +79,13 @@ def _unsupported_feature(source: SimulatedSource, name: str) -> str:
             "a parallel rollout with replicasFrom: Cluster",
         ),
         (
+            # No autoscaler is simulated, and the invariants take every count for one that the service sets.
+            strategy_kind.parallel is not None
+            and bool(strategy_kind.parallel.foreign(desired.spec.text, desired.spec.controls))
+            and len(_file_names_by_revision(source)) > 1,
+            "a parallel rollout of a graph with a scalingAdapter or a planner",
+        ),
+        (
             _rolls_by_component(source, name) != _rolls_by_component(source, BEFORE),
             "a change of how it rolls",
         ),

@@ -18,6 +18,13 @@ from tests.rollout.support.graphs import ALL_GATES
 from tests.simulate.support.graph_runs import NEW_GRAPH, SIZES, alpha, beta, graph_source
 
 GATES = {"whole": ["all", "complete"], "new-graph": ["attach", *ALL_GATES]}
+PLANNER = b"""\
+  components:
+  - name: Planner
+    type: planner
+    replicas: 1
+    podTemplate: {spec: {containers: [{name: main, image: "planner:1"}]}}
+"""
 
 
 @pytest.mark.parametrize("write", [beta, alpha])
@@ -42,6 +49,20 @@ def test_route_to_an_endpoint_picker_cannot_be_simulated() -> None:
     pools = NEW_GRAPH.replace("backend: Service", "implementation: istio")
     with pytest.raises(NotPlayable, match="picker"):
         prepare_simulation(graph_source(pools, graph_with_picker), Faults())
+
+
+@pytest.mark.parametrize(
+    ("old", "new"),
+    [(b"type: decode", b"type: decode\n    scalingAdapter: {}"), (b"  components:\n", PLANNER)],
+    ids=["adapter", "planner"],
+)
+def test_parallel_rollout_of_an_autoscaled_graph_cannot_be_simulated(old, new):
+    def autoscaled(image, sizes):
+        return beta(image, sizes).replace(old, new)
+
+    with pytest.raises(NotPlayable, match="a scalingAdapter or a planner cannot be simulated"):
+        prepare_simulation(graph_source("new-graph", autoscaled), Faults())
+    assert run_simulation(graph_source("whole", autoscaled), Faults()).violations == ()
 
 
 def test_command_reports_components_and_draws_an_svg(tmp_path: Path) -> None:
