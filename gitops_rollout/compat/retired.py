@@ -4,12 +4,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from gitops_rollout.api.workload import WorkloadKey
-from gitops_rollout.cli.printing.layout import show_line
-from gitops_rollout.cli.printing.overview import show_lines, sort_lines
-from gitops_rollout.cli.printing.status import PipelineStatus
-from gitops_rollout.kinds.registry import workload_ref
-from gitops_rollout.report.pass_report import Report, WorkloadReport
-from gitops_rollout.report.status_formatter import StatusFormatter
+from gitops_rollout.report.pass_report import WorkloadReport
 
 NO_ERRORS = "engine {} counts no failed requests; write a query"
 
@@ -108,23 +103,3 @@ def find_counterpart(workloads: Sequence[WorkloadReport], key: WorkloadKey) -> W
     ]
     same_namespace = [workload for workload in same_name if workload.key.namespace == key.namespace]
     return next(iter(same_namespace or (same_name if len(same_name) == 1 else ())), None)
-
-
-STATE_COLOURS = {
-    "Stable": "green",
-    **dict.fromkeys(("WaitingForGate", "WaitingForCheck", "ReplicasKept", "Soaking"), "yellow"),
-    **dict.fromkeys(("RollingBack", "Withdrawing", "Declined", "Aborted"), "magenta"),
-    **dict.fromkeys(("Blocked", "Refused"), "red"),
-}
-
-
-def show_status_table(report: Report, formatter: StatusFormatter) -> None:
-    """Print one line per workload."""
-    show_lines(sort_lines(PipelineStatus(report, formatter).lines), as_table=True)
-
-
-def show_waiting_summary(report: Report, formatter: StatusFormatter) -> None:
-    """Print each waiting workload with the cause of its wait."""
-    for workload in report.workloads:
-        if (waiting := formatter(workload).waiting) is not None:
-            show_line(f"{workload_ref(workload.key)} {waiting.with_abort_hint}")

@@ -454,8 +454,8 @@ MOVED: dict[str, tuple[str, dict[str, str]]] = {
     "cli.rollouts": (
         "cli.printing.rollouts",
         {
-            "COLOURS": "compat.retired:STATE_COLOURS",
-            "show_closing": "compat.retired:show_waiting_summary(voice=formatter)",
+            "COLOURS": "cli.printing.retired:STATE_COLOURS",
+            "show_closing": "cli.printing.retired:show_waiting_summary(voice=formatter)",
             "show_pass": "show_pass(voice=formatter)",
             "show_workload": "show_workload(voice=formatter)",
         },
@@ -464,8 +464,8 @@ MOVED: dict[str, tuple[str, dict[str, str]]] = {
     "cli.screen": (
         "cli.printing.console",
         {
-            "COLOURS": "compat.retired:STATE_COLOURS",
-            "show_closing": "compat.retired:show_waiting_summary(voice=formatter)",
+            "COLOURS": "cli.printing.retired:STATE_COLOURS",
+            "show_closing": "cli.printing.retired:show_waiting_summary(voice=formatter)",
             "show_pass": "cli.printing.rollouts:show_pass(voice=formatter)",
             "show_policies": "cli.printing.rollouts:show_policies",
             "show_workload": "cli.printing.rollouts:show_workload(voice=formatter)",
@@ -508,7 +508,7 @@ MOVED: dict[str, tuple[str, dict[str, str]]] = {
     "cli.start": ("cli.commands.run", {"init": "cli.commands.init:init"}),
     "cli.table": (
         "cli.printing.tables",
-        {"show_table": "compat.retired:show_status_table(voice=formatter)"},
+        {"show_table": "cli.printing.retired:show_status_table(voice=formatter)"},
     ),
     "cli.voice": (
         "report.status_formatter",
