@@ -111,19 +111,22 @@ class PipelineRunner(PipelineParts):
 
     def _prepare_pass(self, refs: RemoteRefs, commands: Commands, now: datetime) -> PassCache:
         """Return the pass cache, after refreshing the schemas if a spec may be waiting for a newer one."""
-        cache = read_pass_cache(self.pass_cache_file, self.settings_fingerprint)
+        cache = self._read_pass_cache()
         is_timer_due = cache.wake_at is not None and cache.wake_at <= now
         if commands or cache.refused or is_timer_due or refs.source_commit != cache.source_commit:
-            return self._refresh_and_read_cache(commands)
+            return self._refresh_schemas_and_cache(cache, commands)
         return cache
 
-    def _refresh_and_read_cache(self, commands: Commands) -> PassCache:
+    def _read_pass_cache(self) -> PassCache:
+        return read_pass_cache(self.pass_cache_file, self.settings_fingerprint)
+
+    def _refresh_schemas_and_cache(self, before: PassCache, commands: Commands) -> PassCache:
         """Refresh the schemas, and return the pass cache that is valid under them."""
-        before = read_pass_cache(self.pass_cache_file, self.settings_fingerprint)
+        fingerprint = self.settings_fingerprint
         # An abort does not wait for the CRDs if the last pass has read them.
         if not (is_urgent(commands) and before.written_at):
             self.refresh_schemas()
-        after = read_pass_cache(self.pass_cache_file, self.settings_fingerprint)
+        after = before if self.settings_fingerprint == fingerprint else self._read_pass_cache()
         return after if after.written_at else before.with_commits_only
 
     def _apply_to_cluster(self, report: Report) -> Report:
@@ -182,7 +185,7 @@ class PipelineRunner(PipelineParts):
 
     def preview(self, now: datetime, commands: Commands | None = None) -> Report:
         """Report what the next pass would do, for unchanged workloads too."""
-        cache = self._refresh_and_read_cache(commands or {})
+        cache = self._refresh_schemas_and_cache(self._read_pass_cache(), commands or {})
         report = self._dry_run(cache.with_commits_only, commands).reconcile(now)
         return report if commands else self._with_settings_problems(report)
 
@@ -205,7 +208,7 @@ class PipelineRunner(PipelineParts):
 
     def preview_commit(self, now: datetime, commit: str) -> Report:
         """Report what the next pass would do if the source were at `commit`, which need not be pushed."""
-        cache = read_pass_cache(self.pass_cache_file, self.settings_fingerprint)
+        cache = self._read_pass_cache()
         reconciler = self._dry_run(
             PassCache(
                 load_workload_fingerprints=cache.load_workload_fingerprints,
