@@ -120,6 +120,8 @@ class Plan(Progress):
     """Whether the gate waits for a scaling change, which in turn waits for traffic to move."""
     watches_cluster: bool = False
     """Whether a change in the cluster can hold the rollout, whatever its proof."""
+    takes_proven_gate: bool = False
+    """Whether `state` results from a gate that was taken without a merge, because the cluster proves it."""
 
     @property
     def needs_observation(self) -> bool:
@@ -290,6 +292,7 @@ def _finish_plan(inputs: PlanInput, builder: PlanBuilder) -> Plan:
         follows=gate is not None and advance.is_taken_automatically(inputs, builder, gate),
         stuck=advance.describe_stuck(inputs, builder, gate),
         waits_for_scaling=builder.waits_for_scaling and gate is not None and timing.is_advancing(gate),
+        takes_proven_gate=builder.takes_proven_gate,
     )
 
 

@@ -73,9 +73,9 @@ class ServerDryRun:
         if state.offered is None or targets_former_stable(state):
             return rendered
         objects: list[tuple[Object, Object]] = []
-        if _takes_automatic_step(rendered):
+        if rendered.plan.takes_proven_gate:
             objects = list(_changed_workloads(rendered, published_files, rendered.main_changes))
-            if not objects or _takes_automatic_step(plan_with_hold("a dry run")):
+            if not objects or plan_with_hold("a dry run").plan.takes_proven_gate:
                 return rendered
             is_open, step = False, fingerprint(objects)
         elif gate is not None and gate.partition is not None and waits_for_freezes(gate):
@@ -128,10 +128,6 @@ class ServerDryRun:
             self._errors[kind] = f"cannot reach the cluster: {error}"
             return _Verdict(now, error=self._errors[kind])
         return _Verdict(now + MAX_AGE)
-
-
-def _takes_automatic_step(rendered: RenderedPlan) -> bool:
-    return any(note.code == "PROVEN" for note in rendered.plan.notes)
 
 
 def _has_expired(verdict: _Verdict, now: datetime, *, is_open: bool) -> bool:

@@ -44,6 +44,8 @@ class PlanBuilder:
     """The state as it was read, before any phase changed it."""
     problems: tuple[Problem, ...] = ()
     """The reasons why the source's spec or policy was refused, if any."""
+    takes_proven_gate: bool = False
+    """Whether a gate was taken without a merge, because the cluster shows all of its facts."""
 
     def note(self, code: str, message: str) -> "PlanBuilder":
         """Add a message for the user. Notes never affect a decision."""

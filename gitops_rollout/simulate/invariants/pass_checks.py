@@ -52,8 +52,7 @@ def checks_have_passed(service: SimulatedService) -> str:
     rendered = service.last_rendered
     if rendered is None or rendered.previous_state is None or not uses_cluster_proof(rendered.plan.state):
         return ""
-    # The note PROVEN means that this pass took the next step without a gate.
-    taken = "PROVEN" in {note.code for note in rendered.plan.notes}
+    taken = rendered.plan.takes_proven_gate
     # The checks that count are those of the step being left, which is in the previous state if the pass has
     # already moved on.
     state = rendered.previous_state if taken else rendered.plan.state

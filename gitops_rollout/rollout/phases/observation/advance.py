@@ -251,15 +251,15 @@ def _take_proven_gate(inputs: PlanInput, builder: PlanBuilder, gate: Gate) -> Pl
     """Take a gate without a merge, because the cluster shows all of its facts."""
     if router_policy.is_router_change(gate):
         builder = _reset_soak(router_updates.apply_router_change(inputs, builder, gate.step))
-        return builder.note("PROVEN", f"{gate.step} is proven by the cluster")
-    builder = stuck_rollback.warn_of_early_end(inputs, builder, gate)
-    builder = take_gate(
-        inputs,
-        pool_lifecycle.delete_retired_objects(inputs, builder),
-        gate,
-        gate.approval(builder.approved_base),
-    )
-    return builder.note("PROVEN", f"{gate.step} is proven by the cluster")
+    else:
+        builder = stuck_rollback.warn_of_early_end(inputs, builder, gate)
+        builder = take_gate(
+            inputs,
+            pool_lifecycle.delete_retired_objects(inputs, builder),
+            gate,
+            gate.approval(builder.approved_base),
+        )
+    return replace(builder, takes_proven_gate=True).note("PROVEN", f"{gate.step} is proven by the cluster")
 
 
 def _reset_soak(builder: PlanBuilder) -> PlanBuilder:
