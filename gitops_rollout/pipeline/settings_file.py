@@ -1,6 +1,5 @@
 """Load the settings file and select one of its pipelines."""
 
-import re
 from os.path import expanduser
 from pathlib import Path
 
@@ -12,6 +11,7 @@ from gitops_rollout.documents.load_errors import Unreadable
 from gitops_rollout.errors import BadSettings
 
 DEFAULT_SETTINGS_FILE = Path("gitops-rollout.yaml")
+_VERSION_KEYS = frozenset({"kthena", "dynamoVersion"})
 
 
 def load_settings(config: Path | None) -> Settings:
@@ -19,7 +19,7 @@ def load_settings(config: Path | None) -> Settings:
     path, limits = Path(expanduser(config or DEFAULT_SETTINGS_FILE)), Limits()
     try:
         with path.open("rb") as file:
-            documents = load(_quote_versions(file.read(limits.file_bytes + 1)), limits)
+            documents = load(file.read(limits.file_bytes + 1), limits, version_keys=_VERSION_KEYS)
     except OSError as error:
         where = f"{path}: {error.strerror}"
         raise BadSettings(
@@ -34,11 +34,6 @@ def load_settings(config: Path | None) -> Settings:
         return with_origins(read_settings(documents[0].value, expanduser), documents[0].value, str(path))
     except BadSettings as error:
         raise BadSettings("\n".join(f"{path}: {line}" for line in str(error).splitlines())) from None
-
-
-def _quote_versions(raw: bytes) -> bytes:
-    """Quote a controller version such as 1.10, which YAML would read as the number 1.1."""
-    return re.sub(rb"\b((?:kthena|dynamoVersion): +)(\d+\.\d+0)(?=[\s,}]|$)", rb"\1'\2'", raw)
 
 
 def select_pipeline(settings: Settings, name: str | None) -> Pipeline:

@@ -190,6 +190,16 @@ def test_an_unquoted_version_keeps_its_trailing_zero(tmp_path):
         load_settings(path)
 
 
+@pytest.mark.parametrize(
+    "line", ['"dynamoVersion": 1.10', "dynamoVersion:\n    1.10", "dynamoVersion: &v 1.10"]
+)
+def test_a_version_keeps_its_trailing_zero_in_any_yaml_layout(tmp_path, line):
+    path = tmp_path / "settings.yaml"
+    pipeline = "pipelines:\n- source: {url: 'https://h/a/s'}\n  output: {url: 'https://h/a/o'}\n"
+    path.write_text(f"{pipeline}  {line}\n")
+    assert load_settings(path).pipelines[0].dynamo_version == "v1.10"
+
+
 def test_respelt_settings_are_the_same_settings():
     typed = settings(
         "interval: 0.5 min\njitter: 0\nnotify: [{name: a, form: slack, urlFile: f}]",
