@@ -10,17 +10,22 @@ from tests.journeys.journey import NEW, OLD, Journey, is_worker, version
 from tests.servers import prometheus
 
 
+def without_policy(stage):
+    """Remove the policy of a journey, and give each worker one GPU."""
+    gpu = "resources: {limits: {nvidia.com/gpu: 1}}"
+    stage.change("ports: [", f"{gpu}, ports: [")
+    worker = "replicas: 4\n    podTemplate: {spec: {containers: [{"
+    stage.change(worker, f"{worker}{gpu}, ")
+    stage.team.commit({"policy.yaml": None})
+
+
 class ProposedJourney(Journey):
-    """A journey whose settings and policy come from `init`. Each worker has one GPU."""
+    """A journey whose settings and policy come from `init`."""
 
     def __init__(self, case, server, folder, exporter):
         super().__init__(case, server, folder, exporter)
         stage, team, settings = self.stage, self.stage.team, folder / "gitops-rollout.yaml"
-        gpu = "resources: {limits: {nvidia.com/gpu: 1}}"
-        stage.change("ports: [", f"{gpu}, ports: [")
-        worker = "replicas: 4\n    podTemplate: {spec: {containers: [{"
-        stage.change(worker, f"{worker}{gpu}, ")
-        team.commit({"policy.yaml": None})
+        without_policy(stage)
         options = ["--context", "test", "--kubeconfig", folder / "kubeconfig"]
         options += ["--prometheus", exporter.url, "--automatic"]
         options += ["--gateway", "inference-gateway"] if case.route else []
