@@ -38,7 +38,7 @@ def main(
     applies. A change that restarts pods is published in steps, and you approve a step by merging its gate.
 
     To get started:
-      gitops-rollout init SOURCE OUTPUT
+      gitops-rollout init
       gitops-rollout once
       gitops-rollout status
     """

@@ -17,6 +17,7 @@ from gitops_rollout.gates.text.body_dispatch import gate_body_lines
 from gitops_rollout.gates.text.context import GateContext
 from gitops_rollout.gates.text.external_checks_section import external_check_lines, external_check_trailers
 from gitops_rollout.gates.text.rollback_notice import is_rollback, rollback_line
+from gitops_rollout.gates.text.step_gates.checklist import draft_checklist
 from gitops_rollout.gates.text.step_gates.whole_graph import mid_update_rollback_lines
 from gitops_rollout.gates.text.step_phrases import version_names
 from gitops_rollout.gates.text.title_and_summary import gate_title, summary_lines
@@ -55,7 +56,7 @@ def render_gate_message(
     lines = [shorten_line(gate_title(name, gate, context)), "", *opening, *([""] if opening else [])]
     lines += [
         *_revision_lines(context, gate),
-        *([] if wait_reason else ["", *gate_body_lines(key, context, gate)]),
+        *(draft_checklist(context, gate) if wait_reason else ["", *gate_body_lines(key, context, gate)]),
     ]
     running = context.state.offered is not None
     lines += external_check_lines(context.external_checks, context.cli_target, running=running)

@@ -25,8 +25,7 @@ from gitops_rollout.rollout.state.metric_window import (
     query_window_seconds,
 )
 
-CHECK_RESULT_LABELS = {Answer.YES: "good", Answer.NO: "bad", Answer.UNKNOWN: "unknown"}
-_RESULTS = {Answer.NO: "failed", Answer.UNKNOWN: "undecided", Answer.YES: "passed"}
+CHECK_RESULT_LABELS = {Answer.NO: "failed", Answer.UNKNOWN: "undecided", Answer.YES: "passed"}
 _NOT_FAILED = re.compile(
     r"^- (?:passed|undecided|not evaluated|good|unknown|check yourself): ([-a-z0-9]+): .*\n  `", re.MULTILINE
 )
@@ -61,7 +60,7 @@ def summarize_metric_checks(context: GateContext) -> list[str]:
     answers = {name: context.observation.answer_to(Fact(FactType.PASSED, name)) for name in names}
     return [
         f"{', '.join(matching)} {result}"
-        for answer, result in _RESULTS.items()
+        for answer, result in CHECK_RESULT_LABELS.items()
         if (matching := [name for name in names if answers[name] is answer])
     ]
 
@@ -113,7 +112,7 @@ def _result_lines(subject: QuerySubject, step: Step, observation: Observation) -
         "(`gitops-rollout status` shows the latest):"
     )
     for check, fact in facts.items():
-        label = _RESULTS[observation.answer_to(fact)]
+        label = CHECK_RESULT_LABELS[observation.answer_to(fact)]
         yield f"- {label}: {check.name}: {observation.findings.get(fact, '')}"
         yield _query_line(
             check, subject, _soak_seconds(step) if check.preset else query_window_seconds(_soak_seconds(step))

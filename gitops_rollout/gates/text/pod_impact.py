@@ -49,10 +49,11 @@ def describe_stopped_pods(key: WorkloadKey, context: GateContext, stable_replica
 
 def describe_deleted_pods(key: WorkloadKey, context: GateContext) -> str:
     """Describe the pods of a deleted workload, with their number if its stable spec determines it."""
-    state = context.state
-    if state.candidate is not None or state.accepted.parsed_policy.replicas_from is not ReplicasFrom.SOURCE:
+    state, stable = context.state, context.history.get(context.state.stable)
+    is_autoscaled = state.accepted.parsed_policy.replicas_from is not ReplicasFrom.SOURCE
+    if stable is None or state.candidate is not None or is_autoscaled:
         return "stops all of its pods"
-    spec = Spec(key, context.history[state.stable].text, state.accepted.controls)
+    spec = Spec(key, stable.text, state.accepted.controls)
     components = context.kind.footprint(spec, Verdict.NEW)
     amount = format_pods_and_gpus(
         sum(component.pods for component in components), sum(component.gpus for component in components)

@@ -1,7 +1,9 @@
 """The subject and summary of a gate: its step, what it restarts, what comes next and how to stop."""
 
+from dataclasses import replace
 from datetime import timedelta
 
+from gitops_rollout.api.policy.policy import Proof
 from gitops_rollout.gates.text.context import GateContext
 from gitops_rollout.gates.text.message_layout import render_gate_message
 from gitops_rollout.kinds.registry import workload_ref
@@ -47,6 +49,17 @@ def test_summary_lists_effect_next_step_restarts_and_how_to_stop() -> None:
         "- To decline: run `gitops-rollout gate decline ms/chat -n serving`; "
         "the rollout then stays at its current step",
     ]
+
+
+def test_a_draft_spells_out_what_the_cluster_has_to_show() -> None:
+    stage = offered()
+    plan = stage.last.plan
+    policy = replace(plan.state.accepted.parsed_policy, proof=Proof.CLUSTER)
+    state = replace(plan.state, accepted=replace(plan.state.accepted, policy=policy.to_json()))
+    context = GateContext(state, None, "", "", stage.kind, plan.pruned_history)
+    message = render_gate_message(KEY, context, plan.gate, "main:rollouts", "not seen yet: Live")
+    assert "until the cluster shows that:\n- the output branch is synced to the cluster\n" in message
+    assert "- Checks:" not in message
 
 
 def test_a_soak_is_named_only_where_there_is_one() -> None:

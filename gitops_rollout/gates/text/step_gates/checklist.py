@@ -9,6 +9,7 @@ from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.gates.text.context import GateContext, confirmation_lines, describe_acceptance
 from gitops_rollout.rollout.state.facts import Fact, FactType
 from gitops_rollout.rollout.state.gate import Gate, targets_former_stable
+from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.transitions import required_facts
 
 _FACT_TEXT = {
@@ -20,16 +21,26 @@ _FACT_TEXT = {
 }
 
 
-def step_checklist(key: WorkloadKey, context: GateContext, gate: Gate) -> list[str]:
-    """List the facts that a step depends on, and the judgement that only a reviewer can make."""
-    state = context.state
+def draft_checklist(context: GateContext, gate: Gate) -> list[str]:
+    """Spell out the facts that the service waits for, which a draft's "Waiting" line names only briefly."""
+    if context.state.accepted.parsed_policy.proof is not Proof.CLUSTER:
+        return []
+    points = [f"- {point}" for point in _describe_preconditions(context.state, gate)]
+    return ["", "This gate stays a draft at least until the cluster shows that:", *points] if points else []
+
+
+def _describe_preconditions(state: State, gate: Gate) -> list[str]:
     facts = [fact for fact in required_facts(state, gate) if fact.type in _FACT_TEXT]
     if targets_former_stable(state):
         # In a rollback the current stable revision may be broken, which must not delay its replacement.
         facts = [fact for fact in facts if fact != Fact(FactType.ROUTABLE, state.stable)]
-    points = [
-        _FACT_TEXT[fact.type].format(fact.subject, accepted=describe_acceptance(state)) for fact in facts
-    ]
+    return [_FACT_TEXT[fact.type].format(fact.subject, accepted=describe_acceptance(state)) for fact in facts]
+
+
+def step_checklist(key: WorkloadKey, context: GateContext, gate: Gate) -> list[str]:
+    """List the facts that a step depends on, and the judgement that only a reviewer can make."""
+    state = context.state
+    points = _describe_preconditions(state, gate)
     if state.accepted.parsed_policy.proof is Proof.CLUSTER:
         points = [f"{point} (already verified in the cluster)" for point in points]
     already_runs = state.candidate == gate.revision
