@@ -3,6 +3,9 @@
 vLLM, SGLang and TensorRT-LLM report the running and waiting requests of their engine. A Dynamo frontend
 counts a request from its first byte to the last byte of the response. The metric names of vLLM, SGLang and
 Dynamo are from the catalogs of versions 0.12, 0.5 and 1.6 respectively.
+
+Frontends are read from `dynamo_frontend_active_requests`, or the deprecated
+`dynamo_frontend_inflight_requests`. One that never had a request counts as idle.
 """
 
 from collections.abc import Mapping, Sequence

@@ -6,6 +6,15 @@ tests. For a latency limit, a bad request is one that was slower. For `maxRatio`
 multiple of stable's, measured at the same time or, failing that, just before this step.
 
 A preset whose measure has a unit is a latency. The others are shares of failed requests.
+
+Under `maxRatio`, a request is slow if it is above the lowest bucket edge that at most a fifth of stable's
+requests exceed. If almost none do, the edge below is compared too. A stable that is healthy but not scraped
+makes the verdict unknown. So does a slow first token while the candidate's prefix cache hit rate is over 20
+points below stable's, for at most three soaks.
+
+A scrape gap costs no time if half of the soak has data and scraping has resumed. A passed check turns unknown
+when requests stop finishing. A Dynamo model without ready workers fails `errors`, unless the cluster shows a
+lost worker.
 """
 
 from collections.abc import Iterator, Sequence

@@ -11,6 +11,8 @@ A sustained, overwhelming excess ends a round at once ("fail fast").
 Evidence is a z-score from the binomial likelihood ratio. Failures come in bursts, so the score is discounted
 by the variation between ten blocks of time (the dispersion). In a comparison with the stable revision, each
 block has its own limit, which cancels out incidents that hit both revisions at once.
+
+An inconclusive round grows up to a day or five soaks, whichever is longer.
 """
 
 from collections.abc import Sequence

@@ -2,6 +2,9 @@
 
 Most charts label every pod with `helm.sh/chart: llm-0.1.0`, so each new chart version would restart all pods.
 The recorded text keeps these labels, and pods carry those of the chart that last changed them.
+
+The pods must be marked as Helm's by `helm.sh/chart`, `app.kubernetes.io/managed-by: Helm` or `heritage:
+Helm`, also in plain manifests. A label that a container reads through `fieldRef` is a real change.
 """
 
 import json

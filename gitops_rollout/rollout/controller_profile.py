@@ -5,6 +5,10 @@ in steps or all at once, so it decides what a gate means. It can change in mid-r
 settings, the cluster shows another CRD, or an upgrade changes the default. `State.controller` alone cannot
 identify the earlier profile, because old releases did not write it, and it is only updated with a commit that
 is due anyway. So the published step and the gates count first.
+
+If no version is named any more, a running rollout continues under the recorded one. If it began as one step
+and the new version supports steps, an unmerged gate is replaced by the first step, and a merged one counts.
+If it began in steps and the new version has none, only a last step to 100% can open.
 """
 
 from collections.abc import Collection

@@ -1,4 +1,11 @@
-"""Read the ConfigMaps that workloads use from a `Source`."""
+"""Read the ConfigMaps that workloads use from a `Source`.
+
+A ConfigMap that is deleted while a spec names it keeps its last content. If every reference is `optional`,
+adding it is gated, and deleting it rolls out an empty copy to pods that use a copy. An invalid or unreadable
+one keeps the workload on its last accepted spec, so a new image never gets old settings. ConfigMaps from
+kustomize's `configMapGenerator` are versioned too, so that a rollback works after the old name has left the
+source.
+"""
 
 from dataclasses import replace
 from functools import partial

@@ -2,6 +2,13 @@
 
 Overlays and chart values rename workloads and move them to other namespaces, so equal names are only one of
 several signs. Users can also name the counterpart, or say that there is none, in an annotation.
+
+The counterpart is the first of these that exists: the workload in the annotation; one of the same kind and
+name, preferably in the same namespace; one of the same kind from the same file or Helm chart, and among
+several the most similar name; one whose name differs only by the pipelines' names, such as `chat-staging`.
+
+With several equal matches, or one with an unrelated name, the workload waits for all of them and warns. It
+also waits while the annotation is invalid, or the earlier pipeline or a relevant file is unreadable.
 """
 
 import re

@@ -4,6 +4,9 @@ An owner is one output: a root directory on a branch of a repository. Its id is 
 inventory record, and is an annotation on each object that it applies. The record also stores the object's
 UID, so that a copy of the object, annotation included, is not mistaken for the original.
 
+An owner survives a lost inventory if its URL is still the first one. RevisionRollouts that show status are
+owned in the same way. An existing Namespace with the labels of the source is used as it is.
+
 Terms:
 - Inventory: the lists, stored in the cluster, of the objects that were applied. An item is one entry.
 - Fingerprint: an object's UID and a hash of its `managedFields`. If it still matches, nobody has written

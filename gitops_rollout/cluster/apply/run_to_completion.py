@@ -2,6 +2,9 @@
 
 Such an object is often deleted soon after it finishes, and re-creating it would run it again. The inventory
 therefore stores a digest of its definition, and each definition is started only once.
+
+Besides Jobs, this covers Pods that do not restart, Argo Workflows, Tekton runs, JobSets, the jobs of Volcano,
+Ray and Kubeflow, and anything with `spec.ttlSecondsAfterFinished`.
 """
 
 import hashlib

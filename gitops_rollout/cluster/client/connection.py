@@ -2,6 +2,8 @@
 
 It loads credentials, puts a deadline on each request, honours Retry-After, and translates the errors of the
 `kubernetes` library into ClusterUnavailable and its subclasses.
+
+The API server's `Retry-After` is obeyed for up to an hour, with up to four attempts per call.
 """
 
 import re

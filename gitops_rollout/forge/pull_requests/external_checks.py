@@ -4,6 +4,8 @@ An external check is one that a CI job evaluates and reports as passed or failed
 and attempt (the number of that try to roll it out), so a status on one of its commits applies to exactly
 those. The gate may be rebuilt or replaced while a CI job is still evaluating the old commit. Its pull request
 therefore lists the commits that awaited a verdict, and their statuses are read until the attempt ends.
+
+The list keeps the first five and the last five of those commits.
 """
 
 from collections.abc import Callable, Iterator

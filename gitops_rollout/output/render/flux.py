@@ -3,6 +3,8 @@
 The Kustomizations are written to `_flux` and contain only names, paths and labels. The user who runs Flux
 adds the source, the interval and health checks with patches that select by label;
 `deploy/flux/workloads.yaml` is an example.
+
+A Kustomization's name that is longer than a label value is shortened and ends in a hash.
 """
 
 import hashlib

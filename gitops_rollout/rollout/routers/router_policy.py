@@ -8,6 +8,11 @@ A rollout starts the pods of the candidate (the new revision), binds it, waits f
 and only then moves traffic. A rollback to stable removes the traffic, unbinds the candidate, waits for the
 acknowledgement, and then stops the pods. Each of these changes is a separate commit.
 
+The candidate is bound once its workers are registered. Prefill and decode come from one revision, unless a
+contract covers that edge. Stable shrinks once the routers acknowledge the candidate as the default. If an
+abort finds that the policy no longer names stable, stable is restored first, for at most `timeouts.rollback`.
+Each version exceeds every version that a router reports, so resetting the branch never resets a router.
+
 Terms:
 
 - gate: the next change of the rollout, usually a pull request. Router policy changes need no approval.

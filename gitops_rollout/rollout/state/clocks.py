@@ -14,6 +14,9 @@ The clocks are timestamps in the rollout file:
 observation restarts neither of the two. Under Manual proof, and in files of earlier releases, both are
 missing.
 
+Waiting for a merge has no deadline. But a gate that is older than the progress deadline shows
+`ProgressDeadlineExceeded` while the API server or Prometheus is unreachable.
+
 Terms:
 
 - offered: the revision that the rollout is heading for. It is the candidate once it has published replicas.

@@ -4,6 +4,10 @@ The result is a `QuerySubject`, from which metric checks build their Prometheus 
 revision's exporters (the components that expose metrics), best first, and marks those that stable and the
 candidate share.
 
+A ModelServing is measured on its changed roles. Beside roles with accelerators, a role without one counts as
+a proxy. A graph is measured on its frontends or, if it is updated in place and they are unchanged, on its
+changed workers. The presets `itl` and `truncated` skip prefill.
+
 Terms:
 
 - graph: a revision's own workload object, under the parallel strategy. Otherwise both revisions share one.

@@ -14,6 +14,9 @@ autoscalers carry those numbers into the cluster:
 A floor replaces the minimum of the user's autoscaler. A pin is a generated HorizontalPodAutoscaler whose
 minimum equals its maximum. It leaves the cluster before the user's autoscaler arrives, so no object ever has
 two. The only count that is published is the zero of a ModelServing that is being shut down.
+
+The total follows stable's count until the first merge, ignoring drops of less than half. Then it only grows,
+up to the autoscaler's maximum. A higher minimum in the source raises it, and a lower maximum cuts it.
 """
 
 from collections.abc import Iterator

@@ -5,6 +5,9 @@ last replicas that stable kept for its traffic. The published route is the one o
 wanted route is the one that the policy asks for. `state.offered` is the revision that the rollout is heading
 for.
 
+Under the parallel strategy, a merge itself neither moves traffic nor shrinks stable. The service does both
+afterwards, in separate commits.
+
 Terms:
 
 - Candidate: the revision with replicas next to stable. A rollback here returns its replicas and traffic to

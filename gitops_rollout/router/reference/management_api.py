@@ -1,6 +1,9 @@
 """The management API: get and put the routing policy, and list, register and remove workers.
 
 It is served on its own port, behind `Authentication`.
+
+A policy is refused (422) only for the workers of the router's own revision, so that a dead candidate cannot
+block stable's routers.
 """
 
 import logging

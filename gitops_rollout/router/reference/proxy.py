@@ -5,6 +5,9 @@ are streamed without buffering, and a client's disconnect cancels the request to
 
 A request is retried only if no worker has started on it: the worker was unreachable or declined it. A request
 that may have crashed one worker is not sent to the next.
+
+A worker declines with 503, or with 404 if it is a Dynamo frontend. Other failures return 502. Clients cannot
+set the header `x-prefiller-host-port`.
 """
 
 import asyncio

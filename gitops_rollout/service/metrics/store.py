@@ -2,6 +2,10 @@
 
 The store keeps the latest `WorkloadMetrics` of each workload. Completed and rejected rollouts are counted by
 comparing those with the next pass's. Everything is in memory, so the counters restart with the process.
+
+Each avoided restart is counted once. Parked pods are checked every five minutes, if a cluster is observed.
+Not counted are Dynamo graphs, restarts that are postponed until a later step, and anything that came with a
+real change or while the service was down.
 """
 
 from collections import Counter

@@ -2,6 +2,10 @@
 
 gitops-rollout has no key. It copies such an object, and the tool that applies the output decrypts it.
 
+If a skipped Secret was published encrypted before, that version stays. Encrypted values without a `sops`
+block are not published, and an encrypted workload, policy, kind or name is refused. Under `apply: true`, a
+Secret of whole encrypted files, which a pod decrypts, needs `secrets: true`.
+
 Problem codes:
 
 - SECRET_NOT_PUBLISHED (warning): a Secret with a plain value is skipped.

@@ -4,6 +4,9 @@ helm has no option to set the clock, and two renderings in a row agree on the da
 random number. So a chart is also rendered with these functions replaced. A field that then differs depends on
 them; a function in a branch that is not taken changes nothing. The variants are only compared with the real
 output, except for the fields that `versions` takes from `pin_versions`.
+
+The probes also find unsorted `keys`. They miss `date` of a missing value, and comparisons with a distant
+date.
 """
 
 import re

@@ -9,6 +9,12 @@ sets this to the graph's own namespace unless the template sets it, so that vari
 frontend at the other graph. `DYN_NAMESPACE` would not work: the prefix overrides it, an empty prefix matches
 everything, and the exact namespace ends in a hash that only the operator knows. Graphs are named so that no
 namespace is a prefix of another, so the prefix matches exactly one graph.
+
+The whole graph is rolled out instead if `gateway.component` is unchanged, or anything but a frontend changed,
+including an endpoint picker; if a router has a `scalingAdapter` or sets its own Dynamo namespace; if the
+graph has a planner, which scales by its own routers' measurements; or if another graph's name starts with
+that of the workers' graph. Later routers use the same workers, and a rollback scales its own routers up
+again.
 """
 
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping

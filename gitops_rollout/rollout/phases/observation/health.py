@@ -11,6 +11,13 @@ Its `Health` record holds:
 - `unobservedSince`: the start of a gap, within that time, in which it could not be judged.
 - `readyPods` and `readyAt`: the last recorded number of ready pods, and when the newest became Ready.
 - `interruptions`: the times at which it lost a ready pod.
+
+An interruption is the loss of a ready pod after all replicas have served, including by replacement or
+eviction but not by scaling. Retries of an init container stop counting once it succeeds. Once a step serves,
+an autoscaler's pending pod, or a failing pod that is shared with stable, only holds the rollout.
+
+The progress deadline is extended while the number of ready pods rises, and by an unreadable cluster or a late
+sync beyond the first 5 minutes.
 """
 
 from dataclasses import replace

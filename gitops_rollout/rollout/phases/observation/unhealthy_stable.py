@@ -7,6 +7,9 @@ the repair. So a gate that a person merges opens at once, with a warning. An aut
 A fact is an observed condition that a gate waits for: `ROUTABLE` means that every replica of a revision
 serves, and `UPDATED` that all replicas run it. `State.offered` is the new revision, and `COMPLETE_BACK` is
 the gate that ends a return to stable.
+
+A step is still held if Kthena has lost the ControllerRevision of a stable that serves, or if routers have not
+acknowledged their router policy.
 """
 
 from datetime import timedelta

@@ -8,6 +8,14 @@ revisions whose pods started under a ConfigMap's plain name. Each goes through t
    held at that content, and the change becomes a new revision.
 3. When no pod uses the plain name any more, the revision is pointed at the copy of its pinned content. The
    plain name follows the source again, and a rollback still finds the old content.
+
+A new workload starts with a copy only if the cluster shows that it does not run yet. Adoption keeps a
+ConfigMap's live content, and a gate proposes the source's. If the ConfigMap cannot be read, the source's
+content is assumed (`ADOPTED_UNSEEN`).
+
+When a ConfigMap opts out, a candidate that differs from stable only by its copy is aborted. Opting in again
+restarts nothing. Turning versioning on keeps open gates, except under `others: Ignore`, where they are
+rebuilt.
 """
 
 from collections.abc import Iterator

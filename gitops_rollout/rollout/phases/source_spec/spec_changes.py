@@ -5,6 +5,9 @@ without a gate. The wanted revision is the source's, or the target of a `rollbac
 is recorded and offered: its first gate becomes due, and only gates let it reach pods, as the candidate. A
 spec that equals stable again starts a rollback.
 
+Under strategy `Whole`, a new revision may arrive before the previous `complete` is merged. Its gate then
+shows what is still unconfirmed, and merging it confirms that the update has ended or may be interrupted.
+
 Terms:
 - Attempt: one numbered offer of a revision. Ending it voids its approvals and rolls any candidate back to
   stable (`rolling_back`).

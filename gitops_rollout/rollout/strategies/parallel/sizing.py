@@ -5,6 +5,8 @@ stable shrinks to what its remaining traffic needs. So the partition only determ
 the desired replicas minus the partition. Stable's size is stored separately in `Graph.replicas`, which is
 None while the source's counts apply. All arithmetic uses integers.
 
+A graph's endpoint picker keeps one replica until the graph is deleted.
+
 Terms:
 
 - `state.accepted`: the last valid policy and controls (replica counts, partitions, pauses) from the source,

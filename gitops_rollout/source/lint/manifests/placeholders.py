@@ -7,6 +7,10 @@ shell syntax, and `$(NAME)` is Kubernetes' own, so the field decides:
   such as a script, is left alone.
 - In images, names and hosts, `$NAME`, `$(NAME)`, `<name>` and `__NAME__` count too.
 - In a ConfigMap's YAML or JSON file, a value counts if it holds an upper-case `${NAME}` and no space.
+
+Annotations are checked for an upper-case `${NAME}`, a ConfigMap's files also for Flux's escape `$${NAME}`,
+and Grafana dashboards not at all. In other text, `${NAME}`, `${NAME:=default}`, `$ARGOCD_ENV_NAME` and
+`<path:secret#key>` count.
 """
 
 import re
