@@ -82,8 +82,7 @@ def list_options(finder: RouteFinder, key: WorkloadKey, capabilities: Capabiliti
 
     def parallel(chosen: tuple[ProposedStep, ...], route: Route | None = None) -> Canary:
         surge = steps.surge_size(parallel_kind, spec, chosen)
-        notes = (*single.notes, *(route.notes if route else ()))
-        return replace(single, steps=chosen, is_parallel=True, route=route, surge=surge, notes=notes)
+        return replace(single, steps=chosen, is_parallel=True, route=route, surge=surge)
 
     routes = finder.find(spec)
     options = [parallel(steps.weighted_steps(count), route) for route in routes]

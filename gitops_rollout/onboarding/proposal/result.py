@@ -57,7 +57,10 @@ class WorkloadProposal:
             "steps": [step.to_json() for step in canary.steps],
             "engine": canary.checks.engine.value if canary.checks else None,
             "surgeGpus": canary.surge.gpus,
-            "notes": [*filter(None, (self.live, *self.objections, *canary.notes))],
+            "notes": [
+                *filter(None, (self.live, *self.objections, *canary.notes)),
+                *(canary.route.notes if canary.route else ()),
+            ],
         }
 
 

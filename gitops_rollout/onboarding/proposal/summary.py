@@ -30,6 +30,11 @@ def summarize(proposal: Proposal) -> Iterator[tuple[str, list[str]]]:
         title = workload_ref(workload.key) + (f" ({workload.pipeline})" if has_pipelines else "")
         details = [] if is_brief or workload.canary is None else [*_describe(workload.canary)]
         yield f"{title}: {_verdict(workload)}", [*details, *_limitations(workload)]
+    if is_brief and any(workload.canary and workload.canary.route for workload in proposal.workloads):
+        yield (
+            "Routes",
+            ["Each policy names its route. Send your clients through it before the first rollout."],
+        )
     if proposal.workloads:
         yield (
             "Restarts",
@@ -54,6 +59,7 @@ def _describe(canary: Canary) -> Iterator[str]:
         weights = ", ".join(f"{step.weight}%" if step.weight else "x-canary header" for step in canary.steps)
         yield f"Steps: {weights} of the traffic, through {canary.route.title}; {SOAK} each."
         yield "Before the first step, the gate `attach` publishes the generated route."
+        yield from canary.route.notes
     elif len(canary.steps) > 1:
         percentages = ", ".join(f"{step.percent}%" for step in canary.steps)
         yield f"Steps: {percentages} of the replicas; {SOAK} each. Traffic follows the replicas."
