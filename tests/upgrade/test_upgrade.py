@@ -66,6 +66,9 @@ def expected_specs(snapshot, stage, commit):
     if lost_role_limit(snapshot):
         (spec,) = specs.values()
         spec["template"]["roles"][1]["maxUnavailable"] = 1
+    if (str(snapshot), commit) == ("19c8bc9-traffic-abort-gate-drained", snapshot.merged):
+        # This release ignored `kthena: main`, under which an abort ends without a partition.
+        del specs["rollouts/serving/chat/capacity/modelserving.yaml"]["rolloutStrategy"]
     return specs
 
 
