@@ -42,7 +42,9 @@ def _environment() -> Environment:
         "sentence": _capitalize,
         "code_spans": partial(_wrap_matches, r"`([^`]+)`", Markup("<code>{}</code>")),
         "with_images": _add_images,
-        "short_merge": partial(re.sub, r"^Merge \S+/gate/\S+/\d+-(\S+)-\w+$", r"Merge gate \1"),
+        "short_merge": partial(
+            re.sub, r"^Merge (?:branch )?\S+/gate/\S+/\d+-(\S+)-\w+\b.*", r"Merge gate \1"
+        ),
         "timed": _mark_times,
         "kind": lambda short: getattr(kind_named(short), "kind", short),
         "without_mail": partial(re.sub, r" <[^<>]*>", ""),
