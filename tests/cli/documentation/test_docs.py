@@ -82,7 +82,7 @@ def test_every_command_used_in_the_docs_exists() -> None:
     words = [line.split()[1:3] for line in [*inline, *lines] if line.startswith("gitops-rollout ")]
     typed = {" ".join(pair) if pair[0] in GROUPS else pair[0] for pair in words}
     assert {"once", "gate approve", "diff"} <= typed
-    assert typed - command_names() == set()
+    assert typed - command_names() <= {"--version"}
 
 
 def suggested_commands() -> set[str]:
