@@ -7,8 +7,7 @@ import shlex
 import shutil
 import subprocess
 import sys
-from collections.abc import Iterator
-from contextlib import ExitStack, contextmanager, redirect_stderr, redirect_stdout
+from contextlib import redirect_stderr, redirect_stdout
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
@@ -18,13 +17,12 @@ import yaml
 from gitops_rollout.cli.app import app
 
 SETTINGS_FILE = "gitops-rollout.yaml"
-# The user's own Git configuration could require signatures or run hooks.
-_GIT_ENVIRONMENT = {
-    "PATH": os.environ["PATH"],
-    "GIT_CONFIG_NOSYSTEM": "1",
+_IDENTITY = {
     **dict.fromkeys(("GIT_AUTHOR_NAME", "GIT_COMMITTER_NAME"), "Demo"),
     **dict.fromkeys(("GIT_AUTHOR_EMAIL", "GIT_COMMITTER_EMAIL"), "demo@example.com"),
 }
+# The user's own Git configuration could require signatures or run hooks.
+_GIT_ENVIRONMENT = {"PATH": os.environ["PATH"], "GIT_CONFIG_NOSYSTEM": "1", **_IDENTITY}
 
 
 @dataclass(frozen=True)
@@ -35,6 +33,7 @@ class Workspace:
 
     def create(self, port: int) -> None:
         """Create the source and output repositories, a clone of each, and the settings."""
+        os.environ.update(_IDENTITY)  # `abort` records who ran it
         for name in ("source", "output"):
             self.git("init", "--quiet", "--bare", "--initial-branch=main", f"{name}.git")
             self.git("init", "--quiet", "--initial-branch=main", name)
@@ -87,11 +86,12 @@ class Workspace:
     def rollout(self, *arguments: str) -> None:
         """Run gitops-rollout. A failure ends the demo."""
         self._show("gitops-rollout", *arguments)
-        with ExitStack() as stack:
-            output = io.StringIO() if self.verbose else stack.enter_context(_captured())
+        with redirect_stdout(io.StringIO()) as output, redirect_stderr(output):
             code = app([*arguments], standalone_mode=False)
+        if self.verbose or code:
+            print(output.getvalue(), end="")
         if code:
-            sys.exit(f"{output.getvalue()}gitops-rollout {shlex.join(arguments)} exited with {code}")
+            sys.exit(f"gitops-rollout {shlex.join(arguments)} exited with {code}")
 
     def _show(self, *words: str) -> None:
         if self.verbose:
@@ -113,9 +113,3 @@ def read_json(*arguments: str) -> Any:
     with redirect_stdout(io.StringIO()) as output:
         app([*arguments, "-o", "json"], standalone_mode=False)
     return json.loads(output.getvalue())
-
-
-@contextmanager
-def _captured() -> Iterator[io.StringIO]:
-    with redirect_stdout(io.StringIO()) as output, redirect_stderr(output):
-        yield output
