@@ -156,8 +156,8 @@ class SourceReader:
         ]
         specs, items = grouped.specs, grouped.items
         charts = {located.title: located.release.chart for located in releases.located}
-        unidentified = (item for item in grouped.rest if item.category is ItemCategory.UNKNOWN)
-        unreadable_files = tuple(sorted({entry.file for entry in (*unreadable, *unidentified)}))
+        unidentified = {item.file for item in grouped.rest if item.category is ItemCategory.UNKNOWN}
+        unreadable_files = tuple(sorted({problem.file for problem in unreadable} | unidentified))
         partly_unreadable = bool(unreadable_files)
         warnings = {
             *(() if partly_unreadable else grouped.warn_of_unused_rollouts()),

@@ -7,7 +7,7 @@ from tests.project.checkout import ROOT
 from tests.reconcile.support.specs import policy, serving
 
 EXPECTED = (
-    "settings.yaml: pipelines[0].secrets: others: Ignore",
+    "settings.yaml: pipelines[0].secrets: with others: Ignore",
     "spec.timeouts.progress: ms/chat -n serving",
 )
 

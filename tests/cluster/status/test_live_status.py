@@ -122,7 +122,7 @@ def test_an_unreadable_cluster_makes_the_status_unknown(seen: ObservedPipeline) 
     seen.sync()
     assert seen.applied("wrong")[::2] == (
         "Unknown",
-        "cannot read the cluster: it refuses our credentials",
+        "cannot read the cluster: it refuses the credentials",
     )
     status, _, message = seen.applied(UNPRIVILEGED_TOKEN)
     assert (status, "this account may not access" in message) == ("Unknown", True)
