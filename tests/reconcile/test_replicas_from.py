@@ -31,7 +31,7 @@ def test_switching_to_cluster_keeps_the_replicas_until_its_gate_is_merged(world:
     commit_source(world, SOURCE)
     commit_source(world, CLUSTER)
     shown = gitrepo.git(world.output, "show", world.gate("chat"))
-    assert "3 pods and 0 GPUs go" in shown
+    assert "3 pods and 0 GPUs are removed" in shown
     assert "+  allows:\n+    replicas: 4 → 1, the default, unless another manager owns it" in shown
     assert published_spec(world)["replicas"] == 4
     merge_chat_gate(world)
