@@ -5,8 +5,8 @@ metadata:
   namespace: serving
 spec:
   workload: dgd/assist
-  strategy: NewGraph
-  renamesGraph: Accepted
+  strategy: Parallel
+  renames: Accepted
   steps:
   - {name: canary, replicas: 1, traffic: {header: true}}
   - {name: half, replicas: 50%, traffic: {weight: 50}}

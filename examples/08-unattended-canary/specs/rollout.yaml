@@ -5,8 +5,8 @@ metadata:
   namespace: serving
 spec:
   workload: dgd/chat
-  strategy: NewGraph
-  renamesGraph: Accepted
+  strategy: Parallel
+  renames: Accepted
   proof: Cluster
   gate: Automatic
   soak: 30m

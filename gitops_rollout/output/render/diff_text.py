@@ -13,6 +13,8 @@ from gitops_rollout.documents.emit import emit
 from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.traffic import routing
 
+_CURRENT_SPELLINGS = {"policy/renamesGraph": "policy/renames"}
+"""Paths that keep an older spelling in JSON output."""
 BLOCK_INDENT = "    "
 """The indentation of a value that is shown as a multi-line YAML block."""
 _MAX_INLINE_WIDTH = 80
@@ -30,7 +32,8 @@ def value_text(value: Json) -> str:
 def change_line(change: FieldChange) -> str:
     """Format a change as `path: old → new (note)`."""
     note = f" ({change.note})" if change.note else ""
-    return f"{change.path}: {value_text(change.old)} → {value_text(change.new)}{note}"
+    path = _CURRENT_SPELLINGS.get(change.path, change.path)
+    return f"{path}: {value_text(change.old)} → {value_text(change.new)}{note}"
 
 
 def change_lines(change: FieldChange) -> list[str]:

@@ -8,6 +8,7 @@ import pytest
 from tests.cli.shell import run
 from tests.kinds.dynamograph.manifests import component, frontend, graph
 from tests.kinds.modelserving.manifests import pod
+from tests.project.checkout import ROOT
 
 
 def write_graph(place: Path, image: str, strategy: str) -> Path:
@@ -38,3 +39,10 @@ def test_in_place_restarts_only_the_changed_worker_and_whole_restarts_all(
     assert (
         sorted(entry["name"] for entry in workload["components"] if entry["verdict"] == "RESTART") == restarts
     )
+
+
+def test_text_names_renames_and_json_keeps_its_older_path(tmp_path):
+    specs = ROOT / "examples/06-graph-by-requests/specs"
+    (tmp_path / "assist.yaml").write_bytes((specs / "assist.yaml").read_bytes())
+    assert "policy/renames: not accepted → Accepted" in run("diff", tmp_path, specs).out
+    assert '"policy/renamesGraph"' in run("diff", tmp_path, specs, "-o", "json").out
