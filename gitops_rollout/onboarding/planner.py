@@ -146,6 +146,9 @@ class _Planner:
                     f"The chart {chart or '.'} needs a ChartRelease outside its own folder."
                 )
                 continue
+            if not self.request.writes_files:
+                self.notes.to_do.append(f"The chart {chart} needs a ChartRelease, which --policy writes.")
+                continue
             files = survey.files
             name = layout.dns_label(read_chart_name(files.tree, files.commit, chart))
             paths = (entry.path for entry in files.base.walk(files.commit))
@@ -223,7 +226,7 @@ class _Planner:
         return self.request.automatic
 
     def _with_folder(self, fields: Object, folder: str) -> Object:
-        if self.keeps_default_layout or not self.request.has_checkout:
+        if self.keeps_default_layout or not (self.request.has_checkout and self.request.writes_files):
             self.notes.to_do.append(
                 f"Once {folder} is committed, add it to source.paths of pipeline {fields['name']}."
             )

@@ -1,7 +1,7 @@
 """Open the source for `init`: the working tree of a checkout, or else the remote's default branch."""
 
 import re
-from collections.abc import Iterator
+from collections.abc import Collection, Iterable, Iterator
 from contextlib import ExitStack, closing, contextmanager
 from dataclasses import dataclass
 from pathlib import Path
@@ -42,6 +42,11 @@ class Checkout:
         prefix = "refs/remotes/origin/"
         return ask_checkout(self.root, "symbolic-ref", "--quiet", f"{prefix}HEAD").removeprefix(prefix)
 
+    def paths_of(self, files: Iterable[Path]) -> list[str]:
+        """Return the paths in the repository of those files that are inside the checkout."""
+        root, locations = self.root.resolve(), (file.resolve() for file in files)
+        return [file.relative_to(root).as_posix() for file in locations if file.is_relative_to(root)]
+
 
 @dataclass(frozen=True, slots=True)
 class OpenedSource:
@@ -74,10 +79,17 @@ def _origin(root: Path) -> str:
 
 
 @contextmanager
-def open_specs(settings: Settings, checkout: Checkout | None, branch: str | None) -> Iterator[OpenedSource]:
-    """Open the only pipeline's source, at `branch` if one is named. An unreachable remote is no error."""
+def open_specs(
+    settings: Settings, checkout: Checkout | None, branch: str | None, *, prefers_main: bool
+) -> Iterator[OpenedSource]:
+    """Open the only pipeline's source, at `branch` if one is named. An unreachable remote is no error.
+
+    With `prefers_main`, the default branch is chosen only if there are branches and none is `main`.
+    """
     if checkout is not None and checkout.is_source:
-        yield OpenedSource(branch or checkout.branch or "main", DiskTree(checkout.root))
+        heads = ask_checkout(checkout.root, "for-each-ref", "--format=%(refname:lstrip=2)", _HEADS).split()
+        preferred = _main_among(heads) if prefers_main else ""
+        yield OpenedSource(branch or preferred or checkout.branch or "main", DiskTree(checkout.root))
         return
     with ExitStack() as stack:
         remote = configured_remote(settings, settings.pipelines[0], "source")
@@ -86,7 +98,7 @@ def open_specs(settings: Settings, checkout: Checkout | None, branch: str | None
             repository = stack.enter_context(
                 closing(open_repository(remote, clone, commit_identity(settings)))
             )
-            opened = _read_remote(repository, branch, fetches=checkout is None)
+            opened = _read_remote(repository, branch, prefers_main=prefers_main, fetches=checkout is None)
         except RolloutError as error:
             opened = OpenedSource(branch or "", error=error)
         if checkout is None:
@@ -96,11 +108,18 @@ def open_specs(settings: Settings, checkout: Checkout | None, branch: str | None
             yield OpenedSource(chosen, DiskTree(checkout.root), error=opened.error)
 
 
-def _read_remote(repository: GitRepository, branch: str | None, *, fetches: bool) -> OpenedSource:
+def _main_among(heads: Collection[str]) -> str:
+    return "main" if "main" in heads or not heads else ""
+
+
+def _read_remote(
+    repository: GitRepository, branch: str | None, *, prefers_main: bool, fetches: bool
+) -> OpenedSource:
     heads = {ref.removeprefix(_HEADS): commit for ref, commit in repository.refs(f"{_HEADS}*").items()}
     # A bare repository's HEAD often names a branch that was never pushed.
     usual = (name for name in ("main", "master", *sorted(heads)) if name in heads)
-    chosen = branch or repository.default_branch() or next(usual, "")
+    preferred = _main_among(heads) if prefers_main else ""
+    chosen = branch or preferred or repository.default_branch() or next(usual, "")
     if chosen not in heads or not fetches:
         return OpenedSource(chosen)
     repository.fetch({f"{_HEADS}{chosen}": heads[chosen]})

@@ -10,6 +10,9 @@ from tests.onboarding.desk import Desk
 def desk(tmp_path, monkeypatch):
     monkeypatch.setenv("PATH", str(BIN), prepend=":")
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
+    for who in ("AUTHOR", "COMMITTER"):
+        monkeypatch.setenv(f"GIT_{who}_NAME", "Ada")
+        monkeypatch.setenv(f"GIT_{who}_EMAIL", "ada@example.test")
     desk = Desk(tmp_path)
     monkeypatch.chdir(desk.checkout)
     return desk

@@ -30,13 +30,17 @@ class Desk:
         self.commands.clear()
 
     def push(self):
-        for arguments in (
-            ["add", "."],
-            ["commit", "--quiet", "-m", "Change"],
-            ["push", "--quiet", "origin", "HEAD"],
-        ):
-            self.commands.append(f"git {arguments[0]}")
-            gitrepo.git(self.checkout, *arguments)
+        self.git("add", ".")
+        self.push_changes()
+
+    def push_changes(self):
+        """Commit and push the files that Git already tracks."""
+        self.git("commit", "--quiet", "--all", "-m", "Change")
+        self.git("push", "--quiet", "origin", "HEAD")
+
+    def git(self, *arguments):
+        self.commands.append(f"git {arguments[0]}")
+        return gitrepo.git(self.checkout, *arguments)
 
     def __call__(self, *arguments):
         """Run a command that must succeed."""

@@ -1,6 +1,5 @@
 """Test the options of `init`, and that it only ever creates files."""
 
-import os
 import subprocess
 from pathlib import Path
 
@@ -25,6 +24,41 @@ def test_nothing_is_overwritten_or_pushed(desk):
     assert gitrepo.branches(desk.origin) == before
 
 
+def test_commit_holds_only_the_new_files_and_is_not_pushed(desk):
+    desk.has({"specs/chat.yaml": serving(), "notes": "old"})
+    before = gitrepo.branches(desk.origin)
+    desk.write({"staged": "x", "notes": "new", "specs/draft.txt": "x"})
+    desk.git("add", "staged")
+    assert "also commit specs/draft.txt" in desk("init", "--commit").out
+    committed = desk.git("show", "--name-only", "--format=").split()
+    assert committed == ["gitops-rollout.yaml", "specs/chat-rollout.yaml"]
+    assert sorted(new_files(desk)) == [" M notes", "?? specs/draft.txt", "A  staged"]
+    assert gitrepo.branches(desk.origin) == before
+
+
+def test_commit_that_a_hook_rejects_leaves_nothing(desk):
+    desk.has({"specs/chat.yaml": serving()})
+    desk.write({".git/hooks/pre-commit": "#!/bin/sh\necho Name a ticket; exit 1\n"})
+    Path(".git/hooks/pre-commit").chmod(0o755)
+    result = run("init", "--commit")
+    assert (result.code, "Name a ticket" in result.err, new_files(desk)) == (1, True, [])
+
+
+@pytest.mark.parametrize("source", ["origin", "checkout"])
+def test_two_named_repositories_get_only_settings_for_main(desk, monkeypatch, source):
+    desk.has({"specs/chat.yaml": serving()})
+    desk.git("switch", "--quiet", "--create", "develop")
+    desk.git("push", "--quiet", "origin", "HEAD")
+    gitrepo.git(desk.origin, "symbolic-ref", "HEAD", "refs/heads/develop")
+    output, elsewhere = gitrepo.make_bare(desk.folder / "output.git"), desk.folder / "elsewhere"
+    elsewhere.mkdir()
+    monkeypatch.chdir(elsewhere)
+    assert "kind: RevisionRollout" in desk("init", getattr(desk, source), output).out
+    assert ([file.name for file in elsewhere.iterdir()], new_files(desk)) == (["gitops-rollout.yaml"], [])
+    assert desk.pipelines[0]["source"]["branch"] == "main"
+    desk("once")
+
+
 def test_dry_run_prints_the_files_of_a_new_workload(desk):
     desk.has({"specs/chat.yaml": serving()})
     desk("init", "--no-policy")
@@ -37,11 +71,11 @@ def test_failure_to_write_leaves_no_file(desk):
     assert (run("init", "-c", "missing/settings.yaml").code, new_files(desk)) == (2, [])
 
 
-def test_next_commands_work_as_printed(desk):
+@pytest.mark.parametrize("options", [[], ["--commit"]])
+def test_next_commands_work_as_printed(desk, options):
     desk.has({"my specs/chat.yaml": serving()})
-    commands = desk("init").out.partition("Next\n")[2]
-    identity = {f"GIT_{who}_{part}": "test" for who in ("AUTHOR", "COMMITTER") for part in ("NAME", "EMAIL")}
-    subprocess.run(["bash", "-ec", commands], env=os.environ | identity, check=True, capture_output=True)
+    commands = desk("init", *options).out.partition("Next\n")[2]
+    subprocess.run(["bash", "-ec", commands], check=True, capture_output=True)
     assert "my specs/chat-rollout.yaml" in gitrepo.paths(desk.origin)
     assert "rollouts" in gitrepo.branches(desk.origin)
 
@@ -49,7 +83,7 @@ def test_next_commands_work_as_printed(desk):
 def test_checkout_without_an_origin_is_its_own_source(desk):
     desk.has({"specs/chat.yaml": serving()})
     gitrepo.git(desk.checkout, "remote", "remove", "origin")
-    assert "push" not in desk("init").out
+    assert "git push" not in desk("init").out
     desk("once")
     assert "rollouts" in gitrepo.branches(desk.checkout)
 
@@ -85,6 +119,7 @@ def test_token_in_the_origin_stays_out_of_the_settings(desk):
         ["--hostname", "{model}.example.com"],
         ["--automatic"],
         ["--apply"],
+        ["--commit", "--dry-run"],
         ["--gateway", "edge", "--no-policy"],
         ["--context", "prod=a"],
         ["--context", "a", "--context", "b"],

@@ -1,6 +1,7 @@
 """Count the commands from a repository of real manifests to an open canary gate with a latency check.
 
-Every `gitops-rollout` and `git` command counts. The only hand-written line is the new image. The manifests
+Every `gitops-rollout` and `git` command counts. The only hand-written line is the new image, which is pushed
+together with the commit of `init`. A graph takes one more command, to approve its new route. The manifests
 are the three of each kind whose paths had the lowest SHA-256, among those that no other test named.
 """
 
@@ -31,7 +32,7 @@ def is_graph(manifest):
 
 def initialize(desk, manifest):
     desk.has({FILE: shared("data", manifest).read_text(encoding="utf-8")})
-    proposal = desk.init(*(["--gateway", "gateways/edge"] if is_graph(manifest) else []))
+    proposal = desk.init("--commit", *(["--gateway", "gateways/edge"] if is_graph(manifest) else []))
     assert proposal["refused"] == []
     (workload,) = proposal["workloads"]
     assert workload["canary"]
@@ -40,7 +41,7 @@ def initialize(desk, manifest):
 
 def assert_canary_gate(desk, workload):
     if "attach" in desk.gates():  # Without a cluster, a person must approve the new route.
-        desk("gate", "approve", workload["name"])
+        desk("gate", "approve", workload["name"], "--step", "attach")
     assert "ttft" in desk.gates()[workload["steps"][0]["name"]]
 
 
@@ -49,10 +50,10 @@ def test_with_single_passes(desk, manifest):
     workload = initialize(desk, manifest)
     desk("once")
     desk.change_image(FILE)
-    desk.push()
+    desk.push_changes()
     desk("once")
     assert_canary_gate(desk, workload)
-    assert len(desk.commands) == 6 + is_graph(manifest)
+    assert len(desk.commands) == 5 + is_graph(manifest)
 
 
 def wait_for(condition):
@@ -76,9 +77,9 @@ def test_with_the_service(tmp_path, monkeypatch):
             stack.callback(stack.enter_context(start_process("run")).terminate)
             wait_for(lambda desk=desk: "rollouts" in gitrepo.branches(desk.origin))
             desk.change_image(FILE)
-            desk.push()
+            desk.push_changes()
         for desk, manifest, workload in started:
             monkeypatch.chdir(desk.checkout)
             wait_for(desk.gates)
             assert_canary_gate(desk, workload)
-            assert len(desk.commands) == 5 + is_graph(manifest)
+            assert len(desk.commands) == 4 + is_graph(manifest)

@@ -1,16 +1,16 @@
 """The `init` command: inspect the specs and a cluster, then write settings and canary policies."""
 
 import os
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager
 from dataclasses import replace
 from pathlib import Path
-
-import typer
 
 from gitops_rollout.api.json_values import Object, mapping
 from gitops_rollout.api.settings.settings import ConfigMapMode, Settings
 from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.cli.init import options, printing
+from gitops_rollout.cli.init.next_steps import COMMIT_MESSAGE, PROPOSAL_FOLDER, NextSteps
 from gitops_rollout.cli.options import (
     DynamoOption,
     DynamoVersionOption,
@@ -26,10 +26,12 @@ from gitops_rollout.cli.selection import (
     parse_kthena_option,
 )
 from gitops_rollout.documents.emit import emit
-from gitops_rollout.errors import BadSettings
+from gitops_rollout.errors import BadSettings, Refused
+from gitops_rollout.git.user_checkout import commit_new_files
 from gitops_rollout.onboarding.live_cluster import read_cluster
 from gitops_rollout.onboarding.planner import propose
 from gitops_rollout.onboarding.proposal.result import Proposal, Request
+from gitops_rollout.onboarding.proposal.routes import GatewayChoice
 from gitops_rollout.onboarding.proposal.summary import summarize
 from gitops_rollout.onboarding.repository import OpenedSource, locate_checkout, open_specs
 from gitops_rollout.onboarding.survey import SourceFiles
@@ -62,16 +64,18 @@ def init(
     gateway_implementation: options.Implementation = "",
     hostname: options.Hostname = "",
     automatic: options.Automatic = False,
-    no_policy: options.NoPolicy = False,
+    policy: options.Policy = None,
+    commit: options.Commit = False,
     dry_run: options.DryRun = False,
 ) -> None:
     """Write settings and propose a canary policy.
 
     It finds the workloads in the specs, and proposes a validated canary policy for each that has none. A
-    cluster is read only if you name one. It only creates files: it never overwrites, commits or pushes.
+    cluster is read only if you name one. It never overwrites a file or pushes. If you name OUTPUT, it
+    prints the policies, and writes them only with --commit or a policy option.
 
     Examples:
-      gitops-rollout init
+      gitops-rollout init --commit
       gitops-rollout init --context production --gateway gateways/edge
       gitops-rollout init specs.git rollouts.git --kthena v1.1
     """
@@ -101,40 +105,56 @@ def init(
         "configMaps": ConfigMapMode.VERSIONED.value,
         **{name: value for name, value in optional.items() if value is not None},
     }
+    gateway_choice = options.parse_gateway(gateway, gateway_implementation, hostname)
+    # Scripts name both repositories and expect only the settings: a policy would change their rollouts.
+    writes_files = bool(output is None or policy or commit or automatic or gateway_choice != GatewayChoice())
     request = Request(
         pipeline,
         options.parse_paths(path or (), checkout),
         options.parse_clusters(context or (), options.absolute(kubeconfig)),
-        options.parse_gateway(gateway, gateway_implementation, hostname),
+        gateway_choice,
         automatic=automatic,
         applies=apply,
-        proposes_policies=not no_policy,
+        proposes_policies=policy is not False,
+        writes_files=writes_files,
         has_checkout=checkout is not None,
         names_output=output is not None,
     )
-    options.check_combination(request)
+    options.check_combination(request, commits=commit, is_dry_run=dry_run)
     settings = Settings((options.validate_pipeline(pipeline),), timeout=_REMOTE_TIMEOUT)
-    with console.spinner("Looking at the specs"), open_specs(settings, checkout, source_branch) as opened:
+    with (
+        console.spinner("Looking at the specs"),
+        open_specs(settings, checkout, source_branch, prefers_main=not writes_files) as opened,
+    ):
         proposal = _propose(request, opened)
-    folder = checkout.root if checkout else config.parent / printing.PROPOSAL_FOLDER
+    folder = checkout.root if checkout else config.parent / PROPOSAL_FOLDER
     new_files = {Path(os.path.relpath(folder / name)): content for name, content in proposal.files.items()}
-    files = {**new_files, config: emit(proposal.settings, sort=False)}
+    files = {**(new_files if writes_files or dry_run else {}), config: emit(proposal.settings, sort=False)}
     if not dry_run:
-        _create(files, config)
+        with _creating(files, config):
+            if commit and checkout:
+                commit_new_files(checkout.root, checkout.paths_of(files), COMMIT_MESSAGE)
     printing.warn_of_source(opened)
     console.show_problems(proposal.problems, ())
     if form is OutputFormat.JSON:
-        details: Object = {"proposal": {"folder": str(folder), **proposal.to_json()}} if opened.tree else {}
+        summary: Object = {"folder": str(folder) if writes_files else None, **proposal.to_json()}
+        details: Object = {"proposal": summary} if opened.tree else {}
         console.show_json({"file": str(config), "settings": proposal.settings, **details})
-    elif dry_run:
-        printing.show_sections(summarize(proposal))
-        for file, content in files.items():
-            typer.echo(f"\n--- # {file}\n{content}", nl=False)
-    else:
-        printing.show_sections(
-            [*summarize(proposal), ("Wrote", [first_few([config, *new_files], _MAX_LISTED_FILES)])]
-        )
-        printing.show_next_steps(proposal, opened, checkout, config, [*new_files])
+        return
+    printing.show_sections(summarize(proposal))
+    if dry_run:
+        printing.show_files(files)
+        return
+    if new_files and not writes_files:
+        printing.show_files(proposal.files)
+    heading = "Wrote and committed" if commit and checkout and checkout.paths_of([config]) else "Wrote"
+    printing.show_sections(
+        [(heading, [first_few([config, *(new_files if writes_files else ())], _MAX_LISTED_FILES)])]
+    )
+    steps = NextSteps(
+        proposal, opened.branch, checkout, config, writes_files=writes_files, is_committed=commit
+    )
+    printing.show_next_steps(proposal, steps)
 
 
 def _text(value: object) -> str | None:
@@ -147,8 +167,9 @@ def _propose(request: Request, opened: OpenedSource) -> Proposal:
     return propose(replace(request, pipeline={**request.pipeline, "source": source}), files, read_cluster)
 
 
-def _create(files: Mapping[Path, str], config: Path) -> None:
-    """Create all files, or none. Raises BadSettings."""
+@contextmanager
+def _creating(files: Mapping[Path, str], config: Path) -> Iterator[None]:
+    """Create all files, or none if a write or the block fails. Raises BadSettings or Refused."""
     created: list[Path] = []
     try:
         for file, content in files.items():
@@ -157,7 +178,13 @@ def _create(files: Mapping[Path, str], config: Path) -> None:
             with file.open("x", encoding="utf-8") as stream:
                 created.append(file)
                 stream.write(content)
+        yield
+        created.clear()
     except OSError as error:
-        for file in created:
-            file.unlink()
         raise BadSettings(f"{error.filename}: {error.strerror}. Nothing was written") from None
+    except Refused as error:
+        error.add_note("nothing was written. Correct that, or leave out --commit")
+        raise
+    finally:
+        for file in created:
+            file.unlink(missing_ok=True)

@@ -93,7 +93,13 @@ Hostname = Annotated[
 Automatic = Annotated[
     bool, _option("--automatic", None, _POLICY, "Advance without approvals while the checks pass")
 ]
-NoPolicy = Annotated[bool, _option("--no-policy", None, _POLICY, "Write only the settings")]
+Policy = Annotated[
+    bool | None,
+    _option(
+        "--policy/--no-policy", None, _POLICY, "Write the policies even if OUTPUT is named, or propose none"
+    ),
+]
+Commit = Annotated[bool, typer.Option("--commit", help="Commit the new files, and nothing else; never push")]
 DryRun = Annotated[bool, typer.Option("--dry-run", help="Print the files instead of writing them")]
 
 
@@ -141,7 +147,11 @@ def parse_gateway(gateway: str, implementation: str, hostname: str) -> GatewayCh
     return GatewayChoice(name, namespace, implementation.lower(), hostname)
 
 
-def check_combination(request: Request) -> None:
+def check_combination(request: Request, *, commits: bool, is_dry_run: bool) -> None:
+    if commits and is_dry_run:
+        raise BadSettings("--commit cannot be combined with --dry-run")
+    if commits and not request.has_checkout:
+        raise BadSettings("--commit needs a checkout of the source; run init in one")
     for flag, is_set in (("--automatic", request.automatic), ("--apply", request.applies)):
         if is_set and not request.clusters:
             raise BadSettings(f"{flag} needs a cluster; add --context")

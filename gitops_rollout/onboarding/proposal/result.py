@@ -22,6 +22,8 @@ class Request:
     gateway: GatewayChoice = field(default_factory=GatewayChoice)
     automatic: bool = False
     proposes_policies: bool = True
+    writes_files: bool = True
+    """Whether the proposed files are written. If not, the settings must work without them."""
     applies: bool = False
     """Whether the pipelines that have a cluster apply their output to it."""
     has_checkout: bool = True

@@ -1,0 +1,92 @@
+"""List the commands that follow `init`, as lines that can be pasted into a shell."""
+
+import os
+import shlex
+from collections.abc import Iterator
+from dataclasses import dataclass
+from pathlib import Path
+
+from gitops_rollout.api.json_values import Json, at, sequence, text
+from gitops_rollout.api.text.wording import first_few
+from gitops_rollout.git.user_checkout import list_uncommitted
+from gitops_rollout.onboarding.policies import POLICY_FOLDER
+from gitops_rollout.onboarding.proposal.result import Proposal
+from gitops_rollout.onboarding.repository import Checkout
+from gitops_rollout.pipeline.settings_file import DEFAULT_SETTINGS_FILE
+
+PROPOSAL_FOLDER = "gitops-rollout-proposal"
+"""The folder for new files of the source, beside the settings, if there is no checkout to put them in."""
+COMMIT_MESSAGE = "Set up gitops-rollout"
+
+
+@dataclass(frozen=True, slots=True)
+class NextSteps:
+    """The state in which `init` has left the source."""
+
+    proposal: Proposal
+    branch: str
+    """The branch that the pipelines read."""
+    checkout: Checkout | None
+    config: Path
+    writes_files: bool
+    is_committed: bool
+
+    def lines(self) -> Iterator[str]:
+        """Yield commands and comments."""
+        if self.proposal.files and not self.writes_files:
+            yield "# For a canary, commit the policies above to the source. `init --policy` writes them."
+        elif self.checkout is not None:
+            yield from self._git_lines(self.checkout)
+        elif self.proposal.files:
+            folder = self.config.parent / PROPOSAL_FOLDER
+            yield f"# Review the files in {_printable(str(folder))}, and commit them to the source."
+        option = "" if self.config == DEFAULT_SETTINGS_FILE else f" --config {shlex.quote(str(self.config))}"
+        for pipeline in self._pipelines:
+            selection = option + (f" -p {text(at(pipeline, 'name'))}" if len(self._pipelines) > 1 else "")
+            if at(pipeline, "apply"):
+                yield "# Once only: kubectl create namespace gitops-rollout"
+                if any(workload.live for workload in self.proposal.workloads):
+                    yield f"# After this pass, take over the running objects: gitops-rollout adopt{selection}"
+            yield f"gitops-rollout once{selection}"
+        yield "# Then change a spec, commit and push: the next pass opens its gate."
+        yield "# `run` repeats the pass, `plan` previews it, and `doctor` checks the setup."
+
+    @property
+    def _pipelines(self) -> list[Json]:
+        return list(sequence(self.proposal.settings["pipelines"]))
+
+    def _git_lines(self, checkout: Checkout) -> Iterator[str]:
+        is_inside = Path.cwd().resolve().is_relative_to(checkout.root.resolve())
+        git = "git" if is_inside else f"git -C {shlex.quote(str(checkout.root))}"
+        paths = [text(path) for found in self._pipelines for path in sequence(at(found, "source", "paths"))]
+        own = {*self.proposal.files, *checkout.paths_of([self.config])}
+        if others := [name for name in list_uncommitted(checkout.root, paths) if name not in own]:
+            yield f"# Passes read only commits, so also commit {_printable(first_few(others))}."
+        if not self.is_committed:
+            if not self.proposal.files:
+                return
+            start = Path.cwd() if is_inside else checkout.root
+            names = [os.path.relpath(checkout.root / name, start) for name in self.proposal.files]
+            yield f"{git} add -- {shlex.join(names)}"
+            yield f'{git} commit -m "{COMMIT_MESSAGE}"'
+        if not checkout.is_source:
+            remark = "  # now, or with your first change" if not others and self._can_push_later else ""
+            yield f"{git} push origin HEAD{remark}"
+        if checkout.branch != self.branch:
+            yield f"# Merge that commit into {self.branch}."
+
+    @property
+    def _can_push_later(self) -> bool:
+        """Whether a first pass is correct without the new files."""
+        workloads = self.proposal.workloads
+        return not (
+            any(at(pipeline, "cluster") for pipeline in self._pipelines)
+            or any(workload.canary and workload.canary.is_autoscaled for workload in workloads)
+            or self.proposal.files.keys() - {workload.file for workload in workloads}
+            or any(POLICY_FOLDER in name.split("/") for name in self.proposal.files)
+        )
+
+
+def _printable(names: str) -> str:
+    """Keep a file's name on the line of its comment."""
+    return "".join(character if character.isprintable() else "?" for character in names)
