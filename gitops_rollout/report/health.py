@@ -17,6 +17,7 @@ from gitops_rollout.report.check_rows import CheckResult, CheckRow
 from gitops_rollout.report.conditions import AWAITED_FACTS
 from gitops_rollout.report.pass_report import WorkloadReport
 from gitops_rollout.report.revision_rows import RevisionRow
+from gitops_rollout.report.summaries import plain_summary
 from gitops_rollout.rollout.state.facts import LIVE, Answer, FactType, PodState
 from gitops_rollout.rollout.state.model import Rejected
 from gitops_rollout.rollout.state.timestamps import format_timestamp, parse_timestamp
@@ -201,7 +202,8 @@ def _phase(evidence: Evidence) -> Iterator[Diagnosis]:
 def _due_pass(report: WorkloadReport) -> Diagnosis:
     state = report.state
     is_abandoned = state is not None and state.offered is None and (state.rejected or state.candidate)
-    summary = "publish it" if report.previous_state is None else report.change_summary or "delete it"
+    change = plain_summary(report.change_summary) or "delete it"
+    summary = "publish it" if report.previous_state is None else change
     return Diagnosis(Health.WARNING if is_abandoned else Health.PROGRESSING, f"next pass: {summary}")
 
 

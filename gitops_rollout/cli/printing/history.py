@@ -5,6 +5,7 @@ from collections.abc import Sequence
 from gitops_rollout.cli.printing.layout import show_field, show_line
 from gitops_rollout.history.events import Event
 from gitops_rollout.report.json_output import history_json
+from gitops_rollout.report.summaries import plain_summary
 from gitops_rollout.revision.describe import describe_revision_by_id
 from gitops_rollout.rollout.state.inputs import PublishedState
 
@@ -22,7 +23,8 @@ def show_history(published: PublishedState, events: Sequence[Event]) -> None:
     show_line("")
     for event in events:
         links = (event.link, event.merge.url if event.merge else "")
-        show_field(event.at, f"{event.what}: {event.why}" if event.why else event.what, indent=_TIME_WIDTH)
+        what = plain_summary(event.what)
+        show_field(event.at, f"{what}: {event.why}" if event.why else what, indent=_TIME_WIDTH)
         show_field("", f"by {event.who}, commit {event.commit[:10]}", "dim", indent=_TIME_WIDTH)
         for link in filter(None, links):
             show_field("", link, "dim", indent=_TIME_WIDTH)
