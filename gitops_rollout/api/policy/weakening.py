@@ -2,6 +2,15 @@
 
 Examples are fewer steps, a shorter soak (the wait at a step) or a looser check. Reviewers are shown these, so
 that a change cannot relax its own safeguards unnoticed.
+
+These changes count:
+
+- Steps: fewer of them, more replicas or traffic, a shorter soak, `gate: Automatic`, or no traffic steps.
+- Checks: a removed check, a looser limit, another query, a longer `warmup`, a lower `minRequests`,
+  `onFailure: Hold`, or no `beforeTraffic`.
+- `proof: Manual`, an easier `deletion`, wider or no `windows`, or no `parking`.
+- A higher `failureThreshold`, `rollbackWindow`, `capacity.maxUnavailable` or `timeouts.progress`.
+- A shorter `timeouts.settle`, `timeouts.drain` or `retireDelay`.
 """
 
 from collections.abc import Iterable, Iterator, Sequence

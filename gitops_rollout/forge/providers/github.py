@@ -3,6 +3,10 @@
 It uses the REST API (version 2022-11-28), and GraphQL for what REST cannot do. GitHub itself requests reviews
 from CODEOWNERS. Branch rules are checked before a merge and respected, even if the service's account could
 bypass them.
+
+Three behaviours are known only from documentation and issue trackers, not from the API description. An App
+learns its own login only through GraphQL's `viewer`. A secondary rate limit requires a pause of one minute.
+A pull request cannot be reopened after its branch was re-created.
 """
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence

@@ -3,6 +3,10 @@
 A draft is a merge request whose title starts with `Draft:`, and commit statuses appear as jobs of a CI
 pipeline. GitLab executes a line that starts with a slash as a quick action, such as `/merge`, so such lines
 are escaped in every text that is sent and unescaped when read.
+
+The API description omits quick actions and two more behaviours, which are known only from documentation and
+issue trackers. Setting a pending status again is answered with 400. Deleting a branch closes its merge
+request (unverified).
 """
 
 import re

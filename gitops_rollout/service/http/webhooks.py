@@ -2,6 +2,9 @@
 
 The payload is never parsed, stored or trusted: an authenticated delivery only triggers a pass, which reads
 the repositories itself. A lost delivery therefore only delays a change until the next regular pass.
+
+The response is 202 for success, 200 for a duplicate, 401 for a wrong secret, and 503 if the secret is
+unreadable.
 """
 
 import asyncio

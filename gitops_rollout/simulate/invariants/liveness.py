@@ -2,6 +2,10 @@
 
 They apply while all actors take turns. Progress is read from the published objects, never from the planner's
 own clocks, and a return to a configuration that was published before is not progress.
+
+The status may claim that nobody needs to act for at most the longest soak, `retireDelay`, all four `timeouts`
+and 15 minutes together, not counting freezes and closed windows. The service may write at most 10 commits
+while no pod changes and nobody acts.
 """
 
 from dataclasses import dataclass, field
