@@ -1,12 +1,12 @@
 # docker build -t gitops-rollout:0.1.0 .
 #
-# The base is named by its digest. To take a newer one, put what this prints in its place:
+# The base image is pinned by digest. To update it, use the digest that this command prints:
 #   docker buildx imagetools inspect python:3.11-slim-bookworm --format '{{.Manifest.Digest}}'
 ARG PYTHON_IMAGE=python:3.11.18-slim-bookworm@sha256:a83ba18aef0f865b1a4a611c2cf460fe446f2795673bbb9fe43be570439e3b39
 
 FROM ${PYTHON_IMAGE} AS build
 WORKDIR /src
-# Only what the lock names by its hash is installed, and nothing of it is built here.
+# Install only wheels whose hashes are in the lock file. No dependency is built from source.
 COPY .ci/image.lock .ci/image.lock
 RUN python -m venv /opt/gitops-rollout \
     && /opt/gitops-rollout/bin/python -m pip install --no-cache-dir --no-compile --only-binary :all: \
@@ -22,8 +22,8 @@ RUN /opt/gitops-rollout/bin/python -m pip install --no-cache-dir --no-compile --
     && /opt/gitops-rollout/bin/python -m pip uninstall --yes setuptools pip
 
 FROM ${PYTHON_IMAGE}
-# Debian's packages are not pinned: a new build brings their security fixes. ssh looks its user up, so that the
-# number needs an entry in /etc/passwd.
+# Debian packages are not pinned, so a rebuild picks up their security fixes. ssh looks up the current user, so
+# the user ID needs an entry in /etc/passwd.
 RUN apt-get update \
     && apt-get upgrade --yes \
     && apt-get install --yes --no-install-recommends ca-certificates git gpg gpg-agent openssh-client \
