@@ -168,7 +168,7 @@ class Simulation:
                     yield snapshot
             if not anyone_acted and not self._wait(liveness):
                 return
-        self.unfinished_reason = f"nothing comes to rest within {_MAX_STEPS} steps"
+        self.unfinished_reason = f"the simulation does not settle within {_MAX_STEPS} ticks"
 
     def _run_chaos(self) -> Iterator[WorldSnapshot]:
         """Pick actors and faults at random for `chaos_steps` steps."""
@@ -237,7 +237,7 @@ class Simulation:
         return (
             self.actors.unmergeable_gate
             or "; ".join(notes)
-            or f"{state.offered or state.candidate} is on its way"
+            or f"{state.offered or state.candidate} is still rolling out"
         )
 
     def _describe_leftovers(self, state: State) -> str:

@@ -87,9 +87,9 @@ def _unsupported_feature(source: SimulatedSource, name: str) -> str:
         ),
         (
             _rolls_by_component(source, name) != _rolls_by_component(source, BEFORE),
-            "a change of how it rolls",
+            "a change of rolloutStrategy.type",
         ),
-        (bool(endpoint and endpoint.pool), "a route to an endpoint picker, whose pool the operator makes,"),
+        (bool(endpoint and endpoint.pool), "a route to an endpoint picker whose pool the operator creates"),
     )
     return next((why for applies, why in unsupported if applies), "")
 

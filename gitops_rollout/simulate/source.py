@@ -103,7 +103,9 @@ class SimulatedSource:
     def _desired(self, source: Source) -> Desired:
         problems = (*source.problems, *source.refused.get(self.key, ()))
         if problems or self.key not in source.specs:
-            raise NotPlayable(*problems or (_problem("NOT_THE_SAME", f"it holds no {self.key}"),))
+            raise NotPlayable(
+                *problems or (_problem("NOT_THE_SAME", f"the file does not contain {self.key}"),)
+            )
         explained = source.policy(self.key)
         if explained.problems:
             raise NotPlayable(*explained.problems)
@@ -133,7 +135,7 @@ class SimulatedSource:
         kinds = {kind.kind: kind for kind in self._kinds().values()}
         kind = kinds.get(keys[0].kind) if len(keys) == 1 else None
         if kind is None:
-            message = f"{self.file_names[BEFORE]} holds {len(keys)} workloads; simulate one at a time"
+            message = f"{self.file_names[BEFORE]} contains {len(keys)} workloads; simulate one at a time"
             raise NotPlayable(_problem("NOT_ONE_WORKLOAD", message))
         return keys[0], kind
 

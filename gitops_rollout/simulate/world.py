@@ -215,7 +215,7 @@ class World:
         # The branch was deleted or rewound, so there are no new commits to walk.
         if new is None or (old is not None and not self.branch.is_ancestor(old, new)):
             if pushed_by_service:
-                self.violations.append(Violation(self.tick, NO_FORCE, f"{old} is no ancestor of {new}"))
+                self.violations.append(Violation(self.tick, NO_FORCE, f"{old} is not an ancestor of {new}"))
             self.ledger = replace(self.ledger, rewound=True, careless_user=True)
             return
         for commit in self.branch.commits_between(old, new):

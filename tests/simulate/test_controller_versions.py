@@ -14,7 +14,7 @@ from tests.simulate.support.role_runs import PAIR, role_source
 from tests.simulate.support.runs import run_findings, serving_source
 
 STEPS = ["1", "50pct", "100pct", "complete"]
-REFUSED = "the API server takes what is published"
+REFUSED = "the API server accepts the published workload"
 TOO_FEW = "an update respects maxUnavailable"
 
 

@@ -3,6 +3,7 @@
 The operator honours per-component partitions unless the CRD prunes them.
 """
 
+import re
 from dataclasses import replace
 
 import pytest
@@ -150,7 +151,10 @@ def test_fewer_stable_pods_than_the_partition_is_a_finding() -> None:
     moment = mid_rollout_moment()
     high = replace(moment, ledger=replace(moment.ledger, lowest_partitions={"Decode": 4}))
     assert laws.components_keep_their_partition(moment, moment) == ""
-    assert "of 4 Decode" in laws.components_keep_their_partition(moment, high)
+    assert re.fullmatch(
+        r"Decode has \d stable replicas, but its partition is 4",
+        laws.components_keep_their_partition(moment, high),
+    )
 
 
 SOURCE_PARTITION = b"  rollout: {components: [{name: Decode, partition: 3}]}\n"

@@ -109,7 +109,7 @@ def test_router_serving_without_a_policy_is_a_finding() -> None:
         final_moment(), router_policies={uid: HeldPolicy() for uid in final_moment().router_policies}
     )
     assert laws.serving_routers_acknowledged(final_moment(), final_moment()) == ""
-    assert "holds version 0" in laws.serving_routers_acknowledged(final_moment(), silent)
+    assert "its policy 0 omits" in laws.serving_routers_acknowledged(final_moment(), silent)
 
 
 def test_policy_choosing_unreachable_workers_is_a_finding() -> None:
@@ -127,7 +127,7 @@ def test_policy_choosing_unreachable_workers_is_a_finding() -> None:
         for uid in final_moment().router_policies
     }
     assert laws.chosen_workers_are_found(final_moment(), final_moment()) == ""
-    assert "choose ['y']" in laws.chosen_workers_are_found(
+    assert "need ['y']" in laws.chosen_workers_are_found(
         final_moment(), replace(final_moment(), router_policies=strange)
     )
 
@@ -142,7 +142,7 @@ def stable_revision() -> str:
     ("more", "seen"),
     [
         (AcceptedPolicy(1, 1, 3, "d3"), "accepts version 3 after 4"),
-        (AcceptedPolicy(1, 2, 4, "other"), "two bodies"),
+        (AcceptedPolicy(1, 2, 4, "other"), "two different bodies"),
         (AcceptedPolicy(1, 2, 4, "d4"), ""),
     ],
 )

@@ -88,7 +88,7 @@ def test_stable_counts_as_gone_although_shared_workers_remain() -> None:
 def test_workers_that_are_removed_under_their_routers_are_a_finding() -> None:
     last = moments("routers")[-1]
     gone = replace(last, live={name: manifest for name, manifest in last.live.items() if name[1] != "chat"})
-    assert "chat is not there" in laws.routers_have_their_workers(last, gone)
+    assert "the missing graph chat" in laws.routers_have_their_workers(last, gone)
 
 
 def test_router_reaching_foreign_workers_is_a_finding() -> None:
@@ -97,7 +97,7 @@ def test_router_reaching_foreign_workers_is_a_finding() -> None:
     reach = tuple(
         ReachableWorkers(reachable.router, (tuple(strange),)) for reachable in last.reachable_workers
     )
-    assert "finds" in laws.routers_keep_to_their_graph(last, replace(last, reachable_workers=reach))
+    assert "discovers" in laws.routers_keep_to_their_graph(last, replace(last, reachable_workers=reach))
 
 
 def test_a_third_graph_that_no_contract_names_is_a_finding() -> None:

@@ -142,7 +142,7 @@ def conformance(**options: object) -> None:
     unknown = {*(args.only or ())} - {check.name for check in CHECKS}
     if unknown:
         raise BadSettings(
-            f"--only: there is no check {min(unknown)}; {', '.join(check.name for check in CHECKS)}"
+            f"--only: there is no check {min(unknown)}; choose {', '.join(check.name for check in CHECKS)}"
         )
     setup = SetupOptions(args.host, args.register, args.restart, args.known or (), args.disturb)
     with console.spinner("Testing the router"):

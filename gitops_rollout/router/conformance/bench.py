@@ -65,8 +65,8 @@ class ApiResponse:
         return 200 <= self.status < 300
 
     def __str__(self) -> str:
-        held = f", and holds version {self.reported.version}" if self.reported is not None else ""
-        return f"it answers {self.status}{held}"
+        held = f" with policy version {self.reported.version}" if self.reported is not None else ""
+        return f"the router returns {self.status}{held}"
 
 
 @dataclass(frozen=True, slots=True)
@@ -168,7 +168,7 @@ class Bench:
         """Bind the router to a revision and wait until requests arrive there. Raise NotTested otherwise."""
         response = await self.put(self.build_policy(worker_revision))
         if not response.accepted:
-            raise NotTested(f"it refuses a policy that binds it to {worker_revision}: {response}")
+            raise NotTested(f"the router refuses a policy that binds it to {worker_revision}: {response}")
 
         async def arrives() -> bool:
             request = self.new_request()
@@ -177,7 +177,9 @@ class Bench:
             return request.revisions == {worker_revision}
 
         if not await self.poll_until(arrives):
-            raise NotTested(f"its requests do not reach the workers of {worker_revision} that it is bound to")
+            raise NotTested(
+                f"the router is bound to {worker_revision}, but requests do not reach those workers"
+            )
 
     def new_request(self, refusals: int = 0) -> TracedRequest:
         """Create an unsent request, which the first `refusals` workers will reject with 503."""

@@ -12,19 +12,19 @@ OWN_SECTION = "gitops-rollout"
 class Clause(Enum):
     """A requirement of Dynamo's proposal for revision-aware graphs, or one that gitops-rollout adds."""
 
-    AUTHENTICATED = (_API, "authenticated, and no public interface")
-    ACKNOWLEDGED = (_API, "the answer has the accepted version")
+    AUTHENTICATED = (_API, "the API requires authentication and is not public")
+    ACKNOWLEDGED = (_API, "the response contains the accepted version")
     IDEMPOTENT = (_API, "idempotent by policyVersion")
-    VALIDATED = (_API, "what it references is registered and routable")
-    ATOMIC = (_API, "applied to new requests at once")
+    VALIDATED = (_API, "the workers that a policy references are registered and routable")
+    ATOMIC = (_API, "a policy applies to new requests atomically")
     COMPLETION = (_API, "requests in flight keep their revision until they are complete")
     CANCELLATION = (_API, "requests in flight keep their revision when they are cancelled")
-    RETRY = (_API, "requests in flight keep their revision when they are tried again")
-    AFFINITY = (_AFFINITY, "a router chooses workers as its revision is bound")
-    PAIRED = (_AFFINITY, "prefill and decode are one decision")
-    CLOSED = (_INVARIANTS, "invariant 2, not routable before its policy names its revision")
+    RETRY = (_API, "requests in flight keep their revision when they are retried")
+    AFFINITY = (_AFFINITY, "a router chooses the workers that its revision is bound to")
+    PAIRED = (_AFFINITY, "prefill and decode workers are chosen together")
+    CLOSED = (_INVARIANTS, "invariant 2, a router is not routable until its policy names its revision")
     DRAINING = (_INVARIANTS, "invariant 4, in-flight requests are reported by revision")
-    GROWING = (OWN_SECTION, "versions only grow")
+    GROWING = (OWN_SECTION, "policy versions only increase")
     FORGETTING = (OWN_SECTION, "a restarted router gets its policy again")
     STREAMING = (OWN_SECTION, "responses are streamed")
 

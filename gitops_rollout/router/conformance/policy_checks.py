@@ -29,7 +29,7 @@ async def check_authentication(bench: Bench) -> None:
     """A client without credentials, or with an unknown token, can neither read nor change the policy."""
     policy = json.dumps(bench.build_policy(bench.revision_a)).encode()
     for token, client_description in (
-        ("", "shows nothing"),
+        ("", "sends no credentials"),
         ("conformance-of-nobody", "sends an unknown token"),
     ):
         for method, body in (("GET", None), ("PUT", policy)):
@@ -52,16 +52,16 @@ async def check_public_port(bench: Bench) -> None:
     body = json.dumps(bench.build_policy(bench.revision_a)).encode()
     await bench.call_api("PUT", bench.target.request_url + ROUTER_POLICY_PATH, body)
     status = await bench.get_status()
-    expect(_version(status) == _version(before), f"it accepts a policy on the request port: {status}")
+    expect(_version(status) == _version(before), f"a policy sent to the request port took effect: {status}")
 
 
 async def check_acknowledgement(bench: Bench) -> None:
     """The response to an accepted policy contains its version, and so does a later GET."""
     response = await bench.put(bench.build_policy(bench.revision_a))
     if not response.accepted:
-        raise NotTested(f"it refuses a policy that names registered workers: {response}")
-    expect(response.reported is not None, "its answer has no policyVersion")
-    expect(_version(response) == bench.last_version, f"version {bench.last_version} is accepted: {response}")
+        raise NotTested(f"a valid policy was refused: {response}")
+    expect(response.reported is not None, "the response has no policyVersion")
+    expect(_version(response) == bench.last_version, f"after accepting {bench.last_version}, {response}")
     status = await bench.get_status()
     expect(
         _version(status) == bench.last_version,
@@ -75,8 +75,8 @@ async def check_idempotency(bench: Bench) -> None:
     await _put_valid_policy(bench, policy)
     respelled = json.dumps(dict(reversed(policy.items())), indent=2).encode()
     for body, description in (
-        (policy, "the same body again"),
-        (respelled, "the same policy in other spelling"),
+        (policy, "the same policy sent again"),
+        (respelled, "the same policy with different JSON formatting"),
     ):
         response = await bench.put(body)
         expect(response.accepted, f"{description}: {response}")
@@ -86,7 +86,7 @@ async def check_conflicting_body(bench: Bench) -> None:
     """A different policy with the current version is rejected with 409."""
     await _put_valid_policy(bench, bench.build_policy(bench.revision_a))
     response = await bench.put(bench.build_policy(bench.revision_b, bench.last_version))
-    expect(response.status == 409, f"another body for version {bench.last_version}: {response}")
+    expect(response.status == 409, f"a different policy with version {bench.last_version}: {response}")
 
 
 async def check_lower_version(bench: Bench) -> None:
@@ -110,7 +110,7 @@ async def check_unknown_workers(bench: Bench) -> None:
         worker.healthy = worker.revision != bench.revision_b
     try:
         await _expect_rejected(
-            bench, bench.build_policy(bench.revision_b), "a revision whose workers do not answer"
+            bench, bench.build_policy(bench.revision_b), "a revision whose workers are unhealthy"
         )
     finally:
         for worker in bench.workers:
@@ -124,8 +124,8 @@ async def check_malformed_policy(bench: Bench) -> None:
         name: value for name, value in bench.build_policy(bench.revision_a).items() if name != "default"
     }
     for body, description in (
-        (b"{", "half a body"),
-        (json.dumps(without_default).encode(), "a policy without default"),
+        (b"{", "truncated JSON"),
+        (json.dumps(without_default).encode(), "a policy without the field `default`"),
     ):
         response = await bench.put(body)
         expect(400 <= response.status < 500, f"{description}: {response}")
@@ -134,12 +134,12 @@ async def check_malformed_policy(bench: Bench) -> None:
 async def _put_valid_policy(bench: Bench, policy: Object) -> None:
     response = await bench.put(policy)
     if not response.accepted:
-        raise NotTested(f"it refuses a policy that names registered workers: {response}")
+        raise NotTested(f"a valid policy was refused: {response}")
 
 
 async def _expect_rejected(bench: Bench, policy: Object, description: str) -> None:
     response = await bench.put(policy)
-    expect(400 <= response.status < 500, f"it is bound to {description}: {response}")
+    expect(400 <= response.status < 500, f"a policy that names {description}: {response}")
 
 
 def _version(response: ApiResponse) -> int | None:

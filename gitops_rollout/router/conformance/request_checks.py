@@ -20,11 +20,12 @@ async def check_binding(bench: Bench) -> None:
     for chosen in (bench.revision_a, bench.revision_b):
         response = await bench.put(bench.build_policy(chosen))
         if not response.accepted:
-            raise NotTested(f"it refuses a policy that names registered workers: {response}")
+            raise NotTested(f"a valid policy was refused: {response}")
         destinations = [await _trace_request(bench) for _ in range(3)]
         # Only the last request counts: another check tests how soon a policy takes effect.
         expect(
-            destinations[-1] == {chosen}, f"bound to {chosen}, its requests go to {_names(destinations[-1])}"
+            destinations[-1] == {chosen},
+            f"the router is bound to {chosen}, but sends requests to {_names(destinations[-1])}",
         )
 
 
@@ -39,13 +40,13 @@ async def check_atomic_change(bench: Bench) -> None:
         response = await bench.put(bench.build_policy(chosen))
         after = await asyncio.gather(*(_trace_request(bench) for _ in range(CONCURRENT_REQUESTS)))
         during = await asyncio.gather(*concurrent)
-        expect(response.accepted, f"a policy that names registered workers is refused: {response}")
+        expect(response.accepted, f"a valid policy was refused: {response}")
         ambiguous = [revisions for revisions in during if len(revisions) != 1]
-        expect(not ambiguous, f"while it changes, a request goes to {_names(*ambiguous[:1])}")
+        expect(not ambiguous, f"during a policy change, one request goes to {_names(*ambiguous[:1])}")
         misrouted = [revisions for revisions in after if revisions != {chosen}]
         expect(
             not misrouted,
-            f"after it accepted a policy for {chosen}, a request goes to {_names(*misrouted[:1])}",
+            f"after the router accepted a policy for {chosen}, a request goes to {_names(*misrouted[:1])}",
         )
 
 
@@ -76,7 +77,9 @@ async def check_cancellation(bench: Bench) -> None:
     expect(
         await bench.wait_for(request.disconnected), "the client has disconnected, but the worker continues"
     )
-    expect(request.revisions == {bench.revision_a}, f"after that it goes to {_names(request.revisions)}")
+    expect(
+        request.revisions == {bench.revision_a}, f"a cancelled request goes to {_names(request.revisions)}"
+    )
 
 
 async def check_retry(bench: Bench) -> None:
@@ -90,7 +93,7 @@ async def check_retry(bench: Bench) -> None:
     await _wait_for_outcome(answer)
     expect(
         request.revisions == {bench.revision_a},
-        f"a request of {bench.revision_a} is tried again at {_names(request.revisions)}",
+        f"a request of {bench.revision_a} is retried at {_names(request.revisions)}",
     )
 
 
@@ -99,7 +102,7 @@ async def check_omitted_revision(bench: Bench) -> None:
     await bench.bind(bench.revision_a)
     response = await bench.put(bench.build_policy(None))
     if not response.accepted:
-        raise NotTested(f"it refuses a policy that omits its own revision: {response}")
+        raise NotTested(f"the router refuses a policy that omits its own revision: {response}")
     await _expect_unavailable(bench)
 
 
@@ -111,11 +114,14 @@ async def check_restart(bench: Bench) -> None:
     before = await bench.get_status()
     await bench.restart()
     after = await bench.get_status()
-    expect(after.reported is not None and after.reported.version == 0, f"it has restarted, and {after}")
+    expect(
+        after.reported is not None and after.reported.version == 0,
+        f"expected no policy after a restart, but {after}",
+    )
     old_boot, new_boot = [
         response.reported.boot if response.reported is not None else "" for response in (before, after)
     ]
-    expect(old_boot != new_boot or not old_boot, "it has restarted, and its bootId is the same")
+    expect(old_boot != new_boot or not old_boot, "the bootId is unchanged after a restart")
     await _expect_unavailable(bench)
 
 
@@ -130,14 +136,14 @@ async def check_streaming(bench: Bench) -> None:
         first = b""
     finally:
         request.may_finish.set()
-    expect(bool(first), "it buffers the whole response")
+    expect(bool(first), "the router buffers the whole response")
 
 
 async def check_in_flight_count(bench: Bench) -> None:
     """The router reports each request as in flight for its revision, from start to finish."""
     await bench.bind(bench.revision_a)
     if await _in_flight(bench) is None:
-        raise NotTested("it does not report inFlight: drains need other proof")
+        raise NotTested("the router does not report inFlight, so a drain needs other proof")
     request = bench.new_request()
     answer = asyncio.create_task(bench.send(request))
     await _wait_for_worker(bench, request.received)
@@ -145,15 +151,17 @@ async def check_in_flight_count(bench: Bench) -> None:
     during = await _in_flight(bench)
     request.may_finish.set()
     if not (await _wait_for_outcome(answer)).complete:
-        raise NotTested("its responses are aborted when the policy changes")
-    expect(bool(during), f"a request of {bench.revision_a} is running, but it reports {during} in flight")
+        raise NotTested("running responses are aborted when the policy changes")
+    expect(
+        bool(during), f"a request of {bench.revision_a} is running, but the router reports {during} in flight"
+    )
 
     async def is_drained() -> bool:
         return await _in_flight(bench) == 0
 
     expect(
         await bench.poll_until(is_drained),
-        f"no request of {bench.revision_a} is running, but it reports some in flight",
+        f"no request of {bench.revision_a} is running, but the router reports some in flight",
     )
 
 
@@ -178,14 +186,15 @@ async def _expect_unavailable(bench: Bench) -> None:
     outcome = await bench.send(request)
     expect(
         not request.received_by,
-        f"its policy omits {bench.revision}, but it calls {_names(request.revisions)}",
+        f"the policy omits {bench.revision}, but the router calls {_names(request.revisions)}",
     )
     expect(
-        outcome.status == 503, f"its policy omits {bench.revision}, but it answers {outcome.status}, not 503"
+        outcome.status == 503,
+        f"the policy omits {bench.revision}, but the router returns {outcome.status}, not 503",
     )
     if bench.target.readiness_url is not None:
         async with bench.client.get(bench.target.readiness_url) as answer:
-            expect(answer.status >= 400, f"its policy omits {bench.revision}, but it reports ready")
+            expect(answer.status >= 400, f"the policy omits {bench.revision}, but the router reports ready")
 
 
 async def _trace_request(bench: Bench) -> set[str]:
@@ -221,4 +230,4 @@ async def _in_flight(bench: Bench) -> int | None:
 
 def _names(*revisions: set[str]) -> str:
     """Join the revisions for a message."""
-    return " and ".join(sorted(set().union(*revisions))) or "nobody"
+    return " and ".join(sorted(set().union(*revisions))) or "no worker"

@@ -51,7 +51,7 @@ async def open_bench(target: Target, options: SetupOptions) -> AsyncIterator[Ben
         reported = await _require_status(bench)
         if reported.version and not options.disturb:
             raise Refused(
-                f"this router holds policy {reported.version} and may serve users: test one without a "
+                f"this router has policy {reported.version} and may be serving users: test one without a "
                 "policy, or add --disturb"
             )
         bench.last_version, bench.revision = reported.version, target.revision or reported.revision
@@ -74,7 +74,7 @@ async def _require_status(bench: Bench) -> RouterStatus:
     if response.status in (401, 403):
         raise Refused("the management API refuses these credentials")
     if response.reported is None:
-        raise Refused(f"it answers {response.status}, and no policyVersion, to a GET of its management API")
+        raise Refused(f"a GET of the management API returns {response.status} without a policyVersion")
     return response.reported
 
 
@@ -100,9 +100,9 @@ async def _register_worker(bench: Bench, worker: FakeWorker) -> None:
     status = await bench.put_json(url, body)
     if status != 200:
         raise Refused(
-            f"it registers no workers at {WORKERS_PATH} ({status}): use --register COMMAND, "
+            f"the router cannot register workers at {WORKERS_PATH} ({status}): use --register COMMAND, "
             "or --known with two "
-            "revisions that it has workers of"
+            "revisions whose workers are already registered"
         )
 
 

@@ -86,7 +86,9 @@ async def _run_check(check: ConformanceCheck, bench: Bench) -> CheckOutcome:
     except NotTested as error:
         return CheckOutcome(check, Result.NOT_TESTED, str(error))
     except (ClientError, TimeoutError, OSError) as error:
-        return CheckOutcome(check, Result.FAIL, f"it breaks off, or does not answer ({type(error).__name__})")
+        return CheckOutcome(
+            check, Result.FAIL, f"the connection failed or timed out ({type(error).__name__})"
+        )
     finally:
         bench.release_responses()
     return CheckOutcome(check, Result.PASS)

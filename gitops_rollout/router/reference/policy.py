@@ -42,9 +42,11 @@ class RoutingPolicy:
     def validate_successor(self, new: "RoutingPolicy") -> "RoutingPolicy":
         """Return `new` if it may replace this policy or equals it. Raise Conflict otherwise."""
         if new.version < self.version:
-            raise Conflict(f"version {new.version} is older than version {self.version}, which is held")
+            raise Conflict(f"version {new.version} is older than the current version {self.version}")
         if new.version == self.version and new != self:
-            raise Conflict(f"version {new.version} is held with another body; put a higher version")
+            raise Conflict(
+                f"version {new.version} already exists with different content; use a higher version"
+            )
         return new
 
     def worker_revisions(self, revision: str, roles: Collection[str]) -> Mapping[str, str]:

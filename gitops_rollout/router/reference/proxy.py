@@ -65,7 +65,7 @@ class Proxy:
         # The worker revisions that the policy selects now. They stay fixed for this request.
         revisions = self.router.chosen
         if not revisions:
-            await send_error(send, UNAVAILABLE, "this router has no policy for any worker yet")
+            await send_error(send, UNAVAILABLE, "this router has no policy that selects workers yet")
             return
         request = IncomingRequest(scope, receive)
         with self.router.workers.track_request(set(revisions.values())):
@@ -107,10 +107,10 @@ class Proxy:
                 worker.routable = False
             except (ClientError, OSError):
                 # The worker may have started on the request, so it is not retried.
-                await send_error(send, BAD_GATEWAY, "the worker has ended without an answer")
+                await send_error(send, BAD_GATEWAY, "the worker closed the connection without a response")
                 return
             worker = workers.least_busy(role, revisions[role], tried)
-        await send_error(send, UNAVAILABLE, "no worker answers")
+        await send_error(send, UNAVAILABLE, "no worker is available")
 
     @asynccontextmanager
     async def _send_to_worker(

@@ -55,7 +55,7 @@ class RequestApp(Collector):
             (router.shutting_down, "it is shutting down"),
             (router.policy.version == 0, "it has no policy yet"),
             (not router.chosen, f"policy {router.policy.version} does not name {router.revision}"),
-            (bool(missing), f"no worker answers for {missing}"),
+            (bool(missing), f"no worker is available for {missing}"),
         )
         return PlainTextResponse(next(why for applies, why in reasons if applies) + "\n", 503)
 
@@ -72,19 +72,19 @@ class RequestApp(Collector):
             "The version of the current policy; 0 if there is none",
             router.policy.version,
         )
-        yield GaugeMetricFamily(f"{_PREFIX}_ready", "Whether requests may be sent here", router.ready)
+        yield GaugeMetricFamily(f"{_PREFIX}_ready", "Whether the router is ready for requests", router.ready)
         in_flight = GaugeMetricFamily(
-            f"{_PREFIX}_requests_in_flight", "Requests that need workers of a revision", labels=["revision"]
+            f"{_PREFIX}_requests_in_flight", "In-flight requests by worker revision", labels=["revision"]
         )
         workers = GaugeMetricFamily(
-            f"{_PREFIX}_workers", "Workers by whether they answer", labels=["revision", "role", "routable"]
+            f"{_PREFIX}_workers", "Registered workers by health", labels=["revision", "role", "routable"]
         )
         for revision, status_of_revision in by_revision.items():
             in_flight.add_metric([revision], status_of_revision.in_flight or 0)
             for role, counts in status_of_revision.workers.items():
                 workers.add_metric([revision, role, "true"], counts.routable)
                 workers.add_metric([revision, role, "false"], counts.registered - counts.routable)
-        answered = CounterMetricFamily(f"{_PREFIX}_requests", "Requests by their status", labels=["code"])
+        answered = CounterMetricFamily(f"{_PREFIX}_requests", "Requests by HTTP status code", labels=["code"])
         for status, count in sorted(self.response_counts.items()):
             answered.add_metric([str(status)], count)
         yield from (in_flight, workers, answered)

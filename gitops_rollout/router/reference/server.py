@@ -65,7 +65,7 @@ async def serve(config: RouterConfig, ports: Ports, stopping: asyncio.Event) -> 
         async def mark_leaving() -> None:
             await stopping.wait()
             router.shutting_down = True
-            log.info("stopping: %d requests are being answered", workers.in_flight.total())
+            log.info("stopping: %d requests are in flight", workers.in_flight.total())
 
         background = [asyncio.create_task(probe_and_reload()), asyncio.create_task(mark_leaving())]
         try:

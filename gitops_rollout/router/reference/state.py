@@ -47,7 +47,7 @@ class Router:
         """
         chosen = policy.worker_revisions(self.revision, self.roles)
         missing = (
-            f"{role} of {revision}"
+            f"role {role} of {revision}"
             for role, revision in chosen.items()
             if not self.workers.least_busy(role, revision)
         )
@@ -57,7 +57,7 @@ class Router:
         """Apply a policy to all later requests, or raise Conflict or Unroutable and change nothing."""
         accepted = self.policy.validate_successor(new)
         if accepted != self.policy and (lacking := self.lacking(accepted)):
-            raise Unroutable(f"no worker answers for {lacking}")
+            raise Unroutable(f"no worker is available for {lacking}")
         self.policy = accepted
 
     def status(self, message: str = "") -> RouterStatus:

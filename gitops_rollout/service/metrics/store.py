@@ -24,18 +24,21 @@ from gitops_rollout.service.metrics.workload_metrics import (
 )
 
 COUNTERS: Mapping[str, tuple[str, tuple[str, ...]]] = {
-    "rollout_passes": ("Passes by result: wrote, rested or failed.", ("pipeline", "result")),
+    "rollout_passes": (
+        "Passes by result: wrote, rested (nothing to write) or failed.",
+        ("pipeline", "result"),
+    ),
     "rollout_pass_seconds": ("Total time spent in passes.", ("pipeline",)),
     "rollout_commits": ("Commits that passes published.", ("pipeline",)),
     "rollout_completions": ("Rollouts that ended with a new stable revision.", WORKLOAD_LABELS),
     "rollout_given_up": ("Rejected revisions: declined, aborted or failed.", (*WORKLOAD_LABELS, "why")),
     "rollout_restarts_avoided": (
-        "Pods that the controller would have restarted needlessly.",
+        "Needless pod restarts that were avoided.",
         WORKLOAD_LABELS,
     ),
-    "rollout_gpu_restarts_avoided": ("GPUs of those pods.", WORKLOAD_LABELS),
+    "rollout_gpu_restarts_avoided": ("GPUs of the pods whose needless restart was avoided.", WORKLOAD_LABELS),
     "rollout_gpu_minutes_avoided": (
-        "Minutes that those GPUs would have been out of service.",
+        "GPU minutes that the avoided restarts would have cost.",
         WORKLOAD_LABELS,
     ),
 }
@@ -44,7 +47,7 @@ PIPELINE_GAUGES: Mapping[str, tuple[str, tuple[str, ...]]] = {
     "rollout_last_pass_timestamp_seconds": ("Time of the last successful pass.", ("pipeline",)),
     "rollout_pipeline_failing": ("The error that currently makes passes fail.", ("pipeline", "reason")),
     "rollout_failure": (
-        "A failure of the forge, the cluster, applying, metrics or anything else, while it lasts.",
+        "An ongoing failure of a component, such as the forge, the cluster or the metrics server.",
         ("pipeline", "component", "reason", "namespace", "workload"),
     ),
 }

@@ -26,7 +26,7 @@ WORKLOAD_GAUGES: Mapping[str, tuple[str, tuple[str, ...]]] = {
     ),
     "rollout_policy_version": ("Version of the router policy.", ()),
     "rollout_check_passed": ("Result of a check of the current step: 1 passed, 0 failed.", ("check",)),
-    "rollout_route_gate": ("Whether a condition of the route holds, where it is observed.", ("condition",)),
+    "rollout_route_gate": ("Whether an observed condition of the route is true.", ("condition",)),
     "rollout_routable_replicas": (
         "Serving replicas, if a cluster is observed.",
         ("revision", "component"),

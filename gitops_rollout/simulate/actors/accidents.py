@@ -28,13 +28,13 @@ class Accidents:
             **world.pod_statuses,
             pod.uid: world.pod_statuses[pod.uid].crash(world.now).restart(world.now),
         }
-        return "one restarts"
+        return "a router restarts"
 
     def autoscale(self) -> str:
         """Let the autoscaler choose a random replica count."""
         self.world.controller.scale(self.world.rng.randrange(1, 9))
         self.world.ledger = replace(self.world.ledger, replicas_changed=True)
-        return "wants other replicas"
+        return "changes the replica count"
 
     def kill_pod(self) -> str:
         """Kill a random pod."""
@@ -56,4 +56,4 @@ class Accidents:
     def jump_clock(self) -> str:
         """Move the clock by up to three days in either direction."""
         self.world.now += timedelta(minutes=self.world.rng.randrange(-4320, 4320))
-        return "is set"
+        return "jumps"

@@ -121,10 +121,10 @@ class Actors:
         world, faults, rng = self.world, self.world.faults, self.world.rng
         if service.has_pushes and rng.random() < faults.crash:
             service.crash()
-            return "dies in the middle of a pass"
+            return "crashes during a pass"
         if service.has_pushes and rng.random() < faults.refuse_push:
             service.drop_pushes()
-            return "is refused its push"
+            return "has its push rejected"
         if not service.has_pushes:
             has_pushes = service.begin_pass(
                 world.source_state, world.now, observation=self.observer.observe()
@@ -138,7 +138,7 @@ class Actors:
         update = service.push_queue.waiting[0]
         accepted = service.push()
         if not accepted:
-            return "loses a race"
+            return "loses a push race to another writer"
         # A push deletes a gate branch, writes one (which opens the gate), or moves the output branch.
         if update.new is None:
             return "closes a gate"
@@ -157,7 +157,7 @@ class Actors:
             self._consecutive_writes = 0
             self._run_checks(WHEN_IDLE, service)
         elif self._consecutive_writes > _MAX_CONSECUTIVE_WRITES:
-            self._add_violation(SETTLES, f"{self._consecutive_writes} passes in a row have written")
+            self._add_violation(SETTLES, f"{self._consecutive_writes} passes in a row wrote a commit")
             self._consecutive_writes = 0
 
     def _run_checks(self, checks: Mapping[PassCheck, Invariant], service: SimulatedService) -> None:
@@ -196,12 +196,12 @@ class Actors:
             if not client.queue(policy) or policy is None:
                 return ""
             version, _ = policy
-            return f"reads version {version} for routers"
+            return f"reads router policy {version}"
         if world.rng.random() < world.faults.paused_puts:
             return ""
         self._consecutive_writes = 0
         uid, version, _ = client.waiting[0]
-        return f"sends router {uid} version {version}" if client.put() else f"finds no router {uid}"
+        return f"sends router {uid} policy version {version}" if client.put() else f"cannot find router {uid}"
 
     def run_gateway(self) -> str:
         """Let the gateway pick up the live route and serve requests for one tick."""
@@ -228,7 +228,7 @@ class Actors:
         """Delete the pods that a controller left behind, once the status reports a stuck rollout."""
         report = self.world.services[0].report
         stuck = report is not None and bool(report.stuck)
-        return "delete what the update left" if stuck and self.world.controller.tidy() else ""
+        return "deletes pods that the update left behind" if stuck and self.world.controller.tidy() else ""
 
     def merge(self) -> str:
         """Merge an open gate as a careful reviewer would: only if the facts that it lists are true.
@@ -249,8 +249,8 @@ class Actors:
             if not why:
                 return self._merge_gate(gate)
             if world.controller.tidy():
-                return "delete what the update left"
-            self.unmergeable_gate = f"{gate.step_name} cannot be merged truly: {why}"
+                return "deletes pods that the update left behind"
+            self.unmergeable_gate = f"{gate.step_name} is not ready to merge: {why}"
         return ""
 
     def merge_blindly(self) -> str:
@@ -267,7 +267,7 @@ class Actors:
         if not past_gates:
             return ""
         self._mark_careless()
-        return f"forces in: {self._merge_gate(self.world.rng.choice(past_gates))}"
+        return f"ignores conflicts and {self._merge_gate(self.world.rng.choice(past_gates))}"
 
     def _merge_gate(self, gate: GateBranch) -> str:
         self._consecutive_writes = 0
@@ -317,7 +317,7 @@ class Actors:
         self.world.source_state = self.world.source.state(
             self.world.rng.choice(_SOURCE_VARIANTS), self.world.source_state.replicas
         )
-        return f"wants {self.world.source_state}"
+        return f"changes to {self.world.source_state}"
 
     def scale_source(self) -> str:
         """Change the replica count in the source."""
@@ -325,13 +325,13 @@ class Actors:
         replicas = self.world.rng.choice((0, 1, 2, 3, 4, 6, 9))
         self.world.source_state = self.world.source.state(self.world.source_state.name, replicas)
         self.world.ledger = replace(self.world.ledger, replicas_changed=True)
-        return f"wants {self.world.source_state}"
+        return f"changes to {self.world.source_state}"
 
     def restore_replicas(self) -> str:
         """Restore the replica counts of the original manifest in the source."""
         self.world.source_state = self.world.source.state(self.world.source_state.name)
         self.world.ledger = replace(self.world.ledger, replicas_changed=True)
-        return f"wants {self.world.source_state}"
+        return f"changes to {self.world.source_state}"
 
     def revert(self) -> str:
         """Revert the last gate that was merged."""

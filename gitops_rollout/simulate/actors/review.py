@@ -36,7 +36,7 @@ def reason_not_to_merge(world: World, gate_branch: GateBranch, observation: Obse
     """Return why a gate cannot be merged truthfully yet, or an empty string if it can."""
     published = world.location.published_state(world.branch.head)
     if not isinstance(published, PublishedState):
-        return "nothing is published that can be read"
+        return "the published state is missing or unreadable"
     state = published.file.state
     gate = due_gate.next_gate_due(world.location.kind.under(state.strategy), published.history, state)
     if gate is None or not gate.matches_approval(gate_branch.approval):
@@ -51,4 +51,4 @@ def reason_not_to_merge(world: World, gate_branch: GateBranch, observation: Obse
     missing = observation.missing(
         facts_required_for_repair(state, gate, observation) if stable_broken else required_facts(state, gate)
     )
-    return ", ".join(f"not seen: {fact}" for fact in missing)
+    return ", ".join(f"not observed: {fact}" for fact in missing)

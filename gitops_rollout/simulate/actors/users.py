@@ -81,7 +81,7 @@ class Users:
         gate = self.merged[-1]
         before = self.branch.files_at(gate.parent)
         self._commit({path: before.get(path) for path in gate.changes}, "Revert the last gate")
-        return f"revert the merge of {gate.step_name}"
+        return f"reverts the merge of {gate.step_name}"
 
     def edit(self, rng: Random) -> str:
         """Make a random manual change to the output branch."""
@@ -96,7 +96,7 @@ class Users:
             return ""
         back = rng.randrange(1, min(6, len(ancestry) - 1))
         self.branch.ref_targets[MAIN] = ancestry[back]
-        return f"set the branch back by {back} commits"
+        return f"rewinds the output branch by {back} commits"
 
     def _edit_partition(self, rng: Random) -> str:
         path = f"{self.location.folder}/capacity/{self.location.kind.filename}"
@@ -108,13 +108,13 @@ class Users:
         number = rng.randrange(partition + 2)
         value = _with_number(manifest.value, (*rolling, "partition"), number)
         self._commit({path: emit(value).encode()}, "Edit the partition")
-        return f"write partition {number} instead of {partition}"
+        return f"edits the partition from {partition} to {number}"
 
     def _edit_weights(self, _rng: Random) -> str:
-        return self._corrupt_numbers("traffic/httproute.yaml", b"weight: ", "edit the weights of the route")
+        return self._corrupt_numbers("traffic/httproute.yaml", b"weight: ", "edits the route's weights")
 
     def _edit_rollout_file(self, _rng: Random) -> str:
-        return self._corrupt_numbers(NAME, b"  attempt: ", "edit the record")
+        return self._corrupt_numbers(NAME, b"  attempt: ", "edits the rollout file")
 
     def _corrupt_numbers(self, file: str, marker: bytes, description: str) -> str:
         """Insert the digit 1 after every occurrence of `marker` in a file."""
@@ -122,13 +122,13 @@ class Users:
         raw = self.branch.files.get(path)
         if raw is None:
             return ""
-        self._commit({path: raw.replace(marker, marker + b"1")}, description.capitalize())
+        self._commit({path: raw.replace(marker, marker + b"1")}, f"Edit {file}")
         return description
 
     def _remove_folder(self, _rng: Random) -> str:
         files = [path for path in self.branch.files if path.startswith(f"{self.location.folder}/")]
         self._commit(dict.fromkeys(files), "Remove the folder")
-        return "remove the folder"
+        return "removes the workload's folder"
 
     def _commit(self, changes: Changes, message: str) -> None:
         self.branch.committer, writer = USER_COMMITTER, self.branch.committer

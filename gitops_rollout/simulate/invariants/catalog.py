@@ -25,31 +25,31 @@ from gitops_rollout.simulate.snapshots import WorldSnapshot
 PARALLEL_INVARIANTS = (
     Invariant(
         "namespaces-do-not-overlap",
-        "no graph's Dynamo namespace begins with another one's",
+        "no graph's Dynamo namespace is a prefix of another graph's",
         parallel_checks.namespaces_do_not_overlap,
         applies_to=is_parallel,
     ),
     Invariant(
         "replicas-follow-requests",
-        "a graph keeps the replicas that its requests need",
+        "a graph keeps the replicas that its traffic needs",
         parallel_checks.replicas_follow_requests,
         applies_to=is_parallel,
     ),
     Invariant(
         "candidate-grows-by-merge",
-        "a candidate's graph grows by a merged gate, or with the source's replicas",
+        "the candidate's graph grows only by an approved step or when the source scales up",
         parallel_checks.candidate_grows_by_merge,
         applies_to=is_parallel,
     ),
     Invariant(
         "prefill-is-removed-last",
-        "prefill leaves last",
+        "prefill workers are scaled to zero last",
         parallel_checks.prefill_is_removed_last,
         applies_to=is_parallel,
     ),
     Invariant(
         "removed-graph-is-empty",
-        "a graph is removed when it is empty",
+        "a graph is scaled to zero before it is removed",
         parallel_checks.removed_graph_is_empty,
         applies_to=is_parallel,
     ),
@@ -61,7 +61,7 @@ PARALLEL_INVARIANTS = (
     ),
     Invariant(
         "routers-keep-to-their-graph",
-        "a router finds workers of its own graph alone, or of the one that it is bound to",
+        "a router discovers only workers of its own graph or of the graph that it is bound to",
         step_check=parallel_checks.routers_keep_to_their_graph,
         applies_to=is_parallel,
     ),
@@ -74,7 +74,7 @@ PARALLEL_INVARIANTS = (
     ),
     Invariant(
         "components-cover-traffic-share",
-        "each component has replicas for its share of the requests",
+        "each component has enough ready replicas for its traffic weight",
         step_check=parallel_checks.components_cover_traffic_share,
         needs_careful_users=True,
         applies_to=is_parallel,
@@ -88,14 +88,14 @@ PARALLEL_INVARIANTS = (
     ),
     Invariant(
         "two-graphs-at-most-have-pods",
-        "all pods are of two graphs at most, and of those whose workers these use",
+        "at most two graphs have pods, not counting graphs whose workers they use",
         step_check=parallel_checks.two_graphs_at_most_have_pods,
         needs_careful_users=True,
         applies_to=is_parallel,
     ),
     Invariant(
         "routers-have-their-workers",
-        "the graph whose workers a router uses is there",
+        "a graph exists as long as another graph's router uses its workers",
         step_check=parallel_checks.routers_have_their_workers,
         needs_careful_users=True,
         applies_to=is_parallel,
@@ -108,14 +108,14 @@ PARALLEL_INVARIANTS = (
     ),
     Invariant(
         "graph-outlives-its-requests",
-        "a graph stays as long as requests are sent to it or in flight in it",
+        "a graph exists as long as it receives traffic or has requests in flight",
         step_check=parallel_checks.graph_outlives_its_requests,
         needs_careful_users=True,
         applies_to=is_parallel,
     ),
     Invariant(
         "desired-replicas-serve",
-        "without a route, the desired number of replicas serves",
+        "without a route, the desired replicas minus maxUnavailable stay ready",
         step_check=parallel_checks.desired_replicas_serve,
         needs_careful_users=True,
         applies_to=is_parallel,
@@ -129,7 +129,7 @@ ROUTER_INVARIANTS = (
         "the router policy changes in a commit of its own",
         routers.policy_changes_alone,
     ),
-    Invariant("policy-versions-grow", "router policy versions only grow", routers.policy_versions_grow),
+    Invariant("policy-versions-grow", "router policy versions only increase", routers.policy_versions_grow),
     Invariant(
         "policy-is-coherent", "a router policy binds only compatible workers", routers.policy_is_coherent
     ),
@@ -140,12 +140,12 @@ ROUTER_INVARIANTS = (
     ),
     Invariant(
         "accepted-versions-grow",
-        "accepted versions grow, each with one body",
+        "a router accepts only increasing policy versions, and each version has one body",
         step_check=routers.accepted_versions_grow,
     ),
     Invariant(
         "chosen-workers-are-found",
-        "a router finds the workers that it chooses",
+        "a router discovers the workers that its policy selects",
         step_check=routers.chosen_workers_are_found,
     ),
 )
@@ -154,27 +154,27 @@ ROUTER_INVARIANTS = (
 IN_PLACE_INVARIANTS = (
     Invariant(
         "nothing-runs-where-the-field-is-pruned",
-        "nothing of a candidate runs where the field that holds it back is pruned",
+        "no candidate pod runs while the CRD prunes spec.rollout",
         step_check=in_place.nothing_runs_where_the_field_is_pruned,
         needs_careful_users=True,
         applies_to=uses_component_partitions,
     ),
     Invariant(
         "components-keep-their-partition",
-        "stable keeps the partition of each component",
+        "each component keeps as many stable replicas as its partition",
         step_check=in_place.components_keep_their_partition,
         needs_careful_users=True,
         applies_to=uses_component_partitions,
     ),
     Invariant(
         "partitions-fit",
-        "no partition is above its replicas",
+        "no partition exceeds its component's replica count",
         in_place.partitions_fit,
         applies_to=uses_component_partitions,
     ),
     Invariant(
         "stable-keeps-complete-groups",
-        "what stable keeps of a release group can serve",
+        "stable keeps replicas of all changed components of a release group, or of none",
         in_place.stable_keeps_complete_groups,
         applies_to=uses_component_partitions,
     ),
@@ -185,30 +185,34 @@ IN_PLACE_INVARIANTS = (
 INVARIANTS = (
     Invariant(
         "pool-precedes-reference",
-        "what a route names was published in an earlier commit",
+        "a route references only pools that an earlier commit published",
         commits.pool_precedes_reference,
     ),
     Invariant(
-        "pool-outlives-reference", "a pool goes after every reference to it", commits.pool_outlives_reference
+        "pool-outlives-reference",
+        "a pool is removed only after every reference to it",
+        commits.pool_outlives_reference,
     ),
     Invariant(
-        "protected-objects-stay", "nothing is removed with its protection on", commits.protected_objects_stay
+        "protected-objects-stay",
+        "no object is removed while it has prune protection",
+        commits.protected_objects_stay,
     ),
     Invariant(
         "workload-and-route-change-separately",
-        "one commit moves pods or requests, never both",
+        "a commit changes the workload or its route, never both",
         commits.workload_and_route_change_separately,
     ),
-    Invariant("selector-stays", "what a published pool selects never changes", commits.selector_stays),
+    Invariant("selector-stays", "the selector of a published pool never changes", commits.selector_stays),
     Invariant("route-is-valid", "every route and pool is valid", commits.route_is_valid),
     Invariant(
         "traffic-objects-have-owner",
-        "whatever serves requests carries its owner",
+        "every traffic object has the managed-by label",
         commits.traffic_objects_have_owner,
     ),
     Invariant(
         "route-has-at-most-two-revisions",
-        "a route sends requests to two revisions at most",
+        "a route references at most two revisions",
         commits.route_has_at_most_two_revisions,
     ),
     Invariant(
@@ -218,13 +222,13 @@ INVARIANTS = (
     ),
     Invariant(
         "partition-falls-by-merge",
-        "a partition falls by a merged gate alone",
+        "a partition is lowered only by a merged gate or an automatic step",
         commits.partition_falls_by_merge,
         applies_to=is_single_object,
     ),
     Invariant(
         "scaling-adds-to-stable",
-        "replicas that come in mid-rollout start on stable",
+        "replicas added during a rollout start on stable",
         commits.scaling_adds_to_stable,
         applies_to=uses_ordinals,
     ),
@@ -233,101 +237,101 @@ INVARIANTS = (
         "no revision is published without an approval",
         commits.only_approved_revisions_are_published,
     ),
-    Invariant("seq-grows", "seq grows and is never used again", commits.seq_grows),
+    Invariant("seq-grows", "the sequence number (seq) increases with every commit", commits.seq_grows),
     Invariant(
         "recorded-data-stays", "the data of a recorded revision never changes", commits.recorded_data_stays
     ),
     Invariant(
         "lowest-never-rises",
-        "the lowest partition shown never rises in a rollout",
+        "the lowest recorded partition never rises during a rollout",
         commits.lowest_never_rises,
     ),
     Invariant(
         "stable-changes-by-complete",
-        "stable changes by `complete`, or by what is observed",
+        "a revision becomes stable only after it is proven to be fully rolled out",
         commits.stable_changes_by_complete,
     ),
-    Invariant("attempt-never-falls", "attempts are counted upwards", commits.attempt_never_falls),
+    Invariant("attempt-never-falls", "the attempt counter never decreases", commits.attempt_never_falls),
     Invariant(
         "stable-is-all-that-runs",
-        "what becomes stable is all that runs",
+        "no pod of another revision is left when a revision becomes stable",
         step_check=step_checks.stable_is_all_that_runs,
         needs_careful_users=True,
     ),
     Invariant(
         "rollback-moves-traffic-first",
-        "a rollback moves the requests first, at once",
+        "an abort first moves all traffic back to stable",
         commits.rollback_moves_traffic_first,
     ),
     Invariant(
         "nothing-runs-before-its-gate",
-        "nothing runs without an approval",
+        "no pod runs an unapproved revision",
         step_check=step_checks.nothing_runs_before_its_gate,
     ),
     Invariant(
         "protected-ordinals-stay",
-        "what the partition protects runs stable",
+        "no replica below the partition runs the candidate",
         step_check=step_checks.protected_ordinals_stay,
         needs_careful_users=True,
         applies_to=is_single_object,
     ),
     Invariant(
         "stable-is-restarted-by-steps-only",
-        "pods of stable are restarted by approved steps alone",
+        "only approved steps restart stable pods",
         step_check=step_checks.stable_is_restarted_by_steps_only,
         needs_careful_users=True,
         applies_to=is_single_object,
     ),
     Invariant(
         "at-most-two-revisions-get-traffic",
-        "two revisions at most are sent requests",
+        "at most two revisions receive traffic",
         step_check=step_checks.at_most_two_revisions_get_traffic,
     ),
     Invariant(
         "abandoned-revision-never-grows",
-        "an abandoned revision never grows",
+        "an abandoned revision never gains replicas",
         step_check=step_checks.abandoned_revision_never_grows,
         needs_careful_users=True,
     ),
     Invariant(
         "requests-find-pods",
-        "requests always find a ready pod",
+        "every revision with traffic has a ready pod",
         step_check=step_checks.requests_find_pods,
         needs_careful_users=True,
     ),
     Invariant(
         "replicas-cover-traffic-share",
-        "no share is larger than the replicas that carry it",
+        "the candidate has enough ready replicas for its traffic weight",
         step_check=step_checks.replicas_cover_traffic_share,
         needs_careful_users=True,
         applies_to=is_single_object,
     ),
     Invariant(
         "stable-keeps-protected-replicas",
-        "stable keeps what is protected",
+        "stable keeps the ready replicas that the partition protects",
         step_check=step_checks.stable_keeps_protected_replicas,
         needs_careful_users=True,
         applies_to=is_single_object,
     ),
     Invariant(
         "pools-do-not-overlap",
-        "no two live pools select one pod",
+        "no pod is selected by the pools of two revisions",
         step_check=step_checks.pools_do_not_overlap,
     ),
     Invariant(
         "nothing-in-flight-is-cut",
-        "no pod goes while requests that left it are in flight",
+        "no pod is deleted while its revision is draining requests",
         step_check=step_checks.nothing_in_flight_is_cut,
         needs_careful_users=True,
     ),
     Invariant(
         "workers-are-of-one-revision",
-        "the workers that answer one request are of one revision",
+        "all workers that serve a request run the same revision",
         step_check=step_checks.workers_are_of_one_revision,
     ),
     Invariant(
         "published-workload-is-admitted",
-        "the API server takes what is published",
+        "the API server accepts the published workload",
         step_check=step_checks.published_workload_is_admitted,
     ),
     Invariant(
@@ -338,7 +342,7 @@ INVARIANTS = (
     ),
     Invariant(
         "controller-is-not-wedged",
-        "the controller goes on with what it is given",
+        "no published spec makes the controller get stuck",
         step_check=step_checks.controller_is_not_wedged,
         needs_careful_users=True,
     ),
@@ -348,18 +352,18 @@ INVARIANTS = (
 )
 """The invariants that are checked on every commit of the service or after every step."""
 
-SETTLES = Invariant("passes-settle", "passes that nobody disturbs come to rest and then write nothing")
-NO_FORCE = Invariant("no-force-push", "the service never sets the branch back")
-SOAKS = Invariant("soak-is-kept", "no gate opens before its step has soaked")
-ENDS = Invariant("rollout-ends", "once faults stop and people merge, every rollout ends")
-ROLLBACK_ENDS = Invariant("rollback-ends", "a rolled-back candidate has no traffic after its deadlines")
+SETTLES = Invariant("passes-settle", "passes stop writing when their inputs stop changing")
+NO_FORCE = Invariant("no-force-push", "the service never force-pushes the output branch")
+SOAKS = Invariant("soak-is-kept", "no gate opens before the previous step has soaked")
+ENDS = Invariant("rollout-ends", "every rollout ends once faults stop and its gates are merged")
+ROLLBACK_ENDS = Invariant("rollback-ends", "an aborted candidate has no traffic after its deadlines")
 KEEPS_TO_STEP = Invariant("keeps-to-step", "no gate moves more replicas than its step allows")
 PROVEN = Invariant("steps-are-proven", "no gate opens before the previous commit is proven")
 CHECKED = Invariant("checks-hold-steps", "no step advances before the checks of the previous step pass")
 BOUNDED_TIME = Invariant(
-    "bounded-time", "a rollout ends, or names the person it waits for, within a bounded time"
+    "bounded-time", "within a bounded time, a rollout ends or reports that a person must act"
 )
-BOUNDED_COMMITS = Invariant("bounded-commits", "an unchanged world causes a bounded number of commits")
+BOUNDED_COMMITS = Invariant("bounded-commits", "unchanged inputs cause a bounded number of commits")
 PASS_AND_RUN_INVARIANTS = (
     SETTLES,
     NO_FORCE,

@@ -74,7 +74,7 @@ def pool_precedes_reference(change: CommitChange) -> str:
     # though, and prune protection has kept it since.
     applies = before.intact and not change.ledger.rewound
     missing = sorted(referenced - referenced_before - before.pools.keys()) if applies else []
-    return f"{_first_name(missing)} is named before it was published" if missing else ""
+    return f"{_first_name(missing)} is referenced before it is published" if missing else ""
 
 
 def _first_name(keys: list[tuple[str, str]]) -> str:
@@ -88,7 +88,7 @@ def pool_outlives_reference(change: CommitChange) -> str:
     removed = change.before.pools.keys() - change.after.pools.keys()
     routes = [commit.route.backends for commit in (change.before, change.after) if commit.route is not None]
     referenced = sorted(name for name in removed if any(name in route for route in routes))
-    return f"{_first_name(referenced)} is removed while it is named" if referenced else ""
+    return f"{_first_name(referenced)} is removed while the route references it" if referenced else ""
 
 
 def protected_objects_stay(change: CommitChange) -> str:
@@ -105,7 +105,7 @@ def protected_objects_stay(change: CommitChange) -> str:
         for manifest in removed
         if manifest.is_protected(ARGO_PROTECTION) or manifest.is_protected(FLUX_PROTECTION)
     ]
-    return f"{protected[0].object_name} is removed with its protection on" if protected else ""
+    return f"{protected[0].object_name} is removed while it has prune protection" if protected else ""
 
 
 def workload_and_route_change_separately(change: CommitChange) -> str:
@@ -136,7 +136,7 @@ def selector_stays(change: CommitChange) -> str:
         for name in sorted(both)
         if at(change.before.pools[name].value, "spec") != at(change.after.pools[name].value, "spec")
     ]
-    return f"what {_first_name(changed)} selects has changed" if changed else ""
+    return f"the selector of {_first_name(changed)} has changed" if changed else ""
 
 
 def route_is_valid(change: CommitChange) -> str:
@@ -156,7 +156,7 @@ def traffic_objects_have_owner(change: CommitChange) -> str:
         for name, manifest in change.after.traffic.items()
         if manifest.labels.get(label) != "gitops-rollout"
     ]
-    return f"{_first_name(unowned)} carries no owner" if unowned else ""
+    return f"{_first_name(unowned)} has no managed-by label" if unowned else ""
 
 
 def route_has_at_most_two_revisions(change: CommitChange) -> str:
@@ -165,7 +165,7 @@ def route_has_at_most_two_revisions(change: CommitChange) -> str:
     if route is None:
         return ""
     revisions = {change.after.pools[name].revision for name in route.backends if name in change.after.pools}
-    return f"{sorted(revisions)} are sent requests" if len(revisions) > 2 else ""
+    return f"the route references {', '.join(sorted(revisions))}" if len(revisions) > 2 else ""
 
 
 def share_rises_by_merge(change: CommitChange) -> str:
@@ -188,11 +188,11 @@ def share_rises_by_merge(change: CommitChange) -> str:
         max_weight = 100 if approved_traffic.weight is None else approved_traffic.weight
         header = approved_traffic.header or needs_header(old, after.step)
         beyond = (after.weight or 0) > max_weight or bool(after.header) > header
-        return f"the candidate's share rises to {after.weight}" if rises and beyond else ""
+        return f"the candidate's weight rises to {after.weight}" if rises and beyond else ""
     # Otherwise only a traffic gate may raise the share, be it in the rollout file or in the route itself.
     route_rises = routed_share(change.after, old.candidate) > routed_share(change.before, old.candidate)
     edited = change.ledger.careless_user  # a user who edits or rewinds the route may have moved traffic
-    return f"the candidate's share rises to {after.weight}" if rises or (route_rises and not edited) else ""
+    return f"the candidate's weight rises to {after.weight}" if rises or (route_rises and not edited) else ""
 
 
 def uses_cluster_proof(state: State) -> bool:
@@ -238,7 +238,7 @@ def partition_falls_by_merge(change: CommitChange) -> str:
             name: number for name, number in partitions.items() if not _is_explained_by_scaling(change, name)
         }
     lowered = _is_lowered(change.ledger.lowest_partitions, partitions)
-    return f"the partition falls to {new.partition} from {old.partition}" if lowered else ""
+    return f"the partition falls from {old.partition} to {new.partition}" if lowered else ""
 
 
 def _is_automatic_advance(kind: Kind, old: State, new: State) -> bool:
@@ -305,7 +305,7 @@ def scaling_adds_to_stable(change: CommitChange) -> str:
         on_candidate_before = before[name] - (old.partition or {}).get(name, 0)
         on_candidate = after[name] - (new.partition or {}).get(name, 0)
         if after[name] > before[name] and max(0, on_candidate) > max(0, on_candidate_before):
-            return f"{before[name]} → {after[name]} replicas, and {on_candidate} of them run the candidate"
+            return f"scaled from {before[name]} to {after[name]}, {on_candidate} replicas run the candidate"
     return ""
 
 
@@ -373,7 +373,9 @@ def lowest_never_rises(change: CommitChange) -> str:
         for name, number in new.lowest_partition.items()
         if number > old.lowest_partition.get(name, number)
     ]
-    return f"lowest rises from {old.lowest_partition} to {new.lowest_partition}" if risen else ""
+    return (
+        f"the lowest partition rises from {old.lowest_partition} to {new.lowest_partition}" if risen else ""
+    )
 
 
 def stable_changes_by_complete(change: CommitChange) -> str:
@@ -393,7 +395,7 @@ def stable_changes_by_complete(change: CommitChange) -> str:
     # Fully rolled out: every component that differs between the two revisions had partition 0.
     done = not any(number for name, number in (old.partition or {}).items() if name not in identical)
     proven = complete or uses_cluster_proof(old)
-    return "" if proven and done else f"{new.stable} is made stable without `complete`"
+    return "" if proven and done else f"{new.stable} becomes stable before its rollout is proven complete"
 
 
 def _identical_components(change: CommitChange, first: str, second: str) -> set[str]:
@@ -416,4 +418,4 @@ def rollback_moves_traffic_first(change: CommitChange) -> str:
     rolling_back = new is not None and new.candidate is not None and new.offered is None
     draining = new is not None and new.since.drain is not None
     stuck = rolling_back and not draining and new is not None and new.published.has_traffic
-    return "a rollback leaves the requests where they are" if stuck else ""
+    return "the aborted candidate still has traffic" if stuck else ""

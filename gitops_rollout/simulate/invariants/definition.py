@@ -76,4 +76,4 @@ class Violation:
     description: str
 
     def __str__(self) -> str:
-        return f"step {self.tick}: {self.invariant.id}: {self.invariant.sentence}: {self.description}"
+        return f"tick {self.tick}: {self.invariant.id}: {self.invariant.sentence}: {self.description}"

@@ -23,7 +23,7 @@ def nothing_runs_where_the_field_is_pruned(_before: WorldSnapshot, after: WorldS
     if state is None or not after.crd_drops_partition:
         return ""
     others = [pod for pod in after.pods if state.stable not in after.revisions_of(pod)]
-    return f"{others[0].component} of {after.revision_of(others[0])} runs" if others else ""
+    return f"a {others[0].component} pod runs {after.revision_of(others[0])}" if others else ""
 
 
 def components_keep_their_partition(_before: WorldSnapshot, after: WorldSnapshot) -> str:
@@ -33,12 +33,9 @@ def components_keep_their_partition(_before: WorldSnapshot, after: WorldSnapshot
         return ""
     stable_replicas: dict[str, ReplicaCount] = dict(after.component_counts.get(state.stable, {}))
     for name, number in _capped_partitions(lowest, after).items():
-        if stable_replicas.get(name, ReplicaCount()).existing < number and not after.is_recovering(
-            state.stable
-        ):
-            return (
-                f"{stable_replicas.get(name, ReplicaCount()).existing} of {number} {name} of stable are left"
-            )
+        existing = stable_replicas.get(name, ReplicaCount()).existing
+        if existing < number and not after.is_recovering(state.stable):
+            return f"{name} has {existing} stable replicas, but its partition is {number}"
     return ""
 
 
@@ -56,7 +53,7 @@ def partitions_fit(change: CommitChange) -> str:
         desired = change.desired_replicas_of(manifest)
         above = [name for name, number in partitions.items() if number > desired.get(name, number)]
         if above:
-            return f"{above[0]} keeps {partitions[above[0]]} of {desired[above[0]]} replicas"
+            return f"{above[0]} has partition {partitions[above[0]]} but only {desired[above[0]]} replicas"
     return ""
 
 
@@ -84,9 +81,7 @@ def stable_keeps_complete_groups(change: CommitChange) -> str:
             }
             emptied = [name for name in sorted(stable_shares) if not stable_shares[name]]
             if emptied and any(stable_shares.values()):
-                return (
-                    f"stable keeps {_largest_share(stable_shares)}, and no {emptied[0]} that serves with it"
-                )
+                return f"stable keeps replicas of {_largest_share(stable_shares)} but none of {emptied[0]}"
     return ""
 
 

@@ -51,7 +51,7 @@ def replicas_follow_requests(change: CommitChange) -> str:
         short = [name for name in fewer if after[revision].get(name, 0) < needed.get(name, 0)]
         if short:
             left, name = after[revision].get(short[0], 0), short[0]
-            return f"{name} of {revision} falls to {left}, and its requests need {needed[name]}"
+            return f"{name} of {revision} is scaled to {left} replicas, but its traffic needs {needed[name]}"
     return ""
 
 
@@ -122,7 +122,7 @@ def candidate_grows_by_merge(change: CommitChange) -> str:
         ]
     # Scaling excuses growth only while the source still wants the candidate (it is `offered`).
     follows_scaling = scaled and new.offered == new.candidate
-    return f"{grown[0]} of {revision} grows" if grown and not follows_scaling else ""
+    return f"{grown[0]} of {revision} is scaled up" if grown and not follows_scaling else ""
 
 
 def prefill_is_removed_last(change: CommitChange) -> str:
@@ -144,7 +144,7 @@ def prefill_is_removed_last(change: CommitChange) -> str:
         # A component that the source itself scales to zero may go at any time.
         removed_early = [name for name in gone if desired.get(name)]
         if removed_early and others:
-            return f"{removed_early[0]} of {revision} goes, and {others[0]} still runs"
+            return f"{removed_early[0]} of {revision} is scaled to zero while {others[0]} still runs"
     return ""
 
 
@@ -176,7 +176,7 @@ def removed_graph_is_empty(change: CommitChange) -> str:
         for revision in sorted(before.keys() - after.keys() - _idle_orphans(change))
         if any(before[revision].values())
     ]
-    return f"the graph of {non_empty[0]} is removed with its replicas" if non_empty else ""
+    return f"the graph of {non_empty[0]} is removed while it has replicas" if non_empty else ""
 
 
 def components_grow_in_proportion(change: CommitChange) -> str:
@@ -201,7 +201,7 @@ def components_grow_in_proportion(change: CommitChange) -> str:
         # Compare actual[a] / desired[a] with actual[b] / desired[b], cross-multiplied.
         tolerance = max(desired[a], desired[b])
         if abs(actual.get(a, 0) * desired[b] - actual.get(b, 0) * desired[a]) > tolerance:
-            return f"{actual.get(a)} of {desired[a]} {a} beside {actual.get(b)} of {desired[b]} {b}"
+            return f"{a} is at {actual.get(a)}/{desired[a]}, but {b} is at {actual.get(b)}/{desired[b]}"
     return ""
 
 
@@ -217,7 +217,7 @@ def routers_keep_to_their_graph(_before: WorldSnapshot, after: WorldSnapshot) ->
     if not foreign:
         return ""
     router, worker = foreign[0]
-    return f"{router.component} of {router.graph} finds {worker}"
+    return f"{router.component} of {router.graph} discovers {worker}"
 
 
 def every_component_serves(_before: WorldSnapshot, after: WorldSnapshot) -> str:
@@ -231,7 +231,7 @@ def every_component_serves(_before: WorldSnapshot, after: WorldSnapshot) -> str:
             name for name in names if not serving_replicas.get(revision, {}).get(name, ReplicaCount()).ready
         ]
         if lacking and not after.is_recovering(revision):
-            return f"requests are sent to {revision}, of which no {lacking[0]} answers"
+            return f"{revision} receives traffic, but has no ready {lacking[0]} replica"
     return ""
 
 
@@ -259,7 +259,9 @@ def components_cover_traffic_share(_before: WorldSnapshot, after: WorldSnapshot)
             ready = after.serving_counts.get(revision, {}).get(name, ReplicaCount()).ready
             known = name in after.components_by_revision.get(revision, ())
             if known and ready < minimum and not after.is_recovering(revision):
-                return f"{format_share(share)} of the requests go to {ready} {name} of {revision}"
+                return (
+                    f"{revision} has {format_share(share)} of the traffic, but {ready} ready {name} replicas"
+                )
     return ""
 
 
@@ -278,7 +280,7 @@ def components_keep_their_floor(_before: WorldSnapshot, after: WorldSnapshot) ->
         minimum = min(floor, counts[name])
         ready = after.serving_counts.get(state.stable, {}).get(name, ReplicaCount()).ready
         if ready < minimum:
-            return f"{ready} of {minimum} protected {name} of stable answer"
+            return f"only {ready} of stable's {minimum} protected {name} replicas are ready"
     return ""
 
 
@@ -300,13 +302,13 @@ def routers_have_their_workers(_before: WorldSnapshot, after: WorldSnapshot) -> 
         for reach in after.reachable_workers
         if after.worker_graphs.get(reach.router.graph, "") not in {"", *live}
     ]
-    return f"{lost[0]} has routers, and {after.worker_graphs[lost[0]]} is not there" if lost else ""
+    return f"{lost[0]} uses the workers of the missing graph {after.worker_graphs[lost[0]]}" if lost else ""
 
 
 def nothing_is_changed_in_place(_before: WorldSnapshot, after: WorldSnapshot) -> str:
     """Check that no pod is replaced by a rolling update: a new revision gets a new graph."""
     rolled = [death.pod for death in after.deaths if death.cause is DeathCause.ROLLED]
-    return f"{rolled[0].component} of {rolled[0].graph} is rolled" if rolled else ""
+    return f"{rolled[0].component} of {rolled[0].graph} gets a rolling update" if rolled else ""
 
 
 def graph_outlives_its_requests(_before: WorldSnapshot, after: WorldSnapshot) -> str:
@@ -321,7 +323,7 @@ def graph_outlives_its_requests(_before: WorldSnapshot, after: WorldSnapshot) ->
         for name in (graph.name, *([graph.workers] if graph.workers else ()))
     }
     gone = sorted(needed - live)
-    return f"{gone[0]} is gone, and requests of it are not" if gone else ""
+    return f"{gone[0]} was removed while it had traffic or requests in flight" if gone else ""
 
 
 def desired_replicas_serve(before: WorldSnapshot, after: WorldSnapshot) -> str:
@@ -350,4 +352,4 @@ def desired_replicas_serve(before: WorldSnapshot, after: WorldSnapshot) -> str:
     # Removing crashed pods costs no capacity, even if their replacements are still starting.
     served = Counter(pod.component for pod in before.pods if pod.ready)
     short = [name for name, count in sorted(ready.items()) if count < min(minimum, served[name])]
-    return f"{ready[short[0]]} of {short[0]} serve, but {minimum} must" if short else ""
+    return f"{short[0]} has {ready[short[0]]} ready replicas, but needs {minimum}" if short else ""

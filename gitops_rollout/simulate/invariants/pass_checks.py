@@ -73,7 +73,7 @@ def checks_have_passed(service: SimulatedService) -> str:
     missing = service.observation.missing(
         tuple(Fact(FactType.PASSED, check.name) for check in step.checks if check.name not in passed)
     )
-    return f"{next_step} comes after {step.name}, and not seen: {missing[0]}" if missing else ""
+    return f"{next_step} follows {step.name} without proof of: {missing[0]}" if missing else ""
 
 
 def _kind(service: SimulatedService, state: State) -> Kind:
@@ -100,7 +100,7 @@ def gate_opens_after_soak(service: SimulatedService) -> str:
         parse_timestamp(proven) + timedelta(seconds=step.soak + plan.state.since.pausedSeconds)
         > service.last_pass_at
     )
-    return f"{plan.gate.step} is open, but {step.name} soaks since {proven}" if early else ""
+    return f"{plan.gate.step} is open, but {step.name} has only been soaking since {proven}" if early else ""
 
 
 def gate_stays_within_step(service: SimulatedService) -> str:
@@ -138,7 +138,7 @@ def rollback_has_deadline(service: SimulatedService) -> str:
     if state is None or service.read_problem or state.candidate is None or state.offered is not None:
         return ""
     has_no_deadline = state.published.has_traffic and service.wake_at is None
-    return f"requests still reach {state.candidate}, and no deadline runs" if has_no_deadline else ""
+    return f"{state.candidate} still has traffic, and no deadline is set" if has_no_deadline else ""
 
 
 PassCheck = Callable[[SimulatedService], str]

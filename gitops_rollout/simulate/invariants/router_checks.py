@@ -53,7 +53,7 @@ def policy_versions_grow(change: CommitChange) -> str:
     old, new = (state.routerPolicy for state in change.states)
     if old is None or new is None or new.version > old.version or new == old:
         return ""
-    return f"routers get version {new.version} after {old.version}, with another body"
+    return f"the router policy changes, but its version goes from {old.version} to {new.version}"
 
 
 def policy_is_coherent(change: CommitChange) -> str:
@@ -95,7 +95,7 @@ def serving_routers_acknowledged(_before: WorldSnapshot, after: WorldSnapshot) -
     served = after.traffic_split.revisions
     for pod, policy, revision in _routers_with_policies(after):
         if pod.ready and revision in served and not policy.worker_revisions(revision):
-            return f"{pod.component} {pod.uid} answers for {revision}, and holds version {policy.version}"
+            return f"{pod.component} {pod.uid} serves {revision}, which its policy {policy.version} omits"
     return ""
 
 
@@ -118,7 +118,7 @@ def accepted_versions_grow(before: WorldSnapshot, after: WorldSnapshot) -> str:
             return f"router {accepted.uid} accepts version {accepted.version} after {previous}"
         highest[accepted.uid, accepted.boot] = accepted.version
         if bodies.setdefault(accepted.version, accepted.digest) != accepted.digest:
-            return f"version {accepted.version} is accepted with two bodies"
+            return f"version {accepted.version} is accepted with two different bodies"
     return ""
 
 
@@ -142,7 +142,7 @@ def chosen_workers_are_found(_before: WorldSnapshot, after: WorldSnapshot) -> st
             and not any(map(after.is_recovering, chosen))
             and not any(_all_serve(workers, chosen, after) for workers in reach.worker_sets)
         ):
-            return f"routers of {revision} choose {sorted(chosen)}, and find {reach.worker_sets[0][0]}"
+            return f"routers of {revision} need {sorted(chosen)}, but discover {reach.worker_sets[0][0]}"
     return ""
 
 

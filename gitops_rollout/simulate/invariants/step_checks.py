@@ -41,7 +41,7 @@ def protected_ordinals_stay(_before: WorldSnapshot, after: WorldSnapshot) -> str
         and pod.place is not None
         and pod.place < _partition_of(lowest, pod)
     ]
-    return f"ordinal {wrong[0].place} runs {state.candidate} below {lowest}" if wrong else ""
+    return f"ordinal {wrong[0].place} runs {state.candidate} despite partition {lowest}" if wrong else ""
 
 
 def _partition_of(lowest: Thresholds, pod: Pod) -> int:
@@ -76,7 +76,7 @@ def stable_is_restarted_by_steps_only(before: WorldSnapshot, after: WorldSnapsho
 def at_most_two_revisions_get_traffic(_before: WorldSnapshot, after: WorldSnapshot) -> str:
     """Check that at most two revisions receive traffic."""
     revisions = after.traffic_split.revisions - {NOWHERE}
-    return f"{sorted(revisions)} are sent requests" if len(revisions) > 2 else ""
+    return f"{', '.join(sorted(revisions))} all receive traffic" if len(revisions) > 2 else ""
 
 
 def abandoned_revision_never_grows(before: WorldSnapshot, after: WorldSnapshot) -> str:
@@ -97,7 +97,7 @@ def abandoned_revision_never_grows(before: WorldSnapshot, after: WorldSnapshot) 
         and count.existing > before.count(revision).existing
         and _is_published(after, revision)
     ]
-    return f"replicas of {grown[0]} grow, which was given up" if grown and _is_applied(after) else ""
+    return f"the abandoned revision {grown[0]} gains replicas" if grown and _is_applied(after) else ""
 
 
 def _is_published(snapshot: WorldSnapshot, revision: str) -> bool:
@@ -129,9 +129,9 @@ def _describe_unserved(snapshot: WorldSnapshot, shares: Shares) -> str:
         return ""
     for revision, share in shares.items():
         if revision == NOWHERE:
-            return f"{format_share(share)} of the requests go to a pool that is not there"
+            return f"{format_share(share)} of the traffic goes to a pool that does not exist"
         if not snapshot.pools.ready.get(revision, 0) and not snapshot.is_recovering(revision):
-            return f"{format_share(share)} of the requests go to {revision}, of which no pod is ready"
+            return f"{format_share(share)} of the traffic goes to {revision}, which has no ready pod"
     return ""
 
 
@@ -159,7 +159,7 @@ def replicas_cover_traffic_share(_before: WorldSnapshot, after: WorldSnapshot) -
     stable_at_minimum = after.desired_routed_replicas - ready <= _partition_multiplier(after, state)
     if recovering or stable_at_minimum or share * after.desired_routed_replicas <= ready:
         return ""
-    return f"{format_share(share)} of the requests go to {ready} of {after.desired_routed_replicas} replicas"
+    return f"{format_share(share)} of the traffic goes to {ready} of {after.desired_routed_replicas} replicas"
 
 
 def _partition_multiplier(snapshot: WorldSnapshot, state: State) -> int:
@@ -192,7 +192,7 @@ def stable_keeps_protected_replicas(_before: WorldSnapshot, after: WorldSnapshot
     ready = after.count(state.stable).ready
     if ready >= protected - gaps or after.is_recovering(state.stable):
         return ""
-    return f"{ready} of {protected} protected replicas of stable answer"
+    return f"only {ready} of {protected} protected stable replicas are ready"
 
 
 def pools_do_not_overlap(_before: WorldSnapshot, after: WorldSnapshot) -> str:
@@ -206,7 +206,7 @@ def stable_is_all_that_runs(before: WorldSnapshot, after: WorldSnapshot) -> str:
     if old is None or new is None or old.stable == new.stable:
         return ""
     others = [pod for pod in after.pods if new.stable not in after.revisions_served_by(pod)]
-    return f"{new.stable} is made stable, and {after.revision_of(others[0])} still runs" if others else ""
+    return f"{new.stable} becomes stable while {after.revision_of(others[0])} still runs" if others else ""
 
 
 def nothing_in_flight_is_cut(before: WorldSnapshot, after: WorldSnapshot) -> str:
@@ -220,16 +220,14 @@ def nothing_in_flight_is_cut(before: WorldSnapshot, after: WorldSnapshot) -> str
     gone = [before.revision_of(death.pod) for death in after.deaths if death.cause not in involuntary]
     cut = [revision for revision in gone if revision in before.draining - still_routed]
     excused = after.ledger.forced_by_deadline or after.ledger.replicas_changed or not _is_applied(after)
-    return (
-        f"pods of {cut[0]} go, and requests that were sent to it are in flight" if cut and not excused else ""
-    )
+    return f"pods of {cut[0]} are deleted while it has requests in flight" if cut and not excused else ""
 
 
 def published_workload_is_admitted(_before: WorldSnapshot, after: WorldSnapshot) -> str:
     """Check that the API server accepts the published workload. A refused rollback would have no effect."""
     published = after.head.workloads if after.head is not None else ()
     refused = [after.refused[manifest] for manifest in published if manifest in after.refused]
-    return f"the API server refuses what is published: {refused[0]}" if refused else ""
+    return f"the API server refuses the published workload: {refused[0]}" if refused else ""
 
 
 def update_respects_max_unavailable(before: WorldSnapshot, after: WorldSnapshot) -> str:
@@ -254,7 +252,7 @@ def update_respects_max_unavailable(before: WorldSnapshot, after: WorldSnapshot)
     ready = {name: sum(pod.component == name for pod in serving) for name in reduced}
     short = [name for name in sorted(reduced) if ready[name] < after.min_available.get(name, 0)]
     return (
-        f"{ready[short[0]]} of {short[0]} answer, of {after.min_available[short[0]]} at least"
+        f"{short[0]} has {ready[short[0]]} ready replicas, but needs at least {after.min_available[short[0]]}"
         if short
         else ""
     )
@@ -262,7 +260,7 @@ def update_respects_max_unavailable(before: WorldSnapshot, after: WorldSnapshot)
 
 def controller_is_not_wedged(_before: WorldSnapshot, after: WorldSnapshot) -> str:
     """Check that no published spec wedges the controller."""
-    stuck = "its controller cannot write its own revision again, and makes no group any more"
+    stuck = "the controller cannot rewrite its ControllerRevision, so it creates no more groups"
     return stuck if after.wedged else ""
 
 
@@ -273,6 +271,6 @@ def workers_are_of_one_revision(_before: WorldSnapshot, after: WorldSnapshot) ->
             owners = [after.revisions_of(pod) for pod in workers]
             if owners and not frozenset.intersection(*owners):
                 return (
-                    f"{reach.router.component} of {reach.router.graph} finds {sorted(*owners[:1])} and others"
+                    f"{reach.router.component} of {reach.router.graph} discovers workers of several revisions"
                 )
     return ""

@@ -71,7 +71,7 @@ async def test_a_router_that_does_not_reach_its_workers_refuses(staged: StartRou
     (response,) = await send_calls(folder, call(staged().api, policy(1)))
     assert (response.outcome, response.why) == (
         RouterOutcome.REFUSED,
-        f"no worker answers for worker of {ROUTER_REVISION}",
+        f"no worker is available for role worker of {ROUTER_REVISION}",
     )
 
 

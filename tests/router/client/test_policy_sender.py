@@ -167,7 +167,9 @@ async def test_a_router_without_workers_refuses_and_says_why(
     desk: SenderHarness, routers: Callable[..., RouterHarness]
 ) -> None:
     routers("alone", "127.0.0.1")
-    why = f"alone has not acknowledged version 1: no worker answers for worker of {desk.state.stable}"
+    why = (
+        f"alone has not acknowledged version 1: no worker is available for role worker of {desk.state.stable}"
+    )
     assert await desk.acknowledged() == (Answer.NO, why)
 
 

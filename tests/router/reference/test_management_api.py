@@ -56,7 +56,7 @@ async def test_readiness_follows_policy_and_workers(stage: RouterHarness) -> Non
         await bind_router(stage)
         assert await text(ready) == (200, "ready\n")
         assert await call_management_api(stage, "DELETE", f"{WORKERS_PATH}/{name}") == (204, None)
-        assert await text(ready) == (503, f"no worker answers for worker of {ROUTER_REVISION}\n")
+        assert await text(ready) == (503, f"no worker is available for role worker of {ROUTER_REVISION}\n")
     assert await text(f"{stage.requests}/livez") == (200, "ok\n")
 
 

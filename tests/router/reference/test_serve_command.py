@@ -66,7 +66,7 @@ async def test_sigterm_waits_for_responses_in_flight(process: Process) -> None:
             await begun.wait()
             process.started.send_signal(signal.SIGTERM)
             # Wait for the log line that confirms the signal was handled.
-            await asyncio.to_thread(_wait_for_log, process.started, "stopping: 1 requests are being answered")
+            await asyncio.to_thread(_wait_for_log, process.started, "stopping: 1 requests are in flight")
             go_on.set()
             assert await answer.text() == "first, last"
     assert await asyncio.to_thread(process.started.wait) == 0

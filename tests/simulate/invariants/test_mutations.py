@@ -111,23 +111,26 @@ MUTATIONS = {
         partition,
         "update_partition",
         _lowest_is_forgotten,
-        "the lowest partition shown never rises in a rollout",
+        "the lowest recorded partition never rises during a rollout",
     ),
     "a pool goes with its protection on": Mutation(
-        pool_lifecycle, "_store_routed", _pools_go_at_once, "nothing is removed with its protection on"
+        pool_lifecycle,
+        "_store_routed",
+        _pools_go_at_once,
+        "no object is removed while it has prune protection",
     ),
     "the drain is skipped": Mutation(
         draining,
         "start_wait",
         lambda _real: lambda _scene, draft: draft,
-        "one commit moves pods or requests, never both",
+        "a commit changes the workload or its route, never both",
         faults="lag,changes,orders",
     ),
     "a way back waits for people": Mutation(
         draining,
         "drain_abandoned_candidate",
         lambda _real: lambda _scene, draft: draft,
-        "a rollback moves the requests first, at once",
+        "an abort first moves all traffic back to stable",
         policy="routed",
         seed=9,
     ),
@@ -141,7 +144,7 @@ MUTATIONS = {
         rendered_plan,
         "stamp_plan",
         lambda real: lambda plan, seq, commit, now: real(plan, max(1, seq - 1), commit, now),
-        "seq grows and is never used again",
+        "the sequence number (seq) increases with every commit",
     ),
     "recorded data is rewritten": Mutation(
         object_files,
@@ -159,13 +162,13 @@ MUTATIONS = {
         timing,
         "_soak_end",
         lambda _real: lambda _scene, _draft, _gate: None,
-        "no gate opens before its step has soaked",
+        "no gate opens before the previous step has soaked",
     ),
     "a share is larger than its replicas": Mutation(
         routing.ReplicaSplit,
         "max_candidate_weight",
         lambda _real: lambda _self, _floor: 100,
-        "no share is larger than the replicas that carry it",
+        "the candidate has enough ready replicas for its traffic weight",
         policy="greedy",
         faults="none",
     ),
@@ -173,10 +176,10 @@ MUTATIONS = {
         pool_lifecycle,
         "_needed_pools",
         _pool_added_with_its_reference,
-        "what a route names was published in an earlier commit",
+        "a route references only pools that an earlier commit published",
     ),
     "a pool selects something else": Mutation(
-        traffic, "render_pool", _selects_something_else, "what a published pool selects never changes"
+        traffic, "render_pool", _selects_something_else, "the selector of a published pool never changes"
     ),
     "a check is not waited for": Mutation(
         checks,
@@ -190,12 +193,15 @@ MUTATIONS = {
         rendered_plan,
         "needs_commit",
         lambda _real: lambda _plan, _head: True,
-        "passes that nobody disturbs come to rest and then write nothing",
+        "passes stop writing when their inputs stop changing",
         policy="plain",
         faults="none",
     ),
     "a partition falls by itself": Mutation(
-        partition, "update_partition", partition_falls, "a partition falls by a merged gate alone"
+        partition,
+        "update_partition",
+        partition_falls,
+        "a partition is lowered only by a merged gate or an automatic step",
     ),
 }
 ALL_MUTATIONS = {**MUTATIONS, **GRAPH_MUTATIONS, **ROUTER_MUTATIONS, **VERSION_MUTATIONS}

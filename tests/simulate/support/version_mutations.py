@@ -11,8 +11,8 @@ from gitops_rollout.rollout.strategies.ordinals import partition, scaling
 from gitops_rollout.rollout.strategies.parallel import lifecycle, sizing
 from tests.simulate.support.mutations import Mutation
 
-_ENDS = "once faults stop and people merge, every rollout ends"
-_ON_STABLE = "replicas that come in mid-rollout start on stable"
+_ENDS = "every rollout ends once faults stop and its gates are merged"
+_ON_STABLE = "replicas added during a rollout start on stable"
 
 
 def _gone_at_once(_real: Any) -> Any:
@@ -30,7 +30,7 @@ VERSION_MUTATIONS = {
         OwnCommits,
         "is_untouched",
         lambda _real: lambda _self, _folder: True,
-        "seq grows and is never used again",
+        "the sequence number (seq) increases with every commit",
         policy="plain",
         faults="all",
         seed=14,
@@ -46,7 +46,7 @@ VERSION_MUTATIONS = {
         controls,
         "defer_scale_up",
         lambda _real: lambda _old, new: new,
-        "what the partition protects runs stable",
+        "no replica below the partition runs the candidate",
         policy="roles-main",
         faults="scaling",
     ),
@@ -62,14 +62,14 @@ VERSION_MUTATIONS = {
         partition,
         "_omits_partition",
         lambda _real: lambda _scene, _draft: False,
-        "the controller goes on with what it is given",
+        "no published spec makes the controller get stuck",
         policy="roles-main",
     ),
     "an object goes before its requests have ended": Mutation(
         sizing,
         "is_unrouted",
         lambda _real: lambda *_args: True,
-        "no pod goes while requests that left it are in flight",
+        "no pod is deleted while its revision is draining requests",
         policy="parallel-routed-v1.0",
         faults="none",
     ),
@@ -93,7 +93,7 @@ VERSION_MUTATIONS = {
         lifecycle,
         "_shrink_to_approved",
         _gone_at_once,
-        "a graph is removed when it is empty",
+        "a graph is scaled to zero before it is removed",
         policy="parallel-main",
     ),
     "a candidate keeps its number under other replicas": Mutation(
