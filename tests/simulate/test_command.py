@@ -74,7 +74,7 @@ def test_svg_is_well_formed_and_names_the_gates(files: Path) -> None:
     svg = files / "run.svg"
     simulate(files, "--kthena", "main", "--policy", str(files / "routed.yaml"), "--svg", str(svg))
     texts = [element.text for element in ElementTree.parse(svg).iter("{http://www.w3.org/2000/svg}text")]
-    assert {"replicas", "requests", "canary", "half-traffic", "complete"} <= set(texts)
+    assert {"replicas", "traffic", "canary", "half-traffic", "complete"} <= set(texts)
 
 
 def test_suspended_rollout_holds_without_a_violation(files: Path) -> None:
