@@ -28,6 +28,7 @@ from gitops_rollout.pipeline.connections import cache_folder
 from gitops_rollout.pipeline.runner import PipelineRunner, open_pipeline
 from gitops_rollout.report.pass_log import PassLoggers
 from gitops_rollout.report.pass_report import Report
+from gitops_rollout.report.workload_status import Tense
 from gitops_rollout.service.cluster_watches import ClusterWatches
 from gitops_rollout.service.dashboard.status_board import StatusBoard
 from gitops_rollout.service.liveness import Liveness
@@ -140,7 +141,7 @@ class ServiceJobs:
         # missing after a start or a takeover; the board is also rebuilt if its command options changed.
         if not (self._is_on_board(report.pipeline) and self.metrics.has_baseline(report.pipeline)):
             status = runner.status(now)
-            self._update_board(runner, replace(status, failures=report.failures))
+            self._show_dry_run(runner, replace(status, failures=report.failures))
             self.metrics.record_baseline(status)
             self.parking_monitors[report.pipeline] = ParkingMonitor()
             self.parking_monitors[report.pipeline].update_after_pass(status)
@@ -180,12 +181,19 @@ class ServiceJobs:
         # Probe without workloads, which skips the gates: the owner may be opening their pull requests right
         # now.
         failures = runner.probe(replace(report, workloads=())).failures
-        self._update_board(runner, replace(report, failures=failures))
+        self._show_dry_run(runner, replace(report, failures=failures))
         self.metrics.forget(name)
 
-    def _update_board(self, runner: PipelineRunner, report: Report) -> None:
+    def _show_dry_run(self, runner: PipelineRunner, report: Report) -> None:
+        """Update the board from a dry run, whose commits exist only in the runner's clone."""
+        if report.commits:
+            pushed_head = next(iter(runner.output.info(report.commits[0]).parents), None)
+            report = replace(report, output_commit=pushed_head)
+        self._update_board(runner, report, Tense.IS)
+
+    def _update_board(self, runner: PipelineRunner, report: Report, tense: Tense = Tense.DID) -> None:
         options = self.active_settings.settings.pipeline_option(report.pipeline)
-        self.board.record_pass(report, options, has_cluster=runner.cluster_observer is not None)
+        self.board.record_pass(report, options, has_cluster=runner.cluster_observer is not None, tense=tense)
 
     def _is_on_board(self, name: str) -> bool:
         """Return whether the board has all workloads of a pipeline, with up-to-date suggested commands."""

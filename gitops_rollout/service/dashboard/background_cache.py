@@ -17,6 +17,8 @@ Value = TypeVar("Value")
 
 _REST_FACTOR = 10
 """A value lives at least this many times as long as its load took."""
+_MAX_STALE_SECONDS = 300
+"""A value that expired longer ago is dropped: after a night without viewers it would pass for current."""
 
 
 @dataclass(slots=True)
@@ -36,6 +38,8 @@ class BackgroundCache(Generic[Value]):
     def get(self, key: Hashable, load: Callable[[], Value], wait: float = 0) -> Value | None:
         """Return the cached value, after waiting up to `wait` seconds for a due load; None without one."""
         with self._changed:
+            if key in self._entries and self._entries[key][1] + _MAX_STALE_SECONDS < self.clock():
+                del self._entries[key]
             is_due = key not in self._entries or self._entries[key][1] <= self.clock()
             if is_due and key not in self._queue and len(self._queue) < self.capacity:
                 if not self._queue:

@@ -5,8 +5,8 @@ query at a time, and none of it can delay or influence a pass. Nothing is stored
 """
 
 import time
-from collections.abc import Callable, Iterable, Mapping
-from contextlib import closing
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from contextlib import closing, contextmanager
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
 from functools import partial
@@ -26,12 +26,15 @@ from gitops_rollout.pipeline.connections import open_cluster, pipeline_cache_fol
 from gitops_rollout.report.pass_report import Report, WorkloadReport
 from gitops_rollout.rollout.state.metric_window import query_window_seconds
 from gitops_rollout.service.dashboard.background_cache import BackgroundCache
+from gitops_rollout.service.dashboard.packed_report import PackedReport
 from gitops_rollout.service.dashboard.rows import Row, build_row
 from gitops_rollout.service.dashboard.status_board import ObservedRows, StatusBoard
 
 LOADING = "the series is still loading"
 _NO_PROMETHEUS = "the settings name no Prometheus under `metrics`"
 _MAX_QUERY_SECONDS = 10
+_BATCH_SIZE = 500
+"""The number of reports that are unpacked at a time."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -51,7 +54,7 @@ class _Reading:
     """The observation of one workload, and the row that it makes of the board's row `base`."""
 
     base: Row
-    report: WorkloadReport
+    observation: PackedReport
     row: Row
 
 
@@ -81,7 +84,11 @@ class LiveData:
             for row, report in self.board.unobserved_workloads(name):
                 if (reading := readings.get(row.place)) is not None:
                     is_current = reading.base is row or reading.base == row
-                    rows[row.place] = reading.row if is_current else self._row(name, report, reading.report)
+                    rows[row.place] = (
+                        reading.row
+                        if is_current
+                        else self._row(name, report.unpack(), reading.observation.unpack())
+                    )
         return rows
 
     def check_series(self, row: Row, attempt: Attempt) -> tuple[CheckSeries, ...]:
@@ -108,14 +115,25 @@ class LiveData:
         head = self.board.heads.get(name)
         if pipeline is None or head is None:
             return {}
-        blank = (WorkloadReport(report.key, report.state) for _, report in workloads)
+        readings = {}
         try:
-            result = _observe(self.settings(), pipeline, Report(name, "", head, tuple(blank)), self.now())
+            with _open_live_status(self.settings(), pipeline, head) as live:
+                for start in range(0, len(workloads), _BATCH_SIZE):
+                    readings.update(self._read_batch(name, live, workloads[start : start + _BATCH_SIZE]))
         except RolloutError:
             return {}  # the passes report an unreadable output branch; the pods stay unknown
+        return readings
+
+    def _read_batch(
+        self, pipeline: str, live: LiveStatus, workloads: Sequence[tuple[Row, PackedReport]]
+    ) -> dict[str, _Reading]:
+        """Read the sync status and the pods of some workloads, as the `status` command does."""
+        reports = [packed.unpack() for _, packed in workloads]
+        blank = Report(pipeline, "", live.head, tuple(WorkloadReport(one.key, one.state) for one in reports))
+        result = live.with_replica_counts(live.with_sync_status(blank), self.now())
         return {
-            row.place: _Reading(row, observed, self._row(name, report, observed))
-            for (row, report), observed in zip(workloads, result.workloads, strict=True)
+            row.place: _Reading(row, PackedReport.of(observed), self._row(pipeline, report, observed))
+            for (row, _), report, observed in zip(workloads, reports, result.workloads, strict=True)
         }
 
     def _read_series(self, settings: MetricsSettings, runs: Iterable[CheckRun]) -> tuple[CheckSeries, ...]:
@@ -135,18 +153,17 @@ class LiveData:
         return tuple(series)
 
 
-def _observe(settings: Settings, pipeline: Pipeline, report: Report, now: datetime) -> Report:
-    """Add the sync status and the pods to a report, as the `status` command does."""
+@contextmanager
+def _open_live_status(settings: Settings, pipeline: Pipeline, head: str) -> Iterator[LiveStatus]:
     # A clone is locked while it is read. With a cache of its own, a large fleet does not delay other pages.
-    folder, head = pipeline_cache_folder(settings, pipeline) / "pods", report.output_commit or ""
+    folder = pipeline_cache_folder(settings, pipeline) / "pods"
     own_settings, pipeline = replace(settings, cache=str(folder)), with_detected_version(settings, pipeline)
     connect = partial(open_cluster, pipeline.cluster, folder / "cluster", settings.timeout)
     with (
         closing(ClusterObserver(connect)) as observer,
         open_output_history(own_settings, pipeline, head) as history,
     ):
-        live = LiveStatus(history.output, history.root, head, history.kinds, observer, history.committer)
-        return live.with_replica_counts(live.with_sync_status(report), now)
+        yield LiveStatus(history.output, history.root, head, history.kinds, observer, history.committer)
 
 
 def _without_plots(run: CheckRun, error: str) -> CheckSeries:

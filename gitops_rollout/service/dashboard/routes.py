@@ -17,10 +17,8 @@ from starlette.staticfiles import StaticFiles
 
 from gitops_rollout.api.codes import EXPLANATION_SECTIONS, load_explanations
 from gitops_rollout.api.json_values import Object, parse_natural
-from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.errors import Refused, RolloutError
 from gitops_rollout.history.output_history import OutputHistory
-from gitops_rollout.kinds.registry import kind_named
 from gitops_rollout.report.json_output import impact_json
 from gitops_rollout.service.dashboard.event_stream import stream_changes
 from gitops_rollout.service.dashboard.live_data import CheckSeries, LiveData
@@ -87,12 +85,11 @@ class Dashboard:
         page = RolloutPage(
             row, detail, self._series(row, detail), self.board.cli_options.get(row.pipeline, "")
         )
-        has_cluster = row.place in self.board.unobserved.get(row.pipeline, ())
         context = {
             "page": page,
             "error": error,
             "failures": {row.pipeline: shared},
-            "has_cluster": has_cluster,
+            "has_cluster": row.pipeline in self.board.unobserved,
         }
         return HTMLResponse(render_page("rollout.html", context), status, SECURITY_HEADERS)
 
@@ -155,14 +152,14 @@ class Dashboard:
 
     def _load_detail(self, request: Request, row: Row, *, forward: bool = False) -> RolloutDetail | None:
         """Read a rollout from the output branch. Raises HTTPException with 404 or 503."""
-        head, kind = self.board.heads.get(row.pipeline), kind_named(row.kind)
-        if head is None or kind is None:
+        head = self.board.heads.get(row.pipeline)
+        if head is None:
             return None
         old, new = request.query_params.get("from"), request.query_params.get("to")
-        key, compared = WorkloadKey(row.namespace, kind.kind, row.name), (old, new) if old and new else None
+        compared = (old, new) if old and new else None
         try:
             with self.open_history(row.pipeline, head) as output_history:
-                return read_rollout_detail(output_history, key, compared, forward=forward)
+                return read_rollout_detail(output_history, row.key, compared, forward=forward)
         except Refused as error:
             raise HTTPException(404, str(error)) from None
         except RolloutError as error:

@@ -24,6 +24,7 @@ from gitops_rollout.report.health import Evidence, Health, diagnose
 from gitops_rollout.report.pass_report import WorkloadReport
 from gitops_rollout.report.revision_rows import RevisionRow
 from gitops_rollout.report.workload_status import (
+    Tense,
     Waiting,
     WorkloadStatus,
     describe_candidate_extent,
@@ -35,6 +36,8 @@ from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.strategies.candidate_size import component_sizes
 
 BLOCKED, NEEDS_USER, MOVING, AT_REST = "blocked", "asked", "moving", "rests"
+PASS_DUE = "PassDue"  # noqa: S105
+"""The state of a workload for which a dry run found a change that is not pushed yet."""
 _WAITING_FOR_USER = {
     "WaitingForGate",
     "WaitingForCheck",
@@ -128,6 +131,11 @@ class Row:
         return f"{self.pipeline}/{self.namespace}/{self.kind}/{self.name}"
 
     @property
+    def key(self) -> WorkloadKey:
+        kind = kind_named(self.kind)
+        return WorkloadKey(self.namespace, kind.kind if kind is not None else self.kind, self.name)
+
+    @property
     def sort_key(self) -> tuple[int, str, str, str]:
         """Return the sort key: by urgency, blocked first, then the longest wait first."""
         since = self.waiting.since if self.waiting is not None else ""
@@ -150,10 +158,17 @@ def row_adapter() -> TypeAdapter[Row]:
     return TypeAdapter(Row)
 
 
-def build_row(pipeline: str, report: WorkloadReport, options: str = "", now: datetime | None = None) -> Row:
+def build_row(
+    pipeline: str,
+    report: WorkloadReport,
+    options: str = "",
+    now: datetime | None = None,
+    tense: Tense = Tense.DID,
+) -> Row:
     """Build the row of a workload. `options` is appended to the commands that the row suggests."""
-    view = view_of(report, now or datetime.now(UTC), options=options)
-    key, state, status = report.key, report.state, view.status
+    view = view_of(report, now or datetime.now(UTC), tense, options)
+    key, status = report.key, view.status
+    state = report.previous_state if status.reason == PASS_DUE else report.state
     kind = kind_named(key.kind)
     return Row(
         pipeline,
@@ -193,7 +208,7 @@ def with_failures(row: Row, failures: Sequence[Failure]) -> Row:
     if own := [str(failure.problem) for failure in failures if failure.workload]:
         row = replace(row, urgency=BLOCKED, problems=(*row.problems, *own))
     # An otherwise healthy workload shows what the failures alone mean for the health.
-    healthy = WorkloadReport(WorkloadKey(row.namespace, row.kind, row.name))
+    healthy = WorkloadReport(row.key)
     diagnosis = diagnose(Evidence(healthy, "Stable", (), (), failures, datetime.now(UTC)))
     return replace(row, **diagnosis._asdict()) if diagnosis.health.rank < row.health.rank else row
 

@@ -7,7 +7,7 @@ version number, which lets open pages know when to refresh.
 
 import re
 from collections import deque
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
 from threading import Lock
@@ -18,8 +18,10 @@ from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.report.failures import failures_of
 from gitops_rollout.report.pass_report import Report, WorkloadReport
 from gitops_rollout.report.printed_commands import complete_commands
+from gitops_rollout.report.workload_status import Tense
 from gitops_rollout.rollout.state.timestamps import format_timestamp
-from gitops_rollout.service.dashboard.rows import Row, build_row, with_failures
+from gitops_rollout.service.dashboard.packed_report import PackedReport
+from gitops_rollout.service.dashboard.rows import PASS_DUE, Row, build_row, with_failures
 
 _MESSAGE_WITH_CODE = re.compile(r"(.*) \[(\w+)\]", re.DOTALL)
 """Splits `message [code]`."""
@@ -49,35 +51,58 @@ class StatusBoard:
     """Pipeline, or `notify NAME` for a receiver → its failures, including the one in `pass_errors`."""
     cli_options: dict[str, str] = field(default_factory=dict)
     """Pipeline → the command-line options appended to the suggested commands in its rows."""
-    unobserved: dict[str, dict[str, tuple[Row, WorkloadReport]]] = field(default_factory=dict)
+    unobserved: dict[str, dict[str, tuple[Row, PackedReport]]] = field(default_factory=dict)
     """Pipeline with a cluster → `Row.place` → the row and report of a workload whose pods no pass reads."""
 
     def knows(self, pipeline: str) -> bool:
         """Return whether a pass of the pipeline has been recorded."""
         return pipeline in self.heads
 
-    def record_pass(self, report: Report, options: str = "", *, has_cluster: bool = False) -> None:
-        """Record the report of a pass. Rows of workloads that the pass skipped are kept."""
+    def record_pass(
+        self, report: Report, options: str = "", *, has_cluster: bool = False, tense: Tense = Tense.DID
+    ) -> None:
+        """Record the report of a pass, or with `Tense.IS` of a dry run. Skipped workloads keep their rows."""
         report = complete_commands(report, options)
-        updates = [(build_row(report.pipeline, workload, options), workload) for workload in report.workloads]
+        updates = [
+            _prepare(build_row(report.pipeline, workload, options, tense=tense), workload, has_cluster)
+            for workload in report.workloads
+            if not workload.removed or tense is Tense.IS
+        ]
         self.set_failures(report.pipeline, failures_of(report))
         with self._lock:
             self.pass_errors.pop(report.pipeline, None)
-            if report.output_commit and not report.idle:
+            if report.idle:
+                return
+            if report.output_commit:
                 self.heads[report.pipeline], self.cli_options[report.pipeline] = report.output_commit, options
-            unobserved = self.unobserved.setdefault(report.pipeline, {})
-            for row, workload in updates:
-                unobserved.pop(row.place, None)
-                is_watched = workload.depends_on_cluster and row.pods is not None
-                if has_cluster and workload.state is not None and not is_watched:
-                    unobserved[row.place] = row, workload
-                if workload.removed:
-                    self.rows.pop(row.place, None)
-                elif self.rows.get(row.place) == row:
-                    continue
-                else:
-                    self.rows[row.place] = row
-                self._record_change(row.place)
+            unobserved = self.unobserved.pop(report.pipeline, {})
+            if has_cluster:
+                self.unobserved[report.pipeline] = unobserved
+            for place in self._vanished(report, {row.place for row, _ in updates}):
+                del self.rows[place]
+                unobserved.pop(place, None)
+                self._record_change(place)
+            for row, packed in updates:
+                place = row.place
+                if self.rows.get(place) != row:
+                    self.rows[place] = row
+                    self._record_change(place)
+                unobserved.pop(place, None)
+                if packed is not None:
+                    unobserved[place] = self.rows[place], packed
+
+    def _vanished(self, report: Report, updated: Collection[str]) -> list[str]:
+        """Return the places of the workloads that a pass has neither reported nor skipped.
+
+        No report announces the end of a refused spec, or a deletion that another process has carried out.
+        """
+        return [
+            place
+            for place, row in self.rows.items()
+            if row.pipeline == report.pipeline
+            and place not in updated
+            and str(row.key) not in report.skippable_workloads
+        ]
 
     def record_error(self, pipeline: str, why: str) -> None:
         """Record the error that ended a pass, given as `message [code]`.
@@ -137,7 +162,7 @@ class StatusBoard:
         self.version += 1
         self.changes.append((self.version, path))
 
-    def unobserved_workloads(self, pipeline: str) -> list[tuple[Row, WorkloadReport]]:
+    def unobserved_workloads(self, pipeline: str) -> list[tuple[Row, PackedReport]]:
         """Return a copy of a pipeline's entries in `unobserved`."""
         with self._lock:
             return [*self.unobserved.get(pipeline, {}).values()]
@@ -165,3 +190,10 @@ class StatusBoard:
             own = failures.get((row.pipeline, row.namespace, row.name), [])
             affecting = [*own, *failures.get((row.pipeline,), [])]
             yield with_failures(current, affecting) if affecting else current
+
+
+def _prepare(row: Row, report: WorkloadReport, has_cluster: bool) -> tuple[Row, PackedReport | None]:
+    """Pair a row with its report, if the dashboard has to read the workload's pods by itself."""
+    is_watched = report.depends_on_cluster and row.pods is not None
+    is_published = report.state is not None and row.state != PASS_DUE
+    return row, PackedReport.of(report) if has_cluster and is_published and not is_watched else None

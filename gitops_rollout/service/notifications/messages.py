@@ -16,14 +16,17 @@ from gitops_rollout.api.json_values import Object
 from gitops_rollout.api.settings.settings import NotificationFormat
 from gitops_rollout.report.health import Health
 from gitops_rollout.rollout.state.timestamps import format_timestamp
-from gitops_rollout.service.dashboard.rows import AT_REST, Row
+from gitops_rollout.service.dashboard.rows import AT_REST, PASS_DUE, Row
 from gitops_rollout.service.dashboard.wording import describe_failing, describe_next_action, list_commands
 
 SentStamps = Mapping[str, str]
 """The last stamp sent to a receiver, by `Row.place` or `failure_key`."""
 
-SILENT_STATES = frozenset({"Soaking", "Closed", "Following", "WaitingForProof", "Draining", "PassDue"})
+SILENT_STATES = frozenset({"Soaking", "Closed", "Following", "WaitingForProof", "Draining"})
 """States that a rollout leaves by itself. They cause no notification, unless its pods or checks fail."""
+_ANNOUNCED_FAILURES = frozenset({"Failed", "Blocked", "Refused", "ProgressDeadlineExceeded", "RollingBack"})
+"""States whose own notification already reports a failure."""
+_FAILED_SUFFIX = " failed"
 _MAX_LISTED_FAILURES = 3
 """The maximum number of failures that one chat message lists."""
 
@@ -148,24 +151,29 @@ def _digest(text: str) -> str:
 
 
 def rollout_stamp(row: Row) -> str:
-    """Return a rollout's state, candidate and gate branch.
+    """Return a rollout's state, candidate and gate branch, and whether it fails or is stuck in that state.
 
     The message is left out: new wording is no change.
     """
     stamp = " ".join((row.state, row.candidate.partition(" ")[0], row.branch))
-    return f"{stamp} failed" if row.state in SILENT_STATES and row.health is Health.FAILED else stamp
+    if any(warning.endswith("[ROLLBACK_STUCK]") for warning in row.warnings):
+        return f"{stamp} stuck"
+    fails = row.health is Health.FAILED and row.state not in _ANNOUNCED_FAILURES
+    return stamp + _FAILED_SUFFIX if fails and (row.candidate or row.state in SILENT_STATES) else stamp
 
 
 def rollout_notifications(sent: SentStamps, rows: Iterable[Row]) -> Iterator[RolloutNotification]:
     """Yield a notification for each rollout whose stamp differs from the one last sent.
 
-    States in `SILENT_STATES` are skipped, and so is a workload that is at rest when it is first seen.
+    States in `SILENT_STATES` are skipped, and so is a workload that is at rest when it is first seen. The end
+    of a failure is no change by itself, because a crashing pod would repeat it.
     """
     for row in rows:
         current = rollout_stamp(row)
         new_and_at_rest = row.place not in sent and row.urgency == AT_REST
-        is_silent = row.state in SILENT_STATES and row.health is not Health.FAILED
-        if not is_silent and not new_and_at_rest and sent.get(row.place) != current:
+        is_silent = row.state == PASS_DUE or (row.state in SILENT_STATES and row.health is not Health.FAILED)
+        is_sent = sent.get(row.place) in (current, current + _FAILED_SUFFIX)
+        if not is_silent and not new_and_at_rest and not is_sent:
             identity = f"{row.place} {current} {row.waiting.since if row.waiting else ''}"
             yield RolloutNotification(_digest(identity), row)
 

@@ -54,3 +54,14 @@ def test_a_bug_in_one_load_is_logged_and_does_not_stop_the_next(caplog):
     assert cache.get("bug", lambda: 1 / 0, WAIT) is None
     assert cache.get("fine", lambda: 1, WAIT) == 1
     assert "ZeroDivisionError" in caplog.text
+
+
+def test_a_value_from_long_ago_is_not_shown_while_it_is_reloaded():
+    now, release = [0], Event()
+    cache = BackgroundCache(30, clock=lambda: now[0])
+    assert cache.get("key", lambda: "old", WAIT) == "old"
+    now[0] = 60
+    assert cache.get("key", lambda: release.wait(WAIT)) == "old"
+    now[0] = 3600
+    assert cache.get("key", lambda: "unused") is None
+    release.set()

@@ -2,6 +2,8 @@
 detected.
 """
 
+from dataclasses import replace
+
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.report.pass_report import Report, WorkloadReport
 from gitops_rollout.rollout.state.facts import Answer, Fact, FactType, Finding, Observation
@@ -18,10 +20,11 @@ def report(*workloads: WorkloadReport, idle: bool = False) -> Report:
     return Report("default", "a", "b", workloads, idle=idle)
 
 
-def test_workload_absent_from_a_report_keeps_its_row() -> None:
+def test_skipped_workload_keeps_its_row() -> None:
     board = StatusBoard()
     board.record_pass(report(WorkloadReport(CHAT)))
-    board.record_pass(report(WorkloadReport(WorkloadKey("serving", "ModelServing", "other"))))
+    other = WorkloadReport(WorkloadKey("serving", "ModelServing", "other"))
+    board.record_pass(replace(report(other), skippable_workloads={str(CHAT): "fingerprint"}))
     assert [row.name for row in board.sorted_rows()] == ["chat", "other"]
 
 

@@ -94,6 +94,31 @@ def test_states_that_need_no_action_are_not_sent(tmp_path: Path) -> None:
     assert recorder.ids == []
 
 
+@pytest.mark.parametrize(
+    ("state", "worse"),
+    [
+        ("WaitingForGate", {"health": Health.FAILED}),
+        ("WaitingForCheck", {"health": Health.FAILED}),
+        ("RollingBack", {"health": Health.FAILED, "warnings": ("a pod is in the way [ROLLBACK_STUCK]",)}),
+    ],
+)
+def test_a_rollout_that_fails_while_it_waits_is_sent_once(tmp_path, state, worse):
+    recorder, waiting = RecordingReceiver(), replace(waiting_row("1"), state=state, candidate="r2")
+    notifier = Notifier(recorder, NotificationFormat.SLACK, FileDeliveryRecord(tmp_path / "told"))
+    failing = replace(waiting, **worse)
+    for row in (waiting, failing, replace(failing, state="PassDue"), failing):
+        notifier.notify([row], NOW)
+    assert len(recorder.ids) == 1
+
+
+def test_a_crashing_pod_does_not_repeat_the_notification_of_an_open_gate(tmp_path):
+    recorder, waiting = RecordingReceiver(), replace(waiting_row("1"), candidate="r2")
+    notifier = Notifier(recorder, NotificationFormat.SLACK, FileDeliveryRecord(tmp_path / "told"))
+    for health in (Health.NEEDS_APPROVAL, Health.FAILED) * 3:
+        notifier.notify([replace(waiting, health=health)], NOW)
+    assert len(recorder.ids) == 1
+
+
 def test_a_failure_during_a_silent_state_is_sent_once(tmp_path: Path) -> None:
     recorder = RecordingReceiver()
     notifier = Notifier(recorder, NotificationFormat.SLACK, FileDeliveryRecord(tmp_path / "told"))

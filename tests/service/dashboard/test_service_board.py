@@ -1,0 +1,67 @@
+"""Test that the dashboard of a running service follows Git, also on a replica that runs no passes."""
+
+from dataclasses import replace
+from datetime import UTC, datetime
+
+import pytest
+
+from gitops_rollout.service.sharding import ReplicaMembership
+from tests import gitrepo
+from tests.reconcile.support.specs import serving
+from tests.reconcile.support.world import World
+from tests.service.in_process import ANY_PORT, run_service
+
+CHAT = "/api/v1/rollouts/test/serving/ms/chat"
+
+
+@pytest.fixture
+def world(tmp_path):
+    world = World(tmp_path, datetime.now(UTC))
+    world.commit({"specs/chat.yaml": serving(), "specs/calm.yaml": serving("calm")})
+    world.settle()
+    return world
+
+
+@pytest.fixture
+def service(world, caplog):
+    with run_service(replace(world.replica().settings, listen=ANY_PORT), caplog) as service:
+        yield service
+
+
+@pytest.fixture
+def standby(service, monkeypatch):
+    monkeypatch.setattr(ReplicaMembership, "owns", lambda *_: False)
+    return service
+
+
+def states(service):
+    service.tick()
+    return {row["name"]: row["state"] for row in service.get("/api/v1/rollouts").json()["rollouts"]}
+
+
+def test_a_standby_shows_only_what_is_pushed(world, standby):
+    world.commit({"specs/chat.yaml": serving(image="engine:2")})
+    assert states(standby) == {"chat": "PassDue", "calm": "Stable"}
+    detail = standby.get(CHAT).json()
+    assert (len(detail["revisions"]), len(detail["events"])) == (1, 1)
+    world.settle()
+    assert states(standby) == {"chat": "WaitingForGate", "calm": "Stable"}
+    detail = standby.get(CHAT).json()
+    assert (len(detail["revisions"]), len(detail["events"])) == (2, 2)
+
+
+def test_a_standby_drops_a_workload_that_the_owner_has_deleted(world, standby):
+    world.commit({"specs/chat.yaml": None})
+    for _ in ("delete", "unprotected"):
+        (gate,) = (report.gate_branch for report in world.poll().workloads if report.gate_branch)
+        assert states(standby) == {"chat": "Withdrawing", "calm": "Stable"}
+        gitrepo.merge(world.output, "main", gate)
+    world.settle()
+    assert states(standby) == {"calm": "Stable"}
+
+
+def test_a_refused_spec_leaves_the_dashboard_with_its_file(world, service):
+    world.commit({"specs/typo.yaml": serving("typo", replicas=-1)})
+    assert states(service) == {"typo": "Refused", "chat": "Stable", "calm": "Stable"}
+    world.commit({"specs/typo.yaml": None})
+    assert states(service) == {"chat": "Stable", "calm": "Stable"}
