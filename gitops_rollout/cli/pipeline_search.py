@@ -51,7 +51,13 @@ class SearchResult:
 def find_one(
     selections: Sequence[SelectedPipeline], reference: str, namespace: str | None
 ) -> SelectedWorkload:
-    """Return the only workload with this name. Raises BadSettings if there may be several."""
+    """Return the only workload with this name. Raises BadSettings if there may be several.
+
+    Within one pipeline, a name with a kind is in the default namespace, as in kubectl. Scripts rely on that:
+    `abort ms/chat` must not reach a workload of another namespace once their own is gone.
+    """
+    if len(selections) == 1 and WorkloadName.parse(reference, namespace).kind:
+        namespace = namespace or selections[0].pipeline.default_namespace
     result = find_in_each(selections, reference, namespace)
     if len(result.matches) == 1 and not result.unread:
         return result.matches[0]
@@ -63,7 +69,7 @@ def find_in_each(
 ) -> SearchResult:
     """Return the workload with this name in each pipeline that has one.
 
-    Raises BadSettings if a pipeline has several, and Refused if none has any.
+    Raises BadSettings if a pipeline has several, and the error of `_unknown_error` if none has any.
     """
     name, first = WorkloadName.parse(reference, namespace), selections[0]
     if len(selections) == 1 and name.is_complete:
@@ -169,7 +175,8 @@ def _source_workloads(runner: PipelineRunner) -> list[WorkloadKey]:
     return sorted({key for source in sources for key in (*source.specs, *source.refused)})
 
 
-def _unknown_error(reference: str, name: WorkloadName, listings: Sequence[_Listing]) -> Refused:
+def _unknown_error(reference: str, name: WorkloadName, listings: Sequence[_Listing]) -> RolloutError:
+    """Build the error for a name that matches nothing: bad usage, unless kind and pipeline were given."""
     several = len(listings) > 1
     similar = [
         workload_ref(key) + f" --pipeline {listing.selected.pipeline.name}" * several
@@ -181,7 +188,8 @@ def _unknown_error(reference: str, name: WorkloadName, listings: Sequence[_Listi
         options = options.replace(f" --pipeline {shlex.quote(listings[0].selected.pipeline.name)}", "", 1)
     hint = f"is it {' or '.join(similar[:4])}?" if similar else f"see gitops-rollout status{options}"
     where = f" in namespace {name.namespace}" if name.namespace else ""
-    return Refused(f"there is no workload {reference.split(maxsplit=1)[0]}{where}; {hint}")
+    error_type = BadSettings if several or not name.kind else Refused
+    return error_type(f"there is no workload {reference.split(maxsplit=1)[0]}{where}; {hint}")
 
 
 def _ambiguity_error(

@@ -12,6 +12,7 @@ from enum import StrEnum
 from typing import NamedTuple
 
 from gitops_rollout.api.failures import Component, Failure
+from gitops_rollout.api.policy.policy import STEP_ALL
 from gitops_rollout.api.text.wording import plural
 from gitops_rollout.report.check_rows import CheckResult, CheckRow
 from gitops_rollout.report.conditions import AWAITED_FACTS
@@ -19,6 +20,7 @@ from gitops_rollout.report.pass_report import WorkloadReport
 from gitops_rollout.report.revision_rows import RevisionRow
 from gitops_rollout.report.summaries import plain_summary
 from gitops_rollout.rollout.state.facts import LIVE, Answer, FactType, PodState
+from gitops_rollout.rollout.state.gate import COMPLETE, DRAINED
 from gitops_rollout.rollout.state.model import Rejected
 from gitops_rollout.rollout.state.timestamps import format_timestamp, parse_timestamp
 
@@ -71,6 +73,8 @@ _BY_REASON: dict[str, Diagnosis] = {
     "Gone": Diagnosis(Health.HEALTHY, "deleted"),
     "Stable": Diagnosis(Health.HEALTHY, "stable"),
 }
+_GATE_EFFECTS = {STEP_ALL: "update all pods", COMPLETE: "finish the rollout", DRAINED: "remove idle pods"}
+"""Descriptions of the gates whose names the user did not choose and would not understand."""
 _PIPELINE_FAILURES = {
     Component.PASS: "the last pass failed",
     Component.APPLY: "the output is not being applied",
@@ -175,9 +179,10 @@ def _phase(evidence: Evidence) -> Iterator[Diagnosis]:
     report, reason = evidence.report, evidence.reason
     if report.gate is not None and report.gate_branch and reason != "PassDue":
         number = re.search(r"\d+$", report.pull_request_url)
-        gate = f"pull request {number[0]}" if number else f"gate {report.gate.step}"
+        effect = _GATE_EFFECTS.get(report.gate.step, f"gate {report.gate.step}")
+        gate = f"pull request {number[0]}" if number else effect
         if reason == "RollingBack":
-            yield Diagnosis(Health.WARNING, f"returning to stable; approve {gate}")
+            yield Diagnosis(Health.WARNING, f"returning to stable; approve {gate if number else 'its gate'}")
         yield Diagnosis(
             Health.NEEDS_APPROVAL, f"{'deletion ' * (reason == 'Withdrawing')}needs approval: {gate}"
         )

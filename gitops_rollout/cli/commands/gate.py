@@ -53,6 +53,8 @@ def list_gates(
     if form is OutputFormat.JSON:
         console.show_json([json_output.workload_json(workload, formatter) for workload in gated])
         return
+    if len(where.settings.pipelines) > 1:
+        show_line(f"Pipeline {where.pipeline.name}", "bold underline")
     for index, workload in enumerate(gated):
         if index:
             show_line("")

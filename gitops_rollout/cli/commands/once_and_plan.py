@@ -15,7 +15,7 @@ from gitops_rollout.cli.exit_codes import ExitCode
 from gitops_rollout.cli.options import FormatOption, OutputFormat
 from gitops_rollout.cli.printing import console, rollouts
 from gitops_rollout.cli.printing.layout import Verbose
-from gitops_rollout.cli.selection import SelectedPipeline, with_pipeline
+from gitops_rollout.cli.selection import SelectedPipeline, for_each_pipeline
 from gitops_rollout.pipeline.runner import open_pipeline
 from gitops_rollout.report import json_output
 from gitops_rollout.report.pass_report import Report
@@ -23,11 +23,11 @@ from gitops_rollout.report.printed_commands import complete_commands
 from gitops_rollout.report.workload_status import Tense
 
 
-@with_pipeline
+@for_each_pipeline
 def once(where: SelectedPipeline, form: FormatOption = OutputFormat.TEXT, verbose: Verbose = False) -> None:
     """Run one pass: read both repositories, commit the changes, open the gates that are due.
 
-    It lists the workloads that changed or need attention.
+    It lists the workloads that changed or need attention. Without --pipeline, it runs all pipelines in order.
 
     Exit codes: 0 success, 1 an error, 2 bad settings, 3 some input was refused and the rest was processed.
     """
@@ -37,7 +37,7 @@ def once(where: SelectedPipeline, form: FormatOption = OutputFormat.TEXT, verbos
     print_pass_and_exit(report, where, form, blind=ExitCode.FAILED, verbose=verbose)
 
 
-@with_pipeline
+@for_each_pipeline
 def plan(
     where: SelectedPipeline,
     form: FormatOption = OutputFormat.TEXT,

@@ -19,6 +19,7 @@ from gitops_rollout.cli.exit_codes import ExitCode
 from gitops_rollout.cli.options import FormatOption, Namespace, OutputFormat
 from gitops_rollout.cli.pipeline_search import find_in_each
 from gitops_rollout.cli.printing import console
+from gitops_rollout.cli.printing.each_pipeline import show_pipeline_error
 from gitops_rollout.cli.printing.layout import Verbose, show_line
 from gitops_rollout.cli.printing.status import PipelineStatus, show_details, show_overview
 from gitops_rollout.cli.selection import SelectedPipeline, SelectedWorkload, with_all_pipelines
@@ -170,12 +171,12 @@ def _print_status(
             console.show_json(documents)
         elif documents:
             console.show_json(documents[0])
-    elif request.verbose or any(key is not None for _, key in request.targets):
+    elif any(one.report.workloads for one in statuses) and (request.verbose or request.targets[0][1]):
         show_details(statuses, verbose=request.verbose)
     else:
-        show_overview(statuses, [*errors])
+        show_overview(statuses, [*errors], request.namespace)
     for name, error in errors.items():
-        console.show_message("error:", f"pipeline {name}: {error} [{error.reason}]")
+        show_pipeline_error(name, error)
 
 
 def poll_reports(where: SelectedPipeline, end: float) -> Iterator[Report]:

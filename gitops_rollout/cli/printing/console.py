@@ -5,6 +5,8 @@ output), warnings and errors to `err`. Nearly every command imports this module,
 """
 
 import json
+import re
+import textwrap
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
 
@@ -22,6 +24,7 @@ from gitops_rollout.output.render.diff_text import BLOCK_INDENT, change_lines, c
 out = Console(highlight=False, emoji=False, soft_wrap=True)
 err = Console(stderr=True, highlight=False, emoji=False, soft_wrap=True)
 
+_COMMAND_START = re.compile(r" (?=`?(?:gitops-rollout|kubectl|git) )")
 _MAX_VALUE_LINES = 20
 """The maximum number of lines of one changed value on a terminal. Piped output has all."""
 
@@ -100,9 +103,21 @@ def show_warning(message: str) -> None:
 
 def show_message(level: str, message: str) -> None:
     """Print `level message` to standard error, without the control characters that users' text may have."""
-    colour = {"note": "cyan", "warning": "yellow"}.get(level, "red")
+    colour = {"note": "cyan", "to do:": "cyan", "warning": "yellow"}.get(level, "red")
     printable = "".join(letter if letter.isprintable() or letter in "\n\t" else "?" for letter in message)
-    err.print(Text.assemble((level, colour), f" {printable}"))
+    lines = f"{level} {printable}".split("\n")
+    text = Text("\n".join(map(_wrap_message, lines) if err.is_terminal else lines))
+    text.stylize(colour, 0, len(level))
+    err.print(text)
+
+
+def _wrap_message(line: str) -> str:
+    """Wrap a line between words. A command and the text after it stay on one line, so it can be copied."""
+    prose, *command = _COMMAND_START.split(line, maxsplit=1)
+    parts = textwrap.wrap(
+        prose, err.width, subsequent_indent="  ", break_long_words=False, break_on_hyphens=False
+    )
+    return line if len(line) <= err.width else "\n  ".join(filter(None, ["\n".join(parts), *command]))
 
 
 def show_problems(

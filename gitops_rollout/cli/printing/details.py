@@ -129,7 +129,7 @@ class Details:
                 part if row.ready_pods is not None else f"{part.name} {part.desired}"
                 for part in row.components
             )
-            yield "" if index else "Parts", f"{row.role}: {', '.join(map(str, counts))}", ""
+            yield "" if index else "Scale", f"{row.role} replicas: {', '.join(map(str, counts))}", ""
         failing = [pod for pod in report.seen.observed_pods or () if pod.state is PodState.FAILING]
         for index, pod in enumerate(failing[:_MAX_PODS]):
             restarts = f", {plural(pod.restarts, 'restart')}" if pod.restarts else ""
@@ -177,7 +177,10 @@ class Details:
             outcome = "it continues automatically" if report.follows else "the next gate opens"
             return f"After the soak, {outcome}."
         age = self.formatter.now - parse_timestamp(waiting.since) if waiting.since else timedelta()
-        sentence = f"Waiting for {waiting.what}{f' ({format_span(age)} so far)' * (age >= _NOTABLE_WAIT)}."
+        what = waiting.what
+        if report.gate is not None:  # The status line already describes the gate.
+            what = what.replace(f"gate {report.gate.step}", "approval" if report.gate_branch else "a gate", 1)
+        sentence = f"Waiting for {what}{f' ({format_span(age)} so far)' * (age >= _NOTABLE_WAIT)}."
         if self.view.pull_request and self.view.pull_request in waiting.how:
             return f"{sentence} Merge the pull request."
         if waiting.how and not waiting.how.startswith(("kubectl ", "gitops-rollout ")):

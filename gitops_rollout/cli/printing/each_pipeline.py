@@ -1,6 +1,6 @@
-"""Run a read-only command for several pipelines and combine the output.
+"""Run a command for several pipelines in turn and combine the output.
 
-A pipeline that fails is reported on standard error and does not hide the others.
+A pipeline that fails is reported on standard error and does not stop the others.
 """
 
 import io
@@ -13,25 +13,44 @@ import typer
 from gitops_rollout.api.json_values import Json
 from gitops_rollout.cli.exit_codes import ExitCode
 from gitops_rollout.cli.printing import console
-from gitops_rollout.errors import RolloutError
+from gitops_rollout.errors import BadSettings, RolloutError
+
+_WORST_FIRST = (ExitCode.FAILED, ExitCode.USAGE, ExitCode.REFUSED, ExitCode.FINE)
 
 
 def run_for_each_pipeline(runs: Mapping[str, Callable[[], None]], *, as_json: bool) -> None:
-    """Print each pipeline's output under its name, or all outputs as one JSON list, and exit."""
+    """Print the pipelines' outputs in order, or as one JSON list, and exit with the worst code."""
     documents: list[Json] = []
-    failed = False
+    codes = []
     for name, run in runs.items():
-        if not as_json:
-            console.out.print(f"[bold underline]Pipeline {name}[/]")
+        if codes and not as_json:
+            console.out.print()
         printed = io.StringIO()
-        try:
-            with redirect_stdout(printed) if as_json else nullcontext():
-                run()
-        except RolloutError as error:
-            failed = True
-            typer.echo(f"error: pipeline {name}: {error} [{error.reason}]", err=True)
+        with redirect_stdout(printed) if as_json else nullcontext():
+            codes.append(_exit_code_of(name, run))
         document = json.loads(printed.getvalue() or "[]")
         documents += document if isinstance(document, list) else [document]
     if as_json:
         console.show_json(documents)
-    raise typer.Exit(ExitCode.FAILED if failed else ExitCode.FINE)
+    elif failed := [name for name, code in zip(runs, codes, strict=True) if code in _WORST_FIRST[:2]]:
+        # Otherwise the last lines would be those of a pipeline that succeeded.
+        console.show_message("error:", f"the command failed for {', '.join(failed)}")
+    raise typer.Exit(min(codes, key=_WORST_FIRST.index))
+
+
+def _exit_code_of(name: str, run: Callable[[], None]) -> ExitCode:
+    try:
+        run()
+    except typer.Exit as end:
+        return ExitCode(end.exit_code)
+    except RolloutError as error:
+        show_pipeline_error(name, error)
+        return ExitCode.USAGE if isinstance(error, BadSettings) else ExitCode.FAILED
+    return ExitCode.FINE
+
+
+def show_pipeline_error(name: str, error: RolloutError) -> None:
+    """Print the error of one of several pipelines, with its remedies."""
+    console.show_message("error:", f"pipeline {name}: {error} [{error.reason}]")
+    for remedy in getattr(error, "__notes__", ()):
+        console.show_message("to do:", remedy)

@@ -27,7 +27,9 @@ class PipelineStatus:
         ]
 
 
-def show_overview(pipelines: Sequence[PipelineStatus], unread: Sequence[str] = ()) -> None:
+def show_overview(
+    pipelines: Sequence[PipelineStatus], unread: Sequence[str] = (), namespace: str | None = None
+) -> None:
     """Print one line per workload and the totals. `unread` names the pipelines that could not be read."""
     lines = sort_lines([line for pipeline in pipelines for line in pipeline.lines])
     for name in unread:
@@ -37,7 +39,7 @@ def show_overview(pipelines: Sequence[PipelineStatus], unread: Sequence[str] = (
         show_line("")
         show_totals(lines)
     elif pipelines:
-        show_line("There are no workloads.")
+        show_line(f"There are no workloads{f' in namespace {namespace}' if namespace else ''}.")
     unobserved = [
         one.report.pipeline for one in pipelines if one.report.workloads and not one.formatter.has_cluster
     ]

@@ -94,6 +94,8 @@ class Finding:
     """A command that shows the condition."""
     fix_command: str = ""
     """A command that removes the obstacle, for when it does not go by itself."""
+    is_measuring: bool = field(default=False, compare=False)
+    """Whether an undecided metric check only needs more time. Otherwise it lacks data."""
 
     def __str__(self) -> str:
         since = f", since {self.since}" if self.since else ""

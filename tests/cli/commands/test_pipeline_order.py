@@ -57,7 +57,7 @@ def test_production_waits_until_the_revision_is_stable_in_staging(team: Team) ->
     assert "is WaitingForGate" in " ".join(run_on_pipeline(team, "production", "once").out.split())
     for _ in ("all", "complete"):
         run_on_pipeline(team, "staging", "gate", "approve", *CHAT)
-    assert "needs approval: gate all" in run_on_pipeline(team, "production", "once").out
+    assert "needs approval: update all pods" in run_on_pipeline(team, "production", "once").out
 
 
 def test_production_does_not_wait_for_the_replicas_gate_of_staging(team: Team) -> None:
@@ -68,7 +68,7 @@ def test_production_does_not_wait_for_the_replicas_gate_of_staging(team: Team) -
     }
     gitrepo.commit_files(team.source, "main", files)
     assert "needs approval: gate replicas" in run_on_pipeline(team, "staging", "once").out
-    assert "needs approval: gate all" in run_on_pipeline(team, "production", "once").out
+    assert "needs approval: update all pods" in run_on_pipeline(team, "production", "once").out
 
 
 def test_abort_does_not_wait_for_staging(team: Team) -> None:
@@ -169,7 +169,7 @@ def test_overlays_that_rename_a_shared_base_wait_for_staging(tmp_path):
     for _ in ("all", "complete"):
         run_on_pipeline(team, "staging", "gate", "approve", *staging)
     result = run_on_pipeline(team, "production", "once")
-    assert ("needs approval: gate all" in result.out, "COUNTERPART" in result.out + result.err) == (
+    assert ("needs approval: update all pods" in result.out, "COUNTERPART" in result.out + result.err) == (
         True,
         False,
     )
@@ -214,7 +214,7 @@ def test_a_change_to_a_config_map_of_the_base_waits_for_staging(tmp_path):
     assert not any("changed" in gitrepo.read(team.output, "main", path) for path in applied)
     for _ in ("all", "complete"):
         run_on_pipeline(team, "staging", "gate", "approve", "ms/test-chat", "-n", "serving")
-    assert "needs approval: gate all" in run_on_pipeline(team, "production", "once").out
+    assert "needs approval: update all pods" in run_on_pipeline(team, "production", "once").out
 
 
 @pytest.mark.slow

@@ -15,7 +15,15 @@ __all__ = ["prepared", "two"]
 
 @pytest.mark.parametrize("name", ["chat", "ms/chat", "modelserving.workload.serving.volcano.sh/chat"])
 def test_a_unique_name_needs_no_kind_or_namespace(stable, name):
-    assert stable.json("history", name)["namespace"] == "serving"
+    assert stable.json("status", name)["workloads"][0]["namespace"] == "serving"
+
+
+def test_a_kind_without_a_namespace_never_changes_another_namespace(two):
+    before = gitrepo.branches(two.output)
+    result = run("abort", "ms/chat", *SETTINGS, "--pipeline", "prod")
+    assert (result.code, "is it ms/chat -n serving?" in result.err) == (1, True)
+    assert gitrepo.branches(two.output) == before
+    assert run("abort", "ms/nope", "-n", "serving", *SETTINGS).code == 2
 
 
 def test_a_name_in_two_namespaces_lists_commands_that_work(stable):
@@ -27,10 +35,24 @@ def test_a_name_in_two_namespaces_lists_commands_that_work(stable):
     assert stable.json("history", "chat", "-n", "lab")["namespace"] == "lab"
 
 
-@pytest.mark.parametrize("name", [["caht"], ["ms/chatt", "-n", "serving"]])
-def test_a_typo_gets_a_suggestion(stable, name):
+@pytest.mark.parametrize(("name", "code"), [(["caht"], 2), (["ms/chatt", "-n", "serving"], 1)])
+def test_a_typo_gets_a_suggestion(stable, name, code):
     result = stable("abort", *name)
-    assert (result.code, "is it ms/chat -n serving?" in result.err) == (1, True)
+    assert (result.code, "is it ms/chat -n serving?" in result.err) == (code, True)
+
+
+@pytest.mark.parametrize("command", ["once", "plan"])
+def test_a_pass_covers_all_pipelines_although_one_fails(two, command):
+    two.commit({"all/bad.yaml": "a: ["})
+    result = run(command, *SETTINGS, "-o", "json")
+    assert (result.code, [report["pipeline"] for report in result.json]) == (3, ["staging", "prod"])
+    settings = yaml.safe_load(Path(SETTINGS[1]).read_text())
+    settings["pipelines"][0]["output"]["url"] = str(two.folder / "missing.git")
+    Path(SETTINGS[1]).write_text(yaml.safe_dump(settings))
+    two.commit({"all/bad.yaml": None, "all/new.yaml": serving("new")})
+    result = run(command, *SETTINGS)
+    assert (result.code, "prod: source" in result.out, "ms/new" in result.out) == (1, True, True)
+    assert result.err.endswith("error: the command failed for staging\n")
 
 
 def test_an_unreadable_pipeline_stops_the_guess_but_not_the_abort(two):
