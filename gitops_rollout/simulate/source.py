@@ -12,6 +12,7 @@ from dataclasses import dataclass, field, replace
 from gitops_rollout.api.controllers import Dynamo, Kthena
 from gitops_rollout.api.json_values import Json, Object, mapping, sequence, text
 from gitops_rollout.api.problems import Problem
+from gitops_rollout.api.text.wording import plural
 from gitops_rollout.api.workload import Spec, WorkloadKey
 from gitops_rollout.cache.content_cache import MemoryCache
 from gitops_rollout.documents.emit import emit
@@ -54,7 +55,7 @@ class SourceState:
     """A replica count that overrides the manifest's, if any."""
 
     def __str__(self) -> str:
-        return self.name if self.replicas is None else f"{self.name} with {self.replicas} replicas"
+        return self.name if self.replicas is None else f"{self.name} with {plural(self.replicas, 'replica')}"
 
 
 @dataclass

@@ -37,6 +37,7 @@ def test_change_is_simulated_to_completion(files: Path) -> None:
     result = simulate(files, "--policy", str(files / "plain.yaml"))
     assert result.exit_code == 0
     assert [line for line in result.stdout.splitlines() if "merges complete" in line]
+    assert "record the new revision r" in result.stdout
     assert result.stdout.splitlines()[-1].startswith("Passed")
 
 

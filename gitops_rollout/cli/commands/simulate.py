@@ -44,6 +44,7 @@ from gitops_rollout.cli.selection import (
 )
 from gitops_rollout.errors import BadSettings
 from gitops_rollout.kinds.registry import UpstreamSettings
+from gitops_rollout.report.summaries import plain_summary
 from gitops_rollout.simulate.faults import Faults, fault_descriptions
 from gitops_rollout.simulate.invariants.catalog import INVARIANTS, PASS_AND_RUN_INVARIANTS
 from gitops_rollout.simulate.invariants.definition import Violation
@@ -248,6 +249,9 @@ def _event_cells(row: TimelineRow) -> tuple[str, str, str, str]:
     # The simulator's own words stay in the JSON output, where scripts may match them.
     actor = "user" if row.actor == "people" else row.actor
     action = re.sub(r"^asks ", "opens gate ", row.action).replace("takes over the route", "applies the route")
+    # The event of a commit is its subject, "WORKLOAD: SUMMARY".
+    workload, separator, summary = action.partition(": ")
+    action = workload + separator + plain_summary(summary)
     return f"{row.tick:>4}", f"{row.now:%d %b %H:%M:%S}", actor, action
 
 

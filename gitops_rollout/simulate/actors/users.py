@@ -9,6 +9,7 @@ from dataclasses import dataclass, field
 from random import Random
 
 from gitops_rollout.api.json_values import Object, at, mapping
+from gitops_rollout.api.text.wording import plural
 from gitops_rollout.documents.emit import emit
 from gitops_rollout.reconcile.publisher import GATE_REF_PATTERN
 from gitops_rollout.rollout.state.model import Approval
@@ -96,7 +97,7 @@ class Users:
             return ""
         back = rng.randrange(1, min(6, len(ancestry) - 1))
         self.branch.ref_targets[MAIN] = ancestry[back]
-        return f"rewinds the output branch by {back} commits"
+        return f"rewinds the output branch by {plural(back, 'commit')}"
 
     def _edit_partition(self, rng: Random) -> str:
         path = f"{self.location.folder}/capacity/{self.location.kind.filename}"
