@@ -40,7 +40,7 @@ class PassLogger:
 
     def log_pass(self, report: Report) -> None:
         """Log the result of a finished pass. An idle pass only logs news about the forge or the cluster."""
-        self.log_recovery("passes work again")
+        self.log_recovery("passes succeed again")
         self._log_applied(report)
         self._log_failures(report)
         if report.idle:
@@ -61,13 +61,13 @@ class PassLogger:
                 )
             self.gate_branches[str(workload_report.key)] = workload_report.gate_branch
         if commit and not any(workload_report.change_summary for workload_report in report.workloads):
-            self._log(logging.INFO, "pass-through objects follow the source", commit=commit)
+            self._log(logging.INFO, "updated pass-through objects from the source", commit=commit)
         lines = self._log_new_problems(report)
         for level, message, workload in sorted(self.logged_problems.difference(lines)):
             # Only errors are logged as ended. An error appears in every report until it is fixed, whereas a
             # warning may be missing just because its workload was skipped as unchanged.
             if level == logging.ERROR:
-                self._log(logging.INFO, f"this has ended: {message}", workload)
+                self._log(logging.INFO, f"resolved: {message}", workload)
         self.logged_problems = lines
 
     def _log_new_problems(self, report: Report) -> frozenset[tuple[int, str, str]]:
@@ -98,7 +98,7 @@ class PassLogger:
                 self._log(logging.ERROR if refused else logging.WARNING, str(failure.problem))
         components = frozenset(failure.component for failure in failures)
         for component in sorted(self.failed_components - components):
-            self._log(logging.INFO, f"{component} works again")
+            self._log(logging.INFO, f"{component} has recovered")
         self.logged_failures, self.failed_components = (
             frozenset(str(failure.problem) for failure in failures),
             components,
@@ -114,7 +114,7 @@ class PassLogger:
     def log_recovery(self, description: str) -> None:
         """Log that the ongoing error, if there is one, has ended. `description` says how it ended."""
         if self.error_reason:
-            self._log(logging.INFO, f"{self.error_reason} has ended: {description}")
+            self._log(logging.INFO, f"{self.error_reason} is resolved: {description}")
             self.error_reason = ""
 
     def _log(self, level: int, message: str, workload: str = "", commit: str = "") -> None:

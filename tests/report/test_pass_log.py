@@ -39,7 +39,7 @@ def test_error_is_logged_when_it_begins_and_when_it_ends(caplog: pytest.LogCaptu
         logger.log_pass(IDLE)
     assert [record.getMessage() for record in caplog.records] == [
         "RemoteUnavailable: no route",
-        "RemoteUnavailable has ended: passes work again",
+        "RemoteUnavailable is resolved: passes succeed again",
     ]
 
 
@@ -52,7 +52,7 @@ def test_refused_spec_is_logged_once_and_again_when_fixed(caplog: pytest.LogCapt
     logger = PassLogger("default")
     for report in (refused, refused, IDLE, replace(DONE, workloads=(), commits=())):
         logger.log_pass(report)
-    assert [record.getMessage() for record in caplog.records] == [str(problem), f"this has ended: {problem}"]
+    assert [record.getMessage() for record in caplog.records] == [str(problem), f"resolved: {problem}"]
 
 
 def test_commit_without_a_workload_change_is_logged(caplog: pytest.LogCaptureFixture) -> None:

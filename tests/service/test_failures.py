@@ -107,7 +107,7 @@ def test_failing_metrics_show_until_they_answer(world, caplog):
             answers.append((200, EMPTY))
             service.tick()
             assert service.failures() == []
-    assert caplog.text.count("metrics works again") == 1
+    assert caplog.text.count("metrics has recovered") == 1
 
 
 def test_status_shows_the_error_of_the_last_pass_until_one_succeeds(world):
