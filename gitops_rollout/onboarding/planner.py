@@ -52,12 +52,15 @@ class _Planner:
     problems: list[Problem] = field(default_factory=list)
     managed: set[WorkloadKey] = field(default_factory=set)
     model_routes: set[tuple[str, str]] = field(default_factory=set)
+    workloads_of_all: frozenset[WorkloadKey] = frozenset()
+    """The workloads of all pipelines, whose new routes may meet on one Gateway."""
     keeps_default_layout: bool = False
     """Whether the settings stay one pipeline that reads `specs`, so that scripts need no further step."""
 
     def run(self) -> Proposal:
         fallback = layout.Environment(layout.DEFAULT_PIPELINE, self.request.paths or DEFAULT_PATHS)
         environments = (self._find_environments(self.files) if self.files else []) or [fallback]
+        self.workloads_of_all = frozenset(key for found in environments for key in found.workloads)
         assigned = assign_clusters(environments, self.request.clusters)
         facts: dict[ClusterSettings | None, ClusterFacts] = {None: ClusterFacts()}
         pipelines: list[Json] = []
@@ -141,13 +144,15 @@ class _Planner:
         unreleased = survey.unreleased_charts
         existing = {(key.kind, key.name) for unit in survey.units for key in unit.workloads}
         for chart in unreleased:
-            if not chart or chart in survey.scope:
+            if chart in survey.scope:
                 self.notes.to_do.append(
                     f"The chart {chart or '.'} needs a ChartRelease outside its own folder."
                 )
                 continue
             if not self.request.writes_files:
-                self.notes.to_do.append(f"The chart {chart} needs a ChartRelease, which --policy writes.")
+                self.notes.to_do.append(
+                    f"The chart {chart or '.'} needs a ChartRelease, which --policy writes."
+                )
                 continue
             files = survey.files
             name = layout.dns_label(read_chart_name(files.tree, files.commit, chart))
@@ -160,17 +165,19 @@ class _Planner:
                 )
                 for environment, file in values.items()
             }
-            extended = replace(survey, files=files.with_files(releases))
+            # A chart at the root hides all other files, unless the pipelines start below it.
+            scope = survey.scope if chart else (parent,)
+            extended = replace(survey, files=files.with_files(releases), scope=scope)
             rendered = files.with_files(releases).read(
                 _reading(survey.pipeline, [posixpath.dirname(min(releases))])
             )
             failures = [problem for problem in rendered.problems if problem.file in releases]
             if failures:
                 self.notes.to_do.append(
-                    f"Write a ChartRelease for {chart}. With its default values: {failures[0].message}"
+                    f"Write a ChartRelease for {chart or './'}. With default values: {failures[0].message}"
                 )
             elif existing.isdisjoint((key.kind, key.name) for key in rendered.specs):
-                self.notes.assumed.append(f"The release of chart {chart} is called {name}.")
+                self.notes.assumed.append(f"The release of chart {chart or '.'} is called {name}.")
                 survey = extended
         self.files = survey.files
         return survey
@@ -182,6 +189,13 @@ class _Planner:
             return fields
         source = files.read(pipeline)
         self.problems += source.problems
+        if foreign := sorted(
+            {problem.file for problem in source.problems if problem.code == "NOT_AN_OBJECT"}
+        ):
+            self.notes.to_do.append(
+                f"Passes refuse {first_few(foreign)}. Keep the manifests in a folder of their own, and name "
+                "it in source.paths."
+            )
         self.managed |= {*source.specs, *source.refused}
         self.model_routes |= source.passthrough.router_objects.routes.keys()
         where = (
@@ -195,7 +209,7 @@ class _Planner:
         )
         if not self.request.proposes_policies:
             return fields
-        finder = RouteFinder(source, cluster, self.request.gateway)
+        finder = RouteFinder(source, cluster, self.request.gateway, len(self.workloads_of_all) > 1)
         capabilities = canary.Capabilities(
             pipeline.observes, pipeline.metrics is not None, self._is_automatic(pipeline)
         )

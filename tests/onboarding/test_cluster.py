@@ -24,6 +24,27 @@ def namespace(server, desk):
     return name
 
 
+@pytest.fixture
+def prometheus_and_operator(server, namespace):
+    """A Prometheus Service and Dynamo's operator. They are removed because `init` lists all namespaces."""
+    labels = {"app": "operator"}
+    container = {"name": "manager", "image": "example.com/ai-dynamo/kubernetes-operator:1.6.1"}
+    template = {"metadata": {"labels": labels}, "spec": {"containers": [container]}}
+    objects = {
+        f"/api/v1/namespaces/{namespace}/services/stack-prometheus": {"ports": [{"port": 9090}]},
+        f"/apis/apps/v1/namespaces/{namespace}/deployments/operator": {
+            "selector": {"matchLabels": labels},
+            "template": template,
+        },
+    }
+    for path, spec in objects.items():
+        collection, _, name = path.rpartition("/")
+        assert server.ask("POST", collection, {"metadata": {"name": name}, "spec": spec}).status == 201
+    yield
+    for path in objects:
+        server.ask("DELETE", path)
+
+
 def create(server, namespace, manifest):
     value = yaml.safe_load(manifest)
     value["metadata"]["namespace"] = namespace
@@ -61,6 +82,25 @@ def test_gateway_class_names_the_implementation(server, desk, namespace):
     (workload,) = desk.init("--kubeconfig", "../kubeconfig", "--gateway", "edge")["workloads"]
     assert desk.policy(workload)["gateway"]["implementation"] == "traefik"
     assert desk.pipelines[0]["dynamo"] == "managed"
+
+
+@pytest.mark.usefixtures("prometheus_and_operator")
+def test_prometheus_and_the_operator_are_detected(desk, namespace):
+    desk.has({"specs/chat.yaml": GRAPH.replace("namespace: serving", f"namespace: {namespace}")})
+    desk.init("--kubeconfig", "../kubeconfig", "--gateway", "edge", "--automatic")
+    (pipeline,) = desk.pipelines
+    assert pipeline["metrics"] == {"url": f"http://stack-prometheus.{namespace}.svc:9090"}
+    assert pipeline["dynamoVersion"] == "v1.6"
+
+
+def test_apply_creates_the_workload(server, desk, namespace):
+    server.ask("POST", "/api/v1/namespaces", {"metadata": {"name": "gitops-rollout"}})
+    desk.has({"specs/chat.yaml": serving().replace("namespace: serving", f"namespace: {namespace}")})
+    assert "create namespace" in desk("init", "--commit", "--kubeconfig", "../kubeconfig", "--apply").out
+    desk.git("push", "origin", "HEAD")
+    desk("once")
+    path = f"/apis/workload.serving.volcano.sh/v1alpha1/namespaces/{namespace}/modelservings/chat"
+    assert server.ask("GET", path).status == 200
 
 
 def test_cluster_is_read_only_if_named_and_must_then_answer(desk, monkeypatch):

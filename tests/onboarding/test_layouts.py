@@ -5,7 +5,7 @@ import shutil
 import pytest
 
 from tests import gitrepo
-from tests.onboarding.specs import MODEL_ROUTE, MODEL_SERVER, WEB_APPLICATION, overlays, serving
+from tests.onboarding.specs import GRAPH, MODEL_ROUTE, MODEL_SERVER, WEB_APPLICATION, overlays, serving
 from tests.programs import program as find_program
 from tests.project.checkout import ROOT
 
@@ -145,6 +145,33 @@ def test_chart_that_does_not_render_is_reported(desk):
     proposal = desk.init()
     assert list(proposal["files"]) == ["models/chat-rollout.yaml"]
     assert "set image.tag" in proposal["toDo"][0]
+
+
+@pytest.mark.usefixtures("tools")
+def test_repository_that_is_one_chart_gets_releases(desk):
+    shutil.copytree(ROOT / "examples/11-helm-chart/specs/charts/llm", desk.checkout, dirs_exist_ok=True)
+    desk.has({f"values-{name}.yaml": "image: {tag: a}\n" for name in ("staging", "prod")})
+    desk("init", "--commit")
+    desk.git("push", "origin", "HEAD")
+    run_all(desk)
+    assert paths(desk) == {"staging": ["releases/staging"], "prod": ["releases/prod"]}
+
+
+def test_new_routes_of_two_pipelines_do_not_take_the_same_requests(desk):
+    desk.has(
+        {
+            f"{name}/chat.yaml": GRAPH.replace("namespace: serving", f"namespace: {name}")
+            for name in ("staging", "prod")
+        }
+    )
+    workloads = desk.init("--gateway", "gateways/edge")["workloads"]
+    staging, production = (desk.policy(workload)["gateway"]["matches"] for workload in workloads)
+    assert staging != production
+
+
+def test_foreign_yaml_beside_the_manifests_gets_a_remedy(desk):
+    desk.has({"chat.yaml": serving(), "mkdocs.yml": "site_name: Models\n"})
+    assert "mkdocs.yml" in desk.init()["toDo"][0]
 
 
 def test_manifest_without_a_namespace_gets_the_chosen_one(desk):

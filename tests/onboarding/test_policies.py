@@ -126,3 +126,14 @@ def test_existing_policies_and_bad_specs_stop_nothing(desk):
 
 def test_name_that_yaml_would_misread_is_quoted(desk):
     assert propose(desk, serving('"no"'))["canary"]
+
+
+def test_parallel_canary_of_one_replica_announces_no_downtime(desk):
+    desk.has({"specs/chat.yaml": serving(replicas=1)})
+    desk("init", "--commit")
+    desk("once")
+    desk.change_image("specs/chat.yaml")
+    desk.push_changes()
+    result = desk("once")
+    assert list(desk.gates()) == ["all"]
+    assert "NONE_READY" not in result.out + result.err

@@ -54,6 +54,8 @@ class RouteFinder:
     source: Source
     cluster: ClusterFacts = field(default_factory=ClusterFacts)
     choice: GatewayChoice = field(default_factory=GatewayChoice)
+    has_neighbours: bool = False
+    """Whether the repository has several workloads, counting those of other pipelines."""
 
     def find(self, spec: Spec) -> list[Route]:
         """Return the candidates, best first. A new route is offered only if the source has none."""
@@ -140,7 +142,7 @@ class RouteFinder:
     def _requests(self, key: WorkloadKey, gateway: NamespacedName) -> tuple[Object, str]:
         """Return the hostnames and matches of a new route, which must not capture another's requests."""
         match: Object = {"path": {"type": "PathPrefix", "value": "/v1"}}
-        template, is_alone = self.choice.hostname, len(self.source.specs) == 1
+        template, is_alone = self.choice.hostname, len(self.source.specs) == 1 and not self.has_neighbours
         host = template.replace("{name}", key.name).replace("{namespace}", key.namespace)
         hosts: Object = {"hostnames": [host]} if host else {}
         is_shared = any(parent == gateway for _, parent in self._attachments)

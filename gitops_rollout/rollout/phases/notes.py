@@ -15,6 +15,7 @@ from gitops_rollout.rollout.state.builder import PlanBuilder
 from gitops_rollout.rollout.state.gate import Gate, why_steps_collapse
 from gitops_rollout.rollout.state.inputs import PlanInput
 from gitops_rollout.rollout.strategies.registry import strategy_of
+from gitops_rollout.rollout.strategies.traits import strategy_traits
 from gitops_rollout.rollout.traffic import routing
 
 STEPS_COLLAPSE_MESSAGE = "its steps become one gate, `all`: {}"
@@ -87,7 +88,8 @@ _UNSERVED = (
 
 def warn_of_downtime(inputs: PlanInput, builder: PlanBuilder, gate: Gate | None) -> PlanBuilder:
     """Warn if merging the gate would temporarily leave a component without a ready replica."""
-    if gate is None or gate.partition is None:
+    # With an object for each revision, stable keeps serving while the candidate starts.
+    if gate is None or gate.partition is None or strategy_traits(inputs.kind).object_per_revision:
         return builder
     controls = builder.state.accepted.controls
     for warning in downtime_warnings(inputs.kind.reach(controls), builder.state.partition, gate):
