@@ -16,6 +16,7 @@ from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.errors import RolloutError, Terminal
 from gitops_rollout.report.failures import FAILURE_WARNINGS, failures_of
 from gitops_rollout.report.pass_report import ROUTINE_NOTES, Report, shared_notes
+from gitops_rollout.report.summaries import plain_summary
 
 log = logging.getLogger("gitops_rollout")
 _MAX_LISTED = 5
@@ -49,7 +50,8 @@ class PassLogger:
         commit = report.commits[0] if report.commits else ""
         for workload_report in report.workloads:
             if workload_report.change_summary:
-                self._log(logging.INFO, workload_report.change_summary, str(workload_report.key), commit)
+                summary = plain_summary(workload_report.change_summary)
+                self._log(logging.INFO, summary, str(workload_report.key), commit)
             if workload_report.gate is not None and workload_report.gate_branch not in (
                 "",
                 self.gate_branches.get(str(workload_report.key)),
@@ -153,7 +155,7 @@ class PassLoggers:
 class TextLogFormatter(logging.Formatter):
     """Formats a log record as a line of text, with the time in UTC.
 
-    Example: `2026-05-01T12:00:00Z INFO default ModelServing/chat: offer r1…`
+    Example: `2026-05-01T12:00:00Z INFO default ModelServing/chat: publish r1…`
     """
 
     def format(self, record: logging.LogRecord) -> str:
