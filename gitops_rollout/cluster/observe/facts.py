@@ -494,7 +494,10 @@ class FactEvaluator:
             replicas += counter.replicas(published, pods)
         strategy = strategy_traits(self.kind)
         one_object = not strategy.object_per_revision
-        desired = published_replica_counts(self.state, desired_by_object, one_object=one_object)
+        in_percent = any(scope.in_percent for scope in self.kind.reach(self.state.accepted.controls).values())
+        desired = published_replica_counts(
+            self.state, desired_by_object, one_object=one_object, in_percent=in_percent
+        )
         return LiveReplicas(self.state, desired, tuple(replicas), one_object, strategy.is_in_place)
 
 

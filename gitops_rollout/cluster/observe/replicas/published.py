@@ -7,6 +7,7 @@ of a graph.
 """
 
 from collections.abc import Mapping
+from math import ceil
 from typing import TypeAlias
 
 from gitops_rollout.api.workload import WHOLE, Thresholds
@@ -19,9 +20,16 @@ ReplicaCounts: TypeAlias = Mapping[str, Thresholds]
 
 
 def published_replica_counts(
-    state: State, desired_by_object: Mapping[str, Mapping[str, DesiredReplicas]], *, one_object: bool
+    state: State,
+    desired_by_object: Mapping[str, Mapping[str, DesiredReplicas]],
+    *,
+    one_object: bool,
+    in_percent: bool = False,
 ) -> ReplicaCounts:
-    """Divide the desired replicas, given by object name and component, among the revisions."""
+    """Divide the desired replicas, given by object name and component, among the revisions.
+
+    `in_percent` means that the state's partition is a percentage, as it is for an autoscaled workload.
+    """
     by_revision: dict[str, Thresholds] = {}
     revision_by_graph = {graph.name: graph.revision for graph in state.graphs}
     counts_by_object = {
@@ -31,13 +39,15 @@ def published_replica_counts(
     for name, components in desired_by_object.items():
         revision = revision_by_graph.get(name)
         if one_object or revision is None:
-            by_revision |= _split_at_partition(components, state)
+            by_revision |= _split_at_partition(components, state, in_percent)
         else:
             by_revision[revision] = replicas_serving(state, revision, counts_by_object)
     return by_revision
 
 
-def _split_at_partition(components: Mapping[str, DesiredReplicas], state: State) -> ReplicaCounts:
+def _split_at_partition(
+    components: Mapping[str, DesiredReplicas], state: State, in_percent: bool
+) -> ReplicaCounts:
     """Divide one object's replicas: those that its partition holds back are stable, the rest candidate."""
     total = {name: desired.replicas for name, desired in components.items()}
     if state.candidate is None:
@@ -46,9 +56,10 @@ def _split_at_partition(components: Mapping[str, DesiredReplicas], state: State)
     # and the state may hold one number for the whole workload (`WHOLE`). The `min` keeps a partition above
     # the replica count from making the candidate's share negative.
     partition = (state.partition or {}).get(WHOLE, 0)
-    stable = {
-        name: min(desired.replicas, max(desired.protected, partition)) for name, desired in components.items()
-    }
+    stable = {}
+    for name, desired in components.items():
+        held_back = ceil(partition * desired.replicas / 100) if in_percent else partition
+        stable[name] = min(desired.replicas, max(desired.protected, held_back))
     candidate = {name: count - stable[name] for name, count in total.items()}
     return {state.stable: stable, state.candidate: candidate}
 
