@@ -123,8 +123,13 @@ def _print_results(delivery: Delivery, outcome: CommandOutcome) -> None:
         show_line("The same pass also changed:")
         rollouts.show_changes(others, formatter)
     rollouts.show_applied(report)
+    # The notes of untouched workloads would bury the result. Their refusals and failures are still printed.
+    quiet = [
+        one if one.key in keys or one.change_summary else replace(one, notes=()) for one in report.workloads
+    ]
     rollouts.show_all_problems(
-        report, impacts=[workload for workload in (*own, *others) if workload.change_summary]
+        replace(report, workloads=tuple(quiet)),
+        impacts=[workload for workload in (*own, *others) if workload.change_summary],
     )
 
 

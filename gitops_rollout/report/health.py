@@ -73,7 +73,11 @@ _BY_REASON: dict[str, Diagnosis] = {
     "Gone": Diagnosis(Health.HEALTHY, "deleted"),
     "Stable": Diagnosis(Health.HEALTHY, "stable"),
 }
-_GATE_EFFECTS = {STEP_ALL: "update all pods", COMPLETE: "finish the rollout", DRAINED: "remove idle pods"}
+_GATE_EFFECTS = {
+    STEP_ALL.name: "update all pods",
+    COMPLETE: "finish the rollout",
+    DRAINED: "remove idle pods",
+}
 """Descriptions of the gates whose names the user did not choose and would not understand."""
 _PIPELINE_FAILURES = {
     Component.PASS: "the last pass failed",

@@ -189,3 +189,16 @@ def test_a_source_that_lists_refs_but_serves_no_objects_blocks_no_abort(canary: 
     (canary.source / "objects").mkdir()
     result = canary("abort", *CHAT)
     assert (result.code, is_restored(canary), "SOURCE_UNREACHABLE" in result.err) == (0, True, True)
+
+
+def test_a_command_omits_the_notes_of_untouched_workloads(team):
+    for image in ("engine:1", "engine:2"):
+        specs = {f"{name}.yaml": serving(name, image, policy="steps") for name in ("chat", "search")}
+        team.commit({**specs, "policy.yaml": policy()})
+        team.settings.write_text(
+            f"pipelines: [{{source: {{url: {team.source}}}, output: {{url: {team.output}}}}}]"
+        )
+        team("once")
+    assert "ms/search -n serving: its steps" in team("status").err
+    result = team("gate", "approve", "chat")
+    assert (result.code, "ms/search -n serving: its steps" in result.err) == (0, False)

@@ -136,3 +136,11 @@ def test_only_a_terminal_gets_the_hint_to_run_explain(team: Team) -> None:
     shown = ESCAPES.sub("", run_on_terminal(100, "once", *team.where))
     assert "gitops-rollout explain UNREADABLE" in shown
     assert "gitops-rollout explain" not in team("once").err
+
+
+def test_warnings_wrap_on_a_terminal(team: Team) -> None:
+    team.commit({"chat.yaml": serving()})
+    shown = ESCAPES.sub("", run_on_terminal(60, "plan", *team.where))
+    warning = shown[shown.index("warning ") :]
+    assert "ADOPTED_UNSEEN" in warning
+    assert max(map(len, warning.splitlines())) <= 60
