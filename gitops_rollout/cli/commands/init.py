@@ -38,6 +38,8 @@ from gitops_rollout.onboarding.survey import SourceFiles
 from gitops_rollout.pipeline.settings_file import DEFAULT_SETTINGS_FILE
 
 _REMOTE_TIMEOUT = 20
+_SETTINGS_ONLY_TIMEOUT = 8
+"""Seconds to wait for the source if only the settings are written, which can do without it."""
 _MAX_LISTED_FILES = 8
 
 
@@ -54,6 +56,7 @@ def init(
     source_branch: options.SourceBranch = None,
     output_branch: options.OutputBranch = None,
     password_file: options.PasswordFile = None,
+    ca_file: options.CaFile = None,
     forge: options.Forge = None,
     namespace: options.Namespace = None,
     context: options.Contexts = None,
@@ -86,21 +89,23 @@ def init(
     if (url := checkout.url if checkout else url) is None:
         raise BadSettings("this is not a Git checkout; run init in one, or name SOURCE and OUTPUT")
     credentials: Object = {"passwordFile": options.absolute(password_file)}
+    authority: Object = {"caFile": options.absolute(ca_file)} if ca_file else {}
     optional: Object = {
         "kthena": _text(parse_kthena_option(kthena)),
         "dynamo": _text(parse_dynamo_option(dynamo)),
         "dynamoVersion": parse_dynamo_version_option(dynamo_version),
         "defaultNamespace": namespace,
         "credentials": {"source": credentials, "output": credentials} if password_file else None,
-        "forge": None if forge is None else {"type": forge},
+        "forge": None if forge is None else {"type": forge, **authority},
         "metrics": None if prometheus is None else {"url": prometheus},
     }
     pipeline: Object = {
-        "source": {"url": url, "branch": source_branch or "main"},
+        "source": {"url": url, "branch": source_branch or "main", **authority},
         "output": {
             "url": url if output is None else absolute_repository_url(output),
             "branch": output_branch or (options.OWN_OUTPUT_BRANCH if output is None else "main"),
             "root": "rollouts",
+            **authority,
         },
         "configMaps": ConfigMapMode.VERSIONED.value,
         **{name: value for name, value in optional.items() if value is not None},
@@ -121,7 +126,8 @@ def init(
         names_output=output is not None,
     )
     options.check_combination(request, commits=commit, is_dry_run=dry_run)
-    settings = Settings((options.validate_pipeline(pipeline),), timeout=_REMOTE_TIMEOUT)
+    timeout = _REMOTE_TIMEOUT if writes_files else _SETTINGS_ONLY_TIMEOUT
+    settings = Settings((options.validate_pipeline(pipeline),), timeout=timeout)
     with (
         console.spinner("Looking at the specs"),
         open_specs(settings, checkout, source_branch, prefers_main=not writes_files) as opened,

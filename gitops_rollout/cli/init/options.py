@@ -56,6 +56,9 @@ PasswordFile = Annotated[
     Path | None,
     _option("--password-file", "FILE", _GIT, "File with a token for both repositories, over HTTPS"),
 ]
+CaFile = Annotated[
+    Path | None, _option("--ca-file", "FILE", _GIT, "Certificate authority of a private Git server or forge")
+]
 Forge = Annotated[
     str | None,
     _option("--forge", "TYPE", _GIT, "Open gates as pull requests: github, gitlab, gitea or forgejo"),

@@ -9,6 +9,7 @@ from gitops_rollout.api.json_values import Object
 from gitops_rollout.api.text.wording import plural
 from gitops_rollout.api.workload import WHOLE, Spec
 from gitops_rollout.kinds.protocol import Kind
+from gitops_rollout.rollout.strategies.parallel.sizing import cluster_scaled_components
 
 
 @dataclass(frozen=True, slots=True)
@@ -80,7 +81,7 @@ def surge_size(kind: Kind, spec: Spec, steps: Sequence[ProposedStep]) -> Size:
     Components that a planner or an adapter scales may start at their full size.
     """
     counts = kind.counts(spec.controls)
-    scaled = kind.parallel.foreign(spec.text, spec.controls) if kind.parallel else frozenset()
+    scaled = cluster_scaled_components(kind, spec.text, spec.controls)
     pods, gpus = [], []
     for before, step in zip((None, *steps), steps, strict=False):
         extra = [
