@@ -16,6 +16,7 @@ from gitops_rollout.api.duration import format_duration
 from gitops_rollout.api.text.wording import plural
 from gitops_rollout.kinds.registry import kind_named
 from gitops_rollout.output.render.diff_text import change_lines, component_line
+from gitops_rollout.report.summaries import plain_summary
 from gitops_rollout.rollout.state.timestamps import format_timestamp
 from gitops_rollout.service.dashboard.wording import describe_failing, describe_step_size
 
@@ -40,11 +41,13 @@ def _environment() -> Environment:
         "plural": plural,
         "timestamp": _timestamp,
         "sentence": _capitalize,
-        "code_spans": partial(_wrap_matches, r"`([^`]+)`", Markup("<code>{}</code>")),
+        "code_spans": _mark_code,
+        "plain_summary": plain_summary,
         "with_images": _add_images,
         "short_merge": partial(
             re.sub, r"^Merge (?:branch )?\S+/gate/\S+/\d+-(\S+)-\w+\b.*", r"Merge gate \1"
         ),
+        "without_badge": partial(re.sub, r"^needs approval: ", "waiting at "),
         "timed": _mark_times,
         "kind": lambda short: getattr(kind_named(short), "kind", short),
         "without_mail": partial(re.sub, r" <[^<>]*>", ""),
@@ -70,9 +73,14 @@ def _link_code(name: str) -> str:
 def _link_trailing_code(message: object) -> str:
     """Link the `[code]` at the end of a message; the rest is escaped."""
     text, _, code = str(message).rpartition(" [")
-    return (
-        Markup("{} [{}]").format(text, _link_code(code[:-1])) if text and code.endswith("]") else str(message)
-    )
+    if not text or not code.endswith("]"):
+        return _mark_code(str(message))
+    return Markup("{} [{}]").format(_mark_code(text), _link_code(code[:-1]))
+
+
+def _mark_code(text: str) -> Markup:
+    """Escape a text, and show its parts in backticks as code."""
+    return _wrap_matches(r"`([^`]+)`", Markup("<code>{}</code>"), text)
 
 
 def _trusted_svg(svg: str) -> Markup:

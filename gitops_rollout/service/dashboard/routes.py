@@ -80,7 +80,8 @@ class Dashboard:
             detail = self._load_detail(request, row, forward=True)
         except HTTPException as failure:
             # The row's health and commands are needed most when the output branch is broken.
-            error, status = failure.detail, failure.status_code
+            # A blocked workload exists, although its record is refused.
+            error, status = failure.detail, 200 if row.state == "Blocked" else failure.status_code
         shared = [failure for failure in self.board.failures.get(row.pipeline, ()) if not failure.workload]
         page = RolloutPage(
             row, detail, self._series(row, detail), self.board.cli_options.get(row.pipeline, "")

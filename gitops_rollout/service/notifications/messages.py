@@ -53,6 +53,7 @@ class RolloutNotification:
             ("Health", f"{row.health.replace('-', ' ')} ({row.state}){step}"),
             ("Change", row.change.summary) if row.change else ("Revision", row.stable),
             *(("Problem", problem) for problem in row.problems[:_MAX_LISTED_FAILURES]),
+            ("Warning", _stuck_rollback_warning(row)),
             ("Pull request", row.link),
             ("Next", describe_next_action(row)),
             *list_commands(row),
@@ -150,13 +151,17 @@ def _digest(text: str) -> str:
     return hashlib.sha256(text.encode()).hexdigest()[:32]
 
 
+def _stuck_rollback_warning(row: Row) -> str:
+    return next((warning for warning in row.warnings if warning.endswith("[ROLLBACK_STUCK]")), "")
+
+
 def rollout_stamp(row: Row) -> str:
     """Return a rollout's state, candidate and gate branch, and whether it fails or is stuck in that state.
 
     The message is left out: new wording is no change.
     """
     stamp = " ".join((row.state, row.candidate.partition(" ")[0], row.branch))
-    if any(warning.endswith("[ROLLBACK_STUCK]") for warning in row.warnings):
+    if _stuck_rollback_warning(row):
         return f"{stamp} stuck"
     fails = row.health is Health.FAILED and row.state not in _ANNOUNCED_FAILURES
     return stamp + _FAILED_SUFFIX if fails and (row.candidate or row.state in SILENT_STATES) else stamp

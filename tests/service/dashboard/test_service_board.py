@@ -65,3 +65,13 @@ def test_a_refused_spec_leaves_the_dashboard_with_its_file(world, service):
     assert states(service) == {"typo": "Refused", "chat": "Stable", "calm": "Stable"}
     world.commit({"specs/typo.yaml": None})
     assert states(service) == {"chat": "Stable", "calm": "Stable"}
+
+
+def test_a_blocked_workload_has_a_page_and_history_is_in_plain_words(world, service):
+    path = "rollouts/serving/calm/rollout.yaml"
+    world.edit({path: gitrepo.git(world.output, "show", f"main:{path}").replace("format: 1", "format: 99")})
+    world.commit({"specs/chat.yaml": serving(image="engine:2")})
+    assert states(service) == {"calm": "Blocked", "chat": "WaitingForGate"}
+    page = service.get("/rollouts/test/serving/ms/calm")
+    assert (page.status_code, "/codes/NEWER_FORMAT" in page.text) == (200, True)
+    assert "Record the new revision" in service.get("/rollouts/test/serving/ms/chat").text
