@@ -133,6 +133,18 @@ def init(
         open_specs(settings, checkout, source_branch, prefers_main=not writes_files) as opened,
     ):
         proposal = _propose(request, opened)
+    if opened.tree is None and output is None:
+        cause = opened.error or f"it has no branch {opened.branch}"
+        raise BadSettings(f"SOURCE cannot be read: {cause}. To write settings anyway, also name OUTPUT")
+    steps = NextSteps(
+        proposal, opened.branch, checkout, config, writes_files=writes_files, is_committed=commit
+    )
+    _write_and_report(steps, opened, form, dry_run=dry_run)
+
+
+def _write_and_report(steps: NextSteps, opened: OpenedSource, form: OutputFormat, *, dry_run: bool) -> None:
+    proposal, checkout, config = steps.proposal, steps.checkout, steps.config
+    writes_files, commit = steps.writes_files, steps.is_committed
     folder = checkout.root if checkout else config.parent / PROPOSAL_FOLDER
     new_files = {Path(os.path.relpath(folder / name)): content for name, content in proposal.files.items()}
     files = {**(new_files if writes_files or dry_run else {}), config: emit(proposal.settings, sort=False)}
@@ -156,9 +168,6 @@ def init(
     heading = "Wrote and committed" if commit and checkout and checkout.paths_of([config]) else "Wrote"
     printing.show_sections(
         [(heading, [first_few([config, *(new_files if writes_files else ())], _MAX_LISTED_FILES)])]
-    )
-    steps = NextSteps(
-        proposal, opened.branch, checkout, config, writes_files=writes_files, is_committed=commit
     )
     printing.show_next_steps(proposal, steps)
 
