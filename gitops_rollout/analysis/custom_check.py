@@ -117,7 +117,9 @@ def evaluate_query(check: Check, source: MetricSource | None, soak: Soak, query:
         requests = max(sum(counts.total), sum(counts.growth_of(CounterRole.REQUESTS)))
         if requests < check.min_requests:
             return Finding(
-                Answer.UNKNOWN, f"{requests:.0f} requests so far; waiting for {check.min_requests}"
+                Answer.UNKNOWN,
+                f"{requests:.0f} requests so far; waiting for {check.min_requests}",
+                is_measuring=round(requests) > 0,
             )
         # Widen the window until it holds `minRequests` requests on average.
         if not evaluation.grows_with_window:
@@ -150,7 +152,7 @@ class _Evaluation:
         # The candidate is not fully ready, or no window is complete: the check can fail, but not pass.
         if soak.ready is None or not schedule.evaluation_times:
             return self._fail_early(schedule.window) or Finding(
-                Answer.UNKNOWN, "its first window is not complete"
+                Answer.UNKNOWN, "its first window is not complete", is_measuring=True
             )
         series = self.query(
             build_check_query(check, soak.subject, schedule.window), schedule.evaluation_times
@@ -165,6 +167,7 @@ class _Evaluation:
                 return Finding(
                     Answer.UNKNOWN,
                     f"{finding.description}; the breach came after the soak, and has not lasted",
+                    is_measuring=True,
                 )
         if finding.answer is Answer.UNKNOWN and not self.grows_with_window:
             return self._judge_sparse_traffic(schedule, series) or finding

@@ -17,9 +17,8 @@ def evaluate_check(check: Check, soak: Soak, query: Query) -> Finding:
     if reason := why_unmeasurable(check, soak.subject):
         return Finding(Answer.UNKNOWN, reason)
     if soak.now < soak.warmup_ends_at(check):
-        return Finding(
-            Answer.UNKNOWN, f"warming up for another {format_duration(soak.warmup_ends_at(check) - soak.now)}"
-        )
+        left = format_duration(soak.warmup_ends_at(check) - soak.now)
+        return Finding(Answer.UNKNOWN, f"warming up for another {left}", is_measuring=True)
     source = find_metric_source(soak.subject, check.preset, check.engine)
     if check.preset is not None and source is not None:
         return evaluate_preset(check, check.preset, source, soak, query)

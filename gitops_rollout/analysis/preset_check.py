@@ -60,10 +60,14 @@ def evaluate_preset(check: Check, preset: Preset, source: MetricSource, soak: So
     # `soak.ready` is None until the candidate is fully ready. Until then its pods may be shared with stable,
     # or, if the kind cannot roll out in steps (`splits`), its frontends may use stable's workers.
     if soak.ready is None and (source.shared or (source.engine is Engine.DYNAMO and not soak.splits)):
-        return Finding(Answer.UNKNOWN, "its metrics include stable's requests until the candidate is ready")
+        return Finding(
+            Answer.UNKNOWN,
+            "its metrics include stable's requests until the candidate is ready",
+            is_measuring=True,
+        )
     grid = grid_since_warmup(check, soak)
     if not grid.slice_count:
-        return Finding(Answer.UNKNOWN, "there is no data yet")
+        return Finding(Answer.UNKNOWN, "there is no data yet", is_measuring=True)
     since_warmup = _Evaluation(check, preset, source, soak, query, grid, _build_rules(check, soak, grid))
     finding = since_warmup.run()
     if grid.step <= 2 * _SLICE_SECONDS or finding.answer is Answer.NO:
@@ -120,8 +124,11 @@ class _Evaluation:
         else:
             findings.append(Finding(Answer.UNKNOWN, "there is no data"))
         worst = min((finding.answer for finding in findings), key=_WORST_FIRST.index)
+        deciding = [finding for finding in findings if finding.answer is worst]
         return Finding(
-            worst, "; ".join(finding.description for finding in findings if finding.answer is worst)
+            worst,
+            "; ".join(finding.description for finding in deciding),
+            is_measuring=all(finding.is_measuring for finding in deciding),
         )
 
     @property
@@ -183,7 +190,8 @@ class _Evaluation:
             format_timestamp(self.grid.time(verdict.end)),
         )
         parts = (f"{value}, {requests:.0f} requests in {length} until {end}", note, verdict.remark)
-        return Finding(verdict.answer, "; ".join(filter(None, parts)))
+        is_measuring = round(requests) > 0 and not verdict.data_stopped
+        return Finding(verdict.answer, "; ".join(filter(None, parts)), is_measuring=is_measuring)
 
     def _judge_limits(self, check: Check) -> Iterator[Finding]:
         """Judge `max` and `min`.

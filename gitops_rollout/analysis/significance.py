@@ -116,6 +116,8 @@ class Judgement(NamedTuple):
     start: int
     end: int
     remark: str = ""
+    data_stopped: bool = False
+    """Whether it is undecided because scrapes or finished requests have stopped."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -158,13 +160,17 @@ class Judge:
                 just_failed = verdict.answer is Answer.NO
         verdict = last_conclusive or last_round or self._judge_so_far(min(start, slice_count), slice_count)
         if verdict.answer is Answer.YES and not self.scraped[-1]:
-            return verdict._replace(answer=Answer.UNKNOWN, remark="there is no recent data")
+            return verdict._replace(
+                answer=Answer.UNKNOWN, remark="there is no recent data", data_stopped=True
+            )
         if (
             verdict.answer is Answer.YES
             and soak is not None
             and self._is_silent(verdict.start, slice_count, soak)
         ):
-            return verdict._replace(answer=Answer.UNKNOWN, remark="no request has finished lately")
+            return verdict._replace(
+                answer=Answer.UNKNOWN, remark="no request has finished lately", data_stopped=True
+            )
         return verdict
 
     @property
@@ -254,6 +260,7 @@ class Judge:
         # The share is within the limit. It passes unless there is a reason for doubt.
         effective_requests = total / max(min(dispersion, _PASS_DISPERSION), uncertainty)
         doubt = self._find_gap(start, end, soak)
+        data_stopped = bool(doubt) and self._is_silent(start, end, soak)
         # Otherwise a share near its limit would pass in some lucky round.
         if just_failed and allowed and _z_score(share, allowed, effective_requests) > -_Z_PASS:
             doubt = doubt or "it has not clearly recovered yet"
@@ -261,7 +268,7 @@ class Judge:
             share, allowed, total if overdue else effective_requests
         ):
             doubt = "too few requests to be sure, so the soak is extended; minRequests sets the number"
-        return Judgement(Answer.UNKNOWN if doubt else Answer.YES, start, end, doubt)
+        return Judgement(Answer.UNKNOWN if doubt else Answer.YES, start, end, doubt, data_stopped)
 
     def _find_gap(self, start: int, end: int, soak: int) -> str:
         """Explain why the range has too little data to pass; empty if it has enough."""

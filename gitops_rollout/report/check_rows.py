@@ -1,18 +1,10 @@
 """The checks of a workload's current step, each with a state that tells "not yet" from "no data". No I/O."""
 
-import re
 from dataclasses import dataclass
 from enum import StrEnum
 
 from gitops_rollout.report.pass_report import WorkloadReport
 from gitops_rollout.rollout.state.facts import Answer, Finding
-
-_MEASURING = re.compile(
-    r"warming up|first window|no data yet|until the candidate is ready|after the soak"
-    r"|[1-9]\d* requests (so far|in )"
-)
-"""Matches the undecided findings of a check that gets data. Any other undecided one counts as no data."""
-_DATA_STOPPED = re.compile(r"no recent data|finished lately")
 
 
 class CheckResult(StrEnum):
@@ -51,5 +43,4 @@ def build_check_rows(report: WorkloadReport) -> tuple[CheckRow, ...]:
 def _result(finding: Finding, *, is_metric: bool) -> CheckResult:
     if finding.answer is not Answer.UNKNOWN:
         return CheckResult.PASSED if finding.answer is Answer.YES else CheckResult.FAILED
-    gets_data = _MEASURING.search(finding.description) and not _DATA_STOPPED.search(finding.description)
-    return CheckResult.PENDING if gets_data or not is_metric else CheckResult.NO_DATA
+    return CheckResult.PENDING if finding.is_measuring or not is_metric else CheckResult.NO_DATA

@@ -20,13 +20,32 @@ def during(start, end, traffic, otherwise=GOOD):
     return lambda minute: traffic if start < minute <= end else otherwise
 
 
-def judge(minute, candidate, check="errors", stable=GOOD, **changes):
+def judge(*arguments, **changes):
+    return evaluate(*arguments, **changes).answer
+
+
+def evaluate(minute, candidate, check="errors", stable=GOOD, **changes):
     def traffic(query, second):
         side = stable if '"old"' in query else candidate
         return side((second - START) / 60) if callable(side) else side
 
     soak = replace(Soak(SUBJECT, (), 1800, START, START, START + round(minute * 60)), **changes)
-    return evaluate_check(parse_check(check), soak, SyntheticMetrics(traffic).at).answer
+    return evaluate_check(parse_check(check), soak, SyntheticMetrics(traffic).at)
+
+
+@pytest.mark.parametrize(
+    ("minute", "traffic", "is_measuring"),
+    [
+        (1, GOOD, True),
+        (30, Traffic(rate=0.005), True),
+        (30, Traffic(rate=0), False),
+        (35, during(20, 99, Traffic(rate=0)), False),
+        (60, during(45, 99, Traffic(rate=0)), False),
+    ],
+)
+def test_an_undecided_check_reports_whether_it_gets_data(minute, traffic, is_measuring):
+    finding = evaluate(minute, traffic, "{preset: errors, warmup: 2m}")
+    assert (finding.answer, finding.is_measuring) == ("unknown", is_measuring)
 
 
 @pytest.mark.parametrize("rate", RATES)

@@ -32,18 +32,21 @@ def soaking(**fields):
 
 
 @pytest.mark.parametrize(
-    ("answer", "description", "health", "cause"),
+    ("finding", "health", "cause"),
     [
-        (Answer.YES, "p95 0.4 s (limit 1 s)", Health.PROGRESSING, "soaking, 12m left"),
-        (Answer.NO, "p95 3 s (limit 1 s)", Health.FAILED, "check ttft failed: p95 3 s (limit 1 s)"),
-        (Answer.UNKNOWN, "warming up for another 1m", Health.PROGRESSING, "soaking, 12m left"),
-        (Answer.UNKNOWN, "there is no data", Health.WARNING, "check ttft has no data"),
-        (Answer.UNKNOWN, "0 requests so far; waiting for 50", Health.WARNING, "check ttft has no data"),
-        (Answer.UNKNOWN, "a reason of a later version", Health.WARNING, "check ttft has no data"),
+        (Finding(Answer.YES, "p95 0.4 s (limit 1 s)"), Health.PROGRESSING, "soaking, 12m left"),
+        (Finding(Answer.NO, "p95 3 s (limit 1 s)"), Health.FAILED, "check ttft failed: p95 3 s (limit 1 s)"),
+        (
+            Finding(Answer.UNKNOWN, "warming up for another 1m", is_measuring=True),
+            Health.PROGRESSING,
+            "soaking, 12m left",
+        ),
+        (Finding(Answer.UNKNOWN, "there is no data"), Health.WARNING, "check ttft has no data"),
+        (Finding(Answer.UNKNOWN, "warming up"), Health.WARNING, "check ttft has no data"),
     ],
 )
-def test_a_check_decides_the_health_of_a_soak(answer, description, health, cause):
-    view = soaking(seen=Observation(findings={Fact(FactType.PASSED, "ttft"): Finding(answer, description)}))
+def test_a_check_decides_the_health_of_a_soak(finding, health, cause):
+    view = soaking(seen=Observation(findings={Fact(FactType.PASSED, "ttft"): finding}))
     assert (view.health, view.cause_at(NOW)) == (health, cause)
 
 
