@@ -28,6 +28,7 @@ from dataclasses import replace
 from gitops_rollout.api.impact import ComponentImpact, Impact, Verdict
 from gitops_rollout.api.policy.strategy import Contract
 from gitops_rollout.api.problems import Problem
+from gitops_rollout.api.text.wording import plural
 from gitops_rollout.api.workload import WHOLE, Spec
 from gitops_rollout.kinds.protocol import Kind, RouterOnlyUpdate, TextWithContracts
 from gitops_rollout.revision.record import Revision
@@ -168,7 +169,7 @@ def parallel_impact(
         sum(component.gpus for component in components),
     )
     subject = ", ".join(sorted(router_only_components)) or "all of it"
-    message = _ADDED.format(subject, pods, gpus)
+    message = _ADDED.format(subject, plural(pods, "pod"), plural(gpus, "GPU"))
     warnings = [warning for warning in impact.warnings if warning.code not in _IN_PLACE_WARNINGS]
     warnings.append(Problem(code="SECOND_OBJECT", message=message))
     return replace(impact, verdict=Verdict.RESTART, components=components, warnings=tuple(warnings))
@@ -177,8 +178,8 @@ def parallel_impact(
 # For a component's impact: the verdict if it is not started again, and the description if it is.
 _UNCHANGED, _IN_PARALLEL = Verdict.NO_CHANGE, "started in parallel; the old ones stop later"
 _ADDED = (
-    "{} starts in parallel to stable: up to {} pods and {} GPUs are ADDED until traffic has moved. Then the "
-    "old ones stop"
+    "{} starts in parallel to stable: up to {} and {} are ADDED until traffic has moved. Then the old ones "
+    "stop"
 )
 """The warning about the extra capacity. Takes the components that start, their pods and their GPUs."""
 _IN_PLACE_WARNINGS = ("WORKERS_ROLL_TOGETHER", "NO_POD_RESTARTS", "MOVES_AS_A_WHOLE")
