@@ -133,9 +133,11 @@ def _rollout_faults(evidence: Evidence) -> Iterator[Diagnosis]:
     report, state = evidence.report, evidence.report.state
     if report.blocked:
         yield Diagnosis(Health.FAILED, f"blocked: {report.blocked[0].code}")
+    reasons = {check.name: check.verdict.reason for check in report.external_checks if check.verdict}
     for check in evidence.checks:
         if check.result is CheckResult.FAILED:
-            yield Diagnosis(Health.FAILED, f"check {check.name} failed: {check.detail}")
+            why = reasons.get(check.name, check.detail)
+            yield Diagnosis(Health.FAILED, f"check {check.name} failed{f': {why}' if why else ''}")
         elif check.result is CheckResult.NO_DATA:
             yield Diagnosis(Health.WARNING, f"check {check.name} has no data")
     if report.stuck or any(note.code == "ROLLBACK_STUCK" for note in report.notes):
@@ -220,9 +222,10 @@ def _convergence(evidence: Evidence) -> Iterator[Diagnosis]:
     """Yield a finding if the cluster lags behind the output: a warning once the progress deadline is over."""
     state, sync = evidence.report.state, evidence.report.sync_status
     is_unsynced = sync is not None and sync.answer is Answer.NO
-    lag = "not synced to the cluster" if is_unsynced else _describe_shortfall(evidence.revisions)
-    if state is None or not lag:
+    shortfall = _describe_shortfall(evidence.revisions)
+    if state is None or not (is_unsynced or shortfall):
         return
+    lag = "not synced to the cluster" if is_unsynced else f"waiting for pods: {shortfall}"
     deadline = timedelta(seconds=state.accepted.parsed_policy.timeouts.progress)
     is_late = evidence.now - parse_timestamp(state.since.changed) > deadline
     # Under Manual proof a gate opens although the pods of the previous step are not ready.

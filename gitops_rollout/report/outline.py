@@ -64,6 +64,8 @@ class Outline:
 
     steps: tuple[StepOutline, ...] = ()
     revisions: Mapping[str, RevisionOutline] = field(default_factory=dict)
+    previous_components: Mapping[str, tuple[ComponentOutline, ...]] = field(default_factory=dict)
+    """The components of the published revisions before the pass, if it scales them."""
 
 
 def build_outline(
@@ -74,7 +76,16 @@ def build_outline(
     subject_of: Callable[[str], str],
 ) -> Outline:
     """Build the outline for `states`: the one after the pass, and the one before it."""
-    state = states[0]
+    state, before = states
+    previous = {
+        revision.id: tuple(
+            _outline_components(kind.under(before.strategy), key, revision, before.accepted.controls)
+        )
+        for revision in history
+        if before is not None
+        and before.accepted.controls != state.accepted.controls
+        and revision.id in (before.stable, before.candidate)
+    }
     kind = kind.under(state.strategy)
     in_use = {
         revision
@@ -98,7 +109,7 @@ def build_outline(
     }
     steps = rollout_steps(kind, state) if len(in_use - {None}) > 1 else ()
     # A workload that cannot run two revisions at once has only the last step.
-    return Outline(tuple(map(_outline_step, steps if kind.splits else steps[-1:])), revisions)
+    return Outline(tuple(map(_outline_step, steps if kind.splits else steps[-1:])), revisions, previous)
 
 
 def _outline_components(

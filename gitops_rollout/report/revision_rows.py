@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from gitops_rollout.api.policy.policy import ReplicasFrom
 from gitops_rollout.api.workload import WHOLE, Thresholds
 from gitops_rollout.kinds.registry import kind_named
-from gitops_rollout.report.outline import RevisionOutline
+from gitops_rollout.report.outline import ComponentOutline, RevisionOutline
 from gitops_rollout.report.pass_report import WorkloadReport
 from gitops_rollout.report.replica_counts import ComponentReplicas
 from gitops_rollout.report.workload_status import describe_candidate_extent
@@ -58,7 +58,7 @@ def _build_row(report: WorkloadReport, state: State, role: str, revision: str) -
         changed = {name: count for name, count in desired.items() if name not in shared}
         desired = {**changed, **_total_replicas(report, shared)} if role == "stable" else changed
     graph, weight = state.graph(revision), state.published.weight or 0
-    sized = [part for part in outline.components if part.name in desired]
+    sized = [part for part in _components(report, state, revision) if part.name in desired]
     # A router-only revision uses the workers of stable, whose GPUs are counted there.
     own = [part for part in sized if graph is None or graph_name_of(state, revision, part.name) == graph.name]
     has_route = routing.published_route(state) is not None
@@ -77,6 +77,13 @@ def _build_row(report: WorkloadReport, state: State, role: str, revision: str) -
         (100 - weight if role == "stable" else weight) if has_route else None,
         role == "candidate" and bool(state.published.header),
     )
+
+
+def _components(report: WorkloadReport, state: State, revision: str) -> tuple[ComponentOutline, ...]:
+    """Return a revision's components at their size in `state`, which may be the one before the pass."""
+    if state is report.previous_state and revision in report.outline.previous_components:
+        return report.outline.previous_components[revision]
+    return report.outline.revisions.get(revision, RevisionOutline()).components
 
 
 def _shared_components(report: WorkloadReport, state: State) -> set[str]:
@@ -124,7 +131,7 @@ def _published_replicas(report: WorkloadReport, state: State, revision: str) -> 
         return
     kind = kind.under(state.strategy)
     counts, sizes = kind.counts(state.accepted.controls), component_sizes(kind, state)
-    for part in report.outline.revisions.get(revision, RevisionOutline()).components:
+    for part in _components(report, state, revision):
         unit = part.name if part.name in counts else WHOLE
         if unit not in sizes or not counts[unit]:
             yield part.name, part.replicas if revision == state.stable else 0

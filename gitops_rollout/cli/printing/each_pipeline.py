@@ -21,7 +21,7 @@ _WORST_FIRST = (ExitCode.FAILED, ExitCode.USAGE, ExitCode.REFUSED, ExitCode.FINE
 def run_for_each_pipeline(runs: Mapping[str, Callable[[], None]], *, as_json: bool) -> None:
     """Print the pipelines' outputs in order, or as one JSON list, and exit with the worst code."""
     documents: list[Json] = []
-    codes = []
+    codes: list[ExitCode] = []
     for name, run in runs.items():
         if codes and not as_json:
             console.out.print()

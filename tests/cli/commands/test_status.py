@@ -256,3 +256,14 @@ def test_plan_marks_a_new_workload_as_not_published_yet(team: Team) -> None:
     team.commit({"chat.yaml": serving()})
     assert "the next pass writes 1 commit\n  ✔ ms/chat  publish r" in team("plan").out
     assert "not published yet" in team("plan", "-v").out
+
+
+def test_a_scale_counts_as_published_only_after_its_pass(stable: Team) -> None:
+    def pods():
+        return stable.json("status")["workloads"][0]["capacity"][0]["pods"]
+
+    before = pods()
+    stable.commit({"chat.yaml": serving(policy="steps").replace("replicas: 4", "replicas: 8", 1)})
+    assert pods() == before
+    stable("once")
+    assert pods() == 2 * before
