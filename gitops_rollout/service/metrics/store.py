@@ -15,6 +15,7 @@ from datetime import datetime
 from threading import RLock
 
 from gitops_rollout.api.failures import Failure
+from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.report.pass_report import Report
 from gitops_rollout.rollout.phases.source_spec.respelling import Respelling
 from gitops_rollout.service.metrics.workload_metrics import (
@@ -127,10 +128,18 @@ class MetricsStore:
             for reading in _readings(report):
                 spared_gpus[reading.labels] = self._count_changes(self.readings.get(reading.labels), reading)
                 self.readings[reading.labels] = reading
-            for removed in (workload for workload in report.workloads if workload.removed):
-                key = removed.key
-                self.readings.pop((report.pipeline, key.namespace, key.kind, key.name), None)
+            for labels in self._vanished(report):
+                del self.readings[labels]
         return {labels: gpus for labels, gpus in spared_gpus.items() if gpus}
+
+    def _vanished(self, report: Report) -> list[tuple[str, ...]]:
+        """Return the labels of the workloads that a pass has removed, or neither reported nor skipped."""
+        if report.idle:
+            return []
+        reported = {str(workload.key) for workload in report.workloads if not workload.removed}
+        existing = reported | report.skippable_workloads.keys()
+        own = (labels for labels in self.readings if labels[0] == report.pipeline)
+        return [labels for labels in own if str(WorkloadKey(*labels[1:])) not in existing]
 
     def count_avoided_restarts(self, labels: tuple[str, ...], pods: int, gpus: int) -> None:
         """Count pods and GPUs that a controller would have restarted needlessly."""

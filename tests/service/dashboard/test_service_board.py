@@ -60,11 +60,14 @@ def test_a_standby_drops_a_workload_that_the_owner_has_deleted(world, standby):
     assert states(standby) == {"calm": "Stable"}
 
 
-def test_a_refused_spec_leaves_the_dashboard_with_its_file(world, service):
+def test_a_refused_spec_leaves_dashboard_and_metrics_with_its_file(world, service):
     world.commit({"specs/typo.yaml": serving("typo", replicas=-1)})
     assert states(service) == {"typo": "Refused", "chat": "Stable", "calm": "Stable"}
+    assert "typo" in service.get("/metrics").text
     world.commit({"specs/typo.yaml": None})
     assert states(service) == {"chat": "Stable", "calm": "Stable"}
+    metrics = service.get("/metrics").text
+    assert ("typo" in metrics, "calm" in metrics) == (False, True)
 
 
 def test_a_blocked_workload_has_a_page_and_history_is_in_plain_words(world, service):
