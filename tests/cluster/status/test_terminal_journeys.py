@@ -129,4 +129,4 @@ def test_a_stuck_graph_is_failed(graphs):  # noqa: F811
     graphs.now += timedelta(hours=9)
     graphs.until("ProgressDeadlineExceeded", merges=0)
     assert "✖ dgd/assist 1/3 stuck waiting for pods" in shown(graphs, "status")
-    assert "candidate: Decode 1, Frontend 1, Prefill 1" in shown(graphs, "status", "assist")
+    assert "candidate replicas: Decode 1, Frontend 1, Prefill 1" in shown(graphs, "status", "assist")
