@@ -72,6 +72,8 @@ def test_parking_protects_from_an_upgrade_only_when_it_is_applied(groups: Stage)
     groups.until("Stable")
     groups.change("\nspec:\n", "\nspec:\n  parking: true\n", "policy.yaml")
     groups.once()
-    assert "wait until the cluster has applied that" in groups.typed("doctor", "upgrade", "--kthena", "main").out
+    assert (
+        "wait until the cluster has applied that" in groups.typed("doctor", "upgrade", "--kthena", "main").out
+    )
     groups.sync()
     assert groups.typed("doctor", "upgrade", "--kthena", "main").code == 0

@@ -65,7 +65,7 @@ def test_a_failing_pipeline_does_not_stop_the_other(team: Team, tmp_path: Path) 
     page = re.search(r"the dashboard is at (\S+)", log)
     assert page is not None
     shown = urlopen(page[1]).read().decode()
-    assert ("serving/chat" in shown, "<strong>bad0</strong>" in shown) == (True, True)
+    assert ("serving/chat" in shown, "<strong>bad0: " in shown) == (True, True)
     service.send_signal(signal.SIGTERM)
     code, rest = wait_for_exit(service)
     assert (code, "Traceback" in log + rest) == (0, False)
