@@ -181,6 +181,8 @@ def _count_replica_fields(state: State) -> int:
 
 def _describe_traffic(state: State) -> str:
     """Describe the traffic that reaches the candidate."""
+    if state.candidate is None:
+        return "route all traffic to stable"
     published = state.published
     marked = ["marked requests"] if published.header else []
     weighted = [f"{published.weight} % of the requests"] if published.weight else []
