@@ -82,12 +82,18 @@ class _Planner:
             self.notes.found.append("No workload gets an HTTPRoute, so the gateway options have no effect.")
         settings: Object = {"interval": "30s", "pipelines": pipelines}
         read_settings(settings)
-        notes = (
+        found, assumed, to_do = (
             tuple(dict.fromkeys(lines)) for lines in (self.notes.found, self.notes.assumed, self.notes.to_do)
         )
         added = self.files.added if self.files else {}
         return Proposal(
-            settings, added, tuple(self.workloads), *notes, problems=tuple(dict.fromkeys(self.problems))
+            settings,
+            added,
+            tuple(self.workloads),
+            found,
+            assumed,
+            to_do,
+            problems=tuple(dict.fromkeys(self.problems)),
         )
 
     def _chosen_fields(

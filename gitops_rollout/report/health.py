@@ -162,7 +162,9 @@ def _cluster_faults(evidence: Evidence) -> Iterator[Diagnosis]:
         # Its objects were read, so the cause is a permission or the controller's version.
         yield Diagnosis(Health.WARNING, f"pods unknown: {report.seen.read_error}")
     elif report.seen.read_error or any(seen and seen.answer is Answer.UNKNOWN for seen in (sync, live)):
-        is_outage = sync is not None or any(one.component is Component.CLUSTER for one in evidence.failures)
+        is_outage = sync is not None or any(
+            failure.component is Component.CLUSTER for failure in evidence.failures
+        )
         why = (
             report.seen.read_error
             if not is_outage and report.seen.read_error

@@ -149,7 +149,7 @@ class SourceReader:
         grouped, load_content = widen_workload_selectors(grouped, load_content)
         workloads = check_name_collisions(grouped.workloads, self.parser.options, load_content)
         grouped = enforce_restriction(self.restriction, replace(grouped, workloads=workloads), load_content)
-        unreadable = [
+        unreadable: list[Problem] = [
             *discovered.problems,
             *not_built,
             *(parsed_file.problem for parsed_file in parsed_files if parsed_file.problem),

@@ -129,7 +129,9 @@ class LiveData:
     ) -> dict[str, _Reading]:
         """Read the sync status and the pods of some workloads, as the `status` command does."""
         reports = [packed.unpack() for _, packed in workloads]
-        blank = Report(pipeline, "", live.head, tuple(WorkloadReport(one.key, one.state) for one in reports))
+        blank = Report(
+            pipeline, "", live.head, tuple(WorkloadReport(report.key, report.state) for report in reports)
+        )
         result = live.with_replica_counts(live.with_sync_status(blank), self.now())
         return {
             row.place: _Reading(row, PackedReport.of(observed), self._row(pipeline, report, observed))
