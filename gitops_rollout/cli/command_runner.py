@@ -125,7 +125,8 @@ def _print_results(delivery: Delivery, outcome: CommandOutcome) -> None:
     rollouts.show_applied(report)
     # The notes of untouched workloads would bury the result. Their refusals and failures are still printed.
     quiet = [
-        one if one.key in keys or one.change_summary else replace(one, notes=()) for one in report.workloads
+        workload if workload.key in keys or workload.change_summary else replace(workload, notes=())
+        for workload in report.workloads
     ]
     rollouts.show_all_problems(
         replace(report, workloads=tuple(quiet)),

@@ -44,13 +44,19 @@ class History:
         """Find the revision that a user names by its number, its id, or a prefix that only one id has."""
         name = name.strip().lower()
         if (number := name.removeprefix("#")).isascii() and number.isdigit():
-            return next((one for one in self.revisions if str(one.number) == number.lstrip("0")), None)
-        matches = [one for one in self.revisions if len(name) >= _MIN_PREFIX and one.id.startswith(name)]
+            return next(
+                (revision for revision in self.revisions if str(revision.number) == number.lstrip("0")), None
+            )
+        matches = [
+            revision
+            for revision in self.revisions
+            if len(name) >= _MIN_PREFIX and revision.id.startswith(name)
+        ]
         return self.get(name) or (matches[0] if len(matches) == 1 else None)
 
     def why_not_found(self, name: str) -> str:
         """Explain why `find_named` finds nothing, and list the revisions."""
-        is_ambiguous = sum(one.id.startswith(name.lower()) for one in self.revisions) > 1
+        is_ambiguous = sum(revision.id.startswith(name.lower()) for revision in self.revisions) > 1
         return (
             f"{name} is {'ambiguous' if is_ambiguous else 'not recorded'}; the revisions are {self.listing}"
         )
@@ -58,7 +64,7 @@ class History:
     @property
     def listing(self) -> str:
         """Return the ids with their numbers, newest first."""
-        return ", ".join(f"{one.id} ({one.number})" for one in reversed(self.revisions))
+        return ", ".join(f"{revision.id} ({revision.number})" for revision in reversed(self.revisions))
 
     def __getitem__(self, revision: str) -> Revision:
         recorded = self.get(revision)

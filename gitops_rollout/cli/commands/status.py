@@ -115,7 +115,9 @@ def _read_report(selected: SelectedPipeline, key: WorkloadKey | None, namespace:
         if key is not None:
             workloads: tuple[WorkloadReport, ...] = (find_workload(report, SelectedWorkload(selected, key)),)
         else:
-            workloads = tuple(one for one in report.workloads if namespace in (None, one.key.namespace))
+            workloads = tuple(
+                workload for workload in report.workloads if namespace in (None, workload.key.namespace)
+            )
         report = runner.diagnose(runner.with_sync_status(replace(report, workloads=workloads), now), now)
     return complete_commands(report, selected.cli_options)
 
@@ -142,18 +144,18 @@ def _watched_parts(statuses: Sequence[PipelineStatus]) -> object:
     """Return the parts of the status whose change makes `status --watch` print again."""
     return [
         (
-            one.report.refs_fingerprint,
-            [failure.identity for failure in one.report.failures],
-            [(line.view.health, line.view.cause, line.view.revisions) for line in one.lines],
+            pipeline.report.refs_fingerprint,
+            [failure.identity for failure in pipeline.report.failures],
+            [(line.view.health, line.view.cause, line.view.revisions) for line in pipeline.lines],
         )
-        for one in statuses
+        for pipeline in statuses
     ]
 
 
 def _await_change(request: _Request, statuses: Sequence[PipelineStatus]) -> None:
     """Return when a ref has moved, or when it is time to read the cluster again."""
     end = time.monotonic() + _RECHECK_SECONDS
-    known = {one.report.pipeline: one.report.refs_fingerprint for one in statuses}
+    known = {pipeline.report.pipeline: pipeline.report.refs_fingerprint for pipeline in statuses}
     while time.monotonic() < end:
         time.sleep(_POLL_SECONDS)
         for selected in (selected for selected, _ in request.targets if selected.pipeline.name in known):
@@ -166,12 +168,16 @@ def _print_status(
     request: _Request, statuses: Sequence[PipelineStatus], errors: Mapping[str, RolloutError]
 ) -> None:
     if request.form is OutputFormat.JSON:
-        documents: list[Json] = [json_output.report_json(one.report, one.formatter) for one in statuses]
+        documents: list[Json] = [
+            json_output.report_json(pipeline.report, pipeline.formatter) for pipeline in statuses
+        ]
         if len(request.targets) + len(request.unread) > 1:
             console.show_json(documents)
         elif documents:
             console.show_json(documents[0])
-    elif any(one.report.workloads for one in statuses) and (request.verbose or request.targets[0][1]):
+    elif any(pipeline.report.workloads for pipeline in statuses) and (
+        request.verbose or request.targets[0][1]
+    ):
         show_details(statuses, verbose=request.verbose)
     else:
         show_overview(statuses, [*errors], request.namespace)

@@ -95,7 +95,9 @@ class Details:
     def show_changed_values(self) -> None:
         """Print the first few changed values. Images are left out, because the summary has them."""
         changes = self.report.impact.changes if self.report.impact is not None else ()
-        lines = [line for one in changes if not one.path.endswith("/image") for line in change_lines(one)]
+        lines = [
+            line for change in changes if not change.path.endswith("/image") for line in change_lines(change)
+        ]
         for line in lines[:_MAX_CHANGED_LINES]:
             show_line(cut(f"  {line}", width()))
         if lines[_MAX_CHANGED_LINES:]:

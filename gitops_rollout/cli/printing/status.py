@@ -41,7 +41,9 @@ def show_overview(
     elif pipelines:
         show_line(f"There are no workloads{f' in namespace {namespace}' if namespace else ''}.")
     unobserved = [
-        one.report.pipeline for one in pipelines if one.report.workloads and not one.formatter.has_cluster
+        pipeline.report.pipeline
+        for pipeline in pipelines
+        if pipeline.report.workloads and not pipeline.formatter.has_cluster
     ]
     if unobserved:
         where = f" for {', '.join(unobserved)}" if len(unobserved) < len(pipelines) else ""
