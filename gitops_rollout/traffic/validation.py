@@ -84,7 +84,8 @@ def _component_problems(route_input: RouteInput) -> Iterator[Problem]:
     component = route_input.component
     if not component:
         yield invalid_policy(
-            "gateway.component", f"name the role or component that serves requests: {', '.join(names)}"
+            "gateway.component",
+            f"cannot tell which of {', '.join(names)} serves requests; name it under gateway.component",
         )
     if component and component not in names:
         yield invalid_policy("gateway.component", f"there is no {component}; there are {', '.join(names)}")
