@@ -5,8 +5,7 @@ check's `min` and `max`. The values come without request counts, so chance canno
 during the soak, any breach fails the check. Before the first full window and after the soak, a breach must
 also be sustained. The result's `Answer` is YES for passed, NO for failed, and UNKNOWN while undecided.
 
-Sustained means three consecutive 2-minute windows. To pass, the latest evaluation and half of the others need
-data. After two soaks that were too quiet for that, the whole time is judged as one window.
+Sustained means three consecutive windows, each of 2 minutes or the soak if that is shorter.
 """
 
 import re

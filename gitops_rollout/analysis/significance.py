@@ -12,7 +12,7 @@ Evidence is a z-score from the binomial likelihood ratio. Failures come in burst
 by the variation between ten blocks of time (the dispersion). In a comparison with the stable revision, each
 block has its own limit, which cancels out incidents that hit both revisions at once.
 
-An inconclusive round grows up to a day or five soaks, whichever is longer.
+`preset_check.grid_since_warmup` limits the replayed time to a day or five soaks, whichever is longer.
 """
 
 from collections.abc import Sequence

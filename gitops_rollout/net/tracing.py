@@ -2,8 +2,6 @@
 
 The standard variables, such as OTEL_EXPORTER_OTLP_ENDPOINT, configure the exporter. If no endpoint is set,
 nothing is traced and OpenTelemetry is not imported.
-
-Spans record only the type of an error.
 """
 
 import logging

@@ -3,8 +3,7 @@
 A dry run already reads the source, the cluster and the metrics. This module adds a read-only check of the
 forge, and merges in the recorded failures that only a real pass on the same cache can have seen.
 
-Unfinished applies are tried as dry runs. Failures of notification receivers are not found, and a standby
-replica does not export `rollout_failure`.
+Failures of notification receivers are not found.
 """
 
 from collections.abc import Callable, Iterator, Sequence

@@ -7,8 +7,6 @@ of its name and the branch wins.
 Leases only distribute the work. Two writers cannot harm each other, because every push is a compare-and-swap.
 So if the Leases cannot be read, each replica simply keeps its current share. The module does no I/O except
 through `Leases`, and takes the time as an argument.
-
-ConfigMaps beside the Leases record the notifications that were already sent.
 """
 
 import hashlib

@@ -5,9 +5,6 @@ write lists the objects about to be created and, being a compare-and-swap, claim
 processes. The second stores the results. Objects whose files are gone are only collected here; `prune_folder`
 deletes them later.
 
-A workload's `capacity` and `traffic` are each tried as a dry run first, and one rejected object holds the
-others. In an abort or rollback, each object is applied on its own.
-
 Terms:
 - `oid`: the Git blob id of a manifest; in an item, that of the manifest applied last.
 - Fingerprint: an object's UID and a hash of its writes, taken after the apply. A pending item has none yet.

@@ -2,8 +2,6 @@
 
 The source is checked against the same restriction, but files can also be committed directly to the output
 branch.
-
-A workload that was applied before the restriction stays managed, so that it can still be aborted.
 """
 
 from gitops_rollout.api.policy.gateway import MODEL_ROUTE_GROUP

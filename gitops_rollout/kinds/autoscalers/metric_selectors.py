@@ -3,9 +3,9 @@
 Only labels whose values derive from the object's name are changed. Others may equal that name by
 coincidence, such as `model_name` or `app`, and keep their value in every revision.
 
-They are `modelserving.volcano.sh/name` and `nvidia.com/dynamo-graph-deployment-name`, also in Prometheus's
-spelling. In `dynamo_namespace`, `pod`, `pod_name`, `exported_pod` and `kubernetes_pod_name`, the name is
-replaced at the start of the value.
+The name is the whole value of `modelserving.volcano.sh/name` and `nvidia.com/dynamo-graph-deployment-name`,
+also in Prometheus's spelling. In `dynamo_namespace`, `pod`, `pod_name`, `exported_pod` and
+`kubernetes_pod_name`, the name is replaced at the start of the value.
 """
 
 import re

@@ -8,9 +8,9 @@ wrong in two cases, during which `State.unparked` is set:
 - Kthena v1.0 numbers replacements upwards. As soon as it has to create a group under a partition, it fills
   all the ordinals below it and deletes the other groups at once. There, a rollout or a scale-up ends parking.
 
-A rollout lowers the partition and restores it afterwards. An abort keeps the partition, because groups that
-never left stable may have the older hash. If a lost group returns as the candidate, the partition is lowered
-to that group.
+On later versions, a rollout lowers the partition and restores it afterwards. An abort keeps the partition,
+because groups that never left stable may have the older hash. If a lost group returns as the candidate, the
+partition is lowered to that group.
 """
 
 from gitops_rollout.api.policy.policy import Proof

@@ -10,8 +10,9 @@ acknowledgement, and then stops the pods. Each of these changes is a separate co
 
 The candidate is bound once its workers are registered. Prefill and decode come from one revision, unless a
 contract covers that edge. Stable shrinks once the routers acknowledge the candidate as the default. If an
-abort finds that the policy no longer names stable, stable is restored first, for at most `timeouts.rollback`.
-Each version exceeds every version that a router reports, so resetting the branch never resets a router.
+abort finds that the policy no longer names stable, stable is bound again first, and its traffic waits at most
+`timeouts.rollback` for that. Each version exceeds every version that a router reports, so routers accept the
+policy even after the output branch was rewound.
 
 Terms:
 

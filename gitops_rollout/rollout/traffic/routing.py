@@ -9,9 +9,6 @@ The module also has the accessors for a workload's route configuration and pools
 revisions). The published route is the one on the output branch, and the wanted route is the one in the last
 valid policy.
 
-If candidate replicas fail after stable has shrunk, all ready replicas share the load evenly. Only an abort
-scales stable up again.
-
 Other terms:
 
 - Partition: replicas below it stay on stable. `state.lowest_partition` is the lowest one published so far.

@@ -1,7 +1,6 @@
 """Health checks of workers: at registration, before a policy that selects them, and periodically.
 
-A Dynamo frontend is routable only while `/v1/models` lists a model. On Dynamo 1.6, the health path
-`/v1/models/NAME/ready` requires a particular one.
+On Dynamo 1.6, the health path `/v1/models/NAME/ready` requires a frontend to serve one particular model.
 """
 
 import asyncio

@@ -6,8 +6,9 @@ are streamed without buffering, and a client's disconnect cancels the request to
 A request is retried only if no worker has started on it: the worker was unreachable or declined it. A request
 that may have crashed one worker is not sent to the next.
 
-A worker declines with 503, or with 404 if it is a Dynamo frontend. Other failures return 502. Clients cannot
-set the header `x-prefiller-host-port`.
+A worker declines with 503, or with 404 if it is a Dynamo frontend. Its other responses are passed on. The
+client gets 502 if the worker closes the connection without a response, and 503 if no worker is available.
+Clients cannot set the header `x-prefiller-host-port`.
 """
 
 import asyncio

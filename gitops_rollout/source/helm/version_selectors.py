@@ -3,7 +3,7 @@
 A new chart version alone is no new revision, so running pods keep their labels (see `chart_labels`). A
 Service that followed the new version would select none of them. That holds for helm's committed output too.
 
-A selector with no other label is refused. A label that tells workloads apart stays (`HELM_VERSION_SELECTOR`).
+A selector with no other label is left unchanged. `workload_selectors` handles those without Helm's labels.
 """
 
 import json

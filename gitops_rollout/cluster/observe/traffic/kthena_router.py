@@ -3,8 +3,8 @@
 The router writes no status, neither on ModelRoutes nor on HTTPRoutes and InferencePools. A route counts as
 accepted when the cluster holds everything that the router needs to follow it, and nothing that overrides it.
 
-That is, the route is applied, its ModelServers exist, and no older ModelRoute shadows one of its rules.
-Without permission to list the whole cluster, only the route's own namespace is searched.
+For a ModelRoute, that means that it is applied, its ModelServers exist, and no older ModelRoute shadows one
+of its rules. Without permission to list the whole cluster, only the route's own namespace is searched.
 """
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence

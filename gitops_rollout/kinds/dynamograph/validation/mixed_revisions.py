@@ -4,8 +4,6 @@ A release group is a set of components that must serve in a single revision. If 
 others do not, a request would pass between pods of the new (candidate) and the old (stable) revision. That is
 reported as MIXED_REVISIONS, unless both revisions have the same compatibility contract for that pair of
 components: the user's declaration that they work together across revisions.
-
-A release group still applies to the commit that removes it.
 """
 
 from collections.abc import Collection, Iterator

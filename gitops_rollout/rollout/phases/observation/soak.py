@@ -10,9 +10,6 @@ The clock is stored in `State.since`:
 - `paused`: when the current pause began, or None.
 - `pausedSeconds`: the total length of earlier pauses, by which the end is postponed.
 - `pauses`: how often it was paused.
-
-Each pause costs two commits, so an unreachable API server pauses a step at most ten times. The next gate
-still needs all of its facts.
 """
 
 from dataclasses import replace

@@ -8,8 +8,8 @@ released.
 The counts are part of the controls, the fields of a spec that do not belong to a revision. A scaling adapter
 is Dynamo's object through which an autoscaler scales one component.
 
-The gate `replicas` opens between rollouts, or before the first step of a parallel one. A new workload whose
-spec has a count other than 1 gets it too.
+The gate `replicas` opens between rollouts, or before the first step of a parallel one with
+`replicasFrom: Cluster`.
 
 Terms:
 - `kind.written_counts`: the counts that the controls set explicitly, by component. The key `WHOLE` is the

@@ -8,11 +8,8 @@ may prune, so the rollout waits until the field is seen to survive.
 The candidate gets no replicas until the status reports `spec.rollout` too, because the operator would
 otherwise update everything at once. A premature merge is reverted (`NOT_KEPT`, condition `RolloutFieldKept`).
 
-A user's partition holds the rest of its release group, or of a graph without groups, to the same proportion,
-rounded down but at least one. A step that was reached stays reached after scaling; between steps, the
-candidate keeps its count. During an abort, `paused` is not published and no partition rises above its lowest
-published value. If stable then has less than half of any component, it first gets half of every component
-back.
+During an abort, `paused` is not published and no partition rises above its lowest published value. If stable
+then has less than half of any component, it first gets half of every component back.
 
 Terms:
 

@@ -9,8 +9,8 @@ shell syntax, and `$(NAME)` is Kubernetes' own, so the field decides:
 - In a ConfigMap's YAML or JSON file, a value counts if it holds an upper-case `${NAME}` and no space.
 
 Annotations are checked for an upper-case `${NAME}`, a ConfigMap's files also for Flux's escape `$${NAME}`,
-and Grafana dashboards not at all. In other text, `${NAME}`, `${NAME:=default}`, `$ARGOCD_ENV_NAME` and
-`<path:secret#key>` count.
+and Grafana dashboards only for that escape. In other text, `${NAME}`, `${NAME:=default}`, `$ARGOCD_ENV_NAME`
+and `<path:secret#key>` count.
 """
 
 import re
