@@ -112,5 +112,5 @@ def test_in_place_new_routers_use_old_workers_only_with_a_contract(told: Stage) 
 
 def switch_to_in_place(told: Stage) -> Stage:
     told.players[0].controller = DynamoOperator(startup_ticks=0, version=CONTROLLERS[Way.PROPOSAL])
-    told.change("NewGraph\n  renamesGraph: Accepted", "InPlace", "rollout.yaml")
+    told.change("Parallel\n  renames: Accepted", "InPlace", "rollout.yaml")
     return told
