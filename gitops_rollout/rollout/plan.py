@@ -53,6 +53,7 @@ from gitops_rollout.rollout.state.model import Accepted, Approval, Identity, Sin
 from gitops_rollout.rollout.state.retention import prune_history
 from gitops_rollout.rollout.state.timestamps import format_timestamp
 from gitops_rollout.rollout.strategies import live_ordinals
+from gitops_rollout.semantics.memoize import shared_copy
 
 Phase = Callable[[PublishedPlanInput, PlanBuilder], PlanBuilder]
 PHASES: tuple[Phase, ...] = (
@@ -159,7 +160,7 @@ def plan_initial_state(inputs: PlanInput, spec: Spec, last_seq: int) -> Plan:
     state = State(
         seq=last_seq,
         workload=Identity(inputs.key.kind, publication.uid),
-        accepted=Accepted(inputs.source_commit, controls, policy.to_json()),
+        accepted=Accepted(inputs.source_commit, controls, shared_copy(policy.to_json())),
         stable=publication.revision.id,
         since=Since(format_timestamp(inputs.now)),
         installation=inputs.installation,

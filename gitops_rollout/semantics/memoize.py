@@ -34,3 +34,12 @@ def memoize_by_value(function: Callable[[Object], _Result]) -> Callable[[Object]
         return cached(_CacheKey(pickle.dumps(value), value))
 
     return wrapper
+
+
+@memoize_by_value
+def shared_copy(value: Object) -> Object:
+    """Return an equal value that was seen recently, or else this one. Callers must not mutate the result.
+
+    A pass keeps a report for each workload, and most workloads have the same policy.
+    """
+    return value

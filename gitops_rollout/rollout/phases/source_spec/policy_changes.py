@@ -16,6 +16,7 @@ from gitops_rollout.rollout.state.builder import PlanBuilder
 from gitops_rollout.rollout.state.inputs import PlanInput
 from gitops_rollout.rollout.strategies import graphs
 from gitops_rollout.rollout.traffic import model_servers, routing
+from gitops_rollout.semantics.memoize import shared_copy
 
 
 def accept_policy(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
@@ -39,7 +40,7 @@ def accept_policy(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
             "ends"
         )
         new, builder = _keep_frozen_fields(old, new, frozenset()), builder.note("POLICY_FROZEN", message)
-    accepted = replace(builder.state.accepted, policy=new.to_json())
+    accepted = replace(builder.state.accepted, policy=shared_copy(new.to_json()))
     return drop_unmanaged_bindings(builder.with_state(accepted=accepted))
 
 
