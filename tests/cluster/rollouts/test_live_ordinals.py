@@ -116,7 +116,7 @@ def test_step_counts_restarts_from_the_live_ordinals(groups, closed):
     assert report.gate.step == ("50pct" if closed else "1")
     if not closed:
         text = gitrepo.git(groups.team.output, "log", "-1", "--format=%B", *groups.gates())
-        assert "2 pods with 2 GPUs; 3 pods" in text
+        assert "restarts 2 pods with 2 GPUs (whole rollout: 3 pods" in text
         assert "WARN ORDINAL_GAPS" in text
         assert "Rollout-Gate: Automatic" not in text
         groups.until("WaitingForGate", merges=1)

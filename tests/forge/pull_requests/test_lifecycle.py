@@ -87,7 +87,7 @@ def test_gate_is_a_draft_while_the_previous_step_soaks(asked: Team) -> None:
     asked.settle()
     draft = asked.request()
     assert draft.content.draft
-    assert "**Waits:** step 1 soaks until" in draft.content.body
+    assert "**Waiting:** step 1 soaks until" in draft.content.body
     asked.later(minutes=40)
     asked.settle()
     ready = asked.request()
