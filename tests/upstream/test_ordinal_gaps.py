@@ -25,7 +25,7 @@ def gate_text(stage):
 def test_gate_counts_the_groups_that_restart_to_fill_a_gap(scene):
     leave_gap(scene, "proof: Cluster, steps: [{replicas: 1, gate: Automatic}, 100%]")
     before = set(scene.kubelet.pods)
-    assert "2 pods; 3 pods over the whole rollout" in gate_text(scene.stage)
+    assert "restarts 2 pods (whole rollout: 3 pods)" in gate_text(scene.stage)
 
     scene.stage.until("WaitingForGate", merges=1)
 
