@@ -286,8 +286,10 @@ def router_policy_graphs() -> Walk:
 
 
 def graph_in_place() -> Walk:
-    """An InPlace graph without a route."""
-    return Walk((hide_facts(in_place.InPlaceStage(graphs.graph(IMAGES[0]), in_place.in_place_policy())),))
+    """An InPlace graph without a route. One step is also how a recently stable revision returns."""
+    policy = in_place.in_place_policy()
+    policies = (policy, replace(policy, steps=policy.steps[-1:]))
+    return Walk(tuple(hide_facts(in_place.InPlaceStage(graphs.graph(IMAGES[0]), each)) for each in policies))
 
 
 def in_place_routed() -> Walk:
