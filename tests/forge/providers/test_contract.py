@@ -131,7 +131,9 @@ def test_merged_pull_request_is_reported_with_its_commit_and_merger(ground: Forg
     found = ground.forge.find(GATE)
     assert found is not None
     assert found.state is PullRequestState.MERGED
-    assert (ground.forge.merged_request(ground.head()), ground.forge.merged_by(found)) == (found, MEL)
+    merged = ground.forge.merged_request(ground.head())
+    # Gitea goes on updating a pull request in the background after its merge.
+    assert (replace(merged, updated=found.updated), ground.forge.merged_by(found)) == (found, MEL)
 
 
 def test_a_direct_commit_has_an_author_and_no_pull_request(ground: ForgeTestbed) -> None:

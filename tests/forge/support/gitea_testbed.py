@@ -155,7 +155,18 @@ class GiteaTestbed:
             self._git("push", "--quiet", "--force", url, f"HEAD:refs/heads/{branch}", who=who)
             head = f"{who}:{branch}"
         body = {"title": "By hand", "head": head, "base": into}
-        return int(self._ask(who, "POST", "pulls", body)["number"])
+        created = []
+
+        def is_created() -> bool:
+            try:
+                created.append(self._ask(who, "POST", "pulls", body))
+            except AssertionError as error:
+                if ": 404 " not in str(error):  # a busy Gitea may not have processed the push yet
+                    raise
+            return bool(created)
+
+        eventually(is_created)
+        return int(created[0]["number"])
 
     def _ask(self, who: str, method: str, path: str, body: object = None) -> Any:
         return self.server.ask(who, method, f"/repos/{OWNER}/{self.name}/{path}", body)
