@@ -3,7 +3,7 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 1-003c73e4a0
+fence: 1-ebcf42d4d1
 approved: null
 state:
   format: 1
@@ -12,7 +12,7 @@ state:
     kind: DynamoGraphDeployment
     uid: null
   accepted:
-    commit: 2086dda51a64c6f8d3a03050178c6186277775bb
+    commit: 831c3d0f02f5f380c7461d0b037bedf6541dd5ac
     controls:
       components:
         Decode:
@@ -73,7 +73,7 @@ state:
         soak: 0s
         traffic:
           weight: 100
-      strategy: NewGraph
+      strategy: Parallel
       suspend: false
   stable: rc0ba7a97c6
   candidate: null
@@ -122,4 +122,4 @@ state:
   - Service/assist-rc0ba7a97c6
   renderer: 1
   installation: test
-seal: ed7027b5d0493d4e29ec08fad3cadfd4524fbc0105d0e69861e19005ce9dcfdc
+seal: e651dbf00cc96e8a0875e013631762ba0091f98f09368d47254f49cd12c1e1c1

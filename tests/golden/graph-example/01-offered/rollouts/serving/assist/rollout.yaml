@@ -3,7 +3,7 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 4-a88e0d31f9
+fence: 4-01704aa484
 approved: null
 state:
   format: 1
@@ -12,7 +12,7 @@ state:
     kind: DynamoGraphDeployment
     uid: null
   accepted:
-    commit: 581fd0221d399d4244486a16fb8e2b9c8d938108
+    commit: 53acab7350c6090b9c162b0e31ae78f45f4d351f
     controls:
       components:
         Decode:
@@ -73,7 +73,7 @@ state:
         soak: 0s
         traffic:
           weight: 100
-      strategy: NewGraph
+      strategy: Parallel
       suspend: false
   stable: rc0ba7a97c6
   candidate: null
@@ -148,4 +148,4 @@ state:
   - Service/assist-rc0ba7a97c6
   renderer: 1
   installation: test
-seal: 447e02dd53ae2f4087b9d6693530eef5f8def718f0233726959de701d02fc9fb
+seal: 3c6f7d5eee79b0cbc40ccec7acd15415a2b1e2ea72b7985395b5f8a08921f0d5

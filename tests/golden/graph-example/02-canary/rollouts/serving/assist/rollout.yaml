@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 6-1f1cc03ff4
+fence: 6-5507eef654
 approved:
   attempt: 1
-  base: 4-a88e0d31f9
+  base: 4-01704aa484
   revision: rcd8d612a14
   digest: cd8d612a14d82637b2361796eba0fe520faa47876834d1b3f934b4a97ee5a11c
   step: canary
@@ -20,7 +20,7 @@ state:
     kind: DynamoGraphDeployment
     uid: null
   accepted:
-    commit: 581fd0221d399d4244486a16fb8e2b9c8d938108
+    commit: 53acab7350c6090b9c162b0e31ae78f45f4d351f
     controls:
       components:
         Decode:
@@ -81,7 +81,7 @@ state:
         soak: 0s
         traffic:
           weight: 100
-      strategy: NewGraph
+      strategy: Parallel
       suspend: false
   stable: rc0ba7a97c6
   candidate: rcd8d612a14
@@ -178,4 +178,4 @@ state:
   - Service/assist-rcd8d612a14
   renderer: 1
   installation: test
-seal: 3ae9816ea28c3f67b445ea30ad71ee0b74be6e53aaeb5c90cee50ab74843f2c4
+seal: f568a778fde1c8f0e82b8473402ba4f5df4cb225ad997c0327e5716e4b610ff0

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 8-d05685f2e9
+fence: 8-c0ae84bd32
 approved:
   attempt: 1
-  base: 6-1f1cc03ff4
+  base: 6-5507eef654
   revision: rcd8d612a14
   digest: cd8d612a14d82637b2361796eba0fe520faa47876834d1b3f934b4a97ee5a11c
   step: canary-traffic
@@ -21,7 +21,7 @@ state:
     kind: DynamoGraphDeployment
     uid: null
   accepted:
-    commit: 581fd0221d399d4244486a16fb8e2b9c8d938108
+    commit: 53acab7350c6090b9c162b0e31ae78f45f4d351f
     controls:
       components:
         Decode:
@@ -82,7 +82,7 @@ state:
         soak: 0s
         traffic:
           weight: 100
-      strategy: NewGraph
+      strategy: Parallel
       suspend: false
   stable: rc0ba7a97c6
   candidate: rcd8d612a14
@@ -179,4 +179,4 @@ state:
   - Service/assist-rcd8d612a14
   renderer: 1
   installation: test
-seal: af85d5fa1b0b61ff9ac5482ab4162bdd9638b9b2db3ea3464d0d445952ab3fc2
+seal: 29187330466792eb764b2b6beb0bc7ef9f5166704ffbac8b03f0ac2ed6504172

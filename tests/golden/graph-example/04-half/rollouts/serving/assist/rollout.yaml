@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 10-9779a4efe9
+fence: 10-69a31a99ec
 approved:
   attempt: 1
-  base: 8-d05685f2e9
+  base: 8-c0ae84bd32
   revision: rcd8d612a14
   digest: cd8d612a14d82637b2361796eba0fe520faa47876834d1b3f934b4a97ee5a11c
   step: half
@@ -20,7 +20,7 @@ state:
     kind: DynamoGraphDeployment
     uid: null
   accepted:
-    commit: 581fd0221d399d4244486a16fb8e2b9c8d938108
+    commit: 53acab7350c6090b9c162b0e31ae78f45f4d351f
     controls:
       components:
         Decode:
@@ -81,7 +81,7 @@ state:
         soak: 0s
         traffic:
           weight: 100
-      strategy: NewGraph
+      strategy: Parallel
       suspend: false
   stable: rc0ba7a97c6
   candidate: rcd8d612a14
@@ -178,4 +178,4 @@ state:
   - Service/assist-rcd8d612a14
   renderer: 1
   installation: test
-seal: 047b88fb35e5bd085bc5424f2c499d23024241ca523a9fab4fbd3ac3fc6c6612
+seal: 9263ffa2a46d21e009964b6777553762b1577abdaa793b1cacc21b89596d2464

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 12-1d146d23c8
+fence: 12-448ab83ea9
 approved:
   attempt: 1
-  base: 10-9779a4efe9
+  base: 10-69a31a99ec
   revision: rcd8d612a14
   digest: cd8d612a14d82637b2361796eba0fe520faa47876834d1b3f934b4a97ee5a11c
   step: half-traffic
@@ -20,7 +20,7 @@ state:
     kind: DynamoGraphDeployment
     uid: null
   accepted:
-    commit: 581fd0221d399d4244486a16fb8e2b9c8d938108
+    commit: 53acab7350c6090b9c162b0e31ae78f45f4d351f
     controls:
       components:
         Decode:
@@ -81,7 +81,7 @@ state:
         soak: 0s
         traffic:
           weight: 100
-      strategy: NewGraph
+      strategy: Parallel
       suspend: false
   stable: rc0ba7a97c6
   candidate: rcd8d612a14
@@ -178,4 +178,4 @@ state:
   - Service/assist-rcd8d612a14
   renderer: 1
   installation: test
-seal: 3d119bead3ad0af2ed5fd846dc02f5bcfa60454d5e1127db869d1594433d1188
+seal: 77d03510f1edb9d01c9960e659e17e86ea0a835af3a9d24341eee6a9c44bd160

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 14-12936c2af0
+fence: 14-407f3100d9
 approved:
   attempt: 1
-  base: 12-1d146d23c8
+  base: 12-448ab83ea9
   revision: rcd8d612a14
   digest: cd8d612a14d82637b2361796eba0fe520faa47876834d1b3f934b4a97ee5a11c
   step: drained
@@ -24,7 +24,7 @@ state:
     kind: DynamoGraphDeployment
     uid: null
   accepted:
-    commit: 581fd0221d399d4244486a16fb8e2b9c8d938108
+    commit: 53acab7350c6090b9c162b0e31ae78f45f4d351f
     controls:
       components:
         Decode:
@@ -85,7 +85,7 @@ state:
         soak: 0s
         traffic:
           weight: 100
-      strategy: NewGraph
+      strategy: Parallel
       suspend: false
   stable: rc0ba7a97c6
   candidate: rcd8d612a14
@@ -182,4 +182,4 @@ state:
   - Service/assist-rcd8d612a14
   renderer: 1
   installation: test
-seal: 7eb2260a0d324522336ebc788696c9d8203d9939752a8b1365b6c94887e6e1d1
+seal: 32ecb998d6d044a1f6b3516d0330e29974a4f3d3a4ab11cfc16ff8b326629d9c

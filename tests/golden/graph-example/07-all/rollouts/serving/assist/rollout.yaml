@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 16-16b52249d1
+fence: 16-0715846c43
 approved:
   attempt: 1
-  base: 14-12936c2af0
+  base: 14-407f3100d9
   revision: rcd8d612a14
   digest: cd8d612a14d82637b2361796eba0fe520faa47876834d1b3f934b4a97ee5a11c
   step: all
@@ -20,7 +20,7 @@ state:
     kind: DynamoGraphDeployment
     uid: null
   accepted:
-    commit: 581fd0221d399d4244486a16fb8e2b9c8d938108
+    commit: 53acab7350c6090b9c162b0e31ae78f45f4d351f
     controls:
       components:
         Decode:
@@ -81,7 +81,7 @@ state:
         soak: 0s
         traffic:
           weight: 100
-      strategy: NewGraph
+      strategy: Parallel
       suspend: false
   stable: rc0ba7a97c6
   candidate: rcd8d612a14
@@ -178,4 +178,4 @@ state:
   - Service/assist-rcd8d612a14
   renderer: 1
   installation: test
-seal: 7dbd5d56967ba5ea4aea88f5538e4062fd02c2ed002477c5ac1f2169056f3650
+seal: b595b83bafddaba971c0b5ab2781208045f506aad892648e0b4808c05e4897f7

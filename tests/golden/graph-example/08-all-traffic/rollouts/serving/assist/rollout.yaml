@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 18-f75f7a8548
+fence: 18-2b5016b533
 approved:
   attempt: 1
-  base: 16-16b52249d1
+  base: 16-0715846c43
   revision: rcd8d612a14
   digest: cd8d612a14d82637b2361796eba0fe520faa47876834d1b3f934b4a97ee5a11c
   step: all-traffic
@@ -20,7 +20,7 @@ state:
     kind: DynamoGraphDeployment
     uid: null
   accepted:
-    commit: 581fd0221d399d4244486a16fb8e2b9c8d938108
+    commit: 53acab7350c6090b9c162b0e31ae78f45f4d351f
     controls:
       components:
         Decode:
@@ -81,7 +81,7 @@ state:
         soak: 0s
         traffic:
           weight: 100
-      strategy: NewGraph
+      strategy: Parallel
       suspend: false
   stable: rc0ba7a97c6
   candidate: rcd8d612a14
@@ -178,4 +178,4 @@ state:
   - Service/assist-rcd8d612a14
   renderer: 1
   installation: test
-seal: ba8ef2ffc9fa5968bc5c120b877461168fd3f41870b97388542fd9cc0ecea720
+seal: eb0219f29969a4f43e62f34b23f91bd033812a2cb0739cae517ed3a85d8f10b6

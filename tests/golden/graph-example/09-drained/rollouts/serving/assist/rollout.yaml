@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 20-3b6291cb88
+fence: 20-5f80338c0b
 approved:
   attempt: 1
-  base: 18-f75f7a8548
+  base: 18-2b5016b533
   revision: rcd8d612a14
   digest: cd8d612a14d82637b2361796eba0fe520faa47876834d1b3f934b4a97ee5a11c
   step: drained
@@ -24,7 +24,7 @@ state:
     kind: DynamoGraphDeployment
     uid: null
   accepted:
-    commit: 581fd0221d399d4244486a16fb8e2b9c8d938108
+    commit: 53acab7350c6090b9c162b0e31ae78f45f4d351f
     controls:
       components:
         Decode:
@@ -85,7 +85,7 @@ state:
         soak: 0s
         traffic:
           weight: 100
-      strategy: NewGraph
+      strategy: Parallel
       suspend: false
   stable: rc0ba7a97c6
   candidate: rcd8d612a14
@@ -182,4 +182,4 @@ state:
   - Service/assist-rcd8d612a14
   renderer: 1
   installation: test
-seal: fd356553fc726049d7faf53d3bf0a544272485ab26eab46b7221b9a4a600d58b
+seal: 5cecc46ddfd1d724a66cadecef58b9b55f0ec41524cda1db4a80cb4439c02f1a

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 22-2ab5c091d0
+fence: 22-8da2e827c0
 approved:
   attempt: 1
-  base: 20-3b6291cb88
+  base: 20-5f80338c0b
   revision: rcd8d612a14
   digest: cd8d612a14d82637b2361796eba0fe520faa47876834d1b3f934b4a97ee5a11c
   step: drained
@@ -19,7 +19,7 @@ state:
     kind: DynamoGraphDeployment
     uid: null
   accepted:
-    commit: 581fd0221d399d4244486a16fb8e2b9c8d938108
+    commit: 53acab7350c6090b9c162b0e31ae78f45f4d351f
     controls:
       components:
         Decode:
@@ -80,7 +80,7 @@ state:
         soak: 0s
         traffic:
           weight: 100
-      strategy: NewGraph
+      strategy: Parallel
       suspend: false
   stable: rc0ba7a97c6
   candidate: rcd8d612a14
@@ -177,4 +177,4 @@ state:
   - Service/assist-rcd8d612a14
   renderer: 1
   installation: test
-seal: 1b58fb8d967e7c7e4e156c9d8782a360ebca4d7cb5085e8605f0ba8fdafd7e6a
+seal: c709c2d8fee8fd5099384b2426902a5c0464c3ba31625d374a8bcd27685dcdcd

@@ -3,7 +3,7 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 24-705d8adae2
+fence: 24-66cbdef0fe
 approved: null
 state:
   format: 1
@@ -12,7 +12,7 @@ state:
     kind: DynamoGraphDeployment
     uid: null
   accepted:
-    commit: 581fd0221d399d4244486a16fb8e2b9c8d938108
+    commit: 53acab7350c6090b9c162b0e31ae78f45f4d351f
     controls:
       components:
         Decode:
@@ -73,7 +73,7 @@ state:
         soak: 0s
         traffic:
           weight: 100
-      strategy: NewGraph
+      strategy: Parallel
       suspend: false
   stable: rcd8d612a14
   candidate: null
@@ -153,4 +153,4 @@ state:
   - Service/assist-rcd8d612a14
   renderer: 1
   installation: test
-seal: 9dd73266e542c4ca03eef8a2f24fd167932a1f82ebc87e9c192c10acedd1dc62
+seal: 655af60ffcce76e2b4c74789bde25c00d9c40eab23a6b2e04a89cd8cf0029099

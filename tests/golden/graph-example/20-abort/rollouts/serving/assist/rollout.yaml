@@ -3,7 +3,7 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 15-281621b008
+fence: 15-0908a14391
 approved: null
 state:
   format: 1
@@ -12,7 +12,7 @@ state:
     kind: DynamoGraphDeployment
     uid: null
   accepted:
-    commit: 581fd0221d399d4244486a16fb8e2b9c8d938108
+    commit: 53acab7350c6090b9c162b0e31ae78f45f4d351f
     controls:
       components:
         Decode:
@@ -73,7 +73,7 @@ state:
         soak: 0s
         traffic:
           weight: 100
-      strategy: NewGraph
+      strategy: Parallel
       suspend: false
   stable: rc0ba7a97c6
   candidate: rcd8d612a14
@@ -175,4 +175,4 @@ state:
   - Service/assist-rcd8d612a14
   renderer: 1
   installation: test
-seal: 3ebaaeccc6ac0ccccd0fe8b1a7f25098da60d945cae46d84d008c4512eb11df8
+seal: bf2248fa83c55cae995df7ff3d73fc51fccc0fdf43743873e417f40f9db02982

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 17-0185c1d9e4
+fence: 17-dce4c5ca1e
 approved:
   attempt: 2
-  base: 15-281621b008
+  base: 15-0908a14391
   revision: rc0ba7a97c6
   digest: c0ba7a97c66a431191588fc0b27e5961954fdd66ed0c4b594294d94f9b4ceb9c
   step: stable-traffic
@@ -19,7 +19,7 @@ state:
     kind: DynamoGraphDeployment
     uid: null
   accepted:
-    commit: 581fd0221d399d4244486a16fb8e2b9c8d938108
+    commit: 53acab7350c6090b9c162b0e31ae78f45f4d351f
     controls:
       components:
         Decode:
@@ -80,7 +80,7 @@ state:
         soak: 0s
         traffic:
           weight: 100
-      strategy: NewGraph
+      strategy: Parallel
       suspend: false
   stable: rc0ba7a97c6
   candidate: rcd8d612a14
@@ -182,4 +182,4 @@ state:
   - Service/assist-rcd8d612a14
   renderer: 1
   installation: test
-seal: f193d00ddc8eb5836ae33b8476adc44c82ee7d9ff51c6fb5c1caacc95bf86e23
+seal: ce200f9a2bee84d6d5410507ee2534dcd3e8f80d45fe57a30d3cba0e6bdfabad

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 19-b3cda8d451
+fence: 19-b81ac75d9b
 approved:
   attempt: 2
-  base: 17-0185c1d9e4
+  base: 17-dce4c5ca1e
   revision: rc0ba7a97c6
   digest: c0ba7a97c66a431191588fc0b27e5961954fdd66ed0c4b594294d94f9b4ceb9c
   step: drained
@@ -19,7 +19,7 @@ state:
     kind: DynamoGraphDeployment
     uid: null
   accepted:
-    commit: 581fd0221d399d4244486a16fb8e2b9c8d938108
+    commit: 53acab7350c6090b9c162b0e31ae78f45f4d351f
     controls:
       components:
         Decode:
@@ -80,7 +80,7 @@ state:
         soak: 0s
         traffic:
           weight: 100
-      strategy: NewGraph
+      strategy: Parallel
       suspend: false
   stable: rc0ba7a97c6
   candidate: rcd8d612a14
@@ -182,4 +182,4 @@ state:
   - Service/assist-rcd8d612a14
   renderer: 1
   installation: test
-seal: ae8a0a98c7817768e14cabef2628fb868cc08e76c77de57af629b3f58cf83d8a
+seal: e89833eb42f4ebbd5a3cb46574641510f9cf659b53a5abb9ccd55eb327d7e0dc

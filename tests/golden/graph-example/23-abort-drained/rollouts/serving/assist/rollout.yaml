@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 21-2e813eee8c
+fence: 21-9bdf432b7a
 approved:
   attempt: 2
-  base: 19-b3cda8d451
+  base: 19-b81ac75d9b
   revision: rc0ba7a97c6
   digest: c0ba7a97c66a431191588fc0b27e5961954fdd66ed0c4b594294d94f9b4ceb9c
   step: drained
@@ -19,7 +19,7 @@ state:
     kind: DynamoGraphDeployment
     uid: null
   accepted:
-    commit: 581fd0221d399d4244486a16fb8e2b9c8d938108
+    commit: 53acab7350c6090b9c162b0e31ae78f45f4d351f
     controls:
       components:
         Decode:
@@ -80,7 +80,7 @@ state:
         soak: 0s
         traffic:
           weight: 100
-      strategy: NewGraph
+      strategy: Parallel
       suspend: false
   stable: rc0ba7a97c6
   candidate: rcd8d612a14
@@ -182,4 +182,4 @@ state:
   - Service/assist-rcd8d612a14
   renderer: 1
   installation: test
-seal: 0752e245092b168f3250ffb8b7ba3b7b707c0dd6ad575006297e95d33ee947bb
+seal: 925251c4e2788d2b35f9aac3ebe5d284a45fca7cbbf8048baff3d6239fdff4d8

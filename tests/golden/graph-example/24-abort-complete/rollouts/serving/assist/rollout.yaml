@@ -3,7 +3,7 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 23-f280400266
+fence: 23-350cd0c335
 approved: null
 state:
   format: 1
@@ -12,7 +12,7 @@ state:
     kind: DynamoGraphDeployment
     uid: null
   accepted:
-    commit: 581fd0221d399d4244486a16fb8e2b9c8d938108
+    commit: 53acab7350c6090b9c162b0e31ae78f45f4d351f
     controls:
       components:
         Decode:
@@ -73,7 +73,7 @@ state:
         soak: 0s
         traffic:
           weight: 100
-      strategy: NewGraph
+      strategy: Parallel
       suspend: false
   stable: rc0ba7a97c6
   candidate: null
@@ -157,4 +157,4 @@ state:
   - Service/assist-rcd8d612a14
   renderer: 1
   installation: test
-seal: 11f24add546abff3d1abb685a3f717da5f2444bca8892b8de4f0838ae295bf4e
+seal: 86b3271109c314b2a7eb9905eb23fb1054fd1fea6ba2487c1f32c87479712379
