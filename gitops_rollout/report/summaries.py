@@ -8,19 +8,19 @@ commit, is returned unchanged.
 import re
 
 _WORDINGS = {
-    r"offer (REVISION)": r"record the new revision \1",
-    r"no longer offer (REVISION)": r"drop the new revision \1",
-    r"take (REVISION) back": r"start to remove the candidate \1",
-    r"back on (REVISION)": r"return to stable \1",
-    r"hold (REVISION)": r"hold the rollback to \1",
-    r"all replicas to (REVISION)": r"update all replicas to \1",
-    r"(REVISION) at partition ([^:]+?)": r"start \1 at partition \2",
+    r"offer (<revision>)": r"record the new revision \1",
+    r"no longer offer (<revision>)": r"drop the new revision \1",
+    r"take (<revision>) back": r"start to remove the candidate \1",
+    r"back on (<revision>)": r"return to stable \1",
+    r"hold (<revision>)": r"hold the rollback to \1",
+    r"all replicas to (<revision>)": r"update all replicas to \1",
+    r"(<revision>) at partition ([^:]+?)": r"start \1 at partition \2",
     r"partition ([^:]+?)": r"set the partition to \1",
     r"no request to None": "route all traffic to stable",
-    r"no request to (REVISION)": r"route no traffic to \1",
-    r"(\d+) % of the requests to (REVISION)": r"route \1% of the traffic to \2",
-    r"marked requests to (REVISION)": r"route requests with the header to \1",
-    r"marked requests and (\d+) % of the requests to (REVISION)": r"route the header and \1% to \2",
+    r"no request to (<revision>)": r"route no traffic to \1",
+    r"(\d+) % of the requests to (<revision>)": r"route \1% of the traffic to \2",
+    r"marked requests to (<revision>)": r"route requests with the header to \1",
+    r"marked requests and (\d+) % of the requests to (<revision>)": r"route the header and \1% to \2",
     "try again": "retry the revision",
     "its requests have ended": "finish draining",
     "follow its controls": "update replicas or other fields outside the revision",
@@ -46,6 +46,6 @@ _SUFFIX = r"(?=$|: |, and restart its pods$)"
 def plain_summary(summary: str) -> str:
     """Return a stored commit summary in the manual's words."""
     for stored, shown in _WORDINGS.items():
-        if match := re.match(stored.replace("REVISION", "r[0-9a-f]{10}") + _SUFFIX, summary):
+        if match := re.match(stored.replace("<revision>", "r[0-9a-f]{10}") + _SUFFIX, summary):
             return match.expand(shown) + summary[match.end() :]
     return summary
