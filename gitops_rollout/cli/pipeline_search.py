@@ -75,11 +75,13 @@ def find_in_each(
     if len(selections) == 1 and name.is_complete:
         return SearchResult([SelectedWorkload(first, WorkloadKey(name.namespace, name.kind, name.name))])
     with console.spinner(f"Looking for {name.name}"), ThreadPoolExecutor(_MAX_THREADS) as pool:
-        listings = list(pool.map(lambda one: _search(one, name, probe=len(selections) > 1), selections))
+        listings = list(
+            pool.map(lambda selected: _search(selected, name, probe=len(selections) > 1), selections)
+        )
         # The sources are only read if no published workload matches.
         if not any(listing.named or listing.others for listing in listings):
             listings = list(
-                pool.map(lambda one: one if one.error else _with_unpublished(one, name), listings)
+                pool.map(lambda found: found if found.error else _with_unpublished(found, name), listings)
             )
     unread = [(listing.selected, listing.error) for listing in listings if listing.error is not None]
     if unread and len(selections) == 1:
@@ -199,7 +201,7 @@ def _ambiguity_error(
     several = len(selections) > 1
     if result.unread:
         causes = "; ".join(
-            f"pipeline {one.pipeline.name} cannot be read ({why})" for one, why in result.unread
+            f"pipeline {selected.pipeline.name} cannot be read ({why})" for selected, why in result.unread
         )
         error = BadSettings(f"{reference} may also be in another pipeline, so add --pipeline: {causes}")
     else:

@@ -113,7 +113,7 @@ def _metrics(chosen: Object, cluster: ClusterFacts, notes: Notes) -> Object:
 
 
 def describe_live(kind: Kind, spec: Spec, cluster: ClusterFacts) -> str:
-    """Say how a workload that already runs will be adopted; empty if it does not run."""
+    """Describe how a running workload will be adopted. Return "" if the cluster does not have it."""
     live = cluster.workloads.get(spec.key)
     if live is None:
         return ""
