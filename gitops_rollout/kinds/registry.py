@@ -27,9 +27,11 @@ from gitops_rollout.kinds.modelserving.controllers import CONTROLLERS
 from gitops_rollout.kinds.modelserving.kind import MODEL_SERVING, ModelServingKind
 from gitops_rollout.kinds.modelserving.observation.metrics import list_serving_exporters
 from gitops_rollout.kinds.modelserving.observation.pod_labels import serving_exposure
+from gitops_rollout.kinds.modelserving.validation.own_labels import written_groups
 from gitops_rollout.kinds.observation.pod_labels import Exposure, template_labels
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.kinds.rendering.injection import Injection
+from gitops_rollout.kinds.rendering.metadata import without_pod_labels
 from gitops_rollout.kinds.validation.upstream import UpstreamRules
 from gitops_rollout.semantics import go_types
 from gitops_rollout.semantics.crd_schema import Schema
@@ -56,6 +58,17 @@ def exposure_of(spec: Object, key: WorkloadKey, injection: Injection) -> Exposur
     if key.kind in _EXPOSURES:
         return _EXPOSURES[key.kind](spec, key, injection)
     return Exposure(template_labels(spec))
+
+
+def deletion_labels(spec: Object) -> frozenset[tuple[str, str]]:
+    """Return the labels in a spec's pod templates by which its controller deletes the pods of any object."""
+    return written_groups(spec) if spec.get("kind") == MODEL_SERVING.kind else frozenset()
+
+
+def renamed_exposure(spec: Object, key: WorkloadKey, name: str) -> Exposure:
+    """Describe the object `name` that strategy Parallel would create for a spec."""
+    published = without_pod_labels(spec, [label for label, _ in deletion_labels(spec)])
+    return exposure_of(published, replace(key, name=name), Injection({}))
 
 
 @dataclass(frozen=True, slots=True)

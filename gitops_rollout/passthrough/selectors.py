@@ -14,7 +14,7 @@ from gitops_rollout.api.json_values import Object, at, mapping, text
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.kinds.observation.pod_labels import Exposure, PodLabels, template_labels
-from gitops_rollout.kinds.registry import exposure_of
+from gitops_rollout.kinds.registry import exposure_of, renamed_exposure
 from gitops_rollout.kinds.rendering.injection import Injection
 from gitops_rollout.passthrough.references import read_links
 from gitops_rollout.source.parsed_source import ObjectKey, Source
@@ -225,15 +225,16 @@ class SelectorForecast:
         if not keys:
             return
         before = exposure_of(earlier.specs[key].text, key, _NO_LABELS)
-        new_key = replace(key, name=f"new-{key.name}") if renames else key
         new_text = self.source.specs[key].text
-        after = without_new_hashes(before, exposure_of(new_text, new_key, _NO_LABELS))
+        unrenamed = exposure_of(new_text, key, _NO_LABELS)
+        new = renamed_exposure(new_text, key, f"new-{key.name}") if renames else unrenamed
+        after = without_new_hashes(before, new)
         senders = list(read_source_senders(self.source, sorted(keys)))
         others = partial(other_pods, self.source, key)
         yield from (stranded.problem for stranded in find_stranded(senders, before, after, others))
         # The obvious remedy for new labels is no better: the selector changes at once, and the pods do not.
         existing = (sender for sender in senders if sender.key in earlier.passthrough)
-        for early in find_stranded(existing, exposure_of(new_text, key, _NO_LABELS), before, others):
+        for early in find_stranded(existing, unrenamed, before, others):
             message = (
                 f"{early.sender} reaches only pods of the new revision. It changes without a gate, so its "
                 "requests fail until those pods are ready, and after an abort. Let it select labels that the "

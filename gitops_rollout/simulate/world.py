@@ -22,6 +22,7 @@ from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.rollout.state.facts import Observation
 from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.state.partition_math import lowest_partition
+from gitops_rollout.rollout.strategies.graphs import published_text
 from gitops_rollout.rollout.traffic import routing
 from gitops_rollout.simulate.actors.service import ROOT, SimulatedService
 from gitops_rollout.simulate.actors.users import Users
@@ -222,6 +223,7 @@ class World:
             after, before = self.read_commit(commit), self._read_parent(commit)
             self._register_revisions(after)
             self._register_routers(after)
+            self._register_omitted_labels(after)
             by_service = self.branch.commits[commit].committer == SERVICE_COMMITTER
             if by_service and before is not None:
                 desired_replicas_of, kind = self.controller.wanted, self.kind_of(after)
@@ -277,6 +279,20 @@ class World:
             self._register_templates(
                 kind.parallel.bound(rendered, graph.holds, worker_namespace), revision.id
             )
+
+    def _register_omitted_labels(self, after: PublishedCommit) -> None:
+        """Learn the pod templates of the graphs that are published without some of their labels."""
+        for graph in after.state.graphs if after.state else ():
+            history = (
+                getattr(self.location.published_state(after.commit), "history", {})
+                if graph.omittedLabels
+                else {}
+            )
+            if (revision := history.get(graph.revision)) is not None:
+                rendered = self.location.kind.render(
+                    published_text(revision.text, graph), {}, revision.injection, None
+                )
+                self._register_templates(rendered, revision.id)
 
     def _register_templates(self, rendered: Object, revision: str) -> Mapping[str, str]:
         """Attribute an object's pod templates to a revision, and return them by component."""

@@ -39,6 +39,13 @@ def test_kthena_with_partitions_needs_no_extra_gpus(desk):
     )
 
 
+@pytest.mark.parametrize(("label", "strategy"), [("group-name: group-0", "Parallel"), ("name: chat", None)])
+def test_template_with_a_label_of_kthena_gets_a_policy_that_works(desk, label, strategy):
+    metadata = f"entryTemplate:\n        metadata: {{labels: {{modelserving.volcano.sh/{label}}}}}\n"
+    workload = propose(desk, serving().replace("entryTemplate:\n", metadata), options=["--kthena", "v1.1"])
+    assert desk.policy(workload).get("strategy") == strategy
+
+
 def test_model_server_names_the_route_and_the_engine(desk):
     written = desk.policy(propose(desk, serving(image="custom:1"), MODEL_ROUTE, MODEL_SERVER))
     assert written["route"] == "ModelRoute/chat"

@@ -149,7 +149,8 @@ class KthenaPlayer:
                 )
 
     def _pod(self, name: str, pod: Pod, group: str, instance: str, number: int) -> Any:
-        labels = {key: value for key, value in self.controller.labels(pod).items() if LABELS not in key}
+        role = self.controller._templates[pod.made_from, pod.component]
+        labels = (role["entryTemplate"].get("metadata") or {}).get("labels") or {}
         ours = {
             f"{LABELS}/name": self.name,
             f"{LABELS}/group-name": group,
@@ -167,7 +168,7 @@ class KthenaPlayer:
         return {
             "apiVersion": "v1",
             "kind": "Pod",
-            "metadata": {"name": name, "namespace": self.namespace, "labels": {**labels, **ours}},
+            "metadata": {"name": name, "namespace": self.namespace, "labels": {**ours, **labels}},
             "spec": {"containers": [container]},
         }
 
@@ -196,6 +197,11 @@ class KthenaPlayer:
         self._patched(f"/api/v1/namespaces/{self.namespace}/pods/{name}/status", {"status": status})
 
     def _delete(self, name: str) -> None:
+        labels = self._made[name][1]["metadata"]["labels"]
+        if not labels[f"{LABELS}/group-name"].startswith(f"{self.name}-"):
+            # A template has overwritten the label, which Kthena deletes by in the whole namespace.
+            selector = f"{LABELS}/group-name%3D{labels[f'{LABELS}/group-name']}"
+            self.server.ask("DELETE", f"/api/v1/namespaces/{self.namespace}/pods?labelSelector={selector}")
         gone = self.server.ask(
             "DELETE", f"/api/v1/namespaces/{self.namespace}/pods/{name}", {"gracePeriodSeconds": 0}
         )

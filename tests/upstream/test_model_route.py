@@ -10,7 +10,15 @@ import pytest
 import requests
 
 from tests.servers.api_server import wait_until
-from tests.traffic.kthena.files import EXAMPLE, NEW, OLD, disaggregated, in_place, with_spec
+from tests.traffic.kthena.files import (
+    EXAMPLE,
+    NEW,
+    OLD,
+    disaggregated,
+    in_place,
+    with_constant_group,
+    with_spec,
+)
 
 IMAGE = "registry.example.com/vllm:"
 MARK = {"x-canary": "true"}
@@ -114,6 +122,32 @@ def test_canary_abort_and_retry_fail_no_request(scene, layout):
             stage.until("Stable")
             assert stage.live("ModelRoute", "chat-rollout")["reason"] == "NotFound"
             assert sample(scene, 20) == {NEW: 20}
+    assert {answer for _, _, answer in answers} == {OLD, NEW}, answers
+
+
+@pytest.mark.parametrize("replicas", [1, 4])
+def test_constant_group_label_fails_no_request(scene, replicas):
+    steps = [
+        {"name": "half", "replicas": "50%", "traffic": {"weight": 25}},
+        {"name": "all", "replicas": "100%"},
+    ]
+    files = with_spec(with_constant_group(EXAMPLE), "chat.yaml", replicas=replicas)
+    files, stage = with_spec(files, "rollout.yaml", steps=steps), scene.stage
+    deploy(scene, files)
+    first = set(scene.kubelet.pods)
+
+    with constant_requests(scene.kthena) as answers:
+        scene.commit(files)
+        stage.until("Stable")
+        stage.change(OLD, NEW)
+        advance_to(scene, [[75, 25]])
+        stage.order("abort")
+        stage.change(NEW, OLD)
+        stage.until("Stable")
+        assert set(scene.kubelet.pods) == first
+
+        scene.roll_out(OLD, NEW)
+        assert stage.images() == {IMAGE + NEW: 2 * replicas}
     assert {answer for _, _, answer in answers} == {OLD, NEW}, answers
 
 

@@ -4,7 +4,7 @@ Argo CD, Flux, kubectl and gitops-rollout itself keep bookkeeping in an object's
 here so that it is neither copied to the output branch nor seen as a change.
 """
 
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 
 from gitops_rollout.api.json_values import Json, Object, at, mapping
 from gitops_rollout.kinds.values import without
@@ -62,3 +62,24 @@ def with_labels(metadata: Json, added: Mapping[str, str]) -> Object:
     """Return a pod template's metadata with the `added` labels merged in."""
     written = mapping(metadata)
     return {**written, "labels": {**mapping(written.get("labels")), **added}}
+
+
+def without_pod_labels(manifest: Object, labels: Collection[str]) -> Object:
+    """Remove the labels with these keys from every pod template of an object."""
+
+    def strip(value: Json) -> Json:
+        if isinstance(value, list):
+            return [strip(member) for member in value]
+        if not isinstance(value, dict):
+            return value
+        if not at(value, "spec", "containers"):
+            return {key: strip(member) for key, member in value.items()}
+        written = mapping(at(value, "metadata", "labels"))
+        kept = without(written, tuple(labels))
+        return (
+            value
+            if kept == written
+            else {**value, "metadata": {**mapping(value["metadata"]), "labels": kept}}
+        )
+
+    return {**manifest, "spec": strip(manifest.get("spec"))} if labels else manifest

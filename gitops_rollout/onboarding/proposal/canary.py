@@ -16,7 +16,7 @@ from gitops_rollout.api.policy.strategy import Strategy
 from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.api.workload import Spec, WorkloadKey
 from gitops_rollout.kinds.autoscalers import targets
-from gitops_rollout.kinds.registry import exposure_of
+from gitops_rollout.kinds.registry import deletion_labels, exposure_of, renamed_exposure
 from gitops_rollout.onboarding.proposal import steps
 from gitops_rollout.onboarding.proposal.checks import Checks, choose_checks
 from gitops_rollout.onboarding.proposal.cluster_facts import ClusterFacts, name_of, namespace_of
@@ -89,7 +89,8 @@ def list_options(finder: RouteFinder, key: WorkloadKey, capabilities: Capabiliti
     options += [parallel(steps.header_steps(count), route) for route in routes]
     if kind.splits:
         own_count = None if single.is_autoscaled else max(kind.counts(spec.controls).values(), default=0)
-        if own_count != 1 and not kind.promises(spec.controls).single_step_reason:
+        moves_together = kind.promises(spec.controls).single_step_reason or deletion_labels(spec.text)
+        if own_count != 1 and not moves_together:
             options.append(replace(single, steps=steps.replica_steps(own_count)))
         options.append(parallel(steps.replica_steps(count)))
     return [*options, single, Canary(key)]
@@ -183,8 +184,9 @@ def _rename_objections(source: Source, cluster: ClusterFacts, key: WorkloadKey) 
         and (live["kind"], name_of(live)) not in written
         and not _is_generated(live)
     ]
-    spec_text, renamed = source.specs[key].text, replace(key, name=f"new-{key.name}")
-    before, after = exposure_of(spec_text, key, NO_INJECTION), exposure_of(spec_text, renamed, NO_INJECTION)
+    spec_text = source.specs[key].text
+    before = exposure_of(spec_text, key, NO_INJECTION)
+    after = renamed_exposure(spec_text, key, f"new-{key.name}")
     for stranded in selectors.find_stranded(
         senders, before, after, lambda: selectors.other_pods(source, key)
     ):

@@ -275,7 +275,7 @@ def _render_object(context: RenderContext, state: State, history: History, graph
             controls = kind.parked(controls)
         partition = state.partition if state.candidate is not None else None
         controls = kind.without_counts(controls, graph.released)
-        return kind.render(text, controls, revision.injection, partition)
+        return kind.render(graphs.published_text(text, graph), controls, revision.injection, partition)
     # Each revision has its own object.
     revision = history.get(graph.revision)
     if revision is None:

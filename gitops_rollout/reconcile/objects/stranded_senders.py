@@ -163,7 +163,9 @@ def _predict_pods(kind: Kind, key: WorkloadKey, state: State, revision: Revision
             if graphs.graph_name_of(state, revision.id, name) == graph.name
         ]
         spec = graphs.with_components(kind, revision.text, held) if len(own_graphs) > 1 else revision.text
-        exposures.append(exposure_of(spec, replace(key, name=graph.name), revision.injection))
+        exposures.append(
+            exposure_of(graphs.published_text(spec, graph), replace(key, name=graph.name), revision.injection)
+        )
     return Exposure(
         tuple(pod for exposure in exposures for pod in exposure.pods),
         frozenset(name for exposure in exposures for name in exposure.generated),

@@ -14,6 +14,7 @@ from gitops_rollout.rollout.phases.source_spec import replica_ownership
 from gitops_rollout.rollout.state.builder import PlanBuilder
 from gitops_rollout.rollout.state.gate import Gate, why_steps_collapse
 from gitops_rollout.rollout.state.inputs import PlanInput
+from gitops_rollout.rollout.strategies import graphs
 from gitops_rollout.rollout.strategies.registry import strategy_of
 from gitops_rollout.rollout.strategies.traits import strategy_traits
 from gitops_rollout.rollout.traffic import routing
@@ -32,6 +33,13 @@ def unsupported_affinity_fields(policy: Policy | None, kind: Kind) -> Iterator[s
         # `affine`: a request must stay within one revision. `splits`: the workload can be updated in part.
         if group.affine and not kind.splits:
             yield f"releaseGroups[{index}].revisionAffinity"
+
+
+_LABEL_SHARED = (
+    "the pods of stable and the candidate both have {}, and Kthena deletes by that label alone. Removing the "
+    "pods of either revision restarts those of the other, and requests fail until they are ready. So the "
+    "gate `drained` waits for your approval: give it when that outage is acceptable"
+)
 
 
 def add_notes(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
@@ -55,6 +63,8 @@ def add_notes(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
         builder = builder.note("AFFINITY_NOT_KEPT", NO_AFFINITY_MESSAGE)
     builder = strategy_of(inputs.kind).explain(inputs, builder)
     builder = _warn_of_mid_update_rollback(inputs, builder)
+    if label := graphs.shared_deletion_label(builder.history, builder.state):
+        builder = builder.note("LABEL_SHARED", _LABEL_SHARED.format(label))
     unserved = routing.unserved_share(inputs.kind, builder.history, builder.state)
     return (
         builder.note("STABLE_UNSERVED", _UNSERVED.format(unserved, builder.state.stable))

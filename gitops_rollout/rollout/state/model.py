@@ -185,6 +185,11 @@ class Graph:
     """The router-worker contracts that were declared while the source contained this revision."""
     released: tuple[str, ...] = ()
     """The components whose replica counts are omitted because a scaling adapter owns them."""
+    omittedLabels: tuple[str, ...] = ()  # noqa: N815
+    """The labels that its pod templates are published without, so that the controller sets them.
+
+    It is fixed before the graph is published, because a change would restart its pods.
+    """
 
 
 @dataclass(frozen=True, slots=True)

@@ -49,7 +49,7 @@ _OPTIONAL_FIELDS = {
     "unparked",
 }
 """Fields that the first files lack. They are omitted when empty, so that those files keep their seals."""
-_OPTIONAL_GRAPH_FIELDS = ("workers", "holds", "contracts", "released")
+_OPTIONAL_GRAPH_FIELDS = ("workers", "holds", "contracts", "released", "omittedLabels")
 _OPTIONAL_NESTED_FIELDS = {
     "rejected": ("said", "unhealthy"),
     "since": ("progress", "traffic", "paused", "pausedSeconds", "pauses"),

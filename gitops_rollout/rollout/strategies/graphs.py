@@ -24,6 +24,9 @@ from gitops_rollout.api.json_values import Object
 from gitops_rollout.api.workload import WHOLE, Thresholds
 from gitops_rollout.kinds.autoscalers.counts import observed_counts
 from gitops_rollout.kinds.protocol import Kind
+from gitops_rollout.kinds.registry import deletion_labels
+from gitops_rollout.kinds.rendering.metadata import without_pod_labels
+from gitops_rollout.revision.history import History
 from gitops_rollout.revision.record import Revision
 from gitops_rollout.rollout.state.model import Graph, State
 
@@ -165,9 +168,28 @@ def worker_graph_replicas(state: State, desired: Thresholds) -> dict[str, int]:
     return {name: 0 if name in own_components else count for name, count in desired.items()}
 
 
+def published_text(text: Object, graph: Graph | None) -> Object:
+    """Return a revision's text without the pod labels that its graph omits."""
+    return without_pod_labels(text, graph.omittedLabels) if graph is not None else text
+
+
+def shared_deletion_label(history: History, state: State) -> str:
+    """Return a label, as `key=value`, by which removing one revision's pods deletes the other's; else "".
+
+    Only graphs that an earlier release has published can share one.
+    """
+    labels = [
+        deletion_labels(published_text(revision.text, graph))
+        for graph in (state.graph(state.stable), state.graph(state.candidate))
+        if graph is not None and (revision := history.get(graph.revision)) is not None
+    ]
+    shared = labels[0] & labels[1] if len(labels) == 2 else frozenset()
+    return "=".join(min(shared, default=()))
+
+
 def render_graph(kind: Kind, namespace: str, revision: Revision, controls: Object, graph: Graph) -> Object:
     """Render a graph's object. A router-only graph is pointed at the workers of the other graph."""
-    rendered = kind.render(revision.text, controls, revision.injection, None)
+    rendered = kind.render(published_text(revision.text, graph), controls, revision.injection, None)
     if kind.parallel is None or not graph.workers:
         return rendered
     return kind.parallel.bound(rendered, graph.holds, kind.parallel.scope(namespace, graph.workers))

@@ -209,7 +209,7 @@ class KthenaController(Generic[_Position, _Desired]):
             template = at(role, "workerTemplate" if index else "entryTemplate")
             labels = mapping(at(template, "metadata", "labels")) if index else self.labels(pod)
             yield PodMember(
-                f"{group_name}-{role_id}-{index}", {**labels, **added}, mapping(at(template, "spec"))
+                f"{group_name}-{role_id}-{index}", {**added, **labels}, mapping(at(template, "spec"))
             )
 
     def _revision_name(self, roles: Iterable[Json], plugins: Json) -> str:
@@ -290,7 +290,7 @@ def roles_in(model_serving: Object) -> list[Object]:
 
 
 def entry_labels(name: str, role: Object) -> Mapping[str, Json]:
-    """Return the labels of a role's entry pods, including those that Kthena adds."""
+    """Return the labels of a role's entry pods, including those that Kthena adds. The template wins."""
     template_labels = mapping(at(role, "entryTemplate", "metadata", "labels"))
     kthena_labels = {"name": name, "role": text(role.get("name")), "entry": "true"}
-    return {**template_labels, **{f"{_LABELS}/{label}": value for label, value in kthena_labels.items()}}
+    return {**{f"{_LABELS}/{label}": value for label, value in kthena_labels.items()}, **template_labels}

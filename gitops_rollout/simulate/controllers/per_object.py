@@ -1,14 +1,17 @@
 """A controller for several ModelServings that run side by side (the Parallel strategy).
 
-Kthena reconciles each ModelServing independently, and the simulated Kthena controllers handle a single
-object. This wrapper keeps one of them per object, each with its own ordinals, revisions and status, and
-renumbers their pods so that UIDs are unique across objects.
+The simulated Kthena controllers handle a single object. This wrapper keeps one of them per object, each with
+its own ordinals, revisions and status, and renumbers their pods so that UIDs are unique across objects.
+
+The objects are independent, except that Kthena deletes a group's pods by their group label alone. If pod
+templates overwrite that label, the pods of another object can have the same value.
 """
 
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
 from gitops_rollout.api.json_values import Json, Object, text
+from gitops_rollout.kinds.modelserving.observation.pod_labels import GROUP_LABEL
 from gitops_rollout.simulate.cluster.manifests import Manifest
 from gitops_rollout.simulate.controllers.protocol import (
     Death,
@@ -54,10 +57,13 @@ class PerObjectController:
         for name in by_name:
             self._uid_ranges.setdefault(name, len(self._uid_ranges))
             self._each.setdefault(name, self.make_controller())
+        earlier = len(self.deaths)
         changed = [
             controller.tick([by_name[name]] if name in by_name else [])
             for name, controller in self._each.items()
         ]
+        for death in self.deaths[earlier:]:
+            self._delete_by_label(death.pod)
         self.wedged = any(controller.wedged for controller in self._each.values())
         self.strays = frozenset(
             self._uid_ranges[name] * _UIDS_PER_OBJECT + uid
@@ -65,6 +71,13 @@ class PerObjectController:
             for uid in controller.strays
         )
         return any(changed)
+
+    def _delete_by_label(self, deleted: Pod) -> None:
+        """Delete the pods of other objects whose template has the same group label as that of `deleted`."""
+        group = self.labels(deleted).get(GROUP_LABEL)
+        for pod in self.pods if group is not None else ():
+            if pod.graph != deleted.graph and self.labels(pod).get(GROUP_LABEL) == group:
+                self.die(pod.uid)
 
     @property
     def pods(self) -> tuple[Pod, ...]:

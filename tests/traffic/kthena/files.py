@@ -33,3 +33,17 @@ def disaggregated(files, **pairing):
     selector = {"matchLabels": {"app": "chat"}, "pdGroup": {"groupKey": "app", **sides, **pairing}}
     files = with_spec(files, "chat.yaml", template={"roles": roles})
     return with_spec(files, "server.yaml", workloadSelector=selector)
+
+
+def with_pod_labels(files, labels):
+    """Add these labels to the entry template of every role."""
+    template = yaml.safe_load(files["chat.yaml"])["spec"]["template"]
+    for role in template["roles"]:
+        role["entryTemplate"].setdefault("metadata", {}).setdefault("labels", {}).update(labels)
+    return with_spec(files, "chat.yaml", template=template)
+
+
+def with_constant_group(files):
+    """Give prefill and decode one group label in their templates, as Kthena's own router example does."""
+    label = f"{LABELS}/group-name"
+    return with_pod_labels(disaggregated(files, groupKey=label), {label: "group-0"})

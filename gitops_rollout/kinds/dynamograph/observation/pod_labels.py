@@ -97,6 +97,12 @@ GRAPH_LABEL = f"{_LABEL_PREFIX}dynamo-graph-deployment-name"
 COMPONENT_LABEL = f"{_LABEL_PREFIX}dynamo-component"
 
 
+OPERATOR_LABELS = frozenset(
+    {GRAPH_LABEL, COMPONENT_LABEL, f"{_LABEL_PREFIX}dynamo-namespace", f"{_LABEL_PREFIX}selector"}
+)
+"""The labels that tell the pods of two graphs apart. The operator sets them after those of the spec."""
+
+
 def entry_component(source_text: Object) -> str:
     """Return the only frontend or endpoint picker, or the only component; "" if there is no single one."""
     components = list(GraphManifest(source_text).components())
@@ -117,7 +123,11 @@ def component_endpoint(source_text: Object, graph_name: str, component: str) -> 
     template_labels = mapping(at(target.template, "metadata", "labels"))
     return Endpoint(
         labels,
-        {key: value for key, value in template_labels.items() if isinstance(value, str)},
+        {
+            key: value
+            for key, value in template_labels.items()
+            if isinstance(value, str) and key not in OPERATOR_LABELS
+        },
         _declared_ports(target),
         _LABEL_PREFIX,
         frozenset(),

@@ -137,6 +137,7 @@ VALIDATOR: Validator[GraphManifest] = Validator(
         operator_support.warn_grove_only_fields,
         operator_support.warn_ignored_fields,
         pods.warn_duplicate_env,
+        pods.warn_overwritten_labels,
         pods.warn_service_account_conflict,
     ),
     source_text=source_text,

@@ -12,6 +12,7 @@ from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, 
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.kinds.dynamograph.constants import FRONTEND_SIDECAR, MAIN_CONTAINER, SHARED_MEMORY_VOLUME
 from gitops_rollout.kinds.dynamograph.manifest import Component, GraphManifest
+from gitops_rollout.kinds.dynamograph.observation.pod_labels import OPERATOR_LABELS
 from gitops_rollout.kinds.dynamograph.validation.versions import SINCE_1_7
 from gitops_rollout.kinds.validation import pod_templates
 from gitops_rollout.kinds.validation.pod_creation import PodToCreate, check_pod_creation
@@ -176,10 +177,21 @@ def check_probe_handlers(graph: GraphManifest) -> Iterator[Problem]:
 
 def check_labels(graph: GraphManifest) -> Iterator[Problem]:
     """Check that labels which reach pods are valid and do not use the reserved gitops-rollout prefix."""
-    yield from pod_templates.check_pod_labels("spec.labels", graph.spec.get("labels"))
+    for path, pod_labels in _written_labels(graph):
+        yield from pod_templates.check_pod_labels(path, pod_labels)
+
+
+def warn_overwritten_labels(graph: GraphManifest) -> Iterator[Problem]:
+    """Warn about labels that the operator overwrites on every pod."""
+    for path, pod_labels in _written_labels(graph):
+        for key in sorted(OPERATOR_LABELS & mapping(pod_labels).keys()):
+            yield problem(f"{path}[{key}]", "NO_EFFECT", f"the operator sets {key} itself; remove it")
+
+
+def _written_labels(graph: GraphManifest) -> Iterator[tuple[str, Json]]:
+    yield "spec.labels", graph.spec.get("labels")
     for component in graph.components():
-        for path, pod_labels in written_pod_metadata(graph, component, "labels"):
-            yield from pod_templates.check_pod_labels(path, pod_labels)
+        yield from written_pod_metadata(graph, component, "labels")
 
 
 def check_alpha_quantities(graph: GraphManifest) -> Iterator[Problem]:

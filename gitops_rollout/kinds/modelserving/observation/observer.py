@@ -8,6 +8,7 @@ in one group.
 manifest that defines a revision.
 """
 
+import re
 from collections.abc import Mapping, Sequence
 
 from gitops_rollout.api.controllers import Kthena
@@ -72,6 +73,10 @@ class ServingObserver:
         )
         if not group or not role or not instance:
             return None
+        # A template can overwrite these two labels with a constant, but not the pod's name.
+        pattern = rf"(.+-\d+)-({re.escape(role)}-\d+)-\d+"
+        if named := re.fullmatch(pattern, as_string(at(pod, "metadata", "name"))):
+            group, instance = named.groups()
         if _rolls_by_role(published):
             return PodMembership(role, f"{group}/{instance}", _ordinal(instance), group)
         return PodMembership(role, group, _ordinal(group))

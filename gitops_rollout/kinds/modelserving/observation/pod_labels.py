@@ -17,6 +17,7 @@ from gitops_rollout.kinds.rendering.injection import Injection
 _ENTRY_TEMPLATE = TEMPLATE_FIELDS[0]
 LABEL_DOMAIN = "modelserving.volcano.sh"
 """The domain of Kthena's pod labels, which differs from its API group."""
+GROUP_LABEL = f"{LABEL_DOMAIN}/group-name"
 REVISION_LABELS = frozenset({f"{LABEL_DOMAIN}/revision", f"{LABEL_DOMAIN}/role-template-hash"})
 """The labels in which Kthena stores the hashes of a pod's revision and role template."""
 
@@ -55,7 +56,7 @@ def serving_exposure(source_text: Object, key: WorkloadKey, injection: Injection
     """Describe the labels of each role's entry and worker pods."""
     patterns = {
         **dict.fromkeys(REVISION_LABELS, ANY_VALUE),
-        f"{LABEL_DOMAIN}/group-name": rf"{re.escape(key.name)}-\d+",
+        GROUP_LABEL: rf"{re.escape(key.name)}-\d+",
     }
     if any(plugin.get("name") == "lws-standard-labels" for plugin in plugins_of(source_text)):
         patterns |= {
@@ -70,5 +71,7 @@ def serving_exposure(source_text: Object, key: WorkloadKey, injection: Injection
         for template, marker in zip(TEMPLATE_FIELDS, ({f"{LABEL_DOMAIN}/entry": "true"}, {}), strict=True):
             if role.get(template):
                 template_labels = mapping(at(role, template, "metadata", "labels"))
-                pods.append(PodLabels({**template_labels, **added, **marker}, varying, REVISION_LABELS))
+                # The template's labels win over Kthena's.
+                left = {label: pattern for label, pattern in varying.items() if label not in template_labels}
+                pods.append(PodLabels({**added, **marker, **template_labels}, left, REVISION_LABELS))
     return Exposure(tuple(pods))

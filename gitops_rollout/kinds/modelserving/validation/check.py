@@ -31,6 +31,7 @@ Warning codes:
     DUPLICATE_ENV        a variable set twice in a list that the CRD does not key by name
     ALIAS_CONFLICT       serviceAccount differs from serviceAccountName
     NO_EFFECT            Kthena overwrites the value
+    CONTROLLER_LABEL     a pod template overwrites one of Kthena's labels
     UNKNOWN_PLUGIN       a plugin that no Kthena release registers
     UNKNOWN_STRATEGY     a rollout strategy that only the installed CRD has
     PAUSED_BY_PARTITION  the user's partition covers every replica
@@ -46,7 +47,7 @@ from gitops_rollout.kinds.modelserving.manifest import ServingManifest
 from gitops_rollout.kinds.modelserving.revision.canonical_form import source_text
 from gitops_rollout.kinds.modelserving.revision.controls import controls_of
 from gitops_rollout.kinds.modelserving.schema import API_VERSION, KIND, OBJECT, crd_schema, type_table
-from gitops_rollout.kinds.modelserving.validation import names, pods, spec_settings
+from gitops_rollout.kinds.modelserving.validation import names, own_labels, pods, spec_settings
 from gitops_rollout.kinds.protocol import CheckResult
 from gitops_rollout.kinds.validation.upstream import DEFAULT_RULES, UpstreamRules
 from gitops_rollout.kinds.validation.validator import Validator
@@ -87,6 +88,7 @@ VALIDATOR: Validator[ServingManifest] = Validator(
         spec_settings.warn_unknown_plugins,
         pods.warn_duplicate_env,
         pods.warn_overwritten_fields,
+        own_labels.warn_overwritten_labels,
         pods.warn_service_account_conflict,
     ),
     source_text=source_text,

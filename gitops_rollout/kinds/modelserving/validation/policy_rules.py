@@ -14,6 +14,7 @@ from gitops_rollout.api.workload import Spec
 from gitops_rollout.kinds.autoscalers.counts import NEEDS_CLUSTER
 from gitops_rollout.kinds.modelserving.manifest import ServingManifest
 from gitops_rollout.kinds.modelserving.validation.names import check_generated_name_length
+from gitops_rollout.kinds.modelserving.validation.own_labels import check_parallel_labels
 from gitops_rollout.kinds.validation.names import REVISION_PREFIX
 from gitops_rollout.kinds.values import problem
 
@@ -58,6 +59,7 @@ def check_parallel_policy(spec: Spec, policy: Policy) -> Iterator[Problem]:
         yield problem("strategy", "POLICY_INVALID", message)
     if policy.replicas_from is ReplicasFrom.CLUSTER and policy.proof is not Proof.CLUSTER:
         yield problem("replicasFrom", "POLICY_INVALID", NEEDS_CLUSTER)
+    yield from check_parallel_labels(spec)
     prefixed: Object = {**spec.text, "metadata": {"name": f"{REVISION_PREFIX}{name}"}}
     for finding in check_generated_name_length(ServingManifest(prefixed)):
         added = len(REVISION_PREFIX)

@@ -42,6 +42,7 @@ from gitops_rollout.rollout.state.facts import Answer, Fact
 from gitops_rollout.rollout.state.gate import DELETE, Gate
 from gitops_rollout.rollout.state.inputs import PlanInput, Presence, PublishedPlanInput, PublishedState
 from gitops_rollout.rollout.state.timestamps import parse_timestamp
+from gitops_rollout.rollout.strategies import graphs
 from gitops_rollout.rollout.strategies.live_ordinals import count_renumbered
 from gitops_rollout.rollout.strategies.registry import strategy_of
 from gitops_rollout.rollout.strategies.traits import strategy_traits
@@ -214,6 +215,8 @@ def is_taken_automatically(inputs: PlanInput, builder: PlanBuilder, gate: Gate) 
     """Return whether a gate is taken without approval once its facts are observed."""
     if builder.policy.proof is not Proof.CLUSTER:
         return False
+    if gate.step == gates.DRAINED and graphs.shared_deletion_label(builder.history, builder.state):
+        return False  # it would restart the pods that serve
     if gate.step == DELETE:
         return builder.policy.deletion is Deletion.AUTOMATIC and timing.is_absence_confirmed(inputs, builder)
     # With pull requests, a `gate: Automatic` step is auto-merged on the forge instead of being taken here.

@@ -31,6 +31,7 @@ from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.text.wording import plural
 from gitops_rollout.api.workload import WHOLE, Spec
 from gitops_rollout.kinds.protocol import Kind, RouterOnlyUpdate, TextWithContracts
+from gitops_rollout.kinds.registry import deletion_labels
 from gitops_rollout.revision.record import Revision
 from gitops_rollout.rollout.state.builder import PlanBuilder
 from gitops_rollout.rollout.state.inputs import PlanInput
@@ -61,7 +62,8 @@ def stable_graphs_at_rest(inputs: PlanInput, builder: PlanBuilder) -> tuple[Grap
 def _existing_object(inputs: PlanInput, state: State) -> Graph:
     """Return the graph of a workload that used to be a single object. The running object keeps its name."""
     if len(state.graphs) == 1:
-        return Graph(state.graphs[0].name, state.stable, released=state.graphs[0].released)
+        (graph,) = state.graphs
+        return Graph(graph.name, state.stable, released=graph.released, omittedLabels=graph.omittedLabels)
     return Graph(inputs.key.name, state.stable, released=state.released)
 
 
@@ -114,6 +116,7 @@ def add_offered_graph(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
         restart=restart,
         contracts=_declared_contracts(inputs, builder, offered),
         released=tuple(sorted(autoscaled)),
+        omittedLabels=tuple(sorted({label for label, _ in deletion_labels(offered.text)})),
     )
     builder, graph = _share_workers_if_possible(inputs, builder, offered, graph)
     return builder.with_state(graphs=(*state.graphs, graph))

@@ -132,6 +132,8 @@ def _roll_back(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
     # Still in phase 1 of the shutdown (see the module docstring), or already past phase 3.
     if may_have_requests or graphs.is_shut_down(builder.state, candidate):
         return builder
+    if _awaits_approval_to_stop(builder):
+        return draining.start_wait(inputs, builder)
     nearly_stopped = _graphs_in_final_shutdown(inputs, builder, candidate)
     if not nearly_stopped:
         # Phase 2: stop all but the components that stop last.
@@ -140,6 +142,13 @@ def _roll_back(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
     builder = _mark_leaving(builder, nearly_stopped)
     full_size = sizing.full_replicas(kind, builder.history, builder.state, candidate)
     return builder.with_partition(full_size, builder.state.lowest_partition or full_size)
+
+
+def _awaits_approval_to_stop(builder: PlanBuilder) -> bool:
+    """Return whether stopping the candidate would restart stable's pods, which no deadline may decide."""
+    state, approved = builder.state, builder.approved
+    is_approved = approved is not None and (approved.step, approved.attempt) == (gates.DRAINED, state.attempt)
+    return not is_approved and bool(graphs.shared_deletion_label(builder.history, state))
 
 
 def _keep_merged_replicas(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
