@@ -22,18 +22,21 @@ from gitops_rollout.analysis.in_flight_query import (
 from gitops_rollout.analysis.preset_check import SHORT_WINDOW
 from gitops_rollout.analysis.router_in_flight import check_router_idle, router_in_flight_selector
 from gitops_rollout.api.failures import Component, Failure
+from gitops_rollout.api.metrics.pod_selectors import QuerySubject
 from gitops_rollout.api.policy.checks import Check, why_unmeasurable
 from gitops_rollout.api.policy.policy import Proof
 from gitops_rollout.api.problems import Problem
-from gitops_rollout.api.workload import WorkloadKey
+from gitops_rollout.api.workload import WHOLE, WorkloadKey
 from gitops_rollout.errors import MetricsUnavailable, NoAnswer
+from gitops_rollout.kinds.registry import list_exporters
 from gitops_rollout.ports import Metrics, Series
 from gitops_rollout.rollout.phases.due_gate import awaited_drain
-from gitops_rollout.rollout.state.facts import Answer, Fact, FactType, Finding
+from gitops_rollout.rollout.state.facts import Answer, Fact, FactType, Finding, Observation, PodState
 from gitops_rollout.rollout.state.inputs import PlanInput, PublishedState
 from gitops_rollout.rollout.state.metric_subjects import subject_of
 from gitops_rollout.rollout.state.metric_window import Soak, current_soak
 from gitops_rollout.rollout.state.model import Health, State
+from gitops_rollout.rollout.state.ready_replicas import ready_instances
 from gitops_rollout.rollout.state.timestamps import parse_timestamp
 from gitops_rollout.rollout.traffic import routing
 
@@ -101,12 +104,9 @@ class MetricsObserver:
         since = observation.findings[fact].since if fact in observation.findings else default_since
         if not since:
             return inputs  # the cluster does not show yet that its traffic has stopped
-        component = routing.serving_component(state, kind.counts(state.accepted.controls))
-        # The number of pods that must report. Under Manual proof it is unknown, so one is enough.
-        replicas = (
-            observation.serving_replicas.get(fact.subject, {}).get(component, 0) if cluster_proof else 1
-        )
         subject = subject_of(inputs.key, published.history, state, fact.subject, kind)
+        # Under Manual proof the number of pods is unknown, so one is enough.
+        replicas = _pods_that_must_report(inputs, published, subject) if cluster_proof else 1
         # Gateways need `timeouts.settle` to apply the change, and may send new requests until then.
         settled = parse_timestamp(since) + timedelta(seconds=state.accepted.parsed_policy.timeouts.settle)
         series = self._in_flight(in_flight_selectors(subject, settled, inputs.now), settled, inputs.now)
@@ -118,6 +118,8 @@ class MetricsObserver:
                 finding, count = check_router_idle(series, settled), count_in_flight(series)
         if count is not None:
             inputs = replace(inputs, observation=replace(observation, in_flight={fact.subject: count}))
+        if count is None and inputs.now > settled and _runs_no_server(observation, fact.subject):
+            finding = Finding(Answer.YES, "none of its pods runs a server", since)
         # Without a count, keep the cluster's finding, which goes by the drain timeout.
         return (
             inputs
@@ -156,6 +158,31 @@ class MetricsObserver:
         problem = Problem(code="METRICS_UNAVAILABLE", message=message)
         namespace, workload = (key.namespace, key.name) if key is not None else ("", "")
         self.failures.add(Failure(Component.METRICS, problem, namespace, workload))
+
+
+def _pods_that_must_report(inputs: PlanInput, published: PublishedState, subject: QuerySubject) -> int:
+    """Count the serving pods of a draining revision that export request metrics; 0 if that is unknown."""
+    state = published.file.state
+    kind, controls = inputs.kind.under(state.strategy), state.accepted.controls
+    ready = ready_instances(kind, controls, inputs.observation, subject.revision)
+    components = {routing.serving_component(state, kind.counts(controls))}
+    if WHOLE in components:
+        exporters = list_exporters(kind, published.history[subject.revision].text, inputs.key.name)
+        components = {
+            role
+            for role, exporter in exporters
+            if exporter.serves_requests and exporter.engine in (None, subject.engine)
+        }
+    # A pod that is not ready may still finish requests, so some pod must report even if none serves.
+    return max(1, sum(ready.get(name, 0) for name in components)) if ready else 0
+
+
+def _runs_no_server(observation: Observation, revision: str) -> bool:
+    """Return whether all pods of a revision are gone or crashing, so that none can report metrics."""
+    pods = observation.observed_pods
+    return pods is not None and all(
+        pod.state is PodState.FAILING for pod in pods if revision in pod.revisions or not pod.revisions
+    )
 
 
 def _add_health(soak: Soak, inputs: PlanInput, state: State) -> Soak:

@@ -13,7 +13,15 @@ from gitops_rollout.api.settings.settings import MetricsSettings
 from gitops_rollout.gates.text.body_dispatch import gate_body_lines
 from gitops_rollout.gates.text.context import GateContext
 from gitops_rollout.kinds.registry import workload_ref
-from gitops_rollout.rollout.state.facts import Answer, Fact, FactType, Finding, Observation
+from gitops_rollout.rollout.state.facts import (
+    Answer,
+    Fact,
+    FactType,
+    Finding,
+    Observation,
+    ObservedPod,
+    PodState,
+)
 from gitops_rollout.rollout.state.inputs import PlanInput, PublishedState
 from gitops_rollout.rollout.state.model import State
 from tests.analysis.support.vllm_history import Minutes, Pod, after_noon
@@ -87,11 +95,30 @@ def test_two_idle_scrapes_after_the_route_change_prove_a_drain_early(
     state = replace(stage.state, accepted=replace(stage.state.accepted, policy=policy.to_json()))
     fact = Fact(FactType.DRAINED, state.stable)
     clock = Finding(Answer.NO, "until 12:10", since)
-    seen = Observation({fact: Answer.NO}, {state.stable: {"*": replicas}}, findings={fact: clock})
+    seen = Observation({fact: Answer.NO}, {state.stable: {"decode": replicas}}, findings={fact: clock})
     finding = drain_finding(measured, stage, seen, state)
     assert finding is not None
     assert finding.answer is answer
     assert after_noon(2) == stage.now
+
+
+@pytest.mark.parametrize(
+    ("pod_state", "answer"), [(PodState.FAILING, Answer.YES), (PodState.READY, Answer.NO)]
+)
+def test_crashing_pods_need_not_report(measured, stage, pod_state, answer) -> None:
+    policy = replace(stage.state.accepted.parsed_policy, proof=Proof.CLUSTER)
+    accepted = replace(stage.state.accepted, policy=policy.to_json())
+    unscraped = stage.state.candidate
+    state = replace(stage.state, accepted=accepted, stable=unscraped, candidate=stage.state.stable)
+    state = replace(state, offered=state.candidate)
+    fact = Fact(FactType.DRAINED, unscraped)
+    seen = Observation(
+        {fact: Answer.NO},
+        {unscraped: {"decode": 0}},
+        findings={fact: Finding(Answer.NO, "until 12:10", "2026-05-01T12:00:00Z")},
+        observed_pods=(ObservedPod("chat-0", "decode", (unscraped,), pod_state),),
+    )
+    assert drain_finding(measured, stage, seen, state).answer is answer
 
 
 def test_a_check_without_a_prometheus_asks_to_configure_one(stage: RoutedStage) -> None:

@@ -21,7 +21,6 @@ from dataclasses import replace
 from datetime import timedelta
 
 from gitops_rollout.api.policy.policy import Deletion, Proof
-from gitops_rollout.api.workload import WHOLE, Thresholds
 from gitops_rollout.rollout import transitions
 from gitops_rollout.rollout.phases import due_gate, timing
 from gitops_rollout.rollout.phases.observation import (
@@ -41,6 +40,7 @@ from gitops_rollout.rollout.state.builder import PlanBuilder
 from gitops_rollout.rollout.state.facts import Answer, Fact
 from gitops_rollout.rollout.state.gate import DELETE, Gate
 from gitops_rollout.rollout.state.inputs import PlanInput, Presence, PublishedPlanInput, PublishedState
+from gitops_rollout.rollout.state.ready_replicas import ready_units
 from gitops_rollout.rollout.state.timestamps import parse_timestamp
 from gitops_rollout.rollout.strategies import graphs
 from gitops_rollout.rollout.strategies.live_ordinals import count_renumbered
@@ -124,8 +124,8 @@ def _lower_weight(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder | None
     state, weight = builder.state, builder.state.published.weight or 0
     counts = inputs.kind.counts(state.accepted.controls)
     ready, stable_ready = (
-        _count_ready(inputs, state.candidate or "", counts),
-        _count_ready(inputs, state.stable, counts),
+        ready_units(inputs.kind, state.accepted.controls, inputs.observation, revision)
+        for revision in (state.candidate or "", state.stable)
     )
     if not ready or not weight or builder.rolling_back or router_policy.is_candidate_alone(state, counts):
         return None
@@ -152,15 +152,6 @@ def _lower_weight(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder | None
         return None
     message = f"fewer of its replicas are ready: its traffic falls from {weight} % to {max_weight} %"
     return builder.with_published(weight=max_weight or None).note("SHARE_LOWERED", message)
-
-
-def _count_ready(inputs: PlanInput, revision: str, counts: Thresholds) -> Thresholds:
-    """Count a revision's serving replicas in the unit of `counts`: whole groups, or by component.
-
-    `counts` has the single key `WHOLE` if the workload is rolled out in whole groups.
-    """
-    ready = inputs.observation.serving_replicas.get(revision, {})
-    return {WHOLE: max(ready.values())} if ready and WHOLE in counts else ready
 
 
 def missing_facts(inputs: PlanInput, builder: PlanBuilder, gate: Gate | None) -> tuple[Fact, ...]:

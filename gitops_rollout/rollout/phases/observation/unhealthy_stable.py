@@ -20,6 +20,7 @@ from gitops_rollout.rollout.state.builder import PlanBuilder
 from gitops_rollout.rollout.state.facts import Answer, Fact, FactType
 from gitops_rollout.rollout.state.gate import Gate
 from gitops_rollout.rollout.state.inputs import PlanInput
+from gitops_rollout.rollout.state.ready_replicas import ready_units
 from gitops_rollout.rollout.transitions import Transition, classify_gate
 
 _REPLACING = frozenset({Transition.ATTACH, Transition.FIRST_STEP, Transition.STEP})
@@ -48,8 +49,9 @@ def waived_fact(inputs: PlanInput, builder: PlanBuilder, gate: Gate, *, automati
 
 def is_stable_down(inputs: PlanInput, builder: PlanBuilder) -> bool:
     """Return whether stable has no ready replica of a component that it should run."""
-    ready = inputs.observation.serving_replicas.get(builder.state.stable, {})
-    desired = inputs.kind.counts(builder.state.accepted.controls)
+    controls = builder.state.accepted.controls
+    ready = ready_units(inputs.kind, controls, inputs.observation, builder.state.stable)
+    desired = inputs.kind.counts(controls)
     return any(not count and desired.get(component, 1) for component, count in ready.items())
 
 

@@ -1,0 +1,38 @@
+"""Convert observed replicas to the unit in which a rollout counts.
+
+An observation counts by component, and never has the key `WHOLE`. `Kind.counts` has only that key if the
+workload rolls out in whole groups. Look up one in the other only through this module.
+"""
+
+from gitops_rollout.api.json_values import Object
+from gitops_rollout.api.workload import WHOLE, Thresholds
+from gitops_rollout.kinds.protocol import Kind
+from gitops_rollout.rollout.state.facts import Observation
+
+
+def ready_units(kind: Kind, controls: Object, observation: Observation, revision: str) -> Thresholds:
+    """Count a revision's serving replicas with the keys of `kind.counts`; empty if they are unknown."""
+    ready = observation.serving_replicas.get(revision, {})
+    if not ready or WHOLE not in kind.counts(controls):
+        return ready
+    instances, per_group = (
+        ready_instances(kind, controls, observation, revision),
+        kind.always_written(controls),
+    )
+    groups = (count // per_group.get(role, 1) for role, count in instances.items() if per_group.get(role, 1))
+    # Observed groups serve as a whole, so a role that has none is one that the revision does not run.
+    pick = min if _observes_instances(kind, controls) else max
+    return {WHOLE: pick(groups, default=0)}
+
+
+def ready_instances(kind: Kind, controls: Object, observation: Observation, revision: str) -> dict[str, int]:
+    """Count a revision's serving instances by component. A group can hold several instances of a role."""
+    ready = observation.serving_replicas.get(revision, {})
+    counts_groups = WHOLE in kind.counts(controls) and not _observes_instances(kind, controls)
+    per_group = kind.always_written(controls) if counts_groups else {}
+    return {name: count * per_group.get(name, 1) for name, count in ready.items()}
+
+
+def _observes_instances(kind: Kind, controls: Object) -> bool:
+    """Return whether the object's own update strategy makes each instance of a role a replica."""
+    return kind.under(None).by_component(controls)
