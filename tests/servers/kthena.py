@@ -37,6 +37,8 @@ class KthenaPlayer:
     version: Kthena = Kthena.MAIN
     by_role: bool = False
     stuck: set[str] = field(default_factory=set)
+    crashing: set[str] = field(default_factory=set)
+    """Pods with these images show one restart, at which Kthena replaces them: here, in the next tick."""
     lies: bool = False
     """If set, no pods change but the status still reports success, as observed on Kthena main."""
     _made: dict[str, tuple[int, Any]] = field(default_factory=dict)
@@ -65,6 +67,9 @@ class KthenaPlayer:
             return
         if not live:
             self._forget()
+        for pod in self.controller.pods:
+            if _image(pod.made_from) in self.crashing:
+                self.controller.die(pod.uid)
         self.controller.tick([Manifest(b"", live)] if live else [])
         pods = [(pod, *named_pod) for pod in self.controller.pods for named_pod in self._pods(pod, live)]
         wanted = {name: (pod.uid, body) for pod, name, body in pods}
@@ -75,7 +80,7 @@ class KthenaPlayer:
                 self._create(made[1], live)
                 self._made[name] = made
         for pod, name, body in pods:
-            self._say(name, body, ready=pod.ready and _image(pod.made_from) not in self.stuck)
+            self._say(name, body, ready=pod.ready and _image(pod.made_from) not in self.stuck | self.crashing)
         if live:
             self._keep(live)
             self._write_status(live)
@@ -193,6 +198,8 @@ class KthenaPlayer:
             "imageID": "",
             **waits,
         }
+        if image in self.crashing:
+            container |= {"restartCount": 1, "lastState": {"terminated": {"exitCode": 3, "reason": "Error"}}}
         status = {"phase": "Running", "conditions": [condition], "containerStatuses": [container]}
         self._patched(f"/api/v1/namespaces/{self.namespace}/pods/{name}/status", {"status": status})
 

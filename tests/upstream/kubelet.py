@@ -14,6 +14,7 @@ from ipaddress import IPv4Network
 from itertools import cycle
 from typing import Any
 
+from gitops_rollout.api.json_values import at
 from gitops_rollout.rollout.state.timestamps import format_timestamp
 from tests.servers.api_server import ApiServer
 from tests.servers.kthena import MERGE
@@ -33,6 +34,7 @@ class RunningPod:
     started: float = field(default_factory=time.monotonic)
     ready: bool | None = None
     """The readiness last reported."""
+    restarts: int = 0
     deleted: float | None = None
     containers: ExitStack = field(default_factory=ExitStack)
 
@@ -54,9 +56,11 @@ class Kubelet:
     runtime: Runtime = lambda pod, address: nullcontext()
     never_ready: set[str] = field(default_factory=set)
     """The images, or the names of pods, that are not Ready."""
+    crashing: set[str] = field(default_factory=set)
+    """The images whose containers exit with code 3 after their start, and are restarted."""
     startup_seconds: float = 0.2
     shutdown_seconds: float = 0.5
-    """How long a deleted pod keeps running, within its grace period."""
+    """How long a deleted pod keeps running after its preStop sleep, within its grace period."""
     pods: dict[str, RunningPod] = field(default_factory=dict)
     """The pods that exist, by UID."""
     started: list[RunningPod] = field(default_factory=list)
@@ -87,14 +91,18 @@ class Kubelet:
                 self._stop(pod)
                 continue
             ready = self._can_be_ready(pod) and time.monotonic() >= pod.started + self.startup_seconds
-            if ready != pod.ready:
+            has_crashed = (
+                pod.image in self.crashing and time.monotonic() >= pod.started + self.startup_seconds
+            )
+            if ready != pod.ready or has_crashed > pod.restarts:
+                pod.restarts = int(has_crashed)
                 self._report(pod, ready=ready)
         serving = [pod for pod in self.pods.values() if pod.ready and not pod.deleted]
         if self.ready_history[-1:] != [serving]:
             self.ready_history.append(serving)
 
     def _can_be_ready(self, pod: RunningPod) -> bool:
-        return not {pod.image, pod.name} & self.never_ready
+        return not {pod.image, pod.name} & (self.never_ready | self.crashing)
 
     def _start(self, manifest: Any) -> RunningPod:
         taken = {pod.address for pod in self.pods.values()}
@@ -110,7 +118,8 @@ class Kubelet:
     def _stop(self, pod: RunningPod) -> None:
         pod.deleted = pod.deleted or time.monotonic()
         metadata = pod.manifest["metadata"]
-        seconds = min(self.shutdown_seconds, metadata["deletionGracePeriodSeconds"])
+        sleep = at(pod.manifest["spec"]["containers"][0], "lifecycle", "preStop", "sleep", "seconds") or 0
+        seconds = min(sleep + self.shutdown_seconds, metadata["deletionGracePeriodSeconds"])
         if time.monotonic() >= pod.deleted + seconds:
             pod.containers.close()
             self._send(
@@ -120,7 +129,9 @@ class Kubelet:
     def _report(self, pod: RunningPod, *, ready: bool) -> None:
         now, metadata = format_timestamp(datetime.now(UTC)), pod.manifest["metadata"]
         running = {"running": {"startedAt": metadata["creationTimestamp"]}}
-        common = {"imageID": "", "ready": ready, "restartCount": 0, "state": running}
+        common = {"imageID": "", "ready": ready, "restartCount": pod.restarts, "state": running}
+        if pod.restarts:
+            common["lastState"] = {"terminated": {"exitCode": 3, "reason": "Error", "finishedAt": now}}
         status = {
             "phase": "Running",
             "startTime": metadata["creationTimestamp"],

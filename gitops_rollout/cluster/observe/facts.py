@@ -250,9 +250,9 @@ class FactEvaluator:
             pods = self.objects.pods.get(text(at(published, "metadata", "name")), ())
             if published.get("kind") == self.kind.kind and not isinstance(pods, Unreadable):
                 own += [pod for pod in pods if counter.serves_only_candidate(pod, published)]
-        return summarize_pods(
-            own, {uid for uid, reason in self.objects.not_serving.items() if isinstance(reason, str)}
-        )
+        not_serving = {uid for uid, reason in self.objects.not_serving.items() if isinstance(reason, str)}
+        components = {name: replica.component for replica in self._replicas.replicas for name in replica.pods}
+        return summarize_pods(own, not_serving, components)
 
     @property
     def _shared_object(self) -> Live:

@@ -10,6 +10,7 @@ from gitops_rollout.api.policy.policy import Policy
 from gitops_rollout.api.workload import WHOLE, Thresholds
 from gitops_rollout.kinds.guarantees import OrdinalScope
 from gitops_rollout.kinds.protocol import Kind
+from gitops_rollout.rollout.phases.observation.replacements import describe_watched
 from gitops_rollout.rollout.phases.source_spec import replica_ownership
 from gitops_rollout.rollout.state.builder import PlanBuilder
 from gitops_rollout.rollout.state.gate import Gate, why_steps_collapse
@@ -63,6 +64,9 @@ def add_notes(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
         builder = builder.note("AFFINITY_NOT_KEPT", NO_AFFINITY_MESSAGE)
     builder = strategy_of(inputs.kind).explain(inputs, builder)
     builder = _warn_of_mid_update_rollback(inputs, builder)
+    for pod in builder.state.health.watched if builder.rolling_out and builder.state.health else ():
+        if description := describe_watched(pod):
+            builder = builder.note("POD_FAILING", description)
     if label := graphs.shared_deletion_label(builder.history, builder.state):
         builder = builder.note("LABEL_SHARED", _LABEL_SHARED.format(label))
     unserved = routing.unserved_share(inputs.kind, builder.history, builder.state)

@@ -132,6 +132,8 @@ def _carry_health(before: State, after: State, stamp: str, *, new_step: bool) ->
         health = replace(health, notServingSince=stamp, unobservedSince=None)
     elif _is_scaled(before, after):
         health = replace(health, notServingSince=health.notServingSince or stamp)
+    if _is_scaled(before, after) or before.partition != after.partition:
+        health = replace(health, watched=())  # pods that this commit replaces have not failed
     # If lost pods lowered the weight from 50 to 25, remember 50, so that returning to it is not a new step.
     # 0 means that the weight is not lowered.
     peak = _peak_weight(before)

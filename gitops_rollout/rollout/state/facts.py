@@ -12,6 +12,7 @@ from enum import StrEnum
 
 from gitops_rollout.api.workload import Thresholds
 from gitops_rollout.rollout.state.autoscaling import LiveScale
+from gitops_rollout.rollout.state.model import Crash
 
 
 class Answer(StrEnum):
@@ -111,6 +112,18 @@ class Restarts:
     count: int
     reason: str = ""
     last_exit_at: str = ""
+    exit_code: int = 0
+
+
+@dataclass(frozen=True, slots=True)
+class StartingPod:
+    """A pod whose containers have started, but that is not Ready."""
+
+    component: str
+    name: str
+    uid: str
+    created: str
+    crash: Crash | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -121,6 +134,10 @@ class PodHealth:
     ready_at: str = ""
     """When the last of the ready pods became Ready."""
     restarts: tuple[Restarts, ...] = ()
+    starting: tuple[StartingPod, ...] = ()
+    """Oldest first. A terminating pod is listed only if it has crashed."""
+    names: frozenset[str] = frozenset()
+    ready_names: frozenset[str] = frozenset()
 
 
 class PodState(StrEnum):
@@ -173,7 +190,10 @@ class Observation:
 
     answers: Mapping[Fact, Answer] = field(default_factory=dict)
     serving_replicas: Mapping[str, Thresholds] = field(default_factory=dict)
-    """The number of serving replicas by revision and component, where they could be counted."""
+    """The number of serving replicas by revision and component, where they could be counted.
+
+    The key is never `WHOLE`: `ready_replicas.py` converts them to groups.
+    """
     policy_version: int | None = None
     """The highest router policy version that any router reports, or None if none has responded."""
     policy_refused: bool = False

@@ -260,6 +260,33 @@ class Since:
 
 
 @dataclass(frozen=True, slots=True)
+class Crash:
+    """How a container last failed."""
+
+    container: str
+    exitCode: int  # noqa: N815
+    reason: str = ""
+
+    def __str__(self) -> str:
+        reason = f" ({self.reason})" if self.reason else ""
+        return f"container {self.container} exited with code {self.exitCode}{reason}"
+
+
+@dataclass(frozen=True, slots=True)
+class WatchedPod:
+    """A pod of the candidate that was seen starting, and the fate of the pods that it has replaced."""
+
+    component: str
+    name: str
+    uid: str
+    created: str
+    replacements: int = 0
+    """How many pods before it were replaced without being seen Ready."""
+    crash: Crash | None = None
+    """The last crash that was seen in any of them."""
+
+
+@dataclass(frozen=True, slots=True)
 class Health:
     """The candidate's health history in this attempt, which cannot be read from its pods later."""
 
@@ -274,6 +301,8 @@ class Health:
     """The recent times at which it lost a ready pod."""
     loweredFrom: int = 0  # noqa: N815
     """The traffic weight that it had at this step before it lost replicas."""
+    watched: tuple[WatchedPod, ...] = ()
+    """While it does not serve: at most one pod for each component. Omitted from the file if empty."""
 
 
 @dataclass(frozen=True, slots=True)

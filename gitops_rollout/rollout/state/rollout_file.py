@@ -52,6 +52,7 @@ _OPTIONAL_FIELDS = {
 _OPTIONAL_GRAPH_FIELDS = ("workers", "holds", "contracts", "released", "omittedLabels")
 _OPTIONAL_NESTED_FIELDS = {
     "rejected": ("said", "unhealthy"),
+    "health": ("watched",),
     "since": ("progress", "traffic", "paused", "pausedSeconds", "pauses"),
 }
 

@@ -41,6 +41,24 @@ def test_a_crashing_candidate_gets_no_further_gate(groups: Stage) -> None:
     )
 
 
+def test_a_candidate_whose_pods_are_replaced_at_each_crash_is_aborted(groups: Stage) -> None:
+    groups.until("Stable")
+    groups.player.crashing.add(NEW)
+    groups.change("0.10.1", "0.10.2")
+    groups.until("WaitingForGate", merges=0)
+    groups.merge()
+    for expected in (
+        "exited with code 3 (Error)",
+        "3 times without becoming Ready; its container main exited",
+    ):
+        for _ in range(3):
+            groups.turn()
+        status = groups.typed("status", "chat")
+        assert expected in " ".join((status.out + status.err).split())
+    groups.until("Failed")
+    assert groups.images() == {OLD: 4}
+
+
 def test_abort_works_while_the_cluster_is_unreachable(groups: Stage) -> None:
     run_first_step(groups).unplug()
     assert groups.order("abort").change_summary != ""

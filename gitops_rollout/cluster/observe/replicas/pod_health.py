@@ -1,14 +1,15 @@
 """Summarize the status of pods: readiness, restarts and OOM kills."""
 
-from collections.abc import Collection, Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator, Mapping
 
-from gitops_rollout.api.json_values import Object, at, sequence, text
+from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
 from gitops_rollout.cluster.observe.replicas.from_pods import is_ready, readiness_changed
 from gitops_rollout.cluster.observe.replicas.live import Replica
 from gitops_rollout.cluster.observe.replicas.messages import waiting_reason
 from gitops_rollout.kinds.modelserving.observation.in_place_state import expected_restarts
 from gitops_rollout.kinds.values import count_pod_gpus, read_count
-from gitops_rollout.rollout.state.facts import ObservedPod, PodHealth, PodState, Restarts
+from gitops_rollout.rollout.state.facts import ObservedPod, PodHealth, PodState, Restarts, StartingPod
+from gitops_rollout.rollout.state.model import Crash
 
 _STARTUP_REASONS = frozenset(
     {"", "ContainerCreating", "PodInitializing", "ContainersNotReady", "ContainersNotInitialized"}
@@ -18,15 +19,52 @@ _FAILURE_WORDS = ("Err", "BackOff", "Invalid", "Unschedulable")
 """Parts of the reasons that mean a failure, such as `ErrImagePull` or `CreateContainerConfigError`."""
 
 
-def summarize_pods(pods: Iterable[Object], not_serving: Collection[str]) -> PodHealth:
-    """Summarize pods. `not_serving` holds the UIDs of those that are Ready but refuse requests."""
+def summarize_pods(
+    pods: Iterable[Object], not_serving: Collection[str], components: Mapping[str, str] | None = None
+) -> PodHealth:
+    """Summarize pods.
+
+    `not_serving` holds the UIDs of those that are Ready but refuse requests, and `components` the component
+    of each pod by name.
+    """
+    pods = list(pods)
+    starting = filter(None, (_as_starting(pod, components or {}) for pod in pods))
     running = [pod for pod in pods if at(pod, "metadata", "deletionTimestamp") is None]
     ready = [pod for pod in running if is_ready(pod) and at(pod, "metadata", "uid") not in not_serving]
     return PodHealth(
         ready=len(ready),
         ready_at=max(map(readiness_changed, ready), default=""),
         restarts=tuple(restarts for pod in running for restarts in _restarts(pod)),
+        starting=tuple(sorted(starting, key=lambda pod: (pod.created, pod.name))),
+        names=frozenset(text(at(pod, "metadata", "name")) for pod in pods),
+        ready_names=frozenset(text(at(pod, "metadata", "name")) for pod in pods if is_ready(pod)),
     )
+
+
+def _as_starting(pod: Object, components: Mapping[str, str]) -> StartingPod | None:
+    """Describe a pod that is not Ready although a container has run; None for any other, or a pending one."""
+    statuses, terminating = _container_statuses(pod), at(pod, "metadata", "deletionTimestamp") is not None
+    crash = _last_crash(pod, terminating=terminating)
+    has_run = at(pod, "status", "phase") == "Running" or any(
+        "running" in mapping(at(status, "state")) for status in statuses
+    )
+    if is_ready(pod) or not (crash or (has_run and not terminating)):
+        return None
+    name, uid, created = (text(at(pod, "metadata", key)) for key in ("name", "uid", "creationTimestamp"))
+    return StartingPod(components.get(name, ""), name, uid, created, crash)
+
+
+def _last_crash(pod: Object, *, terminating: bool) -> Crash | None:
+    """Return a container's last failure. The exit with which a deleted pod stops is none."""
+    for status in _container_statuses(pod):
+        container = text(at(status, "name"))
+        restarted = read_count(at(status, "restartCount"), 0) > expected_restarts(pod, container)
+        current = at(status, "state", "terminated")
+        if terminating or not at(current, "exitCode"):
+            current = None
+        if ended := current or (restarted and at(status, "lastState", "terminated")):
+            return Crash(container, read_count(at(ended, "exitCode"), 0), text(at(ended, "reason")))
+    return None
 
 
 def describe_pod(pod: Object, replica: Replica, not_serving: Collection[str]) -> ObservedPod:
@@ -66,14 +104,18 @@ def _pod_state(pod: Object, restarts: list[Restarts], not_serving: Collection[st
     return PodState.STARTING, "" if reason in _STARTUP_REASONS else reason
 
 
-def _restarts(pod: Object) -> Iterator[Restarts]:
+def _container_statuses(pod: Object) -> list[Json]:
     # An init container that has succeeded only needed retries, for a download for example.
     unfinished = [
         status
         for status in sequence(at(pod, "status", "initContainerStatuses"))
         if at(status, "state", "terminated", "exitCode") != 0
     ]
-    for status in (*unfinished, *sequence(at(pod, "status", "containerStatuses"))):
+    return [*unfinished, *sequence(at(pod, "status", "containerStatuses"))]
+
+
+def _restarts(pod: Object) -> Iterator[Restarts]:
+    for status in _container_statuses(pod):
         container = text(at(status, "name"))
         count = read_count(at(status, "restartCount"), 0) - expected_restarts(pod, container)
         if count > 0:
@@ -84,4 +126,5 @@ def _restarts(pod: Object) -> Iterator[Restarts]:
                 count=count,
                 reason=text(at(last_exit, "reason") or at(status, "state", "waiting", "reason")),
                 last_exit_at=text(at(last_exit, "finishedAt")),
+                exit_code=read_count(at(last_exit, "exitCode"), 0),
             )

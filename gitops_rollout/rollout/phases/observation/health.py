@@ -2,8 +2,8 @@
 
 The candidate is the revision being rolled out. It fails when a container keeps restarting, when its readiness
 flaps, or when it has not served for a whole progress deadline. Restart counts alone are not enough: Kthena
-replaces a pod whose container crashed, which resets the count. Interruptions are therefore recorded in the
-rollout file.
+replaces a pod whose container crashed, which resets the count. Interruptions and replacements are therefore
+recorded in the rollout file.
 
 Its `Health` record holds:
 - `notServingSince`: when the candidate began starting or failing. The progress deadline (`timeouts.progress`)
@@ -11,6 +11,7 @@ Its `Health` record holds:
 - `unobservedSince`: the start of a gap, within that time, in which it could not be judged.
 - `readyPods` and `readyAt`: the last recorded number of ready pods, and when the newest became Ready.
 - `interruptions`: the times at which it lost a ready pod.
+- `watched`: the pods that are followed through their replacements (see `replacements.py`).
 
 An interruption is the loss of a ready pod after all replicas have served, including by replacement or
 eviction but not by scaling. Retries of an init container stop counting once it succeeds. Once a step serves,
@@ -26,6 +27,7 @@ from datetime import timedelta
 from gitops_rollout.api.duration import format_duration
 from gitops_rollout.api.policy.policy import ReplicasFrom
 from gitops_rollout.api.text.wording import plural
+from gitops_rollout.rollout.phases.observation.replacements import describe_watched, watch_pods
 from gitops_rollout.rollout.state.builder import PlanBuilder, end_attempt
 from gitops_rollout.rollout.state.facts import LIVE, Answer, Fact, FactType
 from gitops_rollout.rollout.state.inputs import PlanInput
@@ -38,6 +40,8 @@ REMEMBERED = timedelta(hours=12)
 """Twice the threshold within this time is flapping too: a slow leak crashes less than hourly."""
 SYNC_DELAY = timedelta(minutes=5)
 """An ordinary wait for Argo CD or Flux, which is not worth a commit."""
+SLOW_START = timedelta(minutes=2)
+"""A start that is over sooner, without a crash, is not worth the commit that records a pod."""
 PODS_PER_INTERRUPTION = 4
 """A large candidate loses pods to evictions more often, so its threshold grows with its size."""
 
@@ -52,9 +56,9 @@ def record_health(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
     if not any(inputs.kind.counts(builder.state.accepted.controls).values()):
         health = replace(health, notServingSince=None)  # scaled to zero on purpose
     elif serving is Answer.YES:
-        health = _record_serving(inputs, builder, health)
+        health = replace(_record_serving(inputs, builder, health), watched=())
     elif serving is Answer.NO:
-        health = _record_not_serving(inputs, builder, health)
+        health = _watch_pods(inputs, _record_not_serving(inputs, builder, health))
     if health.notServingSince is None:
         health = replace(health, unobservedSince=None)
     return builder if health == before else builder.with_state(health=health)
@@ -115,6 +119,15 @@ def _record_not_serving(inputs: PlanInput, builder: PlanBuilder, health: Health)
     return health
 
 
+def _watch_pods(inputs: PlanInput, health: Health) -> Health:
+    """Follow the pods that are starting, unless a commit that is still being applied may replace them."""
+    pods, since = inputs.observation.pods, health.notServingSince
+    if pods is None or since is None or inputs.observation.answer_to(LIVE) is not Answer.YES:
+        return health
+    is_slow = inputs.now - parse_timestamp(since) >= SLOW_START
+    return replace(health, watched=watch_pods(health.watched, pods, is_slow=is_slow))
+
+
 def _add_interruption(inputs: PlanInput, health: Health) -> Health:
     return replace(
         health,
@@ -131,13 +144,19 @@ def reject_unhealthy(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder | N
     if not builder.rolling_out:
         return None
     health = builder.state.health or Health()
-    if cause := _describe_crash_loop(inputs, builder) or _describe_flapping(inputs, builder, health):
+    cause = (
+        _describe_crash_loop(inputs, builder)
+        or _describe_replacements(builder, health)
+        or _describe_flapping(inputs, builder, health)
+    )
+    if cause:
         return _reject(builder, "CANDIDATE_UNHEALTHY", f"is unhealthy: {cause}")
     if inputs.observation.answer_to(_serving_fact(builder)) is Answer.NO and _is_overdue(
         inputs, builder, health
     ):
         finding = inputs.observation.findings.get(_serving_fact(builder))
-        detail = f": {finding.description}" if finding is not None else ""
+        details = [finding.description if finding else "", *map(describe_watched, health.watched)]
+        detail = f": {'; '.join(filter(None, details))}" if any(details) else ""
         return _reject(builder, "PROGRESS_DEADLINE", f"was not serving at its progress deadline{detail}")
     return None
 
@@ -150,9 +169,19 @@ def _describe_crash_loop(inputs: PlanInput, builder: PlanBuilder) -> str:
         # An OOM kill counts twice: under the same load it will happen again.
         failures = restarts.count + (restarts.reason == "OOMKilled")
         if recent and failures >= builder.policy.failure_threshold:
-            reason = f" ({restarts.reason})" if restarts.reason else ""
+            details = (restarts.reason, f"exit code {restarts.exit_code}" if restarts.exit_code else "")
+            reason = f" ({', '.join(filter(None, details))})" if any(details) else ""
             times = plural(restarts.count, "time")
             return f"container {restarts.container} of {restarts.pod} restarted {times}{reason}"
+    return ""
+
+
+def _describe_replacements(builder: PlanBuilder, health: Health) -> str:
+    """Describe a pod that was replaced too often, or return "". A single replacement may be an eviction."""
+    threshold = builder.policy.failure_threshold
+    for pod in health.watched:
+        if pod.replacements >= (threshold if pod.crash else max(threshold, 2)):
+            return describe_watched(pod)
     return ""
 
 
