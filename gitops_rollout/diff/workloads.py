@@ -28,6 +28,7 @@ from gitops_rollout.reconcile.objects.ungated_config import ungated_config_warni
 from gitops_rollout.rollout.phases.source_spec import image_updates, replica_ownership
 from gitops_rollout.rollout.strategies.parallel.creation import note_routers_only, parallel_impact
 from gitops_rollout.source.config_maps import bind_spec_pair, find_config_map
+from gitops_rollout.source.lint.graceful_stop import warn_of_abrupt_stop
 from gitops_rollout.source.lint.policy import field_of, find_field_origins, lint_document
 from gitops_rollout.source.parsed_source import ObjectKey, Source
 from gitops_rollout.source.unversioned_config import warn_of_unversioned_config
@@ -153,6 +154,9 @@ class Side:
             document = documents_by_field.get(field_of(warning))
             name = document.name if document and document.name not in local else ""
             yield from self.shared_policy_sides.get(name, self).with_prefix([warning])
+        if not merged_policy.problems:
+            kind, spec = self.source.kinds[key.kind], self.source.specs[key]
+            yield from self.with_prefix(warn_of_abrupt_stop(kind, merged_policy.policy, spec))
 
     def policy(self, key: WorkloadKey) -> MergedPolicy:
         """Return a workload's effective policy and the origin of each field, including shared policies."""

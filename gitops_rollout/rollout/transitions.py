@@ -29,9 +29,15 @@ from gitops_rollout.rollout.traffic import routing
 def required_facts(state: State, gate: Gate) -> tuple[Fact, ...]:
     """Return the facts that must hold before a gate is taken.
 
-    Facts about the route or the router policy are omitted if the workload has none.
+    Facts about the route or the router policy are omitted if the workload has none, and so is the drain of
+    a revision that keeps some traffic.
     """
-    return _facts_for(state, classify_gate(state, gate), state.candidate or state.offered or gate.revision)
+    transition = classify_gate(state, gate)
+    facts = _facts_for(state, transition, state.candidate or state.offered or gate.revision)
+    if transition is Transition.STABLE_SHARE and state.published.traffic_percent < 100:
+        # Stable still gets traffic, so it would never be idle. The pods that leave drain as they terminate.
+        return tuple(fact for fact in facts if fact.type is not FactType.DRAINED)
+    return facts
 
 
 def soak_facts(state: State) -> tuple[Fact, ...]:

@@ -46,6 +46,12 @@ def test_template_with_a_label_of_kthena_gets_a_policy_that_works(desk, label, s
     assert desk.policy(workload).get("strategy") == strategy
 
 
+def test_init_and_validate_name_the_missing_graceful_stop(desk):
+    workload = propose(desk, serving(), MODEL_ROUTE, MODEL_SERVER)
+    assert "terminationGracePeriodSeconds: 90" in str(workload)
+    assert "STOPS_ABRUPTLY" in desk("validate", "specs").err
+
+
 def test_model_server_names_the_route_and_the_engine(desk):
     written = desk.policy(propose(desk, serving(image="custom:1"), MODEL_ROUTE, MODEL_SERVER))
     assert written["route"] == "ModelRoute/chat"

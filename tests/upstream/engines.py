@@ -41,9 +41,11 @@ class Engines:
         name, container = pod["metadata"]["name"], pod["spec"]["containers"][0]
         image = container["image"]
 
-        async def complete(request: web.Request) -> web.Response:
+        async def complete(request: web.Request) -> web.StreamResponse:
             body = await request.json()
             self.served.append(Served(name, image, body))
+            if body.get("stream"):
+                return await _stream(request, body["max_tokens"])
             await asyncio.sleep(self.latency_seconds)
             choice = {"text": image, "message": {"role": "assistant", "content": image}}
             usage = {"prompt_tokens": 1, "completion_tokens": 1, "total_tokens": 2}
@@ -68,3 +70,14 @@ class Engines:
         port = next((port["containerPort"] for port in container.get("ports", ())), DEFAULT_PORT)
         await web.TCPSite(runner, address, port).start()
         return runner
+
+
+async def _stream(request: web.Request, tokens: int) -> web.StreamResponse:
+    """Send ten tokens a second."""
+    response = web.StreamResponse(headers={"Content-Type": "text/event-stream"})
+    await response.prepare(request)
+    for _ in range(tokens):
+        await response.write(b'data: {"choices": [{"text": "word"}]}\n\n')
+        await asyncio.sleep(0.1)
+    await response.write(b"data: [DONE]\n\n")
+    return response

@@ -24,6 +24,7 @@ from gitops_rollout.onboarding.proposal.routes import Route, RouteFinder
 from gitops_rollout.onboarding.proposal.steps import ProposedStep, Size
 from gitops_rollout.passthrough import selectors
 from gitops_rollout.revision.record import NO_INJECTION, Revision
+from gitops_rollout.source.lint.graceful_stop import describe_abrupt_stop
 from gitops_rollout.source.parsed_source import ObjectKey, Source
 from gitops_rollout.traffic.pools import NoPool, build_pool
 
@@ -168,6 +169,13 @@ def find_objections(source: Source, cluster: ClusterFacts, canary: Canary) -> It
         except NoPool as error:
             yield str(error).replace(f" of {revision.id}", "")
     yield from _rename_objections(source, cluster, key)
+
+
+def with_stop_advice(source: Source, canary: Canary) -> Canary:
+    """Add a note if the pods would cut requests in this rollout. `source` includes its policy."""
+    key = canary.key
+    advice = describe_abrupt_stop(source.kinds[key.kind], source.policy(key).policy, source.specs[key])
+    return replace(canary, notes=(*canary.notes, f"Its {advice}.")) if advice else canary
 
 
 def _rename_objections(source: Source, cluster: ClusterFacts, key: WorkloadKey) -> Iterator[str]:

@@ -212,10 +212,12 @@ def stable_is_all_that_runs(before: WorldSnapshot, after: WorldSnapshot) -> str:
 def nothing_in_flight_is_cut(before: WorldSnapshot, after: WorldSnapshot) -> str:
     """Check that no pod is deleted while its revision has requests in flight from an earlier route.
 
-    In a single object, a pod may be replaced while its revision still receives traffic: it finishes its own
-    requests as it terminates. Pod deaths and restarts after a controller upgrade are excused.
+    A pod of a single object, or of stable's own, may stop while its revision still receives traffic: it
+    finishes its own requests as it terminates. Pod deaths and restarts by a controller upgrade are excused.
     """
-    still_routed = before.traffic_split.revisions if before.kind.parallel is None else frozenset()
+    still_routed = before.traffic_split.revisions
+    if before.kind.parallel is not None:
+        still_routed &= {before.state.stable if before.state else ""}
     involuntary = {DeathCause.DIED, DeathCause.RENAMED}
     gone = [before.revision_of(death.pod) for death in after.deaths if death.cause not in involuntary]
     cut = [revision for revision in gone if revision in before.draining - still_routed]

@@ -7,6 +7,8 @@ from typing import Any
 from gitops_rollout.kinds.modelserving import guarantees
 from gitops_rollout.kinds.modelserving.revision import controls
 from gitops_rollout.output.own_commits import OwnCommits
+from gitops_rollout.rollout import transitions
+from gitops_rollout.rollout.state.facts import FactType
 from gitops_rollout.rollout.strategies.ordinals import partition, scaling
 from gitops_rollout.rollout.strategies.parallel import lifecycle, sizing
 from tests.simulate.support.mutations import Mutation
@@ -66,9 +68,9 @@ VERSION_MUTATIONS = {
         policy="roles-main",
     ),
     "an object goes before its requests have ended": Mutation(
-        sizing,
-        "is_unrouted",
-        lambda _real: lambda *_args: True,
+        transitions,
+        "_facts_for",
+        lambda real: lambda *args: tuple(fact for fact in real(*args) if fact.type is not FactType.DRAINED),
         "no pod is deleted while its revision is draining requests",
         policy="parallel-routed-v1.0",
         faults="none",

@@ -1,0 +1,32 @@
+"""Pods that a step stops while they serve need a preStop hook."""
+
+import pytest
+import yaml
+
+from gitops_rollout.source.lint.graceful_stop import describe_abrupt_stop
+from tests.traffic.kthena.files import EXAMPLE, with_spec
+from tests.traffic.kthena.test_model_route import KEY, read_source
+
+
+@pytest.mark.parametrize(
+    ("hook", "grace", "policy", "warns"),
+    [
+        (None, None, {}, True),
+        (None, 300, {}, True),
+        ({"sleep": {"seconds": 60}}, None, {}, True),
+        ({"sleep": {"seconds": 60}}, 90, {}, False),
+        ({"exec": {"command": ["drain"]}}, None, {}, False),
+        (None, None, {"steps": ["100%"]}, False),
+        (None, None, {"steps": ["100%"], "capacity": {"maxSurge": 1}}, True),
+    ],
+)
+def test_only_pods_that_stop_while_they_serve_need_a_hook(hook, grace, policy, warns):
+    template = yaml.safe_load(EXAMPLE["chat.yaml"])["spec"]["template"]
+    pod = template["roles"][0]["entryTemplate"]["spec"]
+    pod["terminationGracePeriodSeconds"] = grace or 30
+    pod["containers"][0]["lifecycle"] = {"preStop": hook} if hook else {}
+    source = read_source(
+        with_spec(with_spec(EXAMPLE, "chat.yaml", template=template), "rollout.yaml", **policy)
+    )
+    advice = describe_abrupt_stop(source.kinds[KEY.kind], source.policy(KEY).policy, source.specs[KEY])
+    assert ("pods of server" in advice and "preStop" in advice) is warns

@@ -1,0 +1,86 @@
+"""Pods that the real Kthena stops: when stable shrinks while it serves, and when they crash."""
+
+import threading
+import time
+from collections import Counter
+from contextlib import contextmanager
+
+import pytest
+import requests
+import yaml
+
+from tests.servers.api_server import wait_until
+from tests.traffic.kthena.files import EXAMPLE, NEW, OLD, with_spec
+from tests.upstream.test_model_route import IMAGE, deploy
+
+
+@contextmanager
+def constant_streams(kthena):
+    """Keep 24 streams of three seconds open, and count them by whether they reached their end."""
+    ended, stopped = Counter(), threading.Event()
+    body = {"model": "chat", "prompt": "Hello", "stream": True, "max_tokens": 30}
+
+    def send(delay):
+        stopped.wait(delay)
+        while not stopped.is_set():
+            try:
+                answer = requests.post(f"{kthena.router_url}/v1/completions", json=body, timeout=60).text
+            except requests.RequestException:
+                answer = ""
+            ended["whole" if "[DONE]" in answer else "cut"] += 1
+
+    threads = [threading.Thread(target=send, args=(number / 8,)) for number in range(24)]
+    for thread in threads:
+        thread.start()
+    try:
+        yield ended
+    finally:
+        stopped.set()
+        for thread in threads:
+            thread.join()
+
+
+@pytest.mark.parametrize("sleeps", [True, False])
+def test_partial_shrink_cuts_streams_only_without_pre_stop(scene, sleeps):
+    template = yaml.safe_load(EXAMPLE["chat.yaml"])["spec"]["template"]
+    (container,) = template["roles"][0]["entryTemplate"]["spec"]["containers"]
+    container["lifecycle"] = {"preStop": {"sleep": {"seconds": 5}}} if sleeps else {}
+    steps = [{"name": "half", "replicas": "50%"}, {"name": "all", "replicas": "100%"}]
+    files = with_spec(EXAMPLE, "rollout.yaml", steps=steps, timeouts={"drain": "24h"})
+    files, stage = with_spec(files, "chat.yaml", template=template), scene.stage
+    deploy(scene, files)
+    scene.commit(files)
+    stage.until("Stable")
+
+    with constant_streams(scene.kthena) as ended:
+        stage.change(OLD, NEW)
+        stage.until("WaitingForGate", merges=1)
+        scene.settle()
+        assert stage.images() == {IMAGE + OLD: 2, IMAGE + NEW: 2}
+    assert ended["whole"] > 24
+    assert (ended["cut"] == 0) is sleeps, ended
+
+
+@pytest.mark.parametrize("recovery", ["RoleRecreate", "ServingGroupRecreate"])
+def test_pods_that_are_replaced_at_each_crash_are_aborted(scene, recovery):
+    stage, kubelet = scene.stage, scene.kubelet
+    scene.deploy("strategy: Parallel, renames: Accepted, steps: [50%, 100%]", f"recoveryPolicy: {recovery}")
+    (image,) = stage.images()
+    stable = set(kubelet.pods)
+    kubelet.crashing, kubelet.startup_seconds, kubelet.shutdown_seconds = {f"{image}-bad"}, 1.5, 1.5
+    stage.change(image, f"{image}-bad")
+    stage.until("WaitingForGate", merges=0)
+    stage.merge()
+
+    def has_failed():
+        time.sleep(0.5)
+        return stage.once().workloads[0].state.rejected is not None
+
+    stage.pace = 1
+    wait_until(has_failed)
+    cause = stage.stands().state.rejected.unhealthy
+    assert "was replaced 3 times without becoming Ready" in cause
+    assert "exited with code 3 (Error)" in " ".join(stage.typed("status", "chat").out.split())
+    stage.change(f"{image}-bad", image)
+    stage.until("Stable")
+    assert set(kubelet.pods) == stable
