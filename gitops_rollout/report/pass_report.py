@@ -167,14 +167,14 @@ class Report:
     def is_cacheable(self) -> bool:
         """Return whether another pass at the same refs would give the same result, and so can be skipped.
 
-        That is not the case if the result depends on the cluster or on metrics, or if a kustomize build
+        That is not the case if the result depends on the cluster or on metrics, or if kustomize or helm
         failed, which may be a temporary fault of this machine.
         """
         return (
             self.had_nothing_to_push
             and not self.source_error
             and not any(workload.depends_on_cluster or workload.metric_checks for workload in self.workloads)
-            and all(problem.code != "KUSTOMIZE_FAILED" for problem in self.problems)
+            and all(problem.code not in ("KUSTOMIZE_FAILED", "HELM_FAILED") for problem in self.problems)
         )
 
     @property

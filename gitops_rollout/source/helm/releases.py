@@ -4,6 +4,9 @@ A release is cached under its declaration and the object ids of its chart and va
 for releases that changed. A refusal is cached too, unless another attempt may succeed. The contents of a
 refused release are unknown, so nothing counts as deleted until it is fixed.
 
+A chart gets one timeout per read, however many releases it has: the remaining ones are refused untried. The
+next read starts with those, because only one release's values may be at fault.
+
 Problem codes: HELM_MISSING, HELM_VALUES, and those of the other modules of this package.
 """
 
@@ -31,7 +34,7 @@ from gitops_rollout.source.helm.release import (
     read_release,
 )
 from gitops_rollout.source.helm.rendering import Rendering
-from gitops_rollout.source.helm.runner import ChartInput, HelmRunner
+from gitops_rollout.source.helm.runner import ChartInput, HelmRunner, TimedOut
 from gitops_rollout.source.items import ItemCategory, ParsedFile, SourceItem, decode_parsed_files
 from gitops_rollout.source.parsed_source import LoadContent
 
@@ -78,6 +81,8 @@ class Releases:
         self.located: list[LocatedRelease] = []
         self._refusals: list[Problem] = []
         self._used_paths: set[str] = set()
+        self._slow_charts: dict[str, str] = {}
+        """The charts that have timed out in this read, each with the title of that release."""
 
     def add_declared(self, parsed_files: Iterable[ParsedFile]) -> list[LocatedRelease]:
         """Add the ChartReleases among the documents, and return those that can be rendered."""
@@ -113,10 +118,12 @@ class Releases:
         """Drop the values files, and add each refusal and each release whose key is not in `skip`."""
         if not self._used_paths and not self._refusals:
             return parsed_files
+        wanted = [located for located in self.located if located.key not in skip]
+        releases = {id(located): self._parse(located) for located in sorted(wanted, key=self._count_timeouts)}
         return [
             *(parsed_file for parsed_file in parsed_files if not self._is_values_file(parsed_file)),
             *(ParsedFile(problem=problem) for problem in self._refusals),
-            *(self._parse(located) for located in self.located if located.key not in skip),
+            *(releases[id(located)] for located in wanted),
         ]
 
     def without_used(self, warnings: Iterable[Problem]) -> Iterator[Problem]:
@@ -171,15 +178,24 @@ class Releases:
             rendered = self._render(located)
         except NotRendered as error:
             rendered = ParsedFile(problem=_locate(error.problem, located)), {}
+            if isinstance(error, TimedOut):
+                self._slow_charts[located.release.chart] = located.title
+                self._parser.cache.put(f"slow-{located.key}", b"%d" % (self._count_timeouts(located) + 1))
             if error.is_transient:
                 return rendered[0]
         return self._parser.store(located.key, located.file, rendered)
+
+    def _count_timeouts(self, located: LocatedRelease) -> int:
+        return int(self._parser.cache.get(f"slow-{located.key}") or 0)
 
     def _render(self, located: LocatedRelease) -> ParsedWithContent:
         """Render a release and classify its objects, bypassing the cache. Raises NotRendered."""
         if self._helm is None:
             raise NotRendered("HELM_MISSING", _NO_HELM_MESSAGE, is_transient=True)
         release, parser = located.release, self._parser
+        if slow := self._slow_charts.get(release.chart):
+            message = f"it is rendered in a later pass, because its chart has just timed out for {slow}"
+            raise NotRendered("HELM_FAILED", message, is_transient=True)
         given = ChartInput(self._files.collect(release.chart, Budget()), self._read_values(release))
         kinds = {kind for _, kind in parser.options.kinds}
         objects, warnings = Rendering(self._helm, release, parser.limits, kinds).render(given)

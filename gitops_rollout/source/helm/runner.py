@@ -32,6 +32,10 @@ class HelmError(Exception):
     """helm rejected its input. The message is not masked, and may quote secret values."""
 
 
+class TimedOut(NotRendered):
+    """helm did not finish within the time limit."""
+
+
 @dataclass(frozen=True, slots=True)
 class HelmRunner:
     """A helm binary of version 3 or 4, with the limits for one run."""
@@ -76,7 +80,7 @@ class HelmRunner:
     def _check_limits(self, finished: Finished) -> None:
         if finished.timed_out:
             message = f"helm took longer than {self.timeout:g} s (timeout)"
-            raise NotRendered("HELM_FAILED", message, is_transient=True)
+            raise TimedOut("HELM_FAILED", message, is_transient=True)
         if len(finished.output) > self.max_output_bytes:
             message = f"the chart renders more than {self.max_output_bytes} bytes (limits.fileBytes)"
             raise NotRendered("LIMIT", message)

@@ -6,7 +6,7 @@ from dataclasses import replace
 import pytest
 
 from gitops_rollout.source.helm.release import NamedChart
-from gitops_rollout.source.helm.runner import HelmRunner
+from gitops_rollout.source.helm.runner import HelmRunner, TimedOut
 from tests.source.helm.charts import (
     RELEASE,
     SERVING,
@@ -254,6 +254,23 @@ def test_bad_input_is_refused_before_helm_runs(desk, rendered_names, files, code
 def test_an_archive_that_unpacks_to_too_much_is_refused(desk):
     source = render(desk, chart() | {"charts/llm/charts/a.tgz": pack({"a/zeros": bytes(65 * 2**20)})})
     assert codes(source) == [(RELEASE, "LIMIT")]
+
+
+def test_a_chart_times_out_once_per_read_and_its_other_releases_get_their_turn(desk, monkeypatch):
+    timeouts, template = [], HelmRunner.template
+
+    def hang_for_two(self, given_release, given):
+        if given_release.name == "c":
+            return template(self, given_release, given)
+        timeouts.append(given_release.name)
+        raise TimedOut("HELM_FAILED", "helm took too long", is_transient=True)
+
+    monkeypatch.setattr(HelmRunner, "template", hang_for_two)
+    releases = {RELEASE: "---\n".join(map(release, "abc"))}
+    desk.write(chart(settings=config_map("a: b", "{{ .Release.Name }}")) | releases)
+    reader = helm_reader(desk)
+    assert [list(objects(desk.read(reader))) for _ in range(3)] == [[], [], ["c"]]
+    assert timeouts == ["a", "b", "a"]
 
 
 def test_output_and_time_are_limited(desk):
