@@ -88,6 +88,7 @@ class ServiceJobs:
         self.woken.discard(name)
         self.liveness.record_start(name, started_at)
         self.consecutive_failures[name] += 1
+        can_work = False
         try:
             with (
                 span("pass" if owned else "look", pipeline=name),
@@ -99,8 +100,10 @@ class ServiceJobs:
                     self.watches.update_after_pass(self.active_settings.settings, pipeline, report)
                     self._record_pass(runner, report, time.monotonic() - started_at)
                 else:
-                    self._preview_pass(runner)
+                    report = self._preview_pass(runner)
                     logger.log_recovery("the pipeline is reachable again")
+                observer = runner.cluster_observer
+                can_work = not (report.source_or_cluster_unreachable or (observer and observer.is_unreachable))
             del self.consecutive_failures[name]
         except RolloutError as error:
             logger.log_error(error)
@@ -111,6 +114,7 @@ class ServiceJobs:
             self.board.record_error(name, "unexpected error; see the log")
             self._count_failure(owned, name, "Unexpected", time.monotonic() - started_at)
         finally:
+            self.replicas.record_pass(shard_key(pipeline), time.monotonic(), failed=not can_work)
             if owned:
                 self.metrics.set_failures(name, self.board.failures.get(name, ()))
             self.liveness.record_end(name)
@@ -173,7 +177,7 @@ class ServiceJobs:
             if startup_seconds is not None:
                 self.metrics.count_saved_gpu_minutes(labels, gpus * startup_seconds / 60)
 
-    def _preview_pass(self, runner: PipelineRunner) -> None:
+    def _preview_pass(self, runner: PipelineRunner) -> Report:
         """Update the status board for a pipeline that another replica owns, and keep its cache warm.
 
         Its metrics are dropped here, because only the owner exports them.
@@ -185,6 +189,7 @@ class ServiceJobs:
         failures = runner.probe(replace(report, workloads=())).failures
         self._show_dry_run(runner, replace(report, failures=failures))
         self.metrics.forget(name)
+        return report
 
     def _show_dry_run(self, runner: PipelineRunner, report: Report) -> None:
         """Update the board from a dry run, whose commits exist only in the runner's clone."""

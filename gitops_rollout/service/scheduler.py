@@ -179,5 +179,8 @@ class JobScheduler:
         if replicas.live_predecessors - predecessors_before:
             names = ", ".join(sorted(replicas.live_predecessors))
             log.warning("running no pass until these replicas of an earlier release have stopped: %s", names)
-        for name in self.jobs.owned_pipelines() - owned_before:
+        owned = self.jobs.owned_pipelines()
+        if replicas.live_peers == alive_before and not replicas.live_predecessors and owned_before - owned:
+            log.info("another replica takes over %s", ", ".join(sorted(owned_before - owned)))
+        for name in owned - owned_before:
             self.trigger.request_pass(name)

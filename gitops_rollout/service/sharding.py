@@ -4,6 +4,9 @@ There is no leader. Each replica renews its own Kubernetes Lease and lists those
 then compute the same owner for an output branch by rendezvous hashing: the live replica with the highest hash
 of its name and the branch wins.
 
+A replica whose passes keep failing lists that branch on its Lease, and the others leave it out when they
+choose the owner. If every replica lists a branch, the fault is not theirs, and its usual owner keeps it.
+
 Leases only distribute the work. Two writers cannot harm each other, because every push is a compare-and-swap.
 So if the Leases cannot be read, each replica simply keeps its current share. The module does no I/O except
 through `Leases`, and takes the time as an argument.
@@ -13,7 +16,7 @@ During a rolling update, a replica therefore owns nothing until the last of thos
 """
 
 import hashlib
-from collections.abc import Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass, field
 from typing import Protocol
 
@@ -23,22 +26,42 @@ RENEW_SECONDS = 5.0
 """Seconds between two renewals."""
 SETTLE_SECONDS = 2 * RENEW_SECONDS
 """Seconds that a new replica waits before it takes work from others, so that they notice it and let go."""
+FAILURES_TO_STEP_BACK = 2
+"""A replica offers a branch to the others after this many failed passes in a row."""
+MIN_BREAK_SECONDS, MAX_BREAK_SECONDS = 60.0, 3600.0
+"""How long after its last failure a replica claims a branch again. The time doubles whenever it steps back.
+
+Meanwhile it only previews passes, which does not show whether it could push or apply.
+"""
 
 
 class Leases(Protocol):
     """Access to the Leases of all replicas. Every method raises ClusterUnavailable if the request fails."""
 
-    def renew(self, group: str, lasts: int) -> None:
-        """Renew this replica's Lease for `lasts` seconds, as a member of `group`."""
+    def renew(self, group: str, lasts: int, failing: Collection[str] = ()) -> None:
+        """Renew this replica's Lease for `lasts` seconds, as a member of `group`. `failing` holds words."""
         ...
 
     def listed(self, group: str) -> Mapping[str, str]:
-        """Return the replicas of a group, each with a value that changes at every renewal."""
+        """Return the replicas of a group, each with a word that changes at every renewal.
+
+        The words that a replica gave as `failing` follow, separated by spaces.
+        """
         ...
 
     def release(self) -> None:
         """Give up this replica's Lease."""
         ...
+
+
+@dataclass(slots=True)
+class _Failures:
+    """This replica's recent failures with one output branch."""
+
+    in_a_row: int = 0
+    last_at: float = 0.0
+    break_seconds: float = 0.0
+    has_stepped_back: bool = False
 
 
 @dataclass(slots=True)
@@ -59,6 +82,25 @@ class ReplicaMembership:
     """
     live_predecessors: frozenset[str] = frozenset()
     """The live replicas of an early release, which write the same output branches."""
+    _failures: dict[str, _Failures] = field(default_factory=dict)
+    """By the digest of a key."""
+    _failing: Mapping[str, Collection[str]] = field(default_factory=dict)
+    """The digests that each replica's Lease lists. This replica's own count only once they are published."""
+
+    def record_pass(self, key: str, now: float, *, failed: bool) -> None:
+        """Record how a pass or a preview for `key` ended."""
+        failures = self._failures.setdefault(_digest(key), _Failures())
+        if not failed:
+            failures.in_a_row = 0
+            if self.owns(key) or now - failures.last_at >= failures.break_seconds:
+                failures.has_stepped_back = False
+            return
+        if now - failures.last_at > 2 * MAX_BREAK_SECONDS:
+            failures.break_seconds = 0.0
+        failures.in_a_row, failures.last_at = failures.in_a_row + 1, now
+        if failures.in_a_row >= FAILURES_TO_STEP_BACK and not failures.has_stepped_back:
+            failures.has_stepped_back = True
+            failures.break_seconds = min(2 * failures.break_seconds or MIN_BREAK_SECONDS, MAX_BREAK_SECONDS)
 
     def renew(self, outputs: Iterable[str], now: float, shard_keys: Iterable[str] = ()) -> None:
         """Renew this replica's Lease and update `live_peers` and `live_predecessors`.
@@ -69,7 +111,8 @@ class ReplicaMembership:
         if self.leases is None:
             return
         group, former_keys = _group_name(outputs), set(shard_keys)
-        self.leases.renew(group, LEASE_SECONDS)
+        failing = [digest for digest, failures in tuple(self._failures.items()) if failures.has_stepped_back]
+        self.leases.renew(group, LEASE_SECONDS, failing)
         predecessors = self.leases.listed(_group_name(former_keys)) if former_keys else {}
         leases = {**self.leases.listed(group), **predecessors}
         # After a long gap in polling, the old observations prove nothing: treat every Lease as newly seen.
@@ -81,6 +124,7 @@ class ReplicaMembership:
             for replica, previous in before.items()
         }
         self._listed_at = now
+        self._failing = {replica: value.split()[1:] for replica, value in leases.items()}
         alive = frozenset(
             replica for replica, (_, since) in self._seen.items() if now - since < LEASE_SECONDS
         )
@@ -95,7 +139,9 @@ class ReplicaMembership:
             return False
         if not self.live_peers:
             return True
-        owner = max((*self.live_peers, self.own_name), key=lambda replica: _digest(f"{replica} {key}"))
+        replicas, digest = (*self.live_peers, self.own_name), _digest(key)
+        working = [replica for replica in replicas if digest not in self._failing.get(replica, ())]
+        owner = max(working or replicas, key=lambda replica: _digest(f"{replica} {key}"))
         return self._settled and owner == self.own_name
 
 

@@ -1,6 +1,7 @@
-"""Test that only processes that run the same pipelines count each other as replicas."""
+"""Test which processes count each other as replicas, and which of them owns a pipeline."""
 
 import hashlib
+import itertools
 from collections import defaultdict
 from dataclasses import dataclass
 
@@ -12,14 +13,16 @@ from gitops_rollout.service.scheduler import JobScheduler
 from gitops_rollout.service.settings_reload import ActiveSettings
 from gitops_rollout.service.sharding import ReplicaMembership
 
+RENEWALS = itertools.count()
+
 
 @dataclass
 class SharedLeases:
     me: str
     groups: dict
 
-    def renew(self, group, lasts):
-        self.groups[group][self.me] = "renewed"
+    def renew(self, group, lasts, failing=()):
+        self.groups[group][self.me] = " ".join([f"renewal-{next(RENEWALS)}", *failing])
 
     def listed(self, group):
         return self.groups[group]
@@ -67,3 +70,59 @@ def test_a_killed_replica_of_an_early_release_is_not_waited_for():
         replicas.renew(["branch root name"], now, ["branch"])
         owned.append(replicas.owns("branch"))
     assert owned == [False, False, False, True]
+
+
+def owners_over_time(fails, seconds):
+    """Run three replicas with a pass every 30 s. Return their owner after each renewal.
+
+    `fails` gets the replica, the time, and whether it runs a pass rather than a preview. Usually `a` owns.
+    """
+    groups = defaultdict(dict)
+    replicas = [ReplicaMembership(name, SharedLeases(name, groups)) for name in "abc"]
+    for now in range(-20, 0, 5):
+        for replica in replicas:
+            replica.renew(["output"], now)
+    key = next(key for key in map(str, range(99)) if replicas[0].owns(key))
+    owners = []
+    for now in range(0, seconds, 5):
+        for replica in replicas if now % 30 == 0 else ():
+            replica.record_pass(key, now, failed=fails(replica.own_name, now, replica.owns(key)))
+        for replica in replicas * 2:
+            replica.renew(["output"], now)
+        (owner,) = (replica.own_name for replica in replicas if replica.owns(key))
+        owners.append(owner)
+    return owners
+
+
+def handovers(owners):
+    return len(list(itertools.groupby(owners))) - 1
+
+
+def test_a_failing_owner_hands_over_after_two_passes_and_returns_when_it_recovers():
+    owners = owners_over_time(lambda name, now, _: name == "a" and now < 600, 900)
+    assert (owners[5], owners[-1], handovers(owners)) == ("a", "a", 2)
+    assert "a" not in owners[6:120]
+
+
+def test_single_failures_and_an_outage_for_all_replicas_move_nothing():
+    assert set(owners_over_time(lambda name, now, _: name == "a" and now % 60 == 0, 600)) == {"a"}
+    assert set(owners_over_time(lambda _name, now, _: now < 600, 900)) == {"a"}
+
+
+def test_a_replica_that_can_read_but_not_push_tries_ever_less_often():
+    owners = owners_over_time(lambda name, _, owns: name == "a" and owns, 4 * 3600)
+    assert handovers(owners[-720:]) <= 2
+    assert owners[-720:].count("a") <= 12
+
+
+def test_a_replica_whose_pass_fails_marks_its_lease(tmp_path):
+    pipeline = Pipeline("a", SourceSettings(str(tmp_path / "no")), OutputSettings(str(tmp_path / "none")))
+    groups = defaultdict(dict)
+    replicas = ReplicaMembership("one", SharedLeases("one", groups))
+    jobs = ServiceJobs(ActiveSettings(Settings((pipeline,), cache=str(tmp_path / "cache"))), replicas)
+    marks = []
+    for _ in range(2):
+        jobs.poll_pipeline("a")
+        replicas.renew(["output"], 0)
+        marks += [len(group["one"].split()) - 1 for group in groups.values()]
+    assert (marks, jobs.owned_pipelines()) == ([0, 1], {"a"})

@@ -7,7 +7,7 @@ import json
 import re
 import secrets
 import socket
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
@@ -20,6 +20,8 @@ from gitops_rollout.cluster.client.connection import APPLY_PATCH, Connection, ap
 
 GROUP = "gitops-rollout.io/replicas"
 """The label that has the same value on the Leases of all replicas that share work."""
+FAILING = "gitops-rollout.io/failing"
+"""The annotation with the digests of the output branches that a replica cannot work on."""
 _NEVER = "1970-01-01T00:00:00Z"
 _ABANDONED_AFTER_SECONDS = 3600
 """Seconds after its last renewal at which any replica may delete the Lease of a killed one."""
@@ -41,12 +43,16 @@ class KubernetesLeases:
         self._server = Connection(settings, folder / "discovery.json", timeout_seconds)
         self._namespace, self._replica_name = settings.namespace, replica_name
 
-    def renew(self, group: str, lasts: int) -> None:
+    def renew(self, group: str, lasts: int, failing: Collection[str] = ()) -> None:
         now = f"{datetime.now(UTC):%Y-%m-%dT%H:%M:%S.%fZ}"
         body = {
             "apiVersion": "coordination.k8s.io/v1",
             "kind": "Lease",
-            "metadata": {"name": self._replica_name, "labels": {GROUP: group}},
+            "metadata": {
+                "name": self._replica_name,
+                "labels": {GROUP: group},
+                "annotations": {FAILING: " ".join(sorted(failing))} if failing else {},
+            },
             "spec": {"holderIdentity": self._replica_name, "leaseDurationSeconds": lasts, "renewTime": now},
         }
         with api_errors(f"Leases in {self._namespace}"):
@@ -66,9 +72,7 @@ class KubernetesLeases:
             )
             leases = [mapping(item) for item in sequence(mapping(json.loads(response.data)).get("items"))]
             living = [lease for lease in leases if not self._delete_if_abandoned(lease)]
-            return {
-                text(at(lease, "metadata", "name")): text(at(lease, "spec", "renewTime")) for lease in living
-            }
+            return {text(at(lease, "metadata", "name")): _describe(lease) for lease in living}
 
     def release(self) -> None:
         with api_errors(f"Leases in {self._namespace}"):
@@ -94,3 +98,8 @@ class KubernetesLeases:
     @property
     def _leases(self) -> Any:
         return self._server.resource("coordination.k8s.io/v1", "Lease")
+
+
+def _describe(lease: Object) -> str:
+    renewed, failing = at(lease, "spec", "renewTime"), at(lease, "metadata", "annotations", FAILING)
+    return f"{text(renewed)} {text(failing)}".strip()
