@@ -14,3 +14,5 @@ class Permission:
     resource: str
     namespace: str
     verb: str
+    name: str = ""
+    """The only object that it covers; empty for all."""

@@ -11,7 +11,7 @@ from gitops_rollout.api.json_values import Json, Object, mapping
 from gitops_rollout.documents.single_document import load_single_or_none
 from gitops_rollout.output.listing import Output
 from gitops_rollout.output.object_names import ObjectName, name_of
-from gitops_rollout.output.render.root import listed_resources
+from gitops_rollout.output.render.root import CLUSTER, OTHERS, listed_resources
 from gitops_rollout.rollout.state.rollout_file import NAME
 
 WORKLOAD_SUBFOLDERS = ("capacity", "traffic")
@@ -44,6 +44,17 @@ def manifest_folders(output: Output) -> Mapping[str, str]:
     return trees
 
 
+def changed_sync_folders(before: Output, after: Output) -> list[str]:
+    """Return the folders that a sync tool must apply again, such as `serving/chat/traffic`, routes first."""
+    old, new = manifest_folders(before), manifest_folders(after)
+    changed = sorted(folder for folder in {*old, *new} if old.get(folder) != new.get(folder))
+    others = [folder for folder in changed if folder.rpartition("/")[2] in (OTHERS, CLUSTER)]
+    parts = (
+        f"{folder}/{part}" for part in ("traffic", "capacity") for folder in changed if folder not in others
+    )
+    return [*(part for part in parts if _oid(before, part) != _oid(after, part)), *others]
+
+
 def read_manifests(output: Output, folder: str) -> Iterator[PublishedManifest]:
     """Yield the manifests that a folder's generated kustomizations list. Files added by users are ignored."""
     for subfolder in ("", *WORKLOAD_SUBFOLDERS):
@@ -68,4 +79,4 @@ def _read_manifest(output: Output, folder: str, file: str) -> PublishedManifest:
 
 
 def _oid(output: Output, *path: str) -> str:
-    return output.repository.tree(output.head or "", output.path(*path)) or ""
+    return (output.head and output.repository.tree(output.head, output.path(*path))) or ""

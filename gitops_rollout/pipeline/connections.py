@@ -20,6 +20,7 @@ from gitops_rollout.api.settings.settings import (
     Settings,
 )
 from gitops_rollout.cluster.client.batching import BatchedCluster
+from gitops_rollout.cluster.sync_tools.sync_requests import SyncObjects
 from gitops_rollout.errors import BadSettings
 from gitops_rollout.forge.providers.credentials import remote_with_credentials
 from gitops_rollout.git.fast_import import CommitIdentity
@@ -142,6 +143,15 @@ def open_cluster(settings: ClusterSettings | None, folder: Path, timeout: int) -
 
     cluster = KubernetesCluster(settings, folder, min(timeout, MAX_CLUSTER_TIMEOUT))
     return BatchedCluster(cluster, cluster.versions_only(), cluster.admission())
+
+
+def open_sync_objects(settings: ClusterSettings | None, folder: Path) -> SyncObjects:
+    """Create a client for asking Flux or Argo CD to sync. Raises BadSettings if there is no cluster."""
+    from gitops_rollout.cluster.client.sync_objects import KubernetesSyncObjects  # noqa: PLC0415
+
+    if settings is None:
+        raise BadSettings("this pipeline has no cluster; add `cluster:` to its settings")
+    return KubernetesSyncObjects(settings, folder, MAX_CLUSTER_TIMEOUT // 2)
 
 
 _MAX_FORGE_TIMEOUT = 15

@@ -30,6 +30,8 @@ from gitops_rollout.errors import (
 from gitops_rollout.gates.branches import without_drafts
 from gitops_rollout.git.dry_run import DryRunRepository, PinnedRepository
 from gitops_rollout.net.progress import report_progress
+from gitops_rollout.output.listing import read_output
+from gitops_rollout.output.manifests import changed_sync_folders
 from gitops_rollout.pipeline.connections import (
     resolve_repository_url,
 )
@@ -97,6 +99,7 @@ class PipelineRunner(PipelineParts):
                 self.earlier_environments,
             )
             report = reconciler.reconcile(now, refs)
+            self._request_sync(report, cache)
             if self.pipeline.gate_group and not report.idle:
                 groups = self.gate_groups
                 updates = report.gate_branch_updates + groups.sync_branches()
@@ -128,6 +131,18 @@ class PipelineRunner(PipelineParts):
             self.refresh_schemas()
         after = before if self.settings_fingerprint == fingerprint else self._read_pass_cache()
         return after if after.written_at else before.with_commits_only
+
+    def _request_sync(self, report: Report, cache: PassCache) -> None:
+        """Ask Flux or Argo CD to sync the folders that this pass, or a merge since the last one, has changed."""
+        head, root = report.output_commit, self.pipeline.output.root
+        if self.sync_requests is None or head is None:
+            return
+        seen: str | None = cache.output_commit
+        if not seen or not self.output.has(seen):
+            seen = next(iter(self.output.info(report.commits[0]).parents), None) if report.commits else head
+        if seen != head:
+            before, after = (read_output(self.output, commit, root) for commit in (seen, head))
+            self.sync_requests.request(changed_sync_folders(before, after))
 
     def _apply_to_cluster(self, report: Report) -> Report:
         result = self._apply(report.output_commit)

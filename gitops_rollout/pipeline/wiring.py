@@ -23,6 +23,7 @@ from gitops_rollout.cluster.apply.port import Applier
 from gitops_rollout.cluster.observe.controller_version import ControllerVersions
 from gitops_rollout.cluster.observe.observer import ClusterObserver
 from gitops_rollout.cluster.status.mirror import StatusMirror
+from gitops_rollout.cluster.sync_tools.sync_requests import SyncRequests
 from gitops_rollout.errors import (
     BadSettings,
 )
@@ -45,6 +46,7 @@ from gitops_rollout.pipeline.connections import (
     open_output,
     open_routers,
     open_source,
+    open_sync_objects,
     pipeline_cache_folder,
     resolve_repository_url,
 )
@@ -90,26 +92,32 @@ class PipelineParts:
     """The observer of the pipeline's cluster, if it names one."""
     routers: Routers | None = None
     schemas: PipelineSchemas | None = None
+    sync_requests: SyncRequests | None = None
+    """Set if Flux or Argo CD may apply the output in the observed cluster."""
 
     @classmethod
     @contextmanager
     def open(cls, settings: Settings, pipeline: Pipeline) -> Iterator[Self]:
         """Open the pipeline's repositories and clients, and close them when the block ends."""
         folder = pipeline_cache_folder(settings, pipeline)
-        versions = ControllerVersions.read(folder / "controllers.json")
-        pipeline = versions.with_detected_version(pipeline)
         with private_folder(folder), ExitStack() as stack:
             source = stack.enter_context(closing(open_source(settings, pipeline, folder / "source.git")))
             output = stack.enter_context(closing(open_output(settings, pipeline, folder / "output.git")))
             cache = stack.enter_context(closing(SqliteCache(folder / "read.sqlite")))
+            versions, observer = ControllerVersions.read(folder / "controllers.json"), None
+            if pipeline.cluster is not None:
+                connect = partial(open_cluster, pipeline.cluster, folder / "cluster", settings.timeout)
+                observer = stack.enter_context(closing(ClusterObserver(connect)))
+                versions = versions.detect(pipeline, observer) if pipeline.observes else versions
+                pipeline = versions.with_detected_version(pipeline)
+                observer.check_version_mismatch = partial(versions.check_mismatch, pipeline)
             schemas = PipelineSchemas.open(folder / "crds.json", pipeline, cache)
             reader = make_reader(settings, pipeline, source, cache, schemas.by_kind)
             metrics = stack.enter_context(open_metrics(pipeline.metrics, settings.timeout))
-            observer = None
-            if pipeline.cluster is not None:
-                connect = partial(open_cluster, pipeline.cluster, folder / "cluster", settings.timeout)
-                observer = ClusterObserver(connect, partial(versions.check_mismatch, pipeline))
-                stack.callback(observer.close)
+            sync_requests = None
+            if pipeline.observes and not pipeline.apply:
+                connect_tools = partial(open_sync_objects, pipeline.cluster, folder / "cluster")
+                sync_requests = stack.enter_context(closing(SyncRequests(connect_tools, pipeline.output)))
             yield cls(
                 settings,
                 pipeline,
@@ -123,6 +131,7 @@ class PipelineParts:
                 cluster_observer=observer,
                 routers=open_routers(pipeline.cluster),
                 schemas=schemas,
+                sync_requests=sync_requests,
             )
 
     def refresh_schemas(self) -> None:

@@ -1,4 +1,4 @@
-"""Start a pass early when pods or HTTPRoutes change while a rollout waits for the cluster.
+"""Start a pass early when pods, workloads or routes change while a rollout waits for the cluster.
 
 The Kubernetes watches are only a hint: the next regular pass sees anything that they miss. They are open only
 while some workload of the pipeline waits for the cluster.
@@ -12,6 +12,7 @@ from functools import partial
 from threading import Event, Thread
 from typing import Protocol
 
+from gitops_rollout.api.policy.gateway import MODEL_ROUTE_GROUP
 from gitops_rollout.api.settings.settings import Pipeline, Settings
 from gitops_rollout.errors import RolloutError
 from gitops_rollout.kinds.registry import KINDS
@@ -50,10 +51,18 @@ class ClusterWatch:
 
     def start(self) -> None:
         """Start the threads. They connect only once a workload waits for the cluster."""
-        routes = ("gateway.networking.k8s.io/v1", "HTTPRoute", "")
+        routes = [
+            ("gateway.networking.k8s.io/v1", "HTTPRoute"),
+            (f"{MODEL_ROUTE_GROUP}/v1alpha1", "ModelRoute"),
+        ]
+        # The next step of an abort may wait only for a sync that starts no pod.
+        workloads = [(kind.api_versions[0], kind.kind) for kind in KINDS.values()]
         # For each workload kind, the key of the label that its controller puts on its pods.
         labels = [next(iter(kind.observed.pods(""))) for kind in KINDS.values()]
-        for resource in (routes, *(("v1", "Pod", label) for label in labels)):
+        for resource in (
+            *((*names, "") for names in (*routes, *workloads)),
+            *(("v1", "Pod", label) for label in labels),
+        ):
             Thread(target=self._listen, args=resource, daemon=True).start()
         Thread(target=self._request_passes, daemon=True).start()
 

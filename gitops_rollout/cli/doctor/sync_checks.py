@@ -1,7 +1,8 @@
 """Check that Flux or Argo CD syncs each folder of the output, and that no old owner is in the way."""
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 
+from gitops_rollout.api.rbac import Permission
 from gitops_rollout.api.settings.settings import OutputSettings, Pipeline
 from gitops_rollout.api.text.wording import first_few, plural
 from gitops_rollout.cli.doctor.fleet import Fleet
@@ -9,6 +10,7 @@ from gitops_rollout.cluster.apply.messages import sanitize_cluster_text
 from gitops_rollout.cluster.observe.observer import ClusterObserver
 from gitops_rollout.cluster.sync_tools.messages import describe_owner
 from gitops_rollout.cluster.sync_tools.owners import OldOwner, OwnerState, find_old_owners
+from gitops_rollout.cluster.sync_tools.sync_requests import find_request_targets, permission_for
 from gitops_rollout.cluster.sync_tools.syncers import (
     APPLICATION,
     OutputSyncers,
@@ -37,6 +39,27 @@ def check_sync_tools(
     for owner in filter(_is_in_the_way, find_old_owners(tools, pipeline.output, lives)):
         message = f"{sanitize_cluster_text(describe_owner(owner))} Run: gitops-rollout adopt"
         yield f"old owner: {sanitize_cluster_text(str(owner.name))}", Finding(Answer.UNKNOWN, message)
+
+
+def check_sync_requests(
+    observer: ClusterObserver, pipeline: Pipeline, fleet: Fleet, has_permission: Callable[[Permission], bool]
+) -> Iterator[tuple[str, Finding]]:
+    """Check the optional permission to ask Flux or Argo CD for a sync, if one of them applies the output."""
+    if pipeline.apply or not pipeline.observes or not fleet.folders:
+        return
+    targets = find_request_targets(read_sync_tools(observer.cluster), pipeline.output, fleet.folders)
+    needed = {permission_for(target): target for target in targets}
+    missing = [permission for permission in sorted(needed) if not has_permission(permission)]
+    if missing:
+        names = [f"{need.resource}/{need.name}".rstrip("/") + f" in {need.namespace}" for need in missing]
+        tool = "argocd" if needed[missing[0]].kind == APPLICATION else "flux"
+        message = (
+            f"this account may not patch {sanitize_cluster_text(first_few(names))}, so an abort waits for "
+            f"the tool's next poll or webhook. To sync at once, apply deploy/{tool}/request-sync"
+        )
+        yield "rights: request sync", Finding(Answer.UNKNOWN, message)
+    elif needed:
+        yield "rights: request sync", Finding(Answer.YES, "each commit is synced at once")
 
 
 def _is_in_the_way(owner: OldOwner) -> bool:

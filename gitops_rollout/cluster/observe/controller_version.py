@@ -1,8 +1,8 @@
 """Detect the running Kthena version from its CRD. The detected version overrides the settings.
 
-Planning, checks and messages all use one version for a whole pass. If the CRD belongs to another version,
-that pass treats its observations as unknown and advances nothing on them. The detected version is cached in a
-file, and the next pass plans with it.
+Planning, checks and messages all use one version for a whole pass. It is detected before the first pass, and
+cached in a file. If the CRD changes to another version later, the pass that notices treats its observations
+as unknown and advances nothing on them, and the next pass plans with the new version.
 """
 
 import json
@@ -14,7 +14,10 @@ from gitops_rollout.api.controllers import LATEST_KTHENA, Kthena
 from gitops_rollout.api.json_values import Object
 from gitops_rollout.api.settings.settings import Pipeline
 from gitops_rollout.cache.files import write_json_atomically
+from gitops_rollout.cluster.observe.observer import ClusterObserver
+from gitops_rollout.errors import BadSettings
 from gitops_rollout.kinds.protocol import Kind
+from gitops_rollout.kinds.registry import kind_named
 
 
 @dataclass
@@ -23,15 +26,31 @@ class ControllerVersions:
 
     path: Path
     detected: tuple[Kthena, ...] = ()
-    """The versions that match the live CRD, most likely first; empty if nothing is cached."""
+    """The versions that match the live CRD, most likely first; empty if the settings apply."""
+    is_cached: bool = False
 
     @classmethod
     def read(cls, path: Path) -> "ControllerVersions":
         """Load the cache file. A missing or damaged file counts as empty."""
         with suppress(OSError, ValueError, KeyError, TypeError, RecursionError):
             cached = json.loads(path.read_text(encoding="utf-8"))
-            return cls(path, tuple(Kthena(version) for version in cached["kthena"]))
+            return cls(path, tuple(Kthena(version) for version in cached["kthena"]), is_cached=True)
         return cls(path)
+
+    def detect(self, pipeline: Pipeline, observer: ClusterObserver) -> "ControllerVersions":
+        """Read the live CRD unless a result is cached, so that losing the cache changes no plan."""
+        kind = kind_named("ModelServing")
+        if self.is_cached or kind is None:
+            return self
+        try:
+            crd = observer.read_crd(kind.observed.definition)
+        except BadSettings:
+            return self  # reported by the first step that needs the cluster
+        if observer.is_unreachable:
+            return self
+        detected = _other_versions(pipeline, kind, crd) if isinstance(crd, dict) else ()
+        self._save(detected)
+        return ControllerVersions(self.path, detected, is_cached=True)
 
     def with_detected_version(self, pipeline: Pipeline) -> Pipeline:
         """Return the pipeline with the detected version, if its configured one does not match the CRD."""
@@ -44,13 +63,21 @@ class ControllerVersions:
 
         On a mismatch, cache the detected versions and return a message. Otherwise return an empty string.
         """
-        detected = tuple(Kthena(version) for version in kind.observed.versions(crd))
-        assumed = pipeline.kthena or LATEST_KTHENA
-        if not detected or assumed in detected:
+        detected, assumed = _other_versions(pipeline, kind, crd), pipeline.kthena or LATEST_KTHENA
+        if not detected:
             return ""
-        with suppress(OSError):
-            write_json_atomically(self.path, {"kthena": detected})
+        self._save(detected)
         return (
             f"the {kind.kind} CRD belongs to Kthena {detected[0]}, not {assumed}. The next pass follows the "
             f"CRD. Write `kthena: {detected[0]}` in the settings"
         )
+
+    def _save(self, detected: tuple[Kthena, ...]) -> None:
+        with suppress(OSError):
+            write_json_atomically(self.path, {"kthena": detected})
+
+
+def _other_versions(pipeline: Pipeline, kind: Kind, crd: Object) -> tuple[Kthena, ...]:
+    """Return the versions that match a CRD, unless the pipeline's own is among them."""
+    detected = tuple(Kthena(version) for version in kind.observed.versions(crd))
+    return () if (pipeline.kthena or LATEST_KTHENA) in detected else detected

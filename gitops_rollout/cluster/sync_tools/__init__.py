@@ -2,5 +2,5 @@
 
 Start at `syncers`, which reads their objects. `owners` finds those that hold objects of the output without
 syncing it, `edits` builds the patches that end this, and `messages` describes both. Those three are pure.
-`hand_over` sends the patches, for `adopt --take`.
+`hand_over` sends the patches, for `adopt --take`. `sync_requests` asks them to sync a new commit at once.
 """

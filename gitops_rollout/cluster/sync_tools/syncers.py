@@ -50,6 +50,8 @@ class Syncer:
     """Whether it certainly applies to the cluster that it lives in."""
     error: str = ""
     """Why it does not sync, in the tool's own words, and the name of the object that reports it."""
+    repository: ObjectName | None = None
+    """The GitRepository that a Kustomization reads, if that exists."""
 
     def paths_below(self, root: str, branch: str) -> list[str]:
         """Return its paths relative to an output's root. URLs are not compared: a repository has many."""
@@ -110,6 +112,7 @@ class SyncTools:
             else dict(map(_parse_inventory_entry, sequence(at(inventory, "entries")))),
             is_local="kubeConfig" not in spec,
             error=_flux_error(source_name, repository) or _flux_error(name, live),
+            repository=source_name if repository else None,
         )
 
 

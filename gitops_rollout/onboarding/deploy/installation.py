@@ -15,11 +15,12 @@ from gitops_rollout.forge.protection_script import protection_script
 from gitops_rollout.onboarding.deploy import service, shipped
 from gitops_rollout.onboarding.deploy.pod_settings import build_pod_settings, is_same_cluster, list_urls
 from gitops_rollout.onboarding.deploy.secrets_script import render_secrets_script
-from gitops_rollout.onboarding.deploy.sync import SyncSetup, SyncTool, build_sync_setup
+from gitops_rollout.onboarding.deploy.sync import SyncSetup, SyncTool, build_request_rights, build_sync_setup
 from gitops_rollout.onboarding.proposal.cluster_facts import ClusterFacts
 from gitops_rollout.onboarding.proposal.settings import Notes
 
 SECRETS_SCRIPT = "create-secrets.sh"
+REQUEST_SYNC_FILE = "request-sync.yaml"
 LISTED_KINDS = {
     "GitRepository": ("source.toolkit.fluxcd.io/v1",),
     "Application": ("argoproj.io/v1alpha1",),
@@ -81,6 +82,10 @@ def build_installation(
         for name, (setup, _) in setups.items()
     }
     here = {name: setup for name, (setup, is_applied) in setups.items() if is_applied}
+    observed = {pipeline.output for pipeline in at_home if pipeline.observes}
+    if rights := build_request_rights([setup for setup in here.values() if setup.output in observed]):
+        files[REQUEST_SYNC_FILE] = "---\n".join(emit(value, sort=False) for value in rights)
+        resources.append(REQUEST_SYNC_FILE)
     kubectl = shlex.join(
         ["kubectl", *(f"--{name}={text(home[name])}" for name in ("kubeconfig", "context") if name in home)]
     )

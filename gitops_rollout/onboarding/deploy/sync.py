@@ -4,6 +4,7 @@ If the tool already reads the output's repository, its URL, credentials and name
 """
 
 import re
+from collections.abc import Sequence
 from dataclasses import dataclass
 from enum import StrEnum
 
@@ -79,6 +80,22 @@ def build_sync_setup(
         }
     title = f"{model['kind']} {namespace}/{name_of(model)}" if model else ""
     return SyncSetup(tool, namespace, pipeline.output, objects, title, prefix + _READ_SECRET)
+
+
+def build_request_rights(setups: Sequence[SyncSetup]) -> list[Object]:
+    """Return the admission policy and the roles that let the service ask the tool for a sync."""
+    objects: list[Object] = []
+    for namespace in sorted({setup.namespace for setup in setups}):
+        *policy, role, binding = shipped.read_objects(f"deploy/{setups[0].tool}/request-sync/rights.yaml")
+        for value in (role, binding):
+            mapping(value["metadata"])["namespace"] = namespace
+        if setups[0].tool is SyncTool.FLUX:
+            sources: list[Json] = [
+                name_of(setup.objects[0]) for setup in setups if setup.namespace == namespace
+            ]
+            mapping(sequence(role["rules"])[0])["resourceNames"] = sources
+        objects += [*(() if objects else policy), role, binding]
+    return objects
 
 
 def _find_readers(tool: SyncTool, cluster: ClusterFacts, url: str) -> list[Object]:

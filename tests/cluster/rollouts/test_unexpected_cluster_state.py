@@ -43,6 +43,9 @@ def test_the_observed_controller_version_overrides_the_settings(server: ApiServe
     stage = stage_example(server, tmp_path, "01-first-rollout", kthena="v1.0")
     stage.until("Stable")
     stage.change("0.10.1", "0.10.2")
+    stage.until("WaitingForGate", merges=1)
+    shutil.rmtree(stage.team.folder / "cache")
+    assert stage.once().had_nothing_to_push
     stage.until("Stable")
     assert stage.merged == ["1", "50pct", "100pct"]
 
