@@ -1,7 +1,8 @@
 """Deliver a user's command (abort, rollback, promote...) to a rollout.
 
 There are two routes. Normally this process runs a pass that includes the command and pushes the result to the
-output branch. If the user may not push there, the command is posted as a `/rollout` comment on the workload's
+output branch. For an abort, that is an urgent pass, which leaves all other workloads alone. If the
+user may not push there, the command is posted as a `/rollout` comment on the workload's
 pull request, and this process waits for the running service to reply.
 
 Only the service's own account maintains pull requests. With any other token, a command pushes the output
@@ -41,6 +42,7 @@ from gitops_rollout.pipeline.connections import connect_forge
 from gitops_rollout.pipeline.runner import PipelineRunner
 from gitops_rollout.pipeline.wiring import Commands
 from gitops_rollout.ports import Forge
+from gitops_rollout.reconcile.urgent import stops_rollouts
 from gitops_rollout.report.command_result import CommandResult, command_result, is_deferred
 from gitops_rollout.report.pass_report import Report
 from gitops_rollout.rollout.state.inputs import Command, CommandKind
@@ -121,6 +123,7 @@ class Delivery:
         can_send = (
             self.target.selected_pipeline.pipeline.forge is not None and command.kind not in _WITHOUT_COMMENT
         )
+        self.cache.is_urgent = stops_rollouts({self.target.key: command})
         try:
             outcome = self.cache.run(lambda runner: self.publish(runner, command))
         except _CANNOT_PUBLISH as error:
@@ -149,7 +152,8 @@ class Delivery:
         commit, run a few more passes without commands to learn how that ended. Only their apply result is
         kept.
         """
-        report = (
+        urgent = self._run_urgent_pass(runner, commands) if stops_rollouts(commands) else None
+        report = urgent or (
             runner.run_pass(datetime.now(UTC), commands)
             if self.is_service
             else run_user_pass(runner, commands)
@@ -157,8 +161,18 @@ class Delivery:
         for _ in range(_APPLY_TRIES):
             if is_deferred(report, self.target.key):
                 time.sleep(_POLL_SECONDS)
-                report = replace(report, apply_result=run_user_pass(runner, {}).apply_result)
+                result = (
+                    runner.apply_workloads(commands) if urgent else run_user_pass(runner, {}).apply_result
+                )
+                report = replace(report, apply_result=result)
         return report
+
+    def _run_urgent_pass(self, runner: PipelineRunner, commands: Commands) -> Report | None:
+        if runner.pipeline.forge is None or self.is_service:
+            report = runner.run_urgent_pass(datetime.now(UTC), commands)
+            return report and runner.update_pull_requests_of(report, datetime.now(UTC))
+        report = _as_user(runner).run_urgent_pass(datetime.now(UTC), commands)
+        return report and _without_gates(report)
 
     def outcome_from_report(
         self, report: Report, keys: Sequence[WorkloadKey], command: Command | None
@@ -212,9 +226,15 @@ def run_user_pass(runner: PipelineRunner, commands: Commands) -> Report:
     """Run a pass with a user's credentials. Pull requests and their branches are left to the service."""
     if runner.pipeline.forge is None:
         return runner.reconcile_and_apply(datetime.now(UTC), commands)
-    output = BranchOnly(runner.output, runner.pipeline.output.branch)
-    report = replace(runner, output=output).reconcile_and_apply(datetime.now(UTC), commands)
-    # `BranchOnly` pushed no gate branches, so do not report any as opened.
+    return _without_gates(_as_user(runner).reconcile_and_apply(datetime.now(UTC), commands))
+
+
+def _as_user(runner: PipelineRunner) -> PipelineRunner:
+    return replace(runner, output=BranchOnly(runner.output, runner.pipeline.output.branch))
+
+
+def _without_gates(report: Report) -> Report:
+    """`BranchOnly` pushed no gate branches, so do not report any as opened."""
     unopened = tuple(replace(workload, gate_branch="") for workload in report.workloads)
     return replace(report, workloads=unopened, gate_branch_updates=0)
 

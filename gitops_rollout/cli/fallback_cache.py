@@ -16,6 +16,7 @@ from gitops_rollout.api.settings.settings import Pipeline, Settings
 from gitops_rollout.errors import CloneBusy, CloneDamaged, CredentialsRefused
 from gitops_rollout.forge.providers.credentials import secret_from_settings
 from gitops_rollout.git.clone import CacheUnwritable, Clone, ForeignFolder
+from gitops_rollout.pipeline.borrowed_cache import borrow_cache
 from gitops_rollout.pipeline.connections import pipeline_cache_folder
 from gitops_rollout.pipeline.runner import PipelineRunner, open_pipeline
 
@@ -33,6 +34,10 @@ class FallbackCache:
     settings: Settings
     pipeline: Pipeline
     warnings: list[str] = field(default_factory=list)
+    is_urgent: bool = False
+    """Whether to wait for no lock. The copy of a locked cache lacks only the parsed specs."""
+    plans: bool = True
+    """False for actions that only read Git."""
 
     def run(self, action: Callable[[PipelineRunner], _Result], *, repeatable: bool = True) -> _Result:
         """Run `action` with the first cache that works; raises the configured cache's error if none does.
@@ -41,9 +46,9 @@ class FallbackCache:
         """
         failures: list[CloneDamaged | CloneBusy | ForeignFolder] = []
         for parent in (None, _temporary_folder(), *SPARE_FOLDERS):
-            begun = False
+            begun, may_borrow = False, len(failures) == 1 and isinstance(failures[0], CloneBusy)
             try:
-                with self._open_pipeline(parent) as pipeline:
+                with self._open_pipeline(parent, borrows=may_borrow) as pipeline:
                     begun = True
                     result = action(pipeline)
             except (CloneDamaged, CloneBusy, ForeignFolder) as error:
@@ -57,14 +62,17 @@ class FallbackCache:
         raise failures[0]
 
     @contextmanager
-    def _open_pipeline(self, parent: str | None) -> Iterator[PipelineRunner]:
+    def _open_pipeline(self, parent: str | None, *, borrows: bool) -> Iterator[PipelineRunner]:
         pipeline = _tolerate_missing_credentials(_without_unreadable_login(self.pipeline))
-        with _cache_in(self.settings, parent) as settings:
+        wait_seconds = 0.0 if self.is_urgent else LOCK_SECONDS
+        with (
+            borrow_cache(self.settings, pipeline) if borrows else _cache_in(self.settings, parent) as settings
+        ):
             # Try the locks with a short timeout first. Opening the pipeline would wait for them as long as
             # for a remote.
             for name in ("source.git", "output.git"):
-                Clone(pipeline_cache_folder(settings, pipeline) / name, LOCK_SECONDS).close()
-            with open_pipeline(settings, pipeline) as runner:
+                Clone(pipeline_cache_folder(settings, pipeline) / name, wait_seconds).close()
+            with open_pipeline(settings, pipeline, plans=self.plans) as runner:
                 yield runner
 
 

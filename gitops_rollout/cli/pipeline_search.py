@@ -130,8 +130,10 @@ def _search(selected: SelectedPipeline, name: WorkloadName, *, probe: bool) -> _
     try:
         if probe:
             impatient = replace(settings, timeout=min(settings.timeout, _PROBE_SECONDS))
-            FallbackCache(impatient, pipeline).run(lambda runner: runner.output.refs(branch))
-        return FallbackCache(settings, pipeline).run(search)
+            FallbackCache(impatient, pipeline, is_urgent=True, plans=False).run(
+                lambda runner: runner.output.refs(branch)
+            )
+        return FallbackCache(settings, pipeline, is_urgent=True, plans=False).run(search)
     except RolloutError as error:
         return _Listing(selected, error=error)
 

@@ -20,7 +20,7 @@ Terms:
 
 import time
 from collections.abc import Mapping
-from contextlib import suppress
+from contextlib import AbstractContextManager, nullcontext, suppress
 from dataclasses import dataclass, field, replace
 from datetime import datetime, timedelta
 from functools import cached_property
@@ -56,6 +56,7 @@ from gitops_rollout.ports import Forge, Repository
 from gitops_rollout.reconcile.gate_push import refused_branches
 from gitops_rollout.reconcile.publisher import GATE_REF_PATTERN
 from gitops_rollout.report.pass_report import Report
+from gitops_rollout.rollout.state.inputs import CommandKind
 
 _REMINDER_MARK = "<!-- reminded -->"
 _REMINDER_ADVICE = "Its pods and GPUs stay allocated until you merge it or comment `/rollout abort`."
@@ -76,6 +77,8 @@ class PullRequestSync:
     cache: ForgeCache
     """Records which pull requests were read, and the replies that are not posted yet."""
     problems: list[Problem] = field(default_factory=list)
+    commands_lock: AbstractContextManager[object] = field(default_factory=nullcontext)
+    """Held from reading commands until they are answered, so that an urgent pass does not repeat one."""
     _promotes: list[UserAction] = field(default_factory=list, init=False)
     """The promote commands found by `handle_user_actions`, deferred until check verdicts are recorded."""
     _updated: set[str] = field(default_factory=set, init=False)
@@ -100,8 +103,9 @@ class PullRequestSync:
                 # Someone has pushed or merged since the pass, which has to see that first.
                 if self._is_stale(snapshot):
                     break
-                changed = self.handle_user_actions(snapshot) or self._advance(snapshot)
-                if not changed:
+                with self.commands_lock:
+                    changed = self.handle_user_actions(snapshot)
+                if not (changed or self._advance(snapshot)):
                     break
             self._publish_statuses(snapshot)
             if self.settings.remind_after and not self._is_stale(snapshot):
@@ -129,20 +133,54 @@ class PullRequestSync:
                     # Git may be unreachable. Commands can still be answered from the pull requests alone.
                     snapshot = GateSnapshot(self.owner.output, None, (), {}, self.forge.latest())
             self.executor.report = replace(self.executor.report, output_commit=snapshot.head)
-            self.handle_user_actions(snapshot)
+            with self.commands_lock:
+                self.handle_user_actions(snapshot)
             self._handle_promotes()
             self._publish_statuses(snapshot)
         self.cache.write()
 
-    def read_snapshot(self) -> GateSnapshot:
-        """Read the pull requests and the gate branches.
+    def answer_aborts(self, now: datetime) -> None:
+        """Carry out and answer only `/rollout abort`. The next sync handles the rest, and reports errors."""
+        self._handler.now = now
+        self._failures.begin(now)
+        with suppress(ForgeUnavailable, ForgeRefused, ForgeChanged), self.forge.urgently():
+            snapshot = GateSnapshot(
+                self.owner.output, self.executor.report.output_commit, (), {}, self.forge.latest()
+            )
+            for action in scan_user_actions(self.forge, snapshot, self.cache, self._failures):
+                if action.verb == CommandKind.ABORT:
+                    self._handler.handle([action])
+
+    def update_gates_of(self, prefixes: tuple[str, ...], now: datetime) -> Report:
+        """Open and close the pull requests of the gate refs with these prefixes. Nothing is merged."""
+        self._failures.begin(now)
+        try:
+            with self.forge.urgently():
+                snapshot = self.read_snapshot(prefixes)
+            for action in list(self._planner(snapshot).plan_actions()):
+                branch = action.branch if isinstance(action, Propose) else action.request.branch
+                if f"refs/heads/{branch}".startswith(prefixes) and not isinstance(action, Merge):
+                    with self._failures.isolate():
+                        self._apply(action, snapshot)
+            snapshot = self.read_snapshot(prefixes)
+            self.cache.urls_by_branch |= snapshot.urls_by_branch
+            if self.executor.statuses is not None:
+                self.executor.statuses.publish(snapshot.open_gates, snapshot.requests_by_branch, {})
+        except (ForgeUnavailable, ForgeRefused, ForgeChanged) as error:
+            self._warn(error)
+        self.cache.write()
+        report = self.cache.add_links(self.executor.report)
+        return replace(report, warnings=(*report.warnings, *dict.fromkeys(self.problems)))
+
+    def read_snapshot(self, prefixes: tuple[str, ...] = ()) -> GateSnapshot:
+        """Read the pull requests and the gate branches, or only the gate refs with these prefixes.
 
         Git is read last, so a gate that the forge shows as merged is also merged in Git, and is not proposed
         again.
         """
         latest = self.forge.latest()
         by_branch = {request.branch: request for request in sorted(latest, key=_open_and_newest_last)}
-        refs = self._refs()
+        refs = self._refs(prefixes)
         # `latest` omits pull requests that were closed long ago, so look up the gates that lack one.
         unknown = set[str]()
         for gate in self._read_open_gates(refs):
@@ -154,7 +192,7 @@ class PullRequestSync:
                     unknown.remove(gate.branch)
         # A lookup may have found a merge that happened after `refs` was read, so read Git again.
         if any(request.state is not PullRequestState.OPEN for request in by_branch.values()):
-            refs = self._refs()
+            refs = self._refs(prefixes)
         # A gate whose lookup failed gets no new pull request, because a user may have closed its old one.
         gates = tuple(gate for gate in self._read_open_gates(refs) if gate.branch not in unknown)
         queued = find_queue_commits(refs, self._output_ref.removeprefix("refs/heads/"))
@@ -405,8 +443,9 @@ class PullRequestSync:
             self.forge, self.executor, self.cache, self._warn, failures=self._failures
         )
 
-    def _refs(self) -> Mapping[str, str]:
-        return self.output.refs(self._output_ref, GATE_REF_PATTERN, f"{QUEUE_REF_PREFIX}*")
+    def _refs(self, prefixes: tuple[str, ...] = ()) -> Mapping[str, str]:
+        patterns = [f"{prefix}*" for prefix in prefixes] or [GATE_REF_PATTERN, f"{QUEUE_REF_PREFIX}*"]
+        return self.output.refs(self._output_ref, *patterns)
 
     def _read_open_gates(self, refs: Mapping[str, str]) -> tuple[GateBranch, ...]:
         """Read the open gates that need a pull request: not the outdated ones, nor the members of a group.

@@ -2,18 +2,20 @@
 
 If a user restores an older version of a whole folder, its checksums are all valid, and only the branch's
 first-parent history shows that it is outdated. Everything before the service's last commit was checked when
-that commit was made, so only folders that changed after it need their history read.
+that commit was made, so only folders that changed after it need their history read. The exception is a commit
+of an urgent pass that left changes by others unread. It has `PARTIAL_TRAILER`.
 
 The service's commits are recognised by their committer, which can be forged. The name is only used to trigger
 extra checks: a commit with a forged committer still has to pass the checksums.
 """
 
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from dataclasses import dataclass
 from functools import cached_property
 
 from gitops_rollout.ports import Repository
 
+PARTIAL_TRAILER = "Other-Workloads: Unchecked"
 _SHORT_SEARCH, _LONG_SEARCH = 20, 10_000
 """How many commits are searched for the service's last one: first a few, then many.
 
@@ -41,6 +43,10 @@ class OwnCommits:
         A change that was later reverted counts as touching it.
         """
         return self._changed_folders is not None and folder not in self._changed_folders
+
+    def are_others_untouched(self, folders: Collection[str]) -> bool:
+        """Return whether nothing but these folders was touched since the service's last commit."""
+        return self._changed_folders is not None and self._changed_folders.issubset(folders)
 
     @cached_property
     def _changed_folders(self) -> frozenset[str] | None:
@@ -80,7 +86,11 @@ class OwnCommits:
             info = self.repository.info(commit)
             parent = info.parents[0] if info.parents else None
             changes = self._root_tree(parent) != self._root_tree(commit)
-            if changes and info.committer == self.committer:
+            if (
+                changes
+                and info.committer == self.committer
+                and PARTIAL_TRAILER not in info.message.splitlines()
+            ):
                 return tuple(commits)
             if changes and parent is not None:
                 commits.append(parent)

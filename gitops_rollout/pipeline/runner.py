@@ -1,11 +1,12 @@
 """Run a pass of one pipeline, or preview it without writing anything.
 
 `PipelineRunner.run_pass` lists the steps of a pass. Every step is safe to repeat and reads its inputs anew,
-so the next pass finishes whatever an error or a crash left undone.
+so the next pass finishes whatever an error or a crash left undone. An urgent pass takes the same steps for
+aborts alone, without the source.
 """
 
-from collections.abc import Iterable, Iterator
-from contextlib import contextmanager
+from collections.abc import Collection, Iterable, Iterator, Mapping
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass, replace
 from datetime import datetime
 from functools import partial
@@ -32,6 +33,7 @@ from gitops_rollout.git.dry_run import DryRunRepository, PinnedRepository
 from gitops_rollout.net.progress import report_progress
 from gitops_rollout.output.listing import read_output
 from gitops_rollout.output.manifests import changed_sync_folders
+from gitops_rollout.output.render.root import OTHERS
 from gitops_rollout.pipeline.connections import (
     resolve_repository_url,
 )
@@ -46,11 +48,15 @@ from gitops_rollout.reconcile.pass_cache import (
 from gitops_rollout.reconcile.publisher import GATE_REF_PATTERN
 from gitops_rollout.reconcile.reconciler import Reconciler
 from gitops_rollout.reconcile.snapshot import RemoteRefs
+from gitops_rollout.reconcile.urgent import UrgentPass, stops_rollouts
 from gitops_rollout.report.failures import failures_of
 from gitops_rollout.report.pass_report import Report
 from gitops_rollout.report.status_formatter import with_open_gates_only
+from gitops_rollout.rollout.state.gate import gate_ref_prefix
 from gitops_rollout.router.client.policy_sender import PolicySender
 from gitops_rollout.source.restriction import restriction_of
+
+_CANNOT_PUSH = (BranchProtected, PushRejected, NotSigned)
 
 
 @dataclass(slots=True)
@@ -63,8 +69,7 @@ class PipelineRunner(PipelineParts):
         self._send_router_policies()
         with self._recording_errors(commands, now):
             with self._answering_comments_on_error(commands, now):
-                report = self._reconcile(commands, now)
-                report = self._apply_to_cluster(report)
+                report = self.reconcile_and_apply(now, commands)
             report = self._sync_gate_pull_requests(report, now)
             report = self._publish_status(report, now)
             report = self._comment_on_source_pull_requests(report, now)
@@ -72,8 +77,87 @@ class PipelineRunner(PipelineParts):
         return self._failure_record.record_pass(self._with_cluster_failures(report), now)
 
     def reconcile_and_apply(self, now: datetime, commands: Commands) -> Report:
-        """Run only the two steps that carry out commands, and leave pull requests and statuses alone."""
-        return self._apply_to_cluster(self._reconcile(commands, now))
+        """Run only the steps that carry out commands, and leave pull requests and statuses alone."""
+        urgent, refs = self._stop_rollouts(now, commands), None
+        if urgent is None:
+            refs = self._list_refs()
+            # A new source commit may take long to build, plan and apply.
+            last_commit = "" if commands or refs.source_error else self._read_pass_cache().source_commit
+            if last_commit not in ("", refs.source_commit):
+                with suppress(*_CANNOT_PUSH):
+                    urgent = _only_changes(self._run_urgently(now, {}, listed_refs=refs.output_refs))
+        if urgent is None:
+            return self._apply_to_cluster(self._reconcile(commands, now, refs))
+        return _after_urgent(urgent, self._apply_to_cluster(self._reconcile({}, now, urgent=urgent)))
+
+    # Urgent passes
+
+    def run_urgent_pass(self, now: datetime, commands: Commands, turn: int = 0) -> Report | None:
+        """Publish and apply only the commands or, without any, the aborts and rollbacks that are due.
+
+        The report covers only their workloads. None means that nothing was done: commands need a full pass.
+        """
+        if not commands:
+            self._send_router_policies()
+        report = self._run_urgently(now, commands, turn)
+        if report is not None and report.commits and self.pipeline.gate_group and commands:
+            report = self._sync_gate_groups(report)
+        return report and self._with_cluster_failures(report)
+
+    def update_pull_requests_of(self, report: Report, now: datetime) -> Report:
+        """Open and close the pull requests of an urgent pass's workloads."""
+        if self.pipeline.forge is None or self.pipeline.gate_group:
+            return report
+        keys = (workload.key for workload in report.workloads)
+        prefixes = tuple(f"{gate_ref_prefix(key, self.kinds[key.kind].short)}/" for key in keys)
+        with self._pull_request_sync(self.pipeline.forge, report, lambda _: report) as pull_requests:
+            return pull_requests.update_gates_of(prefixes, now)
+
+    def answer_abort_comments(self, now: datetime) -> Report | None:
+        """Carry out `/rollout abort` comments in urgent passes. Return the last report, with all commits."""
+        if self.pipeline.forge is None:
+            return None
+        refs = self.output.refs(self._output_ref)
+        self.output.fetch(refs)
+        empty = Report(self.pipeline.name, "", refs.get(self._output_ref), ())
+        with self._pull_request_sync(self.pipeline.forge, empty, partial(self._run_alone, now)) as sync:
+            sync.answer_aborts(now)
+            return sync.executor.report
+
+    def apply_workloads(self, keys: Iterable[WorkloadKey]) -> ApplyResult | None:
+        """Apply only these workloads, from the current head."""
+        head = self.output.refs(self._output_ref).get(self._output_ref)
+        return self._apply(head, [f"{key.namespace}/{key.name}" for key in keys])
+
+    def _stop_rollouts(self, now: datetime, commands: Commands) -> Report | None:
+        if not stops_rollouts(commands):
+            return None
+        return self._run_urgently(self.clock() if self.clock else now, commands)
+
+    def _run_alone(self, now: datetime, commands: Commands) -> Report:
+        """Carry out commands, with a full pass only if they need one."""
+        return self._stop_rollouts(now, commands) or self._apply_to_cluster(self._reconcile(commands, now))
+
+    def _run_urgently(
+        self, now: datetime, commands: Commands, turn: int = 0, listed_refs: Mapping[str, str] | None = None
+    ) -> Report | None:
+        cache = self._read_pass_cache()
+        # Neither earlier environments nor dry runs hold back an abort.
+        reconciler = replace(
+            self._reconciler(self.output, commands, cache, EarlierEnvironments()), server_dry_run=None
+        )
+        report = UrgentPass(reconciler, turn).reconcile(now, listed_refs)
+        if report is None:
+            return None
+        folders = [f"{workload.key.namespace}/{workload.key.name}" for workload in report.workloads]
+        folders += [folder for folder in self._changed_folders(report, "") if folder.endswith(OTHERS)]
+        if self.sync_requests is not None and report.commits:
+            # A merged gate may have changed the folders before this pass did.
+            changed = self._changed_folders(report, cache.output_commit)
+            self.sync_requests.request(
+                [path for path in changed if {path, path.rpartition("/")[0]} & {*folders}]
+            )
+        return self._apply_to_cluster(report, folders)
 
     # The steps of a pass
 
@@ -83,9 +167,11 @@ class PipelineRunner(PipelineParts):
             sender = PolicySender(self.output, self.pipeline.output, self.cluster_observer.pods, self.routers)
             self.cluster_observer.routers = sender.acknowledgements()
 
-    def _reconcile(self, commands: Commands, now: datetime) -> Report:
+    def _reconcile(
+        self, commands: Commands, now: datetime, refs: RemoteRefs | None = None, urgent: Report | None = None
+    ) -> Report:
         """Plan every workload, and push the output branch and the gate branches."""
-        refs = self._list_refs()
+        refs = refs or self._list_refs()
         cache = self._prepare_pass(refs, commands, now)
         # A router that holds a newer policy than ours needs a new plan, even if nothing changed in Git.
         router_is_ahead = self.cluster_observer is not None and any(
@@ -98,19 +184,25 @@ class PipelineRunner(PipelineParts):
                 cache.with_commits_only if router_is_ahead else cache,
                 self.earlier_environments,
             )
-            report = reconciler.reconcile(now, refs)
-            self._request_sync(report, cache)
+            report = replace(reconciler, urgent_report=urgent).reconcile(now, refs)
+            if self.sync_requests is not None:
+                self.sync_requests.request(self._changed_folders(report, cache.output_commit))
             if self.pipeline.gate_group and not report.idle:
-                groups = self.gate_groups
-                updates = report.gate_branch_updates + groups.sync_branches()
-                report = groups.pushes.add_to(replace(report, gate_branch_updates=updates))
-        except (BranchProtected, PushRejected, NotSigned):
+                report = self._sync_gate_groups(report)
+        except _CANNOT_PUSH:
             # We cannot push, but what users have merged must still reach the cluster: it may be a rollback.
             self._apply(self.output.refs(self._output_ref).get(self._output_ref))
             raise
         if not report.idle:
-            self._save_pass_cache(report, cache, now)
+            # The workloads of the urgent pass have not seen the source yet, so the next pass must run.
+            is_complete = urgent is None or not urgent.workloads
+            self._save_pass_cache(report if is_complete else replace(report, refs_fingerprint=""), cache, now)
         return report
+
+    def _sync_gate_groups(self, report: Report) -> Report:
+        groups = self.gate_groups
+        updates = report.gate_branch_updates + groups.sync_branches()
+        return groups.pushes.add_to(replace(report, gate_branch_updates=updates))
 
     def _prepare_pass(self, refs: RemoteRefs, commands: Commands, now: datetime) -> PassCache:
         """Return the pass cache, after refreshing the schemas if a spec may be waiting for a newer one."""
@@ -132,20 +224,19 @@ class PipelineRunner(PipelineParts):
         after = before if self.settings_fingerprint == fingerprint else self._read_pass_cache()
         return after if after.written_at else before.with_commits_only
 
-    def _request_sync(self, report: Report, cache: PassCache) -> None:
-        """Ask Flux or Argo CD to sync the folders that this pass, or a merge since the last one, has changed."""
+    def _changed_folders(self, report: Report, seen: str | None) -> list[str]:
+        """Return the folders to sync that have changed since the commit `seen`, or else in this pass."""
         head, root = report.output_commit, self.pipeline.output.root
-        if self.sync_requests is None or head is None:
-            return
-        seen: str | None = cache.output_commit
-        if not seen or not self.output.has(seen):
+        if seen != head and not (seen and self.output.has(seen)):
             seen = next(iter(self.output.info(report.commits[0]).parents), None) if report.commits else head
-        if seen != head:
-            before, after = (read_output(self.output, commit, root) for commit in (seen, head))
-            self.sync_requests.request(changed_sync_folders(before, after))
+        if seen == head:
+            return []
+        return changed_sync_folders(
+            read_output(self.output, seen, root), read_output(self.output, head, root)
+        )
 
-    def _apply_to_cluster(self, report: Report) -> Report:
-        result = self._apply(report.output_commit)
+    def _apply_to_cluster(self, report: Report, only: Collection[str] | None = None) -> Report:
+        result = self._apply(report.output_commit, only)
         return _with_warnings(replace(report, apply_result=result), result.warnings if result else ())
 
     def _sync_gate_pull_requests(self, report: Report, now: datetime) -> Report:
@@ -190,7 +281,7 @@ class PipelineRunner(PipelineParts):
             if self.pipeline.forge is not None and not commands:
                 empty, execute = (
                     Report(self.pipeline.name, "", None, ()),
-                    partial(self.reconcile_and_apply, now),
+                    partial(self._run_alone, now),
                 )
                 with self._pull_request_sync(self.pipeline.forge, empty, execute) as pull_requests:
                     pull_requests.answer_after_failure(error, now)
@@ -311,13 +402,13 @@ class PipelineRunner(PipelineParts):
             DryRunRepository(self.output), commands or {}, cache, self.earlier_environments
         )
 
-    def _apply(self, head: str | None) -> ApplyResult | None:
+    def _apply(self, head: str | None, only: Collection[str] | None = None) -> ApplyResult | None:
         if not self.pipeline.apply or head is None:
             return None
         report_progress("applying to the cluster")
         restriction = restriction_of(self.pipeline)
         return apply_output_branch(
-            self.output, self._absolute_output, head, self.connect_applier, restriction
+            self.output, self._absolute_output, head, self.connect_applier, restriction, only=only
         )
 
     def _save_pass_cache(self, report: Report, previous: PassCache, now: datetime) -> None:
@@ -352,7 +443,7 @@ class PipelineRunner(PipelineParts):
 
 
 @contextmanager
-def open_pipeline(settings: Settings, pipeline: Pipeline) -> Iterator[PipelineRunner]:
+def open_pipeline(settings: Settings, pipeline: Pipeline, *, plans: bool = True) -> Iterator[PipelineRunner]:
     """Open a pipeline's repositories and clients for the duration of the block.
 
     Raises BadSettings if source and output are the same branch, however its repository is spelled.
@@ -363,8 +454,35 @@ def open_pipeline(settings: Settings, pipeline: Pipeline) -> Iterator[PipelineRu
         raise BadSettings(
             "output.branch: source and output are the same branch; name another branch for the output"
         )
-    with PipelineRunner.open(settings, pipeline) as runner:
+    with PipelineRunner.open(settings, pipeline, plans=plans) as runner:
         yield runner
+
+
+def _only_changes(urgent: Report | None) -> Report | None:
+    """Drop the workloads for which an urgent pass committed nothing."""
+    return urgent and replace(
+        urgent, workloads=tuple(workload for workload in urgent.workloads if workload.change_summary)
+    )
+
+
+def _after_urgent(urgent: Report, report: Report) -> Report:
+    """Add the writes of an urgent pass to the report of the full pass, which has its workloads already."""
+    first, result = urgent.apply_result, report.apply_result
+    if first is not None and result is not None:
+        result = replace(
+            result,
+            written=(*first.written, *result.written),
+            removed=(*first.removed, *result.removed),
+            warnings=(*first.warnings, *result.warnings),
+        )
+    return replace(
+        report,
+        commits=(*urgent.commits, *report.commits),
+        gate_branch_updates=urgent.gate_branch_updates + report.gate_branch_updates,
+        warnings=tuple(dict.fromkeys((*urgent.warnings, *report.warnings))),
+        failures=tuple(dict.fromkeys((*urgent.failures, *report.failures))),
+        apply_result=result,
+    )
 
 
 def _with_warnings(report: Report, warnings: Iterable[Problem]) -> Report:

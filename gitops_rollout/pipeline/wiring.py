@@ -6,8 +6,9 @@ client and the previews are imported lazily, because they are slow to load.
 """
 
 from collections.abc import Callable, Iterator, Mapping
-from contextlib import ExitStack, closing, contextmanager
-from dataclasses import dataclass, replace
+from contextlib import AbstractContextManager, ExitStack, closing, contextmanager, nullcontext
+from dataclasses import dataclass, field, replace
+from datetime import datetime
 from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Self
@@ -94,11 +95,18 @@ class PipelineParts:
     schemas: PipelineSchemas | None = None
     sync_requests: SyncRequests | None = None
     """Set if Flux or Argo CD may apply the output in the observed cluster."""
+    commands_lock: AbstractContextManager[object] = field(default_factory=nullcontext)
+    """Keeps a pass and the urgent passes beside it from answering the same comment."""
+    clock: Callable[[], datetime] | None = None
+    """The time for an abort that comes up late in a pass. Without it, that of the pass applies."""
 
     @classmethod
     @contextmanager
-    def open(cls, settings: Settings, pipeline: Pipeline) -> Iterator[Self]:
-        """Open the pipeline's repositories and clients, and close them when the block ends."""
+    def open(cls, settings: Settings, pipeline: Pipeline, *, plans: bool = True) -> Iterator[Self]:
+        """Open the pipeline's repositories and clients, and close them when the block ends.
+
+        A caller that never `plans` does not wait for the detection of the controller's version.
+        """
         folder = pipeline_cache_folder(settings, pipeline)
         with private_folder(folder), ExitStack() as stack:
             source = stack.enter_context(closing(open_source(settings, pipeline, folder / "source.git")))
@@ -108,7 +116,7 @@ class PipelineParts:
             if pipeline.cluster is not None:
                 connect = partial(open_cluster, pipeline.cluster, folder / "cluster", settings.timeout)
                 observer = stack.enter_context(closing(ClusterObserver(connect)))
-                versions = versions.detect(pipeline, observer) if pipeline.observes else versions
+                versions = versions.detect(pipeline, observer) if plans and pipeline.observes else versions
                 pipeline = versions.with_detected_version(pipeline)
                 observer.check_version_mismatch = partial(versions.check_mismatch, pipeline)
             schemas = PipelineSchemas.open(folder / "crds.json", pipeline, cache)
@@ -255,7 +263,15 @@ class PipelineParts:
             approval = self._independent_approval(forge, stack) if settings.independent_approval else None
             statuses = GateStatuses(forge, settings.kind, approval)
             executor = CommandExecutor(forge, self.output, root, execute, report, options, statuses)
-            yield PullRequestSync(forge, settings, self.output, self._gate_owner, executor, self._forge_cache)
+            yield PullRequestSync(
+                forge,
+                settings,
+                self.output,
+                self._gate_owner,
+                executor,
+                self._forge_cache,
+                commands_lock=self.commands_lock,
+            )
 
     def _independent_approval(self, forge: Forge, stack: ExitStack) -> IndependentApproval:
         forge_of_source = None

@@ -59,12 +59,12 @@ class PassDecisions:
             return
         if isinstance(decision, WaitingRollout):
             self.reused_reports.append(decision.report)
-            self._warn(decision.warnings)
+            self.warn(decision.warnings)
             return
         staged = publisher.stage(location, decision, snapshot.gate_refs)
         self.staged.append(staged)
         warnings = tuple(_plan_warnings(snapshot, location, decision))
-        self._warn(warnings)
+        self.warn(warnings)
         if not staged.has_changes and decision.plan.gate is not None:
             self._unchanged[decision.key] = warnings, _config_map_names(decision)
         if staged.has_changes or decision.plan.deletes_folder:
@@ -73,6 +73,11 @@ class PassDecisions:
                 if decision.plan.deletes_folder
                 else needs_of(decision.state, decision.plan.pruned_history, decision.key)
             )
+
+    def carry_over(self, staged: StagedWorkload, earlier: "PassDecisions") -> None:
+        """Add a change that an earlier attempt of this pass has staged."""
+        self.staged.append(staged)
+        self.needs[staged.report.key] = earlier.needs[staged.report.key]
 
     def unchanged_rollouts(self, gate_reports: Iterable[WorkloadReport]) -> Iterator[WaitingRollout]:
         """Yield the planned workloads whose folder stays as it is, and whose gate branches gave no trouble.
@@ -83,7 +88,7 @@ class PassDecisions:
             if report.key in self._unchanged and report.notes == staged.report.notes:
                 yield WaitingRollout(report, *self._unchanged[report.key])
 
-    def _warn(self, warnings: Iterable[Problem]) -> None:
+    def warn(self, warnings: Iterable[Problem]) -> None:
         for warning in warnings:
             if warning not in self._reported:
                 self._reported.add(warning)

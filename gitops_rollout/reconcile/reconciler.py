@@ -5,7 +5,7 @@ effects is safe to repeat, so the next pass finishes whatever an error or a cras
 
 Terms:
 - A pass is one run of `Reconciler.reconcile`. An "attempt" here is one try at it, repeated if the push loses
-  a race.
+  a race. The next attempt keeps the staged changes of the workloads that the winner left alone.
 - A gate is a branch whose merge approves a rollout step.
 - The rollout file, `rollout.yaml`, holds a workload's state on the output branch. Its sequence number rises
   with each commit for the workload, and is also stamped on the objects that change.
@@ -18,6 +18,7 @@ from collections.abc import Callable, Collection, Iterator, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field, replace
 from datetime import datetime
+from typing import TypeVar
 
 from gitops_rollout.analysis.observer import MetricsObserver
 from gitops_rollout.api.hold import Hold
@@ -64,13 +65,18 @@ from gitops_rollout.reconcile.objects.routes_and_folders import (
 )
 from gitops_rollout.reconcile.objects.still_needed import warn_of_missing_objects
 from gitops_rollout.reconcile.pass_cache import PassCache
-from gitops_rollout.reconcile.publisher import GATE_REF_PATTERN, Publisher, gate_refs_by_workload
+from gitops_rollout.reconcile.publisher import (
+    GATE_REF_PATTERN,
+    Publisher,
+    StagedWorkload,
+    gate_refs_by_workload,
+)
 from gitops_rollout.reconcile.removal_guard import guard_removals, hold_objects
 from gitops_rollout.reconcile.rendered_plan import RenderedPlan
 from gitops_rollout.reconcile.snapshot import RemoteRefs, Snapshot, history_rewritten_warning, list_workloads
 from gitops_rollout.reconcile.upstream.server_dry_run import ServerDryRun
 from gitops_rollout.reconcile.upstream.unread_crd import without_excused
-from gitops_rollout.reconcile.waiting_rollouts import ReportStore, WaitingRollouts
+from gitops_rollout.reconcile.waiting_rollouts import ReportStore, WaitingRollout, WaitingRollouts
 from gitops_rollout.reconcile.workload_planner import WorkloadPlanner
 from gitops_rollout.report.pass_report import Report, WorkloadReport
 from gitops_rollout.rollout.state.gate import gate_ref_prefix
@@ -80,6 +86,24 @@ from gitops_rollout.source.parsed_source import Source, unreachable_source
 
 MAX_PUSH_ATTEMPTS = 5
 """Number of attempts per pass when somebody else pushes to the output branch first."""
+_Result = TypeVar("_Result")
+
+
+def retry_lost_races(attempt: Callable[[], _Result]) -> _Result:
+    """Repeat an attempt while a concurrent push wins. Raises BranchProtected or PushRejected in the end."""
+    last_error: PushRejected | BranchProtected | None = None
+    for _ in range(MAX_PUSH_ATTEMPTS):
+        try:
+            return attempt()
+        except PushRejected as error:
+            last_error = error
+        except BranchProtected as error:
+            # A server-side hook may decline a push that lost a race. Only a second refusal proves that the
+            # branch is protected.
+            if isinstance(last_error, BranchProtected):
+                raise
+            last_error = error
+    raise last_error or PushRejected("another writer pushed first on every attempt; try again")
 
 
 @dataclass(frozen=True)
@@ -107,6 +131,10 @@ class Reconciler:
     """Holds back the steps that the API server refuses."""
     unread_crds: Collection[str] = ()
     """The kinds that are validated against the bundled schema because the cluster's CRD is unknown."""
+    urgent_report: Report | None = None
+    """The result of an urgent pass just before. Its workloads have had their step, and are only reported."""
+    _last_attempt: list[tuple[Snapshot, PassDecisions]] = field(default_factory=list, init=False)
+    """During `reconcile`, the inputs and decisions of the attempt that lost its race, if any."""
 
     def reconcile(self, now: datetime, listed_refs: RemoteRefs | None = None) -> Report:
         """Reconcile once, and start again from the new heads if a concurrent push wins.
@@ -116,22 +144,19 @@ class Reconciler:
         Raises BranchProtected if the server accepts no push, PushRejected if every attempt lost the race, and
         Refused if a command cannot be carried out.
         """
-        last_error: PushRejected | BranchProtected | None = None
-        for _ in range(MAX_PUSH_ATTEMPTS):
-            remote_refs, listed_refs = listed_refs or self.list_refs(), None
-            if not self.commands and self.pass_cache.can_skip_pass(remote_refs.fingerprint, now):
+        listed = [listed_refs] if listed_refs else []
+
+        def attempt_unless_idle() -> Report:
+            remote_refs = listed.pop() if listed else self.list_refs()
+            has_work = self.commands or self.urgent_report is not None
+            if not has_work and self.pass_cache.can_skip_pass(remote_refs.fingerprint, now):
                 return self._idle_report(remote_refs)
-            try:
-                return self.attempt(remote_refs, now)
-            except PushRejected as error:
-                last_error = error
-            except BranchProtected as error:
-                # A server-side hook may decline a push that lost a race. Only a second refusal proves that
-                # the branch is protected.
-                if isinstance(last_error, BranchProtected):
-                    raise
-                last_error = error
-        raise last_error or PushRejected("another writer pushed first on every attempt; try again")
+            return self.attempt(remote_refs, now)
+
+        try:
+            return retry_lost_races(attempt_unless_idle)
+        finally:
+            self._last_attempt.clear()
 
     def list_refs(self) -> RemoteRefs:
         """List the refs of both remotes. An idle pass makes no other request."""
@@ -182,7 +207,9 @@ class Reconciler:
 
         # Plan. Each workload's files go straight into the object store, which keeps memory use flat. They
         # stay invisible until the push.
-        unchanged = dict(self._unchanged_workloads(snapshot))
+        earlier, kept = self._still_valid_changes(snapshot)
+        decided = {**self._urgent_reports(snapshot), **{key: staged.report for key, staged in kept.items()}}
+        unchanged = dict(self._unchanged_workloads(snapshot, decided))
         publisher = Publisher(
             self.output, self.source, self.pipeline, self.committer, remote_refs.output_head, self.commands
         )
@@ -192,17 +219,22 @@ class Reconciler:
         )
         total = len(snapshot.workload_kinds) - len(unchanged)
         for done, (location, decision) in enumerate(
-            self._plan_workloads(snapshot, unchanged, waiting, now), 1
+            self._plan_workloads(snapshot, unchanged, decided, waiting, now), 1
         ):
             report_progress(f"planning workload {done} of {total}")
-            decisions.add(snapshot, publisher, location, decision)
+            if location.key in kept:
+                decisions.carry_over(kept[location.key], earlier)
+            else:
+                decisions.add(snapshot, publisher, location, decision)
+        decisions.warn(earlier.warnings if kept else ())
 
         # Publish the commits first, then open gates on top of them.
-        files, warnings = self._passthrough_changes(snapshot, decisions, unchanged)
+        files, warnings = self.passthrough_changes(snapshot, decisions, unchanged)
         origin = publisher.origin(snapshot.source)
-        trailers = (*mode_trailers(snapshot.desired_state.pipeline), *self._command_trailers(decisions))
+        trailers = (*mode_trailers(snapshot.desired_state.pipeline), *self.command_trailers(decisions))
         origin = replace(origin, command_trailers=trailers)
         report_progress("writing commits and gates")
+        self._last_attempt[:] = [(snapshot, decisions)]
         published = publisher.publish(decisions.staged, files, origin, now)
         gate_reports, changed_gates = publisher.sync_gate_branches(
             published, decisions.staged, snapshot.gate_refs
@@ -235,7 +267,42 @@ class Reconciler:
         )
         return publisher.gate_pushes.add_to(pass_report)
 
-    def _command_trailers(self, decisions: PassDecisions) -> Iterator[str]:
+    def _still_valid_changes(
+        self, snapshot: Snapshot
+    ) -> tuple[PassDecisions, dict[WorkloadKey, StagedWorkload]]:
+        """Return the last attempt's decisions, and those of its changes whose inputs in Git are the same.
+
+        Planning all of them again would take so long that the next step of an abort wins the race again.
+        """
+        before, decisions = self._last_attempt.pop() if self._last_attempt else (None, PassDecisions())
+        if before is None or before.source is not snapshot.source or snapshot.force_push_warnings:
+            return decisions, {}
+        kept = {}
+        for staged in decisions.staged:
+            key, state, folder = staged.report.key, staged.report.state, staged.location.folder
+            may_need_slot = self.pipeline.max_concurrent is not None and state is not None and state.offered
+            if (
+                staged.has_changes
+                and not may_need_slot
+                and key in snapshot.workload_kinds
+                and snapshot.own_commits.is_untouched(folder) >= before.own_commits.is_untouched(folder)
+                and snapshot.fingerprint_of(key) == before.fingerprint_of(key)
+            ):
+                kept[key] = staged
+        return decisions, kept
+
+    def _urgent_reports(self, snapshot: Snapshot) -> dict[WorkloadKey, WorkloadReport]:
+        """Return the reports of the urgent pass for the workloads that nobody has changed since."""
+        if (urgent := self.urgent_report) is None:
+            return {}
+        then = read_output(self.output, urgent.output_commit, snapshot.output.root)
+        return {
+            report.key: report
+            for report in urgent.workloads
+            if then.tree(report.key) == snapshot.output.tree(report.key)
+        }
+
+    def command_trailers(self, decisions: PassDecisions) -> Iterator[str]:
         """Record each command. A rollback is recorded with its target's id, however it was named."""
         states = decisions.states
         for key, command in sorted(self.commands.items()):
@@ -303,6 +370,10 @@ class Reconciler:
         )
 
     def _read_source(self, remote_refs: RemoteRefs) -> Source:
+        # A failed build is not cached, and would take its time again in each attempt.
+        for before, _ in self._last_attempt:
+            if before.source.commit == remote_refs.source_commit:
+                return before.source
         self.source.fetch(remote_refs.source_refs)
         report_progress("building and validating the specs")
         return self.read_source(remote_refs.source_commit)
@@ -318,12 +389,11 @@ class Reconciler:
         if (
             source
             and remote_refs.source_commit
-            and not _is_descendant(self.source, source, remote_refs.source_commit)
+            and not is_descendant(self.source, source, remote_refs.source_commit)
         ):
             warnings.append(history_rewritten_warning("source", source, remote_refs.source_commit))
         if output and (
-            remote_refs.output_head is None
-            or not _is_descendant(self.output, output, remote_refs.output_head)
+            remote_refs.output_head is None or not is_descendant(self.output, output, remote_refs.output_head)
         ):
             rewound_head = output if self.output.has(output) else None
             warnings.append(
@@ -336,7 +406,9 @@ class Reconciler:
             )
         return tuple(warnings), rewound_head
 
-    def _unchanged_workloads(self, snapshot: Snapshot) -> Iterator[tuple[str, str]]:
+    def _unchanged_workloads(
+        self, snapshot: Snapshot, decided: Collection[WorkloadKey]
+    ) -> Iterator[tuple[str, str]]:
         """Yield the workloads whose inputs are unchanged since the last pass, with their fingerprints."""
         cached_fingerprints = self.pass_cache.load_workload_fingerprints()
         for key in snapshot.workload_kinds:
@@ -346,6 +418,7 @@ class Reconciler:
                 cached is not None
                 and cached == snapshot.fingerprint_of(key)
                 and key not in self.commands
+                and key not in decided
                 and snapshot.own_commits.is_untouched(snapshot.output.path(key.namespace, key.name))
             ):
                 yield name, cached
@@ -386,10 +459,16 @@ class Reconciler:
         return planner.plan(snapshot, location, now, queue_reason)
 
     def _plan_workloads(
-        self, snapshot: Snapshot, unchanged: Mapping[str, str], waiting: WaitingRollouts, now: datetime
+        self,
+        snapshot: Snapshot,
+        unchanged: Mapping[str, str],
+        decided: Mapping[WorkloadKey, WorkloadReport],
+        waiting: WaitingRollouts,
+        now: datetime,
     ) -> Iterator[WorkloadDecision]:
         """Plan every workload whose inputs changed, in the order that `maxConcurrent` requires."""
         reusable = waiting.find(key for key in snapshot.workload_kinds if str(key) not in unchanged)
+        reusable |= {key: WaitingRollout(report, (), ()) for key, report in decided.items()}
 
         def plan_one(key: WorkloadKey, queue_reason: Hold | str) -> WorkloadDecision:
             location = WorkloadLocation(
@@ -408,7 +487,7 @@ class Reconciler:
     def _ignores_passthrough(self) -> bool:
         return not self.pipeline.publishes_passthrough
 
-    def _passthrough_changes(
+    def passthrough_changes(
         self, snapshot: Snapshot, decisions: PassDecisions, unchanged: Mapping[str, str]
     ) -> tuple[dict[str, bytes | None], tuple[Problem, ...]]:
         """Return the changes to pass-through objects and aggregate kustomizations, with warnings."""
@@ -444,5 +523,5 @@ class Reconciler:
         return files, (*warnings, *holds.warnings, *warn_of_missing_objects(snapshot, changed_needs))
 
 
-def _is_descendant(repository: Repository, old: str, new: str) -> bool:
+def is_descendant(repository: Repository, old: str, new: str) -> bool:
     return repository.has(old) and repository.is_ancestor(old, new)

@@ -10,11 +10,13 @@ the next tick tries again.
 
 import logging
 import time
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import Iterator
 from contextlib import closing, contextmanager
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
+from functools import partial
+from threading import Lock
 from typing import TYPE_CHECKING
 
 from gitops_rollout.api.failures import Component, Failure
@@ -24,6 +26,7 @@ from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.cache.private_folder import private_folder
 from gitops_rollout.errors import CloneDamaged, RolloutError
 from gitops_rollout.net.tracing import span
+from gitops_rollout.pipeline.borrowed_cache import borrow_cache
 from gitops_rollout.pipeline.connections import cache_folder
 from gitops_rollout.pipeline.runner import PipelineRunner, open_pipeline
 from gitops_rollout.report.pass_log import PassLoggers
@@ -48,6 +51,12 @@ def shard_key(pipeline: Pipeline) -> str:
     return f"{repository_id(pipeline.output.url)} {pipeline.output.branch}"
 
 
+def _has_reached_all(runner: PipelineRunner, report: Report) -> bool:
+    """Return whether a pass that has ended without an error could reach the source and the cluster."""
+    observer = runner.cluster_observer
+    return not (report.source_or_cluster_unreachable or (observer is not None and observer.is_unreachable))
+
+
 @dataclass(frozen=True, slots=True)
 class ServiceJobs:
     """Runs the scheduled jobs and holds their results. Its methods are called from many threads."""
@@ -67,6 +76,9 @@ class ServiceJobs:
 
     consecutive_failures: Counter[str] = field(default_factory=Counter)
     """The number of consecutive failed passes by pipeline. A running pass counts until it succeeds."""
+
+    commands_locks: defaultdict[str, Lock] = field(default_factory=lambda: defaultdict(Lock))
+    """By pipeline name: held while comment commands are read and answered."""
 
     def owned_pipelines(self) -> frozenset[str]:
         """Return the names of the pipelines that this replica owns."""
@@ -95,6 +107,7 @@ class ServiceJobs:
                 open_pipeline(self.active_settings.settings, pipeline) as runner,
             ):
                 if owned:
+                    runner.commands_lock, runner.clock = self.commands_locks[name], partial(datetime.now, UTC)
                     report = runner.run_pass(datetime.now(UTC))
                     logger.log_pass(report)
                     self.watches.update_after_pass(self.active_settings.settings, pipeline, report)
@@ -102,8 +115,7 @@ class ServiceJobs:
                 else:
                     report = self._preview_pass(runner)
                     logger.log_recovery("the pipeline is reachable again")
-                observer = runner.cluster_observer
-                can_work = not (report.source_or_cluster_unreachable or (observer and observer.is_unreachable))
+                can_work = _has_reached_all(runner, report)
             del self.consecutive_failures[name]
         except RolloutError as error:
             logger.log_error(error)
@@ -120,6 +132,43 @@ class ServiceJobs:
             self.liveness.record_end(name)
             if name not in self.active_settings.pipelines:
                 self.forget(name)
+
+    def run_urgent_pass(self, name: str, turn: int) -> None:
+        """Carry out the aborts and rollbacks of a pipeline that is in a long pass.
+
+        The next pass updates the board and the metrics, and meets and reports any lasting error.
+        """
+        settings, pipeline = self.active_settings.settings, self.active_settings.pipelines.get(name)
+        if pipeline is None or not self.replicas.owns(shard_key(pipeline)):
+            return
+        try:
+            with (
+                span("urgent pass", pipeline=name),
+                borrow_cache(settings, pipeline) as borrowed,
+                open_pipeline(borrowed, pipeline) as runner,
+            ):
+                runner.clock = partial(datetime.now, UTC)
+                self._record_urgent_pass(pipeline, runner.run_urgent_pass(datetime.now(UTC), {}, turn))
+                # Otherwise the long pass is answering comments itself.
+                if (lock := self.commands_locks[name]).acquire(blocking=False):
+                    try:
+                        self._record_urgent_pass(pipeline, runner.answer_abort_comments(datetime.now(UTC)))
+                    finally:
+                        lock.release()
+        except RolloutError as error:
+            log.debug("%s: an urgent pass failed: %s", name, error)
+        except Exception:  # a bug must be logged, but must not end the urgent passes
+            log.exception("%s: unexpected error; please report it", name)
+
+    def _record_urgent_pass(self, pipeline: Pipeline, report: Report | None) -> None:
+        if report is None:
+            return
+        if any(workload.depends_on_cluster for workload in report.workloads):
+            self.watches.update_after_pass(self.active_settings.settings, pipeline, report)
+        if report.commits:
+            # The pipeline's own logger would take the other workloads' problems for solved.
+            PassLoggers().for_pipeline(pipeline.name).log_pass(report)
+            self.watches.request_pass(pipeline.name)
 
     def forget(self, name: str) -> None:
         """Drop all state of a pipeline that was removed from the settings."""

@@ -25,6 +25,7 @@ from gitops_rollout.errors import RolloutError
 from gitops_rollout.service.jobs import ServiceJobs, shard_key
 from gitops_rollout.service.sharding import RENEW_SECONDS
 from gitops_rollout.service.trigger import Trigger
+from gitops_rollout.service.urgent_passes import UrgentPasses
 
 log = logging.getLogger("gitops_rollout")
 _MAX_THREADS = 10_000
@@ -71,12 +72,14 @@ class JobScheduler:
     threads: ThreadPoolExecutor = field(default_factory=lambda: ThreadPoolExecutor(_MAX_THREADS))
     scheduler: BackgroundScheduler = field(default_factory=lambda: BackgroundScheduler(timezone=UTC))
     trigger: Trigger = field(init=False)
+    urgent_passes: UrgentPasses = field(init=False)
 
     def __post_init__(self) -> None:
         """Connect the trigger, so that a request made during a pass starts another one after it."""
         self.scheduler.add_executor(_PoolExecutor(self.threads))
         object.__setattr__(self, "trigger", Trigger(self.jobs.liveness, self._reschedule))
-        self.jobs.watches.request_pass = self.trigger.request_pass
+        object.__setattr__(self, "urgent_passes", UrgentPasses(self.jobs.run_urgent_pass))
+        self.jobs.watches.request_pass = self._request_pass
         self.scheduler.add_listener(lambda event: self._on_job_finished(event.job_id), EVENT_JOB_EXECUTED)
 
     def close(self) -> None:
@@ -112,7 +115,12 @@ class JobScheduler:
 
     def _run_pass(self, name: str) -> None:
         self.trigger.pass_started(name)
-        self.jobs.poll_pipeline(name)
+        with self.urgent_passes.beside_pass(name, self.jobs.active_settings.settings.interval):
+            self.jobs.poll_pipeline(name)
+
+    def _request_pass(self, name: str) -> None:
+        self.trigger.request_pass(name)
+        self.urgent_passes.request(name)
 
     def _add_periodic_job(self, name: str, job: Job, seconds: float, jitter: float) -> None:
         function, argument = job
@@ -151,7 +159,7 @@ class JobScheduler:
     def wake(self, name: str) -> None:
         """Run a pipeline's next pass as soon as possible, on this replica even if another one owns it."""
         self.jobs.woken.add(name)
-        self.trigger.request_pass(name)
+        self._request_pass(name)
 
     def start_lease_renewal(self) -> None:
         """Renew this replica's Lease now and periodically, if the settings enable replicas."""

@@ -1,6 +1,9 @@
 """Warn that a workload's ConfigMaps are not part of its revisions without `configMaps: Versioned`."""
 
-from gitops_rollout.api.config_maps import GENERATOR_SUFFIX, ConfigMapStatus
+from collections.abc import Callable, Iterable
+from functools import partial
+
+from gitops_rollout.api.config_maps import GENERATOR_SUFFIX, ConfigMapStatus, SourceConfigMap
 from gitops_rollout.api.json_values import Object
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.text.wording import first_few
@@ -19,12 +22,19 @@ def warn_of_unversioned_config(source: Source, namespace: str, *texts: Object) -
     """
     if not source.publishes_passthrough and not source.repository_error:
         return ()
+    find = None if source.repository_error else partial(find_config_map, source, namespace)
+    return warn_of_config_maps(find, namespace, texts)
+
+
+def warn_of_config_maps(
+    find: Callable[[str], SourceConfigMap] | None, namespace: str, texts: Iterable[Object]
+) -> tuple[Problem, ...]:
+    """Return that warning for the ConfigMaps that `find` knows by name; without it, for all."""
     counted = (ConfigMapStatus.VERSIONED, ConfigMapStatus.REFUSED)
     names = [
         name
         for name in sorted({name for text in texts for name in find_config_maps(text, namespace)})
-        if not GENERATOR_SUFFIX.search(name)
-        and (source.repository_error or find_config_map(source, namespace, name).status in counted)
+        if not GENERATOR_SUFFIX.search(name) and (find is None or find(name).status in counted)
     ]
     if not names:
         return ()

@@ -5,6 +5,7 @@ A pass reads the source and the output branch, commits the changes that are due,
 
 from dataclasses import replace
 from datetime import UTC, datetime
+from functools import partial
 from typing import Annotated
 
 import typer
@@ -32,6 +33,7 @@ def once(where: SelectedPipeline, form: FormatOption = OutputFormat.TEXT, verbos
     Exit codes: 0 success, 1 an error, 2 bad settings, 3 some input was refused and the rest was processed.
     """
     with open_pipeline(where.settings, where.pipeline) as runner, console.spinner("Running a pass"):
+        runner.clock = partial(datetime.now, UTC)
         report = run_user_pass(runner, {}) if where.uses_user_token else runner.run_pass(datetime.now(UTC))
     report = replace(report, warnings=(*report.warnings, *lint_single_pass(where.settings, where.pipeline)))
     print_pass_and_exit(report, where, form, blind=ExitCode.FAILED, verbose=verbose)

@@ -10,6 +10,7 @@ others.
 import secrets
 from collections.abc import Callable, Iterator
 from contextlib import closing
+from dataclasses import replace
 from datetime import UTC, datetime
 from functools import cache, partial
 
@@ -19,10 +20,10 @@ from gitops_rollout.cli.doctor.effect_checks import check_effects, describe_warn
 from gitops_rollout.cli.doctor.fleet import Fleet, read_fleet
 from gitops_rollout.cli.doctor.forge_checks import check_branch_rules, check_forge_permissions
 from gitops_rollout.cli.doctor.metric_checks import try_metric_checks
-from gitops_rollout.cli.doctor.sync_checks import check_sync_requests
 from gitops_rollout.cli.doctor.permissions import check_permissions, required_permissions
 from gitops_rollout.cli.doctor.program_checks import check_programs
 from gitops_rollout.cli.doctor.schema_checks import check_dry_run_permissions, check_schemas
+from gitops_rollout.cli.doctor.sync_checks import check_sync_requests
 from gitops_rollout.cluster.apply.messages import sanitize_cluster_text
 from gitops_rollout.errors import RolloutError
 from gitops_rollout.pipeline.connections import MAX_CLUSTER_TIMEOUT, connect_forge
@@ -103,8 +104,11 @@ def _check_cluster(runner: PipelineRunner, load_fleet: Callable[[], Fleet]) -> I
         yield from cluster_checks.check_crds(
             runner.cluster_observer, runner.pipeline, fleet, resource_name_of
         )
+    # The runner has the detected version. One that the settings name must match it.
+    named = (own.kthena for own in runner.settings.pipelines if own.name == runner.pipeline.name)
+    configured = replace(runner.pipeline, kthena=next(named, None) or runner.pipeline.kthena)
     yield from cluster_checks.check_controllers(
-        runner.cluster_observer, runner.kinds.values(), runner.pipeline, fleet
+        runner.cluster_observer, runner.kinds.values(), configured, fleet
     )
     yield from cluster_checks.check_gateways(runner.cluster_observer, fleet, runner.pipeline.kthena)
 

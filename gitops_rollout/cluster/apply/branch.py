@@ -73,6 +73,8 @@ class BranchApplier:
     cluster: Applier
     url: str = ""
     restriction: Restriction = UNRESTRICTED
+    only: Collection[str] | None = None
+    """Limits it to these folders. Pass-through objects are then not pruned: other workloads may need them."""
 
     def run(self) -> ApplyResult:
         """Apply and prune until the cluster matches the commit. Raises ClusterUnavailable."""
@@ -91,7 +93,8 @@ class BranchApplier:
                 self.restriction,
             )
             for path in sorted(published.keys() | inventory.records.keys())
-            if not _is_up_to_date(published.get(path, ""), inventory.records.get(path), drift)
+            if (self.only is None or path in self.only)
+            and not _is_up_to_date(published.get(path, ""), inventory.records.get(path), drift)
         ]
         saved = inventory.save(self.cluster) if due and not self._has_branch_moved() else None
         # Nothing is due, the branch has moved on, or another process wrote the inventory first.
@@ -111,7 +114,9 @@ class BranchApplier:
             if any(problem.code != NOT_ALLOWED for problem in result.problems)
         )
         results = [
-            result if _must_delay_prune(result.folder.path, failed) else prune_folder(result, self.cluster)
+            result
+            if self._keeps_leftovers(result.folder.path, failed)
+            else prune_folder(result, self.cluster)
             for result in applied_folders
         ]
         return ApplyResult(
@@ -122,6 +127,9 @@ class BranchApplier:
             deferred=tuple(result.folder.path for result in results if result.deferred),
         )
 
+    def _keeps_leftovers(self, path: str, failed: Collection[str]) -> bool:
+        return _must_delay_prune(path, failed) or (self.only is not None and path.endswith(OTHERS))
+
     def _has_branch_moved(self) -> bool:
         """Return whether the branch has moved since it was read.
 
@@ -130,12 +138,14 @@ class BranchApplier:
         return self.output.repository.refs(self.branch).get(self.branch) != self.output.head
 
 
-def apply_output_branch(
+def apply_output_branch(  # noqa: PLR0913
     output: Repository,
     output_settings: OutputSettings,
     head: str,
     connect: Callable[[], Applier],
     restriction: Restriction = UNRESTRICTED,
+    *,
+    only: Collection[str] | None = None,
 ) -> ApplyResult:
     """Connect to the cluster and apply the commit `head`. An unreachable cluster is reported, not raised."""
     ref = f"refs/heads/{output_settings.branch}"
@@ -149,6 +159,7 @@ def apply_output_branch(
                 cluster,
                 output_settings.url,
                 restriction,
+                only,
             ).run()
     except ClusterUnavailable as error:
         return ApplyResult(unreachable_error=str(error))

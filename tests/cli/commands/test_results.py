@@ -188,7 +188,7 @@ def test_a_source_that_lists_refs_but_serves_no_objects_blocks_no_abort(canary: 
     shutil.rmtree(canary.source / "objects")
     (canary.source / "objects").mkdir()
     result = canary("abort", *CHAT)
-    assert (result.code, is_restored(canary), "SOURCE_UNREACHABLE" in result.err) == (0, True, True)
+    assert (result.code, is_restored(canary), result.err) == (0, True, "")
 
 
 def test_a_command_omits_the_notes_of_untouched_workloads(team):

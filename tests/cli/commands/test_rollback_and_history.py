@@ -158,7 +158,7 @@ def blind(moved: Team) -> Team:
 def test_without_the_source_an_abort_goes_back_at_once(blind: Team) -> None:
     result = blind("abort", *CHAT)
     assert result.code == 0
-    assert ("SOURCE_UNREACHABLE" in result.err, "DELETION_HELD" in result.err) == (True, False)
+    assert ("SOURCE_UNREACHABLE" in result.err, "DELETION_HELD" in result.err) == (False, False)
     assert "engine:2" in blind.published()
 
 

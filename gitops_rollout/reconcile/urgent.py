@@ -1,0 +1,240 @@
+"""Publish aborts and automatic rollbacks ahead of everything else.
+
+An urgent pass plans a few workloads from the output branch alone, as a pass does whose source is unreadable.
+So it builds nothing, and its cost does not depend on what else has changed. It cannot see a freeze, so it
+publishes only changes that take traffic or pods from a candidate. It leaves the pass cache alone, and the
+next full pass plans those workloads again.
+"""
+
+import re
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass, field, replace
+from datetime import datetime
+from functools import partial
+
+from gitops_rollout.api.config_maps import ConfigMapStatus, SourceConfigMap
+from gitops_rollout.api.workload import WorkloadKey
+from gitops_rollout.kinds.protocol import Kind
+from gitops_rollout.output.commit_message import CommitOrigin
+from gitops_rollout.output.config_map_mode import mode_trailers, with_recorded_mode
+from gitops_rollout.output.listing import Output, read_output, read_workload_kind
+from gitops_rollout.output.own_commits import PARTIAL_TRAILER, OwnCommits
+from gitops_rollout.output.workload_folder import WorkloadLocation
+from gitops_rollout.reconcile.decisions import PassDecisions
+from gitops_rollout.reconcile.desired_state import DesiredState
+from gitops_rollout.reconcile.objects.autoscalers import AutoscalerRewriter
+from gitops_rollout.reconcile.objects.passthrough import object_path, read_object, unchanged_passthrough
+from gitops_rollout.reconcile.publisher import GATE_REF_PATTERN, Publisher, gate_refs_by_workload
+from gitops_rollout.reconcile.reconciler import Reconciler, is_descendant, retry_lost_races
+from gitops_rollout.reconcile.rendered_plan import RenderedPlan
+from gitops_rollout.reconcile.snapshot import Snapshot
+from gitops_rollout.report.pass_report import Report, WorkloadReport
+from gitops_rollout.rollout.state.inputs import Command, CommandKind
+from gitops_rollout.rollout.state.model import State
+from gitops_rollout.rollout.state.rollout_file import NAME
+from gitops_rollout.source.config_maps import classify_config_map, config_map_key
+from gitops_rollout.source.parsed_source import unreachable_source
+from gitops_rollout.source.unversioned_config import CONFIG_UNVERSIONED, warn_of_config_maps
+
+MAX_CANARIES = 20
+"""How many running rollouts one urgent pass checks for failure. Aborts in progress are always planned."""
+_HAS_CANDIDATE, _HAS_OFFER = (
+    re.compile(rb"(?m)^  %b: (?!null$)" % key) for key in (b"candidate", b"offered")
+)
+"""These only select rollout files, which is far cheaper than parsing all of them."""
+
+
+def stops_rollouts(commands: Mapping[WorkloadKey, Command]) -> bool:
+    """Return whether there are commands, and each is an abort or the failure of an external check."""
+    return bool(commands) and all(
+        command.kind is CommandKind.ABORT or (command.verdict is not None and not command.verdict.passed)
+        for command in commands.values()
+    )
+
+
+@dataclass(frozen=True)
+class UrgentPass:
+    """Carries out the reconciler's commands or, without any, continues aborts and rolls back failures."""
+
+    reconciler: Reconciler
+    turn: int = 0
+    """Selects the running rollouts to check, if there are more than `MAX_CANARIES`."""
+
+    def reconcile(self, now: datetime, listed_refs: Mapping[str, str] | None = None) -> Report | None:
+        """Report the workloads that it took on; None if there are none, or if only a full pass can help.
+
+        `listed_refs` saves listing the output's refs. Raises like `Reconciler.reconcile`.
+        """
+        listed = [listed_refs] if listed_refs else []
+        list_refs = partial(self.reconciler.output.refs, self._branch, GATE_REF_PATTERN)
+        return retry_lost_races(lambda: self._attempt(listed.pop() if listed else list_refs(), now))
+
+    @property
+    def _branch(self) -> str:
+        return f"refs/heads/{self.reconciler.pipeline.output.branch}"
+
+    def _attempt(self, refs: Mapping[str, str], now: datetime) -> Report | None:
+        reconciler, commands = self.reconciler, self.reconciler.commands
+        if (snapshot := self._read_snapshot(refs)) is None:
+            return None
+        keys = sorted(commands) or self._select_rollouts(snapshot)
+        if not all(key in snapshot.workload_kinds for key in keys):
+            return None
+        output, decisions = snapshot.output, PassDecisions()
+        output.repository.fetch(
+            {ref: commit for key in keys for ref, commit in snapshot.gates_of(key).items()}
+        )
+        publisher = Publisher(
+            output.repository,
+            reconciler.source,
+            reconciler.pipeline,
+            reconciler.committer,
+            output.head,
+            commands,
+        )
+        for key in keys:
+            location = WorkloadLocation(output.repository, output.root, key, snapshot.workload_kinds[key])
+            decision = reconciler.plan_workload(snapshot, location, now)
+            if isinstance(decision, WorkloadReport):
+                if commands:
+                    return None
+            elif commands or _withdraws_candidate(decision.previous_state, decision.state):
+                decision = self._with_exact_config_warning(output, decision)
+                decisions.add(
+                    snapshot, publisher, replace(location, kind=decision.render_context.kind), decision
+                )
+        return self._publish(snapshot, publisher, decisions, now) if decisions.staged else None
+
+    def _read_snapshot(self, refs: Mapping[str, str]) -> Snapshot | None:
+        """Read the output alone. Return None if its branch is missing or was rewound."""
+        reconciler, head = self.reconciler, refs.get(self._branch)
+        repository, pipeline, last_head = (
+            reconciler.output,
+            reconciler.pipeline,
+            reconciler.pass_cache.output_commit,
+        )
+        if head is None:
+            return None
+        repository.fetch({self._branch: head})
+        if last_head and not is_descendant(repository, last_head, head):
+            return None
+        output = read_output(repository, head, pipeline.output.root)
+        source = replace(unreachable_source("an abort does not read it", reconciler.kinds), warnings=())
+        observer = reconciler.cluster_observer
+        return Snapshot(
+            source,
+            output,
+            OwnCommits(repository, output.root, reconciler.committer, head),
+            gate_refs_by_workload(refs, without_groups=pipeline.gate_group),
+            _PublishedKinds(output, reconciler.kinds),
+            {},
+            unchanged_passthrough(output),
+            DesiredState(source, with_recorded_mode(pipeline, output)),
+            read_live_seq=observer.highest_change_number if observer and not last_head else None,
+        )
+
+    def _select_rollouts(self, snapshot: Snapshot) -> list[WorkloadKey]:
+        """Return the workloads that are rolling back, and this turn's share of those that may have to."""
+        output, cache, kinds = snapshot.output, self.reconciler.pass_cache, self.reconciler.kinds
+        last_trees = read_output(output.repository, cache.output_commit or None, output.root).workload_trees
+        at_rest = cache.load_workload_fingerprints()
+        aborts: list[tuple[str, str]] = []
+        canaries: list[tuple[str, str]] = []
+        for (namespace, name), tree in output.workload_trees.items():
+            was_at_rest = any(str(WorkloadKey(namespace, kind, name)) in at_rest for kind in kinds)
+            if not (was_at_rest and last_trees.get((namespace, name)) == tree):
+                raw = dict(output.files(namespace, name, (NAME,))).get(NAME, b"")
+                if _HAS_CANDIDATE.search(raw):
+                    (canaries if _HAS_OFFER.search(raw) else aborts).append((namespace, name))
+        start = self.turn * MAX_CANARIES % max(len(canaries), 1)
+        # Without a cluster, nothing shows that a candidate fails.
+        watched = (
+            [*canaries[start:], *canaries[:start]][:MAX_CANARIES] if self.reconciler.cluster_observer else []
+        )
+        keys = (
+            WorkloadKey(namespace, kind, name) for namespace, name in (*aborts, *watched) for kind in kinds
+        )
+        return [key for key in keys if key in snapshot.workload_kinds]
+
+    def _with_exact_config_warning(self, output: Output, rendered: RenderedPlan) -> RenderedPlan:
+        """Warn only of published ConfigMaps. Without a source, the planner suspects every one."""
+        plan, namespace = rendered.plan, rendered.key.namespace
+        notes = tuple(note for note in plan.notes if note.code != CONFIG_UNVERSIONED)
+        if notes == plan.notes:
+            return rendered
+
+        def find_published(name: str) -> SourceConfigMap:
+            raw = output.repository.read(
+                output.head or "", output.path(object_path(config_map_key(namespace, name)))
+            )
+            return classify_config_map(read_object(raw)) if raw else SourceConfigMap(ConfigMapStatus.ABSENT)
+
+        revisions = map(plan.history.get, (plan.state.stable, plan.state.candidate, plan.state.offered))
+        texts = [revision.text for revision in revisions if revision is not None]
+        notes += warn_of_config_maps(find_published, namespace, texts)
+        return replace(rendered, plan=replace(plan, notes=notes))
+
+    def _publish(
+        self, snapshot: Snapshot, publisher: Publisher, decisions: PassDecisions, now: datetime
+    ) -> Report:
+        reconciler, staged = self.reconciler, decisions.staged
+        trailers = (*mode_trailers(snapshot.desired_state.pipeline), *reconciler.command_trailers(decisions))
+        changed = [workload.location.folder for workload in staged if workload.has_changes]
+        if not snapshot.own_commits.are_others_untouched(changed):
+            trailers += (PARTIAL_TRAILER,)
+        source_commit = next((state.accepted.commit for state in decisions.states.values() if state), "")
+        files = self._other_files(snapshot, decisions) if changed else {}
+        published = publisher.publish(staged, files, CommitOrigin(source_commit, "", trailers), now)
+        reports, changed_gates = publisher.sync_gate_branches(published, staged, snapshot.gate_refs)
+        report = Report(
+            reconciler.pipeline.name,
+            source_commit,
+            published.head,
+            tuple(reports),
+            commits=published.commits,
+            gate_branch_updates=changed_gates,
+            failures=tuple(reconciler.metrics_observer.failures),
+        )
+        return publisher.gate_pushes.add_to(report)
+
+    def _other_files(self, snapshot: Snapshot, decisions: PassDecisions) -> Mapping[str, bytes | None]:
+        """Return the changes to autoscalers and, if a `traffic` folder comes or goes, to the aggregates."""
+        for workload in decisions.staged:
+            before, after = workload.report.previous_state, workload.report.state
+            if before is None or after is None or (before.routed is None) != (after.routed is None):
+                return self.reconciler.passthrough_changes(snapshot, decisions, {})[0]
+        if not self.reconciler.pipeline.publishes_passthrough:
+            return {}
+        return AutoscalerRewriter(snapshot, decisions.states).rewrite_retained(snapshot.passthrough)
+
+
+def _withdraws_candidate(before: State | None, after: State) -> bool:
+    """Return whether a plan begins or continues an abort, or lowers a failing candidate's traffic."""
+    if before is None or before.candidate is None or before.stable != after.stable:
+        return False
+    return after.offered is None or (after.published.weight or 0) < (before.published.weight or 0)
+
+
+@dataclass(frozen=True, eq=False)
+class _PublishedKinds(Mapping[WorkloadKey, Kind]):
+    """The published workloads with their kinds. A rollout file is parsed only when its key is looked up."""
+
+    output: Output
+    kinds: Mapping[str, Kind]
+    _names: dict[tuple[str, str], str | None] = field(default_factory=dict)
+
+    def __getitem__(self, key: WorkloadKey) -> Kind:
+        folder = key.namespace, key.name
+        if folder not in self._names:
+            self._names[folder] = read_workload_kind(self.output, *folder)
+        if self._names[folder] != key.kind:
+            raise KeyError(key)
+        return self.kinds[key.kind]
+
+    def __iter__(self) -> Iterator[WorkloadKey]:
+        folders = self.output.workload_trees
+        keys = (WorkloadKey(namespace, kind, name) for namespace, name in folders for kind in self.kinds)
+        return (key for key in keys if key in self)
+
+    def __len__(self) -> int:
+        return sum(1 for _ in self)
