@@ -82,8 +82,8 @@ class PipelineRunner(PipelineParts):
         if urgent is None:
             refs = self._list_refs()
             # A new source commit may take long to build, plan and apply.
-            last_commit = "" if commands or refs.source_error else self._read_pass_cache().source_commit
-            if last_commit not in ("", refs.source_commit):
+            may_roll_back = self.pipeline.observes and not (commands or refs.source_error)
+            if may_roll_back and self._read_pass_cache().source_commit not in ("", refs.source_commit):
                 with suppress(*_CANNOT_PUSH):
                     urgent = _only_changes(self._run_urgently(now, {}, listed_refs=refs.output_refs))
         if urgent is None:

@@ -88,5 +88,7 @@ def test_abort_sends_no_dry_run_and_opens_no_unchecked_gate(world):
     world.poll()
     world.asked.clear()
     world.commit({"specs/other.yaml": serving("other", "engine:3", policy="steps")})
-    assert (outcomes(world.poll(Command(CommandKind.ABORT))), world.asked) == ([(False, [])] * 2, [])
+    with world.open() as runner:
+        aborted = runner.run_urgent_pass(world.now, {world.workload: Command(CommandKind.ABORT)})
+    assert (outcomes(aborted), world.asked) == ([(False, [])], [])
     assert (outcomes(world.poll())[-1], world.asked) == ((True, []), ["other"])

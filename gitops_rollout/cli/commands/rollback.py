@@ -77,10 +77,12 @@ def abort(
 
     The revision is not rolled out again until the source changes or you run `gate retry`.
 
-    It needs no approval. If you may not push to the output branch, the command is sent to the service as a
-    comment on the gate's pull request.
+    It needs no approval, reads no source and changes no other workload.
 
-    Exit codes: 0 aborted, 1 not aborted or not confirmed, 2 bad usage, 3 aborted, but some spec is refused.
+    If you may not push to the output branch, the command is sent to the service as a comment on the gate's
+    pull request.
+
+    Exit codes: 0 aborted, 1 not aborted or not confirmed, 2 bad usage, 3 aborted, but an object is refused.
 
     Examples:
       gitops-rollout abort chat --reason "p99 is 9s"

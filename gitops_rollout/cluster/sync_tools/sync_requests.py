@@ -17,6 +17,7 @@ from gitops_rollout.api.json_values import Object
 from gitops_rollout.api.rbac import Permission
 from gitops_rollout.api.settings.settings import OutputSettings
 from gitops_rollout.cluster.sync_tools.syncers import (
+    API_VERSIONS,
     APPLICATION,
     GIT_REPOSITORY,
     KUSTOMIZATION,
@@ -36,13 +37,13 @@ _GIVE_UP_SECONDS = 15.0
 class SyncObjects(Protocol):
     """Access to the kinds in `RESOURCES`. Every method raises ClusterUnavailable."""
 
-    def list_all(self, kind: str) -> Iterable[Object]:
+    def list_all(self, api_version: str, resource: str) -> Iterable[Object]:
         """List a kind in all namespaces; empty if it is not installed or may not be listed."""
         ...
 
     def has_permission(self, permission: Permission) -> bool: ...
 
-    def annotate(self, name: ObjectName, key: str, value: str) -> None: ...
+    def annotate(self, api_version: str, resource: str, name: ObjectName, annotations: Object) -> None: ...
 
     def close(self) -> None: ...
 
@@ -89,17 +90,22 @@ class SyncRequests:
         allowed: dict[Permission, bool] = {}
         try:
             with closing(self.connect()) as cluster:
-                objects = {name_of(live, ""): live for kind in RESOURCES for live in cluster.list_all(kind)}
+                lists = (
+                    cluster.list_all(API_VERSIONS[kind], resource) for kind, resource in RESOURCES.items()
+                )
+                objects = {name_of(live, ""): live for listed in lists for live in listed}
                 for target in find_request_targets(SyncTools(objects), self.output, folders):
                     if (permission := permission_for(target)) not in allowed:
                         allowed[permission] = cluster.has_permission(permission)
                     if allowed[permission] and time.monotonic() < deadline:
-                        cluster.annotate(target, *_annotation_for(target))
+                        cluster.annotate(
+                            API_VERSIONS[target.kind], permission.resource, target, _annotation_for(target)
+                        )
         except RolloutError as error:
             log.debug("no sync was requested: %s", error)
 
 
-def _annotation_for(target: ObjectName) -> tuple[str, str]:
+def _annotation_for(target: ObjectName) -> Object:
     if target.kind == APPLICATION:
-        return "argocd.argoproj.io/refresh", "normal"
-    return "reconcile.fluxcd.io/requestedAt", datetime.now(UTC).isoformat()
+        return {"argocd.argoproj.io/refresh": "normal"}
+    return {"reconcile.fluxcd.io/requestedAt": datetime.now(UTC).isoformat()}

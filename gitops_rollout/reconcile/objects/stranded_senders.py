@@ -17,6 +17,8 @@ from gitops_rollout.kinds.observation.pod_labels import Exposure, PodLabels
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.kinds.registry import exposure_of
 from gitops_rollout.kinds.rendering.injection import Injection
+from gitops_rollout.output.object_names import name_of
+from gitops_rollout.output.render.root import OTHERS
 from gitops_rollout.passthrough import selectors
 from gitops_rollout.passthrough.selectors import Sender, Stranded
 from gitops_rollout.reconcile.objects.passthrough import read_object
@@ -105,9 +107,8 @@ def warn_of_abandoned_senders(
     if stable is None or candidate is None or candidate.id == state.offered:
         return
     ignored = selectors.replaced_objects(snapshot.source, key)
-    senders = (
-        sender for sender in _read_published_senders(snapshot, key.namespace) if sender.key not in ignored
-    )
+    read = _read_output_senders if snapshot.source.repository_error else _read_published_senders
+    senders = (sender for sender in read(snapshot, key.namespace) if sender.key not in ignored)
     before, after = (_predict_pods(kind, key, state, revision) for revision in (candidate, stable))
     for stranded in selectors.find_stranded(
         senders, before, after, lambda: selectors.other_pods(snapshot.source, key)
@@ -181,6 +182,16 @@ def _read_published_senders(snapshot: Snapshot, namespace: str) -> Iterator[Send
         if key is not None and key.namespace == namespace and key.kind in selectors.SENDING_KINDS:
             folder, _, name = path.rpartition("/")
             yield selectors.read_sender(key, read_object(passthrough.listings[folder].files[name]), path)
+
+
+def _read_output_senders(snapshot: Snapshot, namespace: str) -> Iterator[Sender]:
+    """Yield the senders on the output branch, for a pass without the source."""
+    prefixes = tuple(f"{kind.lower()}." for kind in selectors.SENDING_KINDS)
+    for name, raw in snapshot.output.listing(f"{namespace}/{OTHERS}").files.items():
+        if name.startswith(prefixes) and (value := read_object(raw)):
+            found = name_of(value, namespace)
+            key = ObjectKey(namespace, found.group, found.kind, found.name)
+            yield selectors.read_sender(key, value, snapshot.output.path(namespace, OTHERS, name))
 
 
 def _read_live_senders(observer: ClusterObserver, namespace: str) -> tuple[list[Sender], list[str]]:
