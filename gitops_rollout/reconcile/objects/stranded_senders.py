@@ -186,7 +186,7 @@ def _read_published_senders(snapshot: Snapshot, namespace: str) -> Iterator[Send
 
 def _read_output_senders(snapshot: Snapshot, namespace: str) -> Iterator[Sender]:
     """Yield the senders on the output branch, for a pass without the source."""
-    prefixes = tuple(f"{kind.lower()}." for kind in selectors.SENDING_KINDS)
+    prefixes = tuple(f"{kind.lower()}{mark}" for kind in selectors.SENDING_KINDS for mark in ".-")
     for name, raw in snapshot.output.listing(f"{namespace}/{OTHERS}").files.items():
         if name.startswith(prefixes) and (value := read_object(raw)):
             found = name_of(value, namespace)
