@@ -1,26 +1,28 @@
 """The reason why a rollout may not take its next step, although that step is due."""
 
+from collections.abc import Iterable
 from dataclasses import dataclass
 from datetime import datetime
 from enum import StrEnum
 
 
 class HoldKind(StrEnum):
-    """The causes of a hold. The values appear in JSON output."""
+    """The causes of a hold. If several apply, the first is reported. The values appear in JSON output."""
 
     FREEZE = "Freeze"
     WINDOW = "Window"
-    QUEUE = "Queue"
-    ENVIRONMENT = "Environment"
-    CONTROLLER = "Controller"
-    DRY_RUN_PENDING = "DryRunPending"
-    DRY_RUN_REFUSED = "DryRunRefused"
     STABLE_NEEDED = "StableNeeded"
-    CLUSTER_UNREACHABLE = "ClusterUnreachable"
-    SOURCE_UNREADABLE = "SourceUnreadable"
+    """A user must make a change before stable's pods may go."""
     POLICY_UNREADABLE = "PolicyUnreadable"
+    ENVIRONMENT = "Environment"
+    DRY_RUN_REFUSED = "DryRunRefused"
+    DRY_RUN_PENDING = "DryRunPending"
+    CONTROLLER = "Controller"
+    QUEUE = "Queue"
     OTHER = "Other"
     """A caller of the Python API gave only a text."""
+    CLUSTER_UNREACHABLE = "ClusterUnreachable"
+    SOURCE_UNREADABLE = "SourceUnreadable"
 
 
 @dataclass(frozen=True, slots=True)
@@ -39,3 +41,11 @@ class Hold:
 
     def __str__(self) -> str:
         return self.message
+
+
+def first_hold(holds: Iterable[Hold | None]) -> Hold | None:
+    """Return the hold to report, or None if there is none."""
+    return min(filter(None, holds), key=lambda hold: _ORDER.index(hold.kind), default=None)
+
+
+_ORDER = tuple(HoldKind)

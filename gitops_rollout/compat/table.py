@@ -1634,6 +1634,23 @@ MOVED: dict[str, tuple[str, dict[str, str]]] = {
             "passthrough_files": "passthrough_files(after=outcome)",
         },
     ),
+    "reconcile.config_warning": ("reconcile.rules.config_warning", {}),
+    "reconcile.former_names": ("reconcile.rules.former_names", {}),
+    "reconcile.objects.growth": ("reconcile.rules.growth", {}),
+    "reconcile.objects.running_revisions": ("reconcile.rules.running_revisions", {}),
+    "reconcile.objects.stranded_senders": ("reconcile.rules.stranded_senders", {}),
+    "reconcile.planning": (
+        "reconcile.planning",
+        {"hold_for_profile": "reconcile.rules.controller_hold:hold_for_profile"},
+    ),
+    "reconcile.stable_guard": ("reconcile.rules.stable_guard", {}),
+    "reconcile.upstream.server_dry_run": (
+        "reconcile.upstream.server_dry_run",
+        {
+            "DRY_RUN_REFUSED": "reconcile.rules.dry_run:DRY_RUN_REFUSED",
+            "DRY_RUN_SKIPPED": "reconcile.rules.dry_run:DRY_RUN_SKIPPED",
+        },
+    ),
     "reconcile.planned": (
         "reconcile.planning",
         {

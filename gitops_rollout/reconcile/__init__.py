@@ -6,10 +6,9 @@ Start with `Reconciler` in `reconciler`. A pass has three stages:
   from them. `pass_cache` lets a pass skip unchanged work, and `waiting_rollouts` reuses the reports of
   rollouts that only wait. `lost_branch` and `removal_guard` keep an accident, such as a deleted output branch
   or a mass deletion, from reaching the cluster.
-- Plan. `planning` adds observations to the planner's input, `concurrency` and `environments` make rollouts
-  wait for each other, and `rendered_plan` turns a plan into file changes, which `decisions` collects.
-  `former_names` postpones a restart that a kustomize rename would cause, and `config_warning` warns that a
-  rollout does not cover a workload's ConfigMaps.
+- Plan. `workload_planner` gathers one workload's inputs, `planning` adds observations, and `rules` decides.
+  `concurrency` and `environments` make rollouts wait for each other, and `rendered_plan` turns a plan into
+  file changes, which `decisions` collects.
 - Write. `publisher` pushes the output branch and then the gate branches, which `pending_gate` selects and
   describes.
 

@@ -11,6 +11,7 @@ the service's last commit for the workload.
 
 from collections.abc import Callable, Collection, Iterator, Sequence
 
+from gitops_rollout.api.hold import Hold, HoldKind
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.kinds.registry import workload_ref
 from gitops_rollout.output.workload_folder import WorkloadLocation
@@ -22,8 +23,10 @@ from gitops_rollout.rollout.state.gate import targets_former_stable
 
 WorkloadDecision = tuple[WorkloadLocation, WorkloadReport | RenderedPlan | WaitingRollout]
 """A workload's location with its rendered plan, its reused report, or a report of why it has no plan."""
-PlanWorkload = Callable[[WorkloadKey, str], WorkloadDecision]
-"""Plans one workload. The string is the reason why its rollout must wait, or empty if it may start."""
+PlanWorkload = Callable[[WorkloadKey, Hold | str], WorkloadDecision]
+"""Plans one workload. The hold is the reason why its rollout must wait; "" if it may start."""
+MAX_NAMED_ROLLOUTS = 10
+"""A hold names at most this many rollouts, because every queued workload has a copy of the list."""
 
 
 def decide_within_limit(
@@ -53,7 +56,7 @@ def decide_within_limit(
         yield location, decision
     for *_, key in sorted(queue):
         if limit is not None and len(in_progress) >= limit:
-            yield decide(key, _queue_message(in_progress, limit))
+            yield decide(key, _queue_hold(in_progress, limit))
         else:
             in_progress.append(key)
             yield decide(key, "")
@@ -74,8 +77,9 @@ def _is_in_progress(decision: WorkloadReport | RenderedPlan | WaitingRollout) ->
     return state is not None and state.candidate is not None and state.offered is not None
 
 
-def _queue_message(in_progress: Sequence[WorkloadKey], limit: int) -> str:
-    """Build the message that names the rollouts occupying the slots."""
+def _queue_hold(in_progress: Sequence[WorkloadKey], limit: int) -> Hold:
+    """Build the hold that names the rollouts occupying the slots."""
     names = [workload_ref(key) for key in sorted(in_progress)]
     ahead = " or ".join([*names[:2], *([f"one of {len(names) - 2} more"] if len(names) > 2 else [])])
-    return f"{ahead} has to complete first: at most {limit} roll out at once (maxConcurrent)"
+    message = f"{ahead} has to complete first: at most {limit} roll out at once (maxConcurrent)"
+    return Hold(HoldKind.QUEUE, message, tuple(names[:MAX_NAMED_ROLLOUTS]))

@@ -14,6 +14,7 @@ from dataclasses import dataclass, field, replace
 from datetime import datetime
 from functools import cached_property
 
+from gitops_rollout.api.hold import Hold, HoldKind
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.api.workload import WorkloadKey
@@ -104,10 +105,8 @@ class EarlierEnvironments:
         if not self.names or planned.state.offered is None or planned.blocked:
             return planned
         subject = (inputs.key, inputs.source_commit, inputs.now, source)
-        if reason := self.hold_reasons(*subject):
-            planned = plan(
-                replace(inputs, desired=replace(inputs.desired, awaited_environment=reason)), published
-            )
+        if hold := self.find_hold(*subject):
+            planned = plan(inputs.with_holds(hold), published)
         if targets_former_stable(planned.state):
             return planned
         found = [self.find_counterparts(name, *subject) for name in self.names]
@@ -120,11 +119,17 @@ class EarlierEnvironments:
 
     def hold_reasons(self, key: WorkloadKey, commit: str, now: datetime, source: Source | None = None) -> str:
         """Describe the earlier pipelines that a workload is waiting for; empty if there are none."""
-        return "; ".join(
-            f"{name}, {reason}"
+        return str(self.find_hold(key, commit, now, source) or "")
+
+    def find_hold(self, key: WorkloadKey, commit: str, now: datetime, source: Source | None) -> Hold | None:
+        """Return a hold that names the earlier pipelines which a workload is waiting for, if any."""
+        reasons = {
+            name: reason
             for name in self.names
             for reason in self._reasons_to_wait_for(name, key, commit, now, source)
-        )
+        }
+        message = "; ".join(f"{name}, {reason}" for name, reason in reasons.items())
+        return Hold(HoldKind.ENVIRONMENT, message, tuple(reasons)) if reasons else None
 
     def find_counterparts(
         self, name: str, key: WorkloadKey, commit: str, now: datetime, source: Source | None

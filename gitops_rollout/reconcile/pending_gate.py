@@ -29,9 +29,9 @@ from gitops_rollout.output.lineage import Lineage
 from gitops_rollout.passthrough.selectors import LAST_PODS_SELECTED
 from gitops_rollout.ports import Repository
 from gitops_rollout.reconcile.environments import COUNTERPART_UNKNOWN
-from gitops_rollout.reconcile.objects.growth import NO_NEW_GROUPS
 from gitops_rollout.reconcile.rendered_plan import RenderedPlan
-from gitops_rollout.reconcile.stable_guard import SELECTORS_UNCHECKED
+from gitops_rollout.reconcile.rules.growth import NO_NEW_GROUPS
+from gitops_rollout.reconcile.rules.stable_guard import SELECTORS_UNCHECKED
 from gitops_rollout.revision.describe import describe_revision_by_id
 from gitops_rollout.rollout.plan import Plan
 from gitops_rollout.rollout.state.external_checks import external_checks

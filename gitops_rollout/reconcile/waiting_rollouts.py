@@ -91,9 +91,11 @@ class ReportStore:
     def load(self, key: WorkloadKey) -> _Entry | None:
         stored = self.cache.get(f"waiting/{key}")
         try:
-            return _parse_entry(stored) if stored else None
+            entry = _parse_entry(stored) if stored else None
         except ValueError:
             return None
+        # An earlier release stored only the text of a hold.
+        return None if entry and entry.report.closed and entry.report.hold is None else entry
 
     def save(self, key: WorkloadKey, entry: _Entry) -> None:
         """Store an entry, unless it would not be read back exactly as it is."""

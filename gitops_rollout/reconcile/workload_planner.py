@@ -3,39 +3,29 @@
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass, replace
 from datetime import datetime
-from functools import partial
 
 from gitops_rollout.analysis.observer import MetricsObserver
-from gitops_rollout.api.hold import Hold
+from gitops_rollout.api.hold import Hold, HoldKind
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.settings.settings import Pipeline
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.cluster.observe.observer import ClusterObserver
-from gitops_rollout.errors import (
-    Refused,
-)
-from gitops_rollout.gates.branches import without_drafts
+from gitops_rollout.errors import Refused
 from gitops_rollout.kinds.registry import workload_ref
 from gitops_rollout.output.published_state import Unpublished
 from gitops_rollout.output.render.root import path_taken_problem
 from gitops_rollout.output.workload_folder import WorkloadLocation
 from gitops_rollout.ports import Repository
-from gitops_rollout.reconcile.config_warning import note_unversioned_config
 from gitops_rollout.reconcile.environments import EarlierEnvironments
-from gitops_rollout.reconcile.former_names import keep_former_names
-from gitops_rollout.reconcile.objects.routes_and_folders import (
-    find_route_conflict,
-)
-from gitops_rollout.reconcile.objects.running_revisions import keep_running_revisions
-from gitops_rollout.reconcile.planning import add_observations, hold_for_profile, plan_new_workload
+from gitops_rollout.reconcile.objects.routes_and_folders import find_route_conflict
+from gitops_rollout.reconcile.planning import add_observations, plan_new_workload
 from gitops_rollout.reconcile.rendered_plan import RenderedPlan, render_plan
+from gitops_rollout.reconcile.rules.decide import decide
+from gitops_rollout.reconcile.rules.surroundings import Surroundings
 from gitops_rollout.reconcile.snapshot import Snapshot
-from gitops_rollout.reconcile.stable_guard import guard_stable
 from gitops_rollout.reconcile.upstream.server_dry_run import ServerDryRun
-from gitops_rollout.reconcile.upstream.unread_crd import excuse_known_problems
 from gitops_rollout.report.pass_report import WorkloadReport
-from gitops_rollout.rollout.controller_profile import select_profile
-from gitops_rollout.rollout.plan import Plan, hold_gate_without_source, why_command_refused
+from gitops_rollout.rollout.plan import Plan
 from gitops_rollout.rollout.state.inputs import Command, Desired, PlanInput, PublishedState
 
 
@@ -62,20 +52,17 @@ class WorkloadPlanner:
             if key in self.commands:
                 raise Refused(f"{workload_ref(key)} is blocked, and the command had no effect: {published}")
             return WorkloadReport(key, blocked=(published,))
-        desired, command = (
-            replace(self._desired(snapshot, location, published), awaited_rollouts=str(queue_reason)),
-            self.commands.get(key),
-        )
-        # If the source is unreadable, keep the source commit that the rollout file last recorded.
-        commit = snapshot.source.commit or (
-            published.file.state.accepted.commit if isinstance(published, PublishedState) else ""
-        )
+        desired, command = self._desired(snapshot, location, published), self.commands.get(key)
+        commit = snapshot.source.commit
         inputs = PlanInput(key, location.kind, desired, now, commit, self.pipeline.name, command)
         inputs = replace(
             inputs, uses_pull_requests=self.pipeline.forge is not None, applies_to_cluster=self.pipeline.apply
         )
+        if queue_reason:
+            hold = queue_reason if isinstance(queue_reason, Hold) else Hold(HoldKind.QUEUE, queue_reason)
+            inputs = inputs.with_holds(hold)
         if isinstance(published, PublishedState):
-            return self._plan_published(snapshot, location, inputs, published)
+            return decide(inputs, published, self._surroundings(snapshot, location, published))
         # From here on, the workload has no rollout file: it is new, or its deletion has completed.
         if command is not None:
             raise Refused(f"{workload_ref(key)}: it is not published yet")
@@ -92,47 +79,22 @@ class WorkloadPlanner:
             return WorkloadReport(key, blocked=(initial_plan,), depends_on_cluster=True)
         return render_plan(location.kind, key, initial_plan, None, (commit, now))
 
-    def _plan_published(
-        self, snapshot: Snapshot, location: WorkloadLocation, inputs: PlanInput, published: PublishedState
-    ) -> RenderedPlan:
-        """Plan a workload that has a rollout file, for the controller version that its rollout runs under."""
-        gates = snapshot.gates_of(location.key)
-        kind = select_profile(location.kind, published, gates)
-        open_gates = partial(without_drafts, self.output, gates)
-        inputs, warnings = hold_for_profile(
-            replace(inputs, kind=kind), published, self.cluster_observer, open_gates
+    def _surroundings(
+        self, snapshot: Snapshot, location: WorkloadLocation, published: PublishedState
+    ) -> Surroundings:
+        def observe(inputs: PlanInput) -> tuple[PlanInput, Plan | None]:
+            profiled = replace(location, kind=inputs.kind)
+            return add_observations(inputs, published, profiled, self.cluster_observer, self.metrics_observer)
+
+        return Surroundings(
+            pipeline=snapshot.desired_state.pipeline,
+            git=snapshot,
+            observe=observe,
+            cluster=self.cluster_observer,
+            judge_step=self.server_dry_run.judge if self.server_dry_run is not None else None,
+            earlier_environments=self.earlier_environments,
+            unread_crds=self.unread_crds,
         )
-        inputs, rename_warnings = keep_former_names(inputs, published, snapshot.source)
-        inputs, trial_plan = add_observations(
-            inputs, published, replace(location, kind=kind), self.cluster_observer, self.metrics_observer
-        )
-
-        def plan_with(inputs: PlanInput, precomputed: Plan | None = None) -> Plan:
-            if inputs.command is not None and (why := why_command_refused(inputs, published)):
-                raise Refused(f"{workload_ref(location.key)}: {why}")
-            return self.earlier_environments.plan_workload(inputs, published, precomputed, snapshot.source)
-
-        def plan_and_render(inputs: PlanInput, precomputed: Plan | None = None) -> RenderedPlan:
-            source = snapshot.source
-            planned = plan_with(inputs, precomputed)
-            planned = guard_stable(snapshot, inputs, planned, self.cluster_observer, plan_with)
-            if source.repository_error:
-                planned = hold_gate_without_source(kind, planned, open_gates())
-            planned = keep_running_revisions(planned, published, location, self.cluster_observer)
-            if kind.kind in self.unread_crds:
-                planned = excuse_known_problems(kind, planned, published, inputs.now)
-            unversioned = note_unversioned_config(snapshot.desired_state.pipeline, source, inputs, planned)
-            planned = replace(planned, notes=(*planned.notes, *warnings, *unversioned, *rename_warnings))
-            return render_plan(kind, location.key, planned, published, (inputs.source_commit, inputs.now))
-
-        def plan_with_hold(reason: str) -> RenderedPlan:
-            return plan_and_render(replace(inputs, desired=replace(inputs.desired, awaited_rollouts=reason)))
-
-        rendered = plan_and_render(inputs, trial_plan)
-        if self.server_dry_run is None:
-            return rendered
-        files = published.file.files
-        return self.server_dry_run.check_step(rendered, files, open_gates, plan_with_hold, inputs.now)
 
     @staticmethod
     def _desired(

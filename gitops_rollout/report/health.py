@@ -12,6 +12,7 @@ from enum import StrEnum
 from typing import NamedTuple
 
 from gitops_rollout.api.failures import Component, Failure
+from gitops_rollout.api.hold import HoldKind
 from gitops_rollout.api.policy.policy import STEP_ALL
 from gitops_rollout.api.text.wording import plural
 from gitops_rollout.report.check_rows import CheckResult, CheckRow
@@ -199,8 +200,9 @@ def _phase(evidence: Evidence) -> Iterator[Diagnosis]:
     if reason == "PassDue":
         yield _due_pass(report)
     elif reason == "Closed":
-        until = format_timestamp(report.gate_from) if report.gate_from is not None else ""
-        verb = "queued:" if "(maxConcurrent)" in report.closed else "waiting for"
+        ends = report.gate_from if report.hold is None or report.hold.until else None
+        until = format_timestamp(ends) if ends is not None else ""
+        verb = "queued:" if report.hold and report.hold.kind is HoldKind.QUEUE else "waiting for"
         yield Diagnosis(Health.PAUSED, f"{verb} {report.closed}", until=until)
     elif reason == "WaitingForCheck":
         yield Diagnosis(Health.NEEDS_APPROVAL, f"needs the verdict of check {report.awaited_checks[0].name}")

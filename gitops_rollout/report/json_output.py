@@ -7,6 +7,7 @@ must stay stable.
 from collections.abc import Iterable, Mapping
 from dataclasses import asdict
 
+from gitops_rollout.api.hold import Hold
 from gitops_rollout.api.impact import Impact
 from gitops_rollout.api.json_values import Json, Object
 from gitops_rollout.api.policy.merge import FieldOrigin
@@ -226,6 +227,18 @@ def _gate_json(report: WorkloadReport) -> Json:
         "pullRequest": report.pull_request_url or None,
         "from": report.gate_from.isoformat() if report.gate_from else None,
         "closed": report.closed or None,
+        "hold": _hold_json(report.hold),
+    }
+
+
+def _hold_json(hold: Hold | None) -> Json:
+    if hold is None:
+        return None
+    return {
+        "kind": hold.kind.value,
+        "subject": [*hold.subject],
+        "until": hold.until.isoformat() if hold.until else None,
+        "remedy": hold.remedy,
     }
 
 

@@ -26,6 +26,7 @@ Other terms:
 from dataclasses import dataclass
 from enum import StrEnum
 
+from gitops_rollout.api.hold import Hold, HoldKind
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.gates.text.external_checks_section import report_command
 from gitops_rollout.kinds.registry import kind_named, workload_ref
@@ -73,6 +74,13 @@ _REASONS_WITH_CANDIDATE_SIZE = {
 _REVIEWER = "a reviewer of the output branch"
 _SERVICE = "the service"
 """The `who` of a wait that ends without any user's action."""
+_HOLD_ADVICE = {
+    HoldKind.FREEZE: ("the freeze's owner", True),
+    HoldKind.QUEUE: ("the reviewers of their gates", False),
+    HoldKind.DRY_RUN_REFUSED: ("the spec's owner", True),
+    HoldKind.DRY_RUN_PENDING: (_SERVICE, False),
+}
+"""Who can end a hold, and whether its remedy has to be added because its message lacks it."""
 
 _WaitRow = tuple[str, str, str, str]
 """The `what`, `who`, `how` and `command` of a `Waiting`, in that order."""
@@ -323,7 +331,7 @@ def _describe_wait(report: WorkloadReport, reason: str, options: str) -> Waiting
         "Attaching": gate_wait,
         "ReplicasKept": gate_wait,
         "Draining": gate_wait,
-        "Closed": _waiting_for_closed_gate(report, until),
+        "Closed": _waiting_for_hold(report, until),
         "TrafficRefused": ("the policy", "the policy's owner", "change it as the warning says", ""),
         "Withdrawing": gate_wait,
         "RollingBack": gate_wait,
@@ -375,18 +383,13 @@ def _describe_awaited_checks(report: WorkloadReport) -> str:
     )
 
 
-def _waiting_for_closed_gate(report: WorkloadReport, until: str) -> _WaitRow:
-    """Describe a wait for a gate that a freeze, a rollout window or another rollout keeps closed."""
-    # `closed` is a message for users, so its wording is the only way to tell the causes apart.
-    if until:
-        return f"{report.closed} (until {until})", _SERVICE, "", ""
-    if "freeze " in report.closed:
-        return report.closed, "the freeze's owner", "end it, or remove its file", ""
-    if "(maxConcurrent)" in report.closed:
-        return report.closed, "the reviewers of their gates", "", ""
-    if "the API server" in report.closed:
-        return report.closed, "the spec's owner", "correct the spec as the refusal says", ""
-    return report.closed, "its owner", "", ""
+def _waiting_for_hold(report: WorkloadReport, until: str) -> _WaitRow:
+    """Describe a wait for a gate that a hold keeps closed. `until` is when the soak has ended as well."""
+    hold = report.hold or Hold(HoldKind.OTHER, report.closed, until=report.gate_from)
+    if hold.until is not None and until:
+        return f"{hold} (until {until})", _SERVICE, "", ""
+    who, repeats_remedy = _HOLD_ADVICE.get(hold.kind, ("its owner", False))
+    return hold.message, who, hold.remedy if repeats_remedy else "", ""
 
 
 def _waiting_since(report: WorkloadReport, reason: str) -> str:

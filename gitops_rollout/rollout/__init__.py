@@ -16,7 +16,7 @@ service by observation (Cluster), or the user by merging (Manual).
 A due gate can wait in these ways, which the `Plan` reports:
 
 - For a known time (`gate_from`): the end of a soak, of a freeze or of the gap between rollout windows.
-- For an obstacle to go (`closed`): a freeze, a closed window, an earlier environment or other rollouts.
+- For an obstacle to go (`hold`): a freeze, a closed window, an earlier environment or other rollouts.
 - For facts or external checks (`unproven`). Facts that miss the progress deadline are reported as `stuck`.
 - For a scaling change, which itself waits for traffic to move (`waits_for_scaling`).
 - Finally for approval (`gate_to_open`), unless it needs none (`follows`).

@@ -20,6 +20,7 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass, replace
 from datetime import datetime
 
+from gitops_rollout.api.hold import Hold, HoldKind
 from gitops_rollout.api.policy.policy import BUILT_IN_POLICY, Proof
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.workload import Spec
@@ -87,6 +88,8 @@ class Progress:
     look_again: datetime | None = None
     """When to plan again even if no input changes, such as at a drain deadline or the end of a window."""
     closed: str = ""
+    """The message of `hold`, or ""."""
+    hold: Hold | None = None
     """Why the gate may not open regardless of the soak, such as a freeze or a closed window."""
     waits_since: datetime | None = None
     """When the current wait began. None if it began with the last commit, or is unknown."""
@@ -258,7 +261,7 @@ def _why_not_now(inputs: PlanInput, published: PublishedState, builder: PlanBuil
     # The target was not published. NOT_KEPT means that the strategy refused to let its gate take effect.
     if withheld := next((note.message for note in planned.notes if note.code == "NOT_KEPT"), ""):
         return withheld
-    if planned.closed and planned.closed == inputs.desired.awaited_fix:
+    if planned.hold is not None and planned.hold.kind is HoldKind.STABLE_NEEDED:
         return f"{target.id} was not published, because it waits for {planned.closed}"
     obstacle = f"gate {planned.gate.step} comes first" if planned.gate is not None else "no step can be taken"
     obstacle = f"the candidate {candidate} must be removed first" if candidate is not None else obstacle
@@ -288,6 +291,7 @@ def _finish_plan(inputs: PlanInput, builder: PlanBuilder) -> Plan:
         deletes_folder=removing and inputs.desired.presence is Presence.ABSENT,
         look_again=gate_timing.replan_at,
         closed=gate_timing.blocked_by,
+        hold=gate_timing.hold,
         waits_since=gate_timing.waits_since,
         unproven=missing,
         follows=gate is not None and advance.is_taken_automatically(inputs, builder, gate),
@@ -327,7 +331,7 @@ def hold_gate_without_source(kind: Kind, planned: Plan, gate_refs: Mapping[str, 
     """Hold back a new gate while the source is unreadable, because the source may contain a freeze.
 
     Gates that are already open (their branches are in `gate_refs`) stay open. Neither an abort nor a rollback
-    to a former stable revision is held back. `closed` gets the reason.
+    to a former stable revision is held back.
     """
     gate = planned.gate_to_open
     if (
@@ -336,8 +340,7 @@ def hold_gate_without_source(kind: Kind, planned: Plan, gate_refs: Mapping[str, 
         or advances_former_stable(kind.under(planned.state.strategy), planned.state, gate)
     ):
         return planned
-    return (
-        planned
-        if is_gate_open(gate, gate_refs)
-        else replace(planned, closed="the source, which is unreadable now")
-    )
+    if is_gate_open(gate, gate_refs):
+        return planned
+    hold = Hold(HoldKind.SOURCE_UNREADABLE, "the source, which is unreadable now")
+    return replace(planned, closed=hold.message, hold=hold)

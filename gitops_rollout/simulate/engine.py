@@ -12,6 +12,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field
 from datetime import datetime, timedelta
 
+from gitops_rollout.api.hold import HoldKind
 from gitops_rollout.api.workload import WHOLE
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.report.pass_report import WorkloadReport
@@ -29,8 +30,7 @@ from gitops_rollout.simulate.snapshots import WorldSnapshot
 from gitops_rollout.simulate.source import AFTER
 from gitops_rollout.simulate.world import World
 
-_POLICY_HOLDS = ("Suspended", "Closed")
-"""The status reasons of a suspended rollout, and of a freeze or closed window."""
+_CALENDAR_HOLDS = (HoldKind.FREEZE, HoldKind.WINDOW)
 
 
 def describe_deliberate_hold(kind: Kind, report: WorkloadReport | None) -> str:
@@ -40,9 +40,12 @@ def describe_deliberate_hold(kind: Kind, report: WorkloadReport | None) -> str:
         return ""
     status = status_of(report)
     remedy = status.waiting.how if status.waiting is not None else ""
-    if status.reason not in _POLICY_HOLDS and not (
-        status.reason == "PausedByPartition" and _is_held_by_source(kind, state)
-    ):
+    is_deliberate = {
+        "Suspended": True,
+        "Closed": report.hold is not None and report.hold.kind in _CALENDAR_HOLDS,
+        "PausedByPartition": _is_held_by_source(kind, state),
+    }
+    if not is_deliberate.get(status.reason):
         return ""
     return f"{_describe_position(state)}: {status.message}" + (f" ({remedy})" if remedy else "")
 

@@ -53,6 +53,7 @@ class Faults:
     pruned_field: float = _fault(0.5, "the CRD prunes spec.rollout", some=True)
     controller_upgrade: float = _fault(0.05, "an upgrade changes Kthena's hashes (before v1.1)")
     pod_deaths: float = _fault(0.1, "pods die", some=True)
+    obstacles: float = _fault(0.1, "a queue, an earlier environment, the source or a dry run holds the step")
     crash_loop: float = _fault(0.5, "candidate pods crash every few minutes")
     readiness_blip: float = _fault(0.1, "one candidate pod is briefly unready")
     broken_stable: float = _fault(0.3, "the stable pods to be replaced are down")

@@ -27,11 +27,12 @@ from gitops_rollout.simulate.repository import MemoryRepository
 from gitops_rollout.source.cached_parser import CachedParser
 from gitops_rollout.source.classify.classification import ParseOptions
 from gitops_rollout.source.config_maps import bind_spec, find_config_map
-from gitops_rollout.source.parsed_source import Source
+from gitops_rollout.source.parsed_source import Source, unreachable_source
 from gitops_rollout.source.reader import SourceReader
 from gitops_rollout.source.unversioned_config import warn_of_unversioned_config
 
 BEFORE, AFTER, THIRD = "before", "after", "third"
+_NO_OTHER_OBJECTS = replace(unreachable_source("", {}), warnings=(), partly_unreadable=False)
 
 
 class NotPlayable(Exception):
@@ -53,6 +54,8 @@ class SourceState:
     """The workload's spec and policy, as the planner receives them."""
     replicas: int | None = None
     """A replica count that overrides the manifest's, if any."""
+    parsed: Source = field(default_factory=lambda: _NO_OTHER_OBJECTS, compare=False, repr=False)
+    """The whole source, with the objects besides the workload."""
 
     def __str__(self) -> str:
         return self.name if self.replicas is None else f"{self.name} with {plural(self.replicas, 'replica')}"
@@ -98,7 +101,7 @@ class SimulatedSource:
             desired = self._desired(source)
             if name == AFTER and not self.versions_config_maps:
                 self.warnings = _warn_of_unsimulated_config(source, self.key)
-            self.states[name, replicas] = SourceState(name, source.commit, desired, replicas)
+            self.states[name, replicas] = SourceState(name, source.commit, desired, replicas, source)
         return self.states[name, replicas]
 
     def _desired(self, source: Source) -> Desired:

@@ -14,6 +14,7 @@ from zoneinfo import ZoneInfo
 from cronsim import CronSim, CronSimError
 
 from gitops_rollout.api.duration import format_duration, parse_duration
+from gitops_rollout.api.hold import Hold, HoldKind
 from gitops_rollout.api.json_values import Json, Object, mapping, text
 from gitops_rollout.api.spelling.instants import parse_zone
 
@@ -169,6 +170,15 @@ class Closure:
     """When they may advance again (UTC); None if unknown, as with a freeze without an end."""
     since: datetime | None = None
     """When the closure began; None if unknown, as with a freeze without a start."""
+    freezes: tuple[str, ...] = field(default=(), compare=False)
+    """The names of the active freezes. Without one, only the windows are closed."""
+
+    @property
+    def hold(self) -> Hold:
+        if not self.freezes:
+            return Hold(HoldKind.WINDOW, self.why, until=self.until)
+        remedy = "" if self.until else "end it, or remove its file"
+        return Hold(HoldKind.FREEZE, self.why, self.freezes, self.until, remedy)
 
 
 @dataclass(frozen=True, slots=True)
@@ -203,7 +213,10 @@ def current_closure(
     if windows and _open_until(windows, now) is None:
         reasons.append("outside the windows " + ", ".join(map(str, windows)))
     since = min(starts).astimezone(UTC) if starts and len(starts) == len(reasons) else None
-    return Closure("; ".join(reasons), _next_opening(windows, applicable, now), since) if reasons else None
+    if not reasons:
+        return None
+    names = tuple(freeze.name for freeze in active)
+    return Closure("; ".join(reasons), _next_opening(windows, applicable, now), since, names)
 
 
 def next_closing_time(

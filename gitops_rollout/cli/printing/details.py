@@ -4,6 +4,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from datetime import timedelta
 
+from gitops_rollout.api.hold import HoldKind
 from gitops_rollout.api.impact import Verdict
 from gitops_rollout.api.text.wording import plural
 from gitops_rollout.cli.printing.layout import (
@@ -180,7 +181,9 @@ class Details:
             return f"After the soak, {outcome}."
         age = self.formatter.now - parse_timestamp(waiting.since) if waiting.since else timedelta()
         what = waiting.what
-        if report.gate is not None:  # The status line already describes the gate.
+        if report.hold is not None and self.view.status.reason == "Closed":
+            what = "a free slot (maxConcurrent)" if report.hold.kind is HoldKind.QUEUE else what
+        elif report.gate is not None:  # The status line already describes the gate.
             what = what.replace(f"gate {report.gate.step}", "approval" if report.gate_branch else "a gate", 1)
         sentence = f"Waiting for {what}{f' ({format_span(age)} so far)' * (age >= _NOTABLE_WAIT)}."
         if self.view.pull_request and self.view.pull_request in waiting.how:

@@ -1,47 +1,28 @@
-"""Hold back a step whose workload objects the API server refuses in a dry run.
-
-The dry run comes before a gate opens and before an automatic step is published. Only a refusal holds the
-step: if the server cannot be asked, the step goes ahead with a warning. The hold is a prerequisite like a
-freeze, so aborts and rollbacks are exempt, and they send no dry run.
+"""Send the workload objects of a step to the API server in a dry run. `rules.dry_run` acts on the verdict.
 
 One verdict is cached for each workload, so a step that does not change is not sent again in every pass.
 """
 
 import json
-from collections.abc import Callable, Collection, Iterator, Mapping
+from collections.abc import Callable, Collection, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from datetime import datetime, timedelta
 
-from gitops_rollout.api.json_values import Object, mapping
-from gitops_rollout.api.problems import Problem
+from gitops_rollout.api.json_values import Object
 from gitops_rollout.cache.content_cache import Cache
 from gitops_rollout.cluster.client.batching import BatchedCluster
-from gitops_rollout.cluster.observe.observer import ClusterObserver, workload_objects
-from gitops_rollout.documents.single_document import load_single_or_none
+from gitops_rollout.cluster.observe.observer import ClusterObserver
 from gitops_rollout.errors import BadSettings, ClusterUnavailable, NotReadable
 from gitops_rollout.output.object_names import name_of
 from gitops_rollout.reconcile.pass_cache import fingerprint
-from gitops_rollout.reconcile.rendered_plan import FileChanges, RenderedPlan
-from gitops_rollout.rollout.controller_profile import is_gate_open
-from gitops_rollout.rollout.phases.timing import waits_for_freezes
-from gitops_rollout.rollout.state.gate import targets_former_stable
+from gitops_rollout.reconcile.rendered_plan import RenderedPlan
+from gitops_rollout.reconcile.rules.dry_run import DryRunVerdict, NextStep, hold_refused_step
 
-DRY_RUN_REFUSED, DRY_RUN_SKIPPED = "DRY_RUN_REFUSED", "DRY_RUN_SKIPPED"
 RETRY_REFUSED = timedelta(minutes=1)
 """How long a refusal counts. Its cause may be outside Git, such as an admission policy or a quota."""
 MAX_AGE = timedelta(minutes=10)
 """How long any other verdict counts. An acceptance counts for as long as its gate stays open."""
-
-
-@dataclass(frozen=True, slots=True)
-class _Verdict:
-    """The server's answer for one step. It accepts the step if there is neither a refusal nor an error."""
-
-    expires_at: datetime
-    refusal: str = ""
-    error: str = ""
-    """Why the server gave no answer about the objects."""
 
 
 @dataclass
@@ -65,100 +46,53 @@ class ServerDryRun:
         plan_with_hold: Callable[[str], RenderedPlan],
         now: datetime,
     ) -> RenderedPlan:
-        """Return the plan with the verdict on its next step, held back if the server refuses that.
+        """Apply `hold_refused_step` to one plan. `plan_with_hold` receives the hold's message."""
+        return hold_refused_step(
+            rendered, published_files, open_gates, lambda hold: plan_with_hold(hold.message), self.judge, now
+        )
 
-        `plan_with_hold` plans the workload again, with a reason for the step to wait.
-        """
-        gate, state = rendered.plan.gate_to_open, rendered.state
-        if state.offered is None or targets_former_stable(state):
-            return rendered
-        objects: list[tuple[Object, Object]] = []
-        if rendered.plan.takes_proven_gate:
-            objects = list(_changed_workloads(rendered, published_files, rendered.main_changes))
-            if not objects or plan_with_hold("a dry run").plan.takes_proven_gate:
-                return rendered
-            is_open, step = False, fingerprint(objects)
-        elif gate is not None and gate.partition is not None and waits_for_freezes(gate):
-            # The gate's objects follow from these, and are rendered only if no verdict is cached.
-            is_open = is_gate_open(gate, open_gates())
-            step = fingerprint(gate, [raw for path, raw in sorted(rendered.files.items()) if "/" in path])
-        else:
-            return rendered
-
-        cache_key, step = f"dry-run/{rendered.key}", fingerprint(self.settings_digest, step)
-        verdict = self._load(cache_key, step)
-        if self.may_send and (verdict is None or _has_expired(verdict, now, is_open=is_open)):
-            objects = objects or list(_changed_workloads(rendered, rendered.files, rendered.gate_files()))
-            answer = self._ask(rendered.key.kind, objects, now)
+    def judge(self, step: NextStep, now: datetime) -> DryRunVerdict | None:
+        """Return the server's verdict on a step, from the cache if possible. None if it may not be asked."""
+        cache_key, digest = (
+            f"dry-run/{step.key}",
+            fingerprint(self.settings_digest, fingerprint(*step.identity)),
+        )
+        verdict = self._load(cache_key, digest)
+        if self.may_send and (verdict is None or _has_expired(verdict, now, is_open=step.is_open)):
+            answer = self._ask(step.key.kind, step.render(), now)
             # An outage does not lift a refusal of the same objects.
             if verdict is not None and verdict.refusal and answer.expires_at == now:
                 answer = replace(verdict, expires_at=now + RETRY_REFUSED)
             verdict = answer
-            stored = (step, verdict.expires_at.isoformat(), verdict.refusal, verdict.error)
+            stored = (digest, verdict.expires_at.isoformat(), verdict.refusal, verdict.error)
             self.cache.put(cache_key, json.dumps(stored).encode())
+        return verdict
 
-        # A gate that reviewers can already merge is not withdrawn, because that would discard their reviews.
-        if verdict is None:
-            return _look_again(rendered if is_open else plan_with_hold("its dry run in the next pass"), now)
-        if verdict.refusal:
-            held = rendered if is_open else plan_with_hold("the API server, which refuses its next step")
-            return _look_again(_with_refusal(held, verdict.refusal), verdict.expires_at)
-        return _with_warning(rendered, verdict.error) if verdict.error else rendered
-
-    def _load(self, cache_key: str, step: str) -> _Verdict | None:
+    def _load(self, cache_key: str, step: str) -> DryRunVerdict | None:
         with suppress(ValueError):
             stored_step, expires_at, refusal, error = json.loads(self.cache.get(cache_key) or b"")
             if stored_step == step:
-                return _Verdict(datetime.fromisoformat(expires_at), refusal, error)
+                return DryRunVerdict(datetime.fromisoformat(expires_at), refusal, error)
         return None
 
-    def _ask(self, kind: str, objects: Collection[tuple[Object, Object]], now: datetime) -> _Verdict:
+    def _ask(self, kind: str, objects: Collection[tuple[Object, Object]], now: datetime) -> DryRunVerdict:
         """Send the dry runs. A verdict that expires at once means that the server gave no answer."""
         if objects and (kind in self._errors or self.observer.is_unreachable):
-            return _Verdict(now, error=self._errors.get(kind, "the cluster is unreachable"))
+            return DryRunVerdict(now, error=self._errors.get(kind, "the cluster is unreachable"))
         try:
             cluster = self.observer.cluster
             admission = cluster.admission if isinstance(cluster, BatchedCluster) else None
             for manifest, previous in objects:
                 if refusal := admission and admission.find_refusal(manifest, previous):
-                    return _Verdict(now + RETRY_REFUSED, f"{name_of(manifest, '')}: {refusal}")
+                    return DryRunVerdict(now + RETRY_REFUSED, f"{name_of(manifest, '')}: {refusal}")
         except NotReadable as error:
-            return _Verdict(now + MAX_AGE, error=str(error))
+            return DryRunVerdict(now + MAX_AGE, error=str(error))
         except (ClusterUnavailable, BadSettings) as error:
             self._errors[kind] = f"cannot reach the cluster: {error}"
-            return _Verdict(now, error=self._errors[kind])
-        return _Verdict(now + MAX_AGE)
+            return DryRunVerdict(now, error=self._errors[kind])
+        return DryRunVerdict(now + MAX_AGE)
 
 
-def _has_expired(verdict: _Verdict, now: datetime, *, is_open: bool) -> bool:
+def _has_expired(verdict: DryRunVerdict, now: datetime, *, is_open: bool) -> bool:
     is_final = is_open and not verdict.refusal and not verdict.error
     return not is_final and not verdict.expires_at - MAX_AGE <= now < verdict.expires_at
-
-
-def _changed_workloads(
-    rendered: RenderedPlan, before: Mapping[str, bytes], changes: FileChanges
-) -> Iterator[tuple[Object, Object]]:
-    """Yield each workload object that `changes` write, with its previous manifest; empty if it is new."""
-    for path, raw in sorted(changes.items()):
-        for manifest in workload_objects({path: raw} if raw else {}):
-            if manifest.get("kind") == rendered.key.kind:
-                yield manifest, mapping(load_single_or_none(before[path])) if path in before else {}
-
-
-def _with_refusal(rendered: RenderedPlan, refusal: str) -> RenderedPlan:
-    message = (
-        f"in a dry run of the next step, the API server refuses {refusal}. Correct the spec. If your sync "
-        "tool would not get this refusal, write `dryRun: false` under `cluster`"
-    )
-    problems = (*rendered.plan.problems, Problem(code=DRY_RUN_REFUSED, message=message))
-    return replace(rendered, plan=replace(rendered.plan, problems=problems))
-
-
-def _with_warning(rendered: RenderedPlan, error: str) -> RenderedPlan:
-    warning = Problem(code=DRY_RUN_SKIPPED, message=f"its step goes ahead without a dry run: {error}")
-    return replace(rendered, plan=replace(rendered.plan, notes=(*rendered.plan.notes, warning)))
-
-
-def _look_again(rendered: RenderedPlan, time: datetime) -> RenderedPlan:
-    earliest = min(time, rendered.plan.look_again or time)
-    return replace(rendered, plan=replace(rendered.plan, look_again=earliest))

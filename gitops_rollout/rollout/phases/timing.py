@@ -9,7 +9,7 @@ A gate that advances a rollout can be delayed in three ways:
 
 `gate_timing` combines them into a `GateTiming`. Neither kind of rollback waits for them: abandoning the
 candidate for stable (`rolling_back`), or rolling out a revision that was stable earlier
-(`advances_former_stable`). The exception is that fix: see `awaited_fix`.
+(`advances_former_stable`). The exception is that fix: see `find_awaited_fix`.
 
 The router policy lists the workers that each revision's routers may use. Its changes are gates too: `BIND`
 adds the candidate to it, and `PROMOTE` removes (unbinds) stable. `State.withdraw` is set while the workload
@@ -19,6 +19,7 @@ is being deleted.
 from dataclasses import dataclass
 from datetime import datetime, timedelta
 
+from gitops_rollout.api.hold import Hold, HoldKind, first_hold
 from gitops_rollout.api.policy.calendar import Calendar
 from gitops_rollout.api.policy.policy import BUILT_IN_POLICY, Deletion
 from gitops_rollout.rollout.routers import router_policy
@@ -45,6 +46,8 @@ class GateTiming:
     """When to plan again even if no input changes."""
     waits_since: datetime | None = None
     """When the freeze or closed window began, or else when the soak ends."""
+    hold: Hold | None = None
+    """The cause of `blocked_by`."""
 
     @property
     def may_open(self) -> bool:
@@ -62,15 +65,15 @@ def gate_timing(inputs: PlanInput, builder: PlanBuilder, gate: Gate | None) -> G
     calendar = Calendar(builder.policy.windows, inputs.desired.freezes, inputs.key.namespace)
     # An active freeze, or the gap between two rollout windows.
     calendar_block = calendar.closure_at(inputs.now) if advancing else None
-    desired = inputs.desired
-    prerequisite, next_block_at = "", None
-    if advancing and calendar_block is None:
-        prerequisite = (
-            _why_policy_unknown(inputs, builder) or desired.awaited_environment or desired.awaited_rollouts
-        )
+    fix = find_awaited_fix(inputs, builder, gate)
+    holds, next_block_at = [fix], None
+    if calendar_block is not None:
+        holds.append(calendar_block.hold)
+    elif advancing:
+        holds.append(_find_unknown_policy(inputs, builder))
+        holds += [hold for hold in inputs.desired.all_holds if hold.kind is not HoldKind.STABLE_NEEDED]
         next_block_at = calendar.next_closing(inputs.now)
-    fix = awaited_fix(inputs, builder, gate)
-    prerequisite = fix or prerequisite
+    hold = first_hold(holds)
 
     soak_end = _soak_end(inputs, builder, gate)
     block_end = calendar_block.until if calendar_block is not None else None
@@ -83,18 +86,16 @@ def gate_timing(inputs: PlanInput, builder: PlanBuilder, gate: Gate | None) -> G
         delete_at if delete_at is not None and delete_at > inputs.now else None,
     ]
     # Keep polling: no input of this workload need change when an earlier environment finishes, or with a fix.
-    replan_times += [inputs.now] if fix or (prerequisite and desired.awaited_environment) else []
+    if any(hold and hold.kind in (HoldKind.STABLE_NEEDED, HoldKind.ENVIRONMENT) for hold in holds):
+        replan_times.append(inputs.now)
     replan_at = min((time for time in replan_times if time is not None), default=None)
 
-    if calendar_block is not None:
-        blocked_by, waits_since = calendar_block.why, calendar_block.since
-    else:
-        blocked_by, waits_since = prerequisite, None if prerequisite else soak_end
+    waits_since = calendar_block.since if calendar_block is not None else None if hold else soak_end
     still_ahead = opens_at is not None and opens_at > inputs.now
-    return GateTiming(opens_at if still_ahead else None, blocked_by, replan_at, waits_since)
+    return GateTiming(opens_at if still_ahead else None, str(hold or ""), replan_at, waits_since, hold)
 
 
-def awaited_fix(inputs: PlanInput, builder: PlanBuilder, gate: Gate | None) -> str:
+def find_awaited_fix(inputs: PlanInput, builder: PlanBuilder, gate: Gate | None) -> Hold | None:
     """Return the fix that a gate waits for, because the rollout would end in an outage without it.
 
     An abort never waits. A former stable revision with an object of its own may start and get traffic, and
@@ -102,21 +103,30 @@ def awaited_fix(inputs: PlanInput, builder: PlanBuilder, gate: Gate | None) -> s
     """
     state = builder.state
     if gate is None or state.offered is None or gate.route_digest or not waits_for_freezes(gate):
-        return ""
+        return None
     leaves_stable = not strategy_of(inputs.kind).one_object and gate.stable_replicas is None
-    return "" if leaves_stable and gates.targets_former_stable(state) else inputs.desired.awaited_fix
+    if leaves_stable and gates.targets_former_stable(state):
+        return None
+    return inputs.desired.find_hold(HoldKind.STABLE_NEEDED)
 
 
-def _why_policy_unknown(inputs: PlanInput, builder: PlanBuilder) -> str:
-    """Return a reason to wait if the workload references a policy that has never been readable.
+def awaited_fix(inputs: PlanInput, builder: PlanBuilder, gate: Gate | None) -> str:
+    """Return the text of `find_awaited_fix`, or "" if the gate waits for no fix."""
+    return str(find_awaited_fix(inputs, builder, gate) or "")
+
+
+def _find_unknown_policy(inputs: PlanInput, builder: PlanBuilder) -> Hold | None:
+    """Return a hold if the workload references a policy that has never been readable.
 
     Such a workload has only the built-in policy, which would roll everything out at once. A workload with a
     previously accepted policy continues under that one.
     """
     unknown = inputs.desired.policy is None and bool(inputs.desired.problems)
     if inputs.desired.presence is not Presence.PRESENT or not unknown or builder.policy != BUILT_IN_POLICY:
-        return ""
-    return "its policy, which has never been readable: fix it, or remove the reference to it"
+        return None
+    remedy = "fix it, or remove the reference to it"
+    message = f"its policy, which has never been readable: {remedy}"
+    return Hold(HoldKind.POLICY_UNREADABLE, message, remedy=remedy)
 
 
 def is_absence_confirmed(inputs: PlanInput, builder: PlanBuilder) -> bool:

@@ -14,12 +14,13 @@ Terms:
 """
 
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass, field, fields
+from dataclasses import dataclass, field, fields, replace
 from datetime import datetime
 from enum import StrEnum
 from typing import ClassVar
 
 from gitops_rollout.api.config_maps import SourceConfigMap
+from gitops_rollout.api.hold import Hold, HoldKind
 from gitops_rollout.api.json_values import Json, Object
 from gitops_rollout.api.policy.calendar import Freeze
 from gitops_rollout.api.policy.policy import Policy
@@ -120,16 +121,31 @@ class Desired:
     """The workload whose `moved-from` annotation names this one."""
     freezes: tuple[Freeze, ...] = ()
     awaited_environment: str = ""
-    """A description of the environment in which this revision must become stable first, or ""."""
+    """A text in place of an ENVIRONMENT hold, or "". The service itself sets only `holds`."""
     awaited_rollouts: str = ""
-    """What it waits for, or "": other rollouts under `maxConcurrent`, or the controller's version."""
+    """A text in place of a hold of any other kind, or ""."""
     other_dynamo_namespaces: frozenset[str] = frozenset()
     """A new graph's Dynamo namespace must not be a prefix of one of these, or extend one."""
     route_obstructed: bool = False
     """Whether a user's file occupies the place of the route. No route is then written, and no step taken."""
     config_maps: ConfigMapInputs | None = None
     awaited_fix: str = ""
-    """The change that a user must make before stable's pods may go, worded to follow "waits for", or ""."""
+    """A text in place of a STABLE_NEEDED hold, or ""."""
+    holds: tuple[Hold, ...] = ()
+    """The reasons to wait that the planner cannot see by itself, such as the queue or a dry run."""
+
+    @property
+    def all_holds(self) -> tuple[Hold, ...]:
+        """Return `holds`, and a hold for each text that stands in for one."""
+        texts = (
+            (HoldKind.STABLE_NEEDED, self.awaited_fix),
+            (HoldKind.ENVIRONMENT, self.awaited_environment),
+            (HoldKind.OTHER, self.awaited_rollouts),
+        )
+        return (*self.holds, *(Hold(kind, text) for kind, text in texts if text))
+
+    def find_hold(self, kind: HoldKind) -> Hold | None:
+        return next((hold for hold in self.all_holds if hold.kind is kind), None)
 
 
 @dataclass(frozen=True, slots=True)
@@ -228,6 +244,9 @@ class PlanInput:
     """Only set before the first publication. None means that the cluster was not checked."""
     applies_to_cluster: bool = False
     """Whether the pipeline applies the output to the cluster itself."""
+
+    def with_holds(self, *holds: Hold) -> "PlanInput":
+        return replace(self, desired=replace(self.desired, holds=(*self.desired.holds, *holds)))
 
 
 @dataclass(frozen=True, slots=True)

@@ -21,6 +21,7 @@ from gitops_rollout.simulate.actors.accidents import Accidents
 from gitops_rollout.simulate.actors.observer import SimulatedObserver
 from gitops_rollout.simulate.actors.review import reason_not_to_merge
 from gitops_rollout.simulate.actors.service import SimulatedService
+from gitops_rollout.simulate.actors.surroundings import OutsideSystems
 from gitops_rollout.simulate.actors.users import GateBranch
 from gitops_rollout.simulate.cluster.routers import PolicyClient
 from gitops_rollout.simulate.cluster.sync_agent import SyncAgent
@@ -98,6 +99,11 @@ class Actors:
                 else []
             ),
             *([(restarts, "routers", self.accidents.restart_router)] if restarts else []),
+            *(
+                [(faults.obstacles * 0.3, "outside", self.observer.toggle_obstacle)]
+                if faults.obstacles
+                else []
+            ),
         )
         for rate, name, act in fault_actors:
             if rng.random() < rate:
@@ -127,7 +133,7 @@ class Actors:
             return "has its push rejected"
         if not service.has_pushes:
             has_pushes = service.begin_pass(
-                world.source_state, world.now, observation=self.observer.observe()
+                world.source_state, world.now, None, self.observer.observe(), self.observer.outside_systems()
             )
             self._check_pass(service, has_pushes=has_pushes)
             return "decides" if has_pushes else ""
@@ -290,7 +296,8 @@ class Actors:
         if self.command_process.why_refused(world.source_state, world.now, command):
             return ""
         self._consecutive_writes = 0
-        self.command_process.begin_pass(world.source_state, world.now, command)
+        outside = OutsideSystems(obstacle=self.observer.outside_systems().obstacle)
+        self.command_process.begin_pass(world.source_state, world.now, command, outside=outside)
         while self.command_process.has_pushes:
             self.command_process.push()
         return str(command.kind)

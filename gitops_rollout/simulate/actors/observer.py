@@ -17,12 +17,15 @@ from dataclasses import dataclass, field, replace
 from datetime import timedelta
 from random import Random
 
+from gitops_rollout.api.hold import HoldKind
+from gitops_rollout.api.json_values import Object
 from gitops_rollout.api.policy.policy import Proof
 from gitops_rollout.cluster.observe.observer import ClusterObserver
 from gitops_rollout.rollout.routers import delivery
 from gitops_rollout.rollout.state.facts import EMPTY_OBSERVATION, Answer, Fact, FactType, Observation
 from gitops_rollout.rollout.state.inputs import PublishedState
 from gitops_rollout.rollout.state.metric_window import current_query_schedule
+from gitops_rollout.simulate.actors.surroundings import OBSTACLES, OutsideSystems, SimulatedAdmission
 from gitops_rollout.simulate.cluster.api_view import ApiView
 from gitops_rollout.simulate.cluster.manifests import KindAndName, Manifest
 from gitops_rollout.simulate.snapshots import PublishedCommit
@@ -103,10 +106,30 @@ class SimulatedObserver:
     """
     _previous: tuple[str | None, Observation] | None = None
     """The commit of the last fresh observation, and that observation."""
+    _obstacle: HoldKind | None = None
+    _admission: SimulatedAdmission = field(init=False)
 
     def __post_init__(self) -> None:
         self.rng = Random(f"facts {self.world.seed}")  # noqa: S311  # runs are reproducible
         self._hide_draws = {fact_type: self.rng.random() for fact_type in FactType}
+        self._admission = SimulatedAdmission(self._find_refusal)
+
+    def outside_systems(self) -> OutsideSystems:
+        """Return the systems that a pass consults. The service has a cluster only under Cluster proof."""
+        obstacle = self._obstacle if self.world.faults.obstacles else None
+        if not self._uses_cluster_proof():
+            return OutsideSystems(obstacle=obstacle)
+        return OutsideSystems(ClusterObserver(lambda: ApiView(self.world)), self._admission, obstacle)
+
+    def toggle_obstacle(self) -> str:
+        """End the current obstacle, or else start a random one."""
+        ended = self._obstacle
+        self._obstacle = None if ended else self.rng.choice(OBSTACLES)
+        return f"the hold {ended} ends" if ended else f"the hold {self._obstacle} begins"
+
+    def _find_refusal(self, value: Object) -> str:
+        manifest, cluster = Manifest(b"", value), self.world.cluster
+        return cluster.admission_check(cluster.live.get(manifest.key), manifest)
 
     def observe(self) -> Observation:
         """Return the observation for a pass. It is empty unless the policy uses Cluster proof."""

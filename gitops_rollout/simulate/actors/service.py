@@ -1,4 +1,4 @@
-"""One process of the gitops-rollout service, running the production planner and publisher.
+"""One process of the gitops-rollout service, running the production `decide` and publisher.
 
 A pass (one poll-and-reconcile run) reads and plans in one simulation step, but its pushes are queued and
 happen one per step. The process can therefore crash between any two pushes, and a second process can get in
@@ -8,17 +8,23 @@ between. If a push to the output branch loses that race, the rest of the pass is
 from dataclasses import dataclass, field, replace
 from datetime import datetime, timedelta
 
+from gitops_rollout.api.hold import HoldKind
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.settings.settings import OutputSettings, Pipeline, SourceSettings
-from gitops_rollout.errors import PushRejected
+from gitops_rollout.errors import PushRejected, Refused
 from gitops_rollout.output.commit_message import CommitOrigin
+from gitops_rollout.output.listing import Output
 from gitops_rollout.output.published_state import Unpublished
 from gitops_rollout.reconcile.publisher import GATE_REF_PATTERN, Publisher, gate_refs_by_workload
 from gitops_rollout.reconcile.rendered_plan import RenderedPlan, render_plan
+from gitops_rollout.reconcile.rules.decide import decide
+from gitops_rollout.reconcile.rules.dry_run import DRY_RUN_REFUSED
+from gitops_rollout.reconcile.rules.surroundings import Surroundings
 from gitops_rollout.report.pass_report import WorkloadReport
-from gitops_rollout.rollout.plan import plan, plan_initial_state, why_command_refused
+from gitops_rollout.rollout.plan import plan_initial_state
 from gitops_rollout.rollout.state.facts import EMPTY_OBSERVATION, Observation
-from gitops_rollout.rollout.state.inputs import Command, PlanInput, PublishedState
+from gitops_rollout.rollout.state.inputs import Command, Desired, PlanInput, Presence, PublishedState
+from gitops_rollout.simulate.actors.surroundings import NO_OUTSIDE_SYSTEMS, OutsideSystems, SimulatedGit
 from gitops_rollout.simulate.output_reader import CachedLocation
 from gitops_rollout.simulate.repository import (
     MAIN,
@@ -27,11 +33,15 @@ from gitops_rollout.simulate.repository import (
     MemoryRepository,
 )
 from gitops_rollout.simulate.source import SourceState
+from gitops_rollout.source.parsed_source import unreachable_source
 
 ROOT = "rollouts"
 POLL_INTERVAL = timedelta(minutes=2)
 """The interval at which the service polls the cluster."""
 PIPELINE = Pipeline("simulated", SourceSettings("source"), OutputSettings("output", root=ROOT))
+_UNREADABLE_SOURCE = SourceState(
+    "unreadable", "", Desired(Presence.UNSEEN), parsed=unreachable_source("the source does not answer", {})
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -43,6 +53,7 @@ class IdlePass:
     observation: Observation
     ran_at: datetime
     wake_at: datetime | None
+    obstacle: HoldKind | None = None
 
     @property
     def polls(self) -> bool:
@@ -51,10 +62,11 @@ class IdlePass:
 
     def allows_skipping(self, other: "IdlePass") -> bool:
         """Return whether a pass with the inputs `other` can be skipped. It cannot if the clock went back."""
-        same_inputs = (other.refs, other.source_state.commit, other.observation) == (
+        same_inputs = (other.refs, other.source_state.commit, other.observation, other.obstacle) == (
             self.refs,
             self.source_state.commit,
             self.observation,
+            self.obstacle,
         )
         expiry_times = [self.wake_at, self.ran_at + POLL_INTERVAL if self.polls else None]
         return (
@@ -126,19 +138,27 @@ class SimulatedService:
         now: datetime,
         command: Command | None = None,
         observation: Observation = EMPTY_OBSERVATION,
+        outside: OutsideSystems = NO_OUTSIDE_SYSTEMS,
     ) -> bool:
-        """Read the branch, plan a pass and queue its pushes; return whether there are any."""
+        """Read the branch, plan a pass and queue its pushes; return whether there are any.
+
+        Raises Refused if the command cannot be carried out.
+        """
         refs = self.branch.refs(MAIN, GATE_REF_PATTERN)
-        this_pass = IdlePass(tuple(sorted(refs.items())), source_state, observation, now, None)
+        this_pass = IdlePass(
+            tuple(sorted(refs.items())), source_state, observation, now, None, outside.obstacle
+        )
         if command is None and self.idle_pass is not None and self.idle_pass.allows_skipping(this_pass):
             return False
+        if outside.obstacle is HoldKind.SOURCE_UNREADABLE:
+            source_state = _UNREADABLE_SOURCE
         plan_input = self._plan_input(source_state, now, command, observation)
         commit = refs.get(MAIN)
         head = self.location.published_state(commit, self._head_before_rewind(commit))
         self._last_known_head, self.last_pass_at, self.observation = commit, now, observation
         self.read_problem = str(head) if isinstance(head, Problem) else ""
         self.idle_pass = None
-        if not isinstance(head, Problem) and self._plan(head, plan_input):
+        if not isinstance(head, Problem) and self._plan(head, plan_input, source_state, outside):
             assert self.last_rendered is not None  # noqa: S101  # just planned
             self._publish(self.last_rendered, plan_input)
         if not self.has_pushes:
@@ -171,19 +191,39 @@ class SimulatedService:
     def why_refused(self, source_state: SourceState, now: datetime, command: Command) -> str:
         """Return why a user's command is refused, or an empty string if it is accepted."""
         head = self.location.published_state(self.branch.head)
-        return (
-            why_command_refused(self._plan_input(source_state, now, command), head)
-            if isinstance(head, PublishedState)
-            else "nothing is published"
-        )
+        if not isinstance(head, PublishedState):
+            return "nothing is published"
+        try:
+            self._decide(head, self._plan_input(source_state, now, command), source_state, NO_OUTSIDE_SYSTEMS)
+        except Refused as refusal:
+            return str(refusal)
+        return ""
 
-    def _plan(self, published: PublishedState | Unpublished, plan_input: PlanInput) -> bool:
+    def _decide(
+        self, published: PublishedState, inputs: PlanInput, source_state: SourceState, outside: OutsideSystems
+    ) -> RenderedPlan:
+        output = Output(self.branch, self.branch.head, ROOT)
+        surroundings = Surroundings(
+            pipeline=PIPELINE,
+            git=SimulatedGit(source_state.parsed, output, self.branch.refs(GATE_REF_PATTERN)),
+            observe=lambda observed: (observed, None),  # `inputs` has the observation already
+            cluster=outside.cluster,
+            judge_step=outside.judge_step,
+            earlier_environments=outside.earlier_environments,
+        )
+        return decide(inputs.with_holds(*outside.holds) if outside.holds else inputs, published, surroundings)
+
+    def _plan(
+        self,
+        published: PublishedState | Unpublished,
+        plan_input: PlanInput,
+        source_state: SourceState,
+        outside: OutsideSystems,
+    ) -> bool:
         """Plan and render into `last_rendered`; return whether there is a plan."""
         stamp, kind = (plan_input.source_commit, plan_input.now), self.location.kind
         if isinstance(published, PublishedState):
-            self.last_rendered = render_plan(
-                kind, self.location.key, plan(plan_input, published), published, stamp
-            )
+            self.last_rendered = self._decide(published, plan_input, source_state, outside)
         elif plan_input.desired.spec is not None:
             initial_plan = plan_initial_state(plan_input, plan_input.desired.spec, published.last_seq)
             self.last_rendered = render_plan(kind, self.location.key, initial_plan, None, stamp)
@@ -220,7 +260,10 @@ class SimulatedService:
     def _next_deadline(self) -> datetime | None:
         if self.last_rendered is None:
             return None
-        due = (self.last_rendered.plan.gate_from, self.last_rendered.plan.look_again)
+        plan = self.last_rendered.plan
+        # A refused dry run is repeated without end, so that counts as polling.
+        repeats = any(problem.code == DRY_RUN_REFUSED for problem in plan.problems)
+        due = (plan.gate_from, None if repeats else plan.look_again)
         return min((time for time in due if time is not None), default=None)
 
     def _head_before_rewind(self, commit: str | None) -> str | None:

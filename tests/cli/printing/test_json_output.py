@@ -20,7 +20,7 @@ WORKLOAD = KEY | {
     "change", "gate", "waiting", "impact", "conditions", "checks", "notes", "errors", "revisions",
     "health", "cause", "position", "update", "capacity",
 }  # fmt: skip
-GATE = {"step", "revision", "effect", "allows", "branch", "pullRequest", "from", "closed"}
+GATE = {"step", "revision", "effect", "allows", "branch", "pullRequest", "from", "closed", "hold"}
 WAITING = {"for", "since", "who", "how", "command", "back"}
 IMPACT = {"verdict", "components", "changes", "warnings"}
 COMPONENT = {"name", "verdict", "pods", "gpus", "part"}

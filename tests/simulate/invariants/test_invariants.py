@@ -18,7 +18,7 @@ from tests.simulate.support.runs import ALL_SCENARIO_NAMES, run, run_findings, r
 
 FAULT_GROUPS = {
     "consumers": "lag,skip,reorder,partial,retry-old",
-    "services": "crash,two-services,refuse-push,clock-jumps",
+    "services": "crash,two-services,refuse-push,clock-jumps,obstacles",
     "people": "late-people,orders,changes,scaling",
     "hands": "careless,stale-merges,reverts,edits,force-push",
     "cluster": "pod-deaths,scaler,scaling,pruned-field,controller-upgrade",
@@ -27,6 +27,7 @@ FAULT_GROUPS = {
     "pods": "crash-loop,readiness-blip,broken-stable",
 }
 REGRESSION_FAULTS = ",".join(words for group, words in FAULT_GROUPS.items() if group != "pods")
+REGRESSION_FAULTS = REGRESSION_FAULTS.replace(",obstacles", "")
 """The fault set under which the regression seeds reproduce their bugs."""
 SEEDS = st.integers(0, 2**32)
 Record: TypeAlias = Callable[[str, object], None]

@@ -23,6 +23,7 @@ from collections.abc import Callable
 from dataclasses import replace
 from enum import StrEnum
 
+from gitops_rollout.api.hold import HoldKind
 from gitops_rollout.api.policy.policy import MAX_FORMER_STABLES
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.rollout.phases import due_gate
@@ -68,10 +69,9 @@ def apply_merges(inputs: PublishedPlanInput, builder: PlanBuilder) -> PlanBuilde
     strategy = strategy_of(inputs.kind)
     why_withheld = strategy.withheld(inputs.observation, builder.state, due)
     # The service scales stable down only now, so it can still refrain if a fix has become due meanwhile.
-    if due is not None and due.stable_replicas is not None and inputs.desired.awaited_fix:
-        why_withheld = (
-            f"gate {due.step} was merged, but has no effect: it waits for {inputs.desired.awaited_fix}"
-        )
+    fix = inputs.desired.find_hold(HoldKind.STABLE_NEEDED)
+    if due is not None and due.stable_replicas is not None and fix is not None:
+        why_withheld = f"gate {due.step} was merged, but has no effect: it waits for {fix}"
     match merge:
         case MergeOutcome.FRESH if why_withheld:
             builder = builder.note("NOT_KEPT", why_withheld)

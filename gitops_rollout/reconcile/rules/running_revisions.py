@@ -14,18 +14,19 @@ from itertools import chain
 
 from gitops_rollout.api.json_values import Object, at, text
 from gitops_rollout.api.problems import Problem
-from gitops_rollout.cluster.observe.observer import ClusterObserver, workload_objects
+from gitops_rollout.cluster.observe.observer import workload_objects
 from gitops_rollout.cluster.observe.replicas.from_pods import ReplicaCounter
 from gitops_rollout.errors import ClusterUnavailable
 from gitops_rollout.kinds.rendering.prune_protection import is_protected
 from gitops_rollout.output.render.workload import copy_path, revision_path
 from gitops_rollout.output.workload_folder import WorkloadLocation
+from gitops_rollout.reconcile.rules.surroundings import ClusterReader
 from gitops_rollout.rollout.plan import Plan, needs_commit
 from gitops_rollout.rollout.state.inputs import PublishedState
 
 
 def keep_running_revisions(
-    plan: Plan, published: PublishedState, location: WorkloadLocation, observer: ClusterObserver | None
+    plan: Plan, published: PublishedState, location: WorkloadLocation, observer: ClusterReader | None
 ) -> Plan:
     """Take the revisions that pods run out of the plan's cleanup. If pods cannot be listed, prune nothing."""
     if plan.pruned_history != plan.history:
@@ -44,7 +45,7 @@ def keep_running_revisions(
 
 
 def _keep_protected_revisions(
-    plan: Plan, published: PublishedState, location: WorkloadLocation, observer: ClusterObserver | None
+    plan: Plan, published: PublishedState, location: WorkloadLocation, observer: ClusterReader | None
 ) -> Plan:
     """Keep each revision whose record or own copy is still protected, on the branch or in the cluster."""
     if observer is None and not needs_commit(plan, published):
@@ -68,7 +69,7 @@ def _find_pods_of_pruned(
     plan: Plan,
     published: PublishedState,
     location: WorkloadLocation,
-    observer: ClusterObserver,
+    observer: ClusterReader,
     kept: set[str],
 ) -> Iterator[tuple[str, str]]:
     """Yield (revision, pod name) for each pod that no kept revision explains."""

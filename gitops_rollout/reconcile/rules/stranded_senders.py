@@ -10,7 +10,7 @@ from dataclasses import dataclass, replace
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.workload import WorkloadKey
-from gitops_rollout.cluster.observe.observer import TRAFFIC_KINDS, ClusterObserver
+from gitops_rollout.cluster.observe.observer import TRAFFIC_KINDS
 from gitops_rollout.cluster.observe.read_results import Unreadable
 from gitops_rollout.errors import ClusterUnavailable
 from gitops_rollout.kinds.observation.pod_labels import Exposure, PodLabels
@@ -22,7 +22,7 @@ from gitops_rollout.output.render.root import OTHERS
 from gitops_rollout.passthrough import selectors
 from gitops_rollout.passthrough.selectors import Sender, Stranded
 from gitops_rollout.reconcile.objects.passthrough import read_object
-from gitops_rollout.reconcile.snapshot import Snapshot
+from gitops_rollout.reconcile.rules.surroundings import ClusterReader, GitView
 from gitops_rollout.revision.record import LABEL_DOMAIN, Revision
 from gitops_rollout.rollout.plan import Plan
 from gitops_rollout.rollout.state.model import State
@@ -61,7 +61,7 @@ class SenderCheck:
 
 
 def check_senders(
-    snapshot: Snapshot, kind: Kind, key: WorkloadKey, plan: Plan, observer: ClusterObserver | None
+    snapshot: GitView, kind: Kind, key: WorkloadKey, plan: Plan, observer: ClusterReader | None
 ) -> SenderCheck:
     """Check the rollout from stable to the offered revision, if there is one."""
     state, source = plan.state, snapshot.source
@@ -99,7 +99,7 @@ def check_senders(
 
 
 def warn_of_abandoned_senders(
-    snapshot: Snapshot, kind: Kind, key: WorkloadKey, plan: Plan
+    snapshot: GitView, kind: Kind, key: WorkloadKey, plan: Plan
 ) -> Iterator[Problem]:
     """Warn of the source's senders that reach only a candidate which is leaving. That never waits."""
     state = plan.state
@@ -121,7 +121,7 @@ def warn_of_abandoned_senders(
 
 
 def _read_hashes(
-    observer: ClusterObserver, namespace: str, before: Exposure, after: Exposure
+    observer: ClusterReader, namespace: str, before: Exposure, after: Exposure
 ) -> tuple[Exposure, Exposure] | None:
     """Add the live pods' hash labels to both revisions. Return None if stable's pods cannot be found."""
     try:
@@ -139,7 +139,7 @@ def _read_hashes(
     )
 
 
-def _read_pod_labels(observer: ClusterObserver, namespace: str, predicted: PodLabels) -> list[Object]:
+def _read_pod_labels(observer: ClusterReader, namespace: str, predicted: PodLabels) -> list[Object]:
     """Return the labels of the live pods that a prediction describes."""
     pods = observer.pods(namespace, {name: text(value) for name, value in predicted.fixed.items()})
     found = (mapping(at(pod, "metadata", "labels")) for pod in pods)
@@ -173,7 +173,7 @@ def _predict_pods(kind: Kind, key: WorkloadKey, state: State, revision: Revision
     )
 
 
-def _read_published_senders(snapshot: Snapshot, namespace: str) -> Iterator[Sender]:
+def _read_published_senders(snapshot: GitView, namespace: str) -> Iterator[Sender]:
     """Yield the source's senders. One that is refused or unreadable there counts as it was last published."""
     source, passthrough = snapshot.source, snapshot.passthrough
     yield from selectors.read_source_senders(source, snapshot.sender_keys.get(namespace, ()))
@@ -184,7 +184,7 @@ def _read_published_senders(snapshot: Snapshot, namespace: str) -> Iterator[Send
             yield selectors.read_sender(key, read_object(passthrough.listings[folder].files[name]), path)
 
 
-def _read_output_senders(snapshot: Snapshot, namespace: str) -> Iterator[Sender]:
+def _read_output_senders(snapshot: GitView, namespace: str) -> Iterator[Sender]:
     """Yield the senders on the output branch, for a pass without the source."""
     prefixes = tuple(f"{kind.lower()}{mark}" for kind in selectors.SENDING_KINDS for mark in ".-")
     for name, raw in snapshot.output.listing(f"{namespace}/{OTHERS}").files.items():
@@ -194,7 +194,7 @@ def _read_output_senders(snapshot: Snapshot, namespace: str) -> Iterator[Sender]
             yield selectors.read_sender(key, value, snapshot.output.path(namespace, OTHERS, name))
 
 
-def _read_live_senders(observer: ClusterObserver, namespace: str) -> tuple[list[Sender], list[str]]:
+def _read_live_senders(observer: ClusterReader, namespace: str) -> tuple[list[Sender], list[str]]:
     """Return the senders that users keep in a namespace, and the kinds that could not be listed."""
     senders, unreadable = [], []
     for api_version, kind in _LIVE_KINDS:

@@ -8,13 +8,13 @@ again with the hold if there is a reason for one.
 from collections.abc import Callable
 from dataclasses import replace
 
+from gitops_rollout.api.hold import Hold, HoldKind
 from gitops_rollout.api.policy.policy import Proof
 from gitops_rollout.api.problems import Problem
-from gitops_rollout.cluster.observe.observer import ClusterObserver
 from gitops_rollout.output.workload_folder import WorkloadLocation
-from gitops_rollout.reconcile.objects.growth import find_stalled_objects, growth_record_of
-from gitops_rollout.reconcile.objects.stranded_senders import check_senders, warn_of_abandoned_senders
-from gitops_rollout.reconcile.snapshot import Snapshot
+from gitops_rollout.reconcile.rules.growth import find_stalled_objects, growth_record_of
+from gitops_rollout.reconcile.rules.stranded_senders import check_senders, warn_of_abandoned_senders
+from gitops_rollout.reconcile.rules.surroundings import ClusterReader, GitView
 from gitops_rollout.rollout.plan import Plan
 from gitops_rollout.rollout.state.gate import targets_former_stable
 from gitops_rollout.rollout.state.inputs import PlanInput
@@ -23,10 +23,10 @@ SELECTORS_UNCHECKED = "SELECTORS_UNCHECKED"
 
 
 def guard_stable(
-    snapshot: Snapshot,
+    snapshot: GitView,
     inputs: PlanInput,
     planned: Plan,
-    observer: ClusterObserver | None,
+    observer: ClusterReader | None,
     replan: Callable[[PlanInput], Plan],
 ) -> Plan:
     """Return `planned`, or the plan under a hold, with a note for each obstacle."""
@@ -43,26 +43,28 @@ def guard_stable(
         observer is not None and growth_record_of(kind, planned) is not None
     )
 
-    fixes = [
-        f"a change of {stranded.sender}, which {stranded.cause}. {stranded.remedy}"
-        for stranded in senders.stranded
-    ] + [
-        f"{obstacle.name} to be able to grow again. Run `{obstacle.fix_command}`"
-        for obstacle in stalled
-        if obstacle.is_stable and obstacle.is_observed and not targets_former_stable(state)
-    ]
-    desired = replace(inputs.desired, awaited_fix=next(iter(fixes), ""))
+    holds = []
+    for stranded in senders.stranded:
+        message = f"a change of {stranded.sender}, which {stranded.cause}. {stranded.remedy}"
+        holds.append(Hold(HoldKind.STABLE_NEEDED, message, (str(stranded.sender),), remedy=stranded.remedy))
+    for obstacle in stalled:
+        if obstacle.is_stable and obstacle.is_observed and not targets_former_stable(state):
+            remedy = f"Run `{obstacle.fix_command}`"
+            message = f"{obstacle.name} to be able to grow again. {remedy}"
+            holds.append(Hold(HoldKind.STABLE_NEEDED, message, (obstacle.name,), remedy=remedy))
     if observer is not None and reads_cluster and observer.is_unreachable:
         # An outage must not lift a hold. Under Cluster proof, the gate waits for its facts anyway.
         if state.accepted.parsed_policy.proof is Proof.MANUAL:
-            reason = "the cluster, to check that the old pods can be removed"
-            desired = replace(desired, awaited_rollouts=desired.awaited_rollouts or reason)
+            message = "the cluster, to check that the old pods can be removed"
+            holds.append(Hold(HoldKind.CLUSTER_UNREACHABLE, message))
     elif senders.unreadable:
         message = (
             f"this account may not list {', '.join(senders.unreadable)} in {location.key.namespace}. Check "
             "yourself that none of them selects only the old pods, or grant the permission"
         )
         notes.append(Problem(code=SELECTORS_UNCHECKED, message=message))
-    if desired != inputs.desired:
-        planned = replan(replace(inputs, desired=desired))
+    if holds:
+        planned = replan(inputs.with_holds(*holds))
+    if not notes and not reads_cluster:
+        return planned
     return replace(planned, notes=(*planned.notes, *notes), watches_cluster=reads_cluster)

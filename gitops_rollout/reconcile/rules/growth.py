@@ -7,15 +7,15 @@ The cluster shows whether that is so. Without one, the output's history only sho
 from collections.abc import Iterator
 from dataclasses import dataclass
 
-from gitops_rollout.api.json_values import Json, Object
+from gitops_rollout.api.json_values import Json, Object, mapping
 from gitops_rollout.api.problems import Problem
-from gitops_rollout.cluster.observe.observer import ClusterObserver
 from gitops_rollout.cluster.observe.read_results import Unreadable
+from gitops_rollout.documents.single_document import load_single_or_none
 from gitops_rollout.kinds.guarantees import GrowthRecord
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.output.render.workload import workload_path
 from gitops_rollout.output.workload_folder import MAX_FOLDER_VERSIONS, WorkloadLocation
-from gitops_rollout.reconcile.objects.passthrough import read_object
+from gitops_rollout.reconcile.rules.surroundings import ClusterReader
 from gitops_rollout.rollout.plan import Plan
 from gitops_rollout.rollout.state.model import Graph
 from gitops_rollout.rollout.strategies import graphs
@@ -51,7 +51,7 @@ def growth_record_of(kind: Kind, plan: Plan) -> GrowthRecord | None:
 
 
 def find_stalled_objects(
-    location: WorkloadLocation, head: str | None, plan: Plan, observer: ClusterObserver | None
+    location: WorkloadLocation, head: str | None, plan: Plan, observer: ClusterReader | None
 ) -> Iterator[StalledObject]:
     """Yield the serving objects that the rollout or its abort may have to scale up, but cannot."""
     state, kind, namespace = plan.state, location.kind, location.key.namespace
@@ -85,7 +85,7 @@ def _settings_changed(
     path = f"{location.folder}/{workload_path(kind, key, graph.name)}"
     templates = _templates(kind, {**planned, "metadata": {"name": graph.name, "namespace": key.namespace}})
     for commit in repository.changed_on_first_parent(head, path, MAX_FOLDER_VERSIONS):
-        earlier = read_object(repository.read(commit, path) or b"")
+        earlier = mapping(load_single_or_none(repository.read(commit, path) or b""))
         if not earlier or _templates(kind, earlier) != templates:
             return False
         if record.settings(earlier) != record.settings(planned):

@@ -1,0 +1,70 @@
+"""Decide the next change of a published workload: the planner, and every safety rule around it."""
+
+from dataclasses import replace
+from functools import partial
+
+from gitops_rollout.api.hold import Hold
+from gitops_rollout.errors import Refused
+from gitops_rollout.gates.branches import without_drafts
+from gitops_rollout.kinds.registry import workload_ref
+from gitops_rollout.output.workload_folder import WorkloadLocation
+from gitops_rollout.reconcile.rendered_plan import RenderedPlan, render_plan
+from gitops_rollout.reconcile.rules.config_warning import note_unversioned_config
+from gitops_rollout.reconcile.rules.controller_hold import hold_for_profile
+from gitops_rollout.reconcile.rules.dry_run import hold_refused_step
+from gitops_rollout.reconcile.rules.former_names import keep_former_names
+from gitops_rollout.reconcile.rules.running_revisions import keep_running_revisions
+from gitops_rollout.reconcile.rules.stable_guard import guard_stable
+from gitops_rollout.reconcile.rules.surroundings import Surroundings
+from gitops_rollout.reconcile.upstream.unread_crd import excuse_known_problems
+from gitops_rollout.rollout.controller_profile import select_profile
+from gitops_rollout.rollout.plan import Plan, hold_gate_without_source, why_command_refused
+from gitops_rollout.rollout.state.inputs import PlanInput, PublishedState
+
+
+def decide(inputs: PlanInput, published: PublishedState, surroundings: Surroundings) -> RenderedPlan:
+    """Return the workload's next state, gate and files. Raise Refused if its command cannot be carried out.
+
+    A rule that stops a step adds a `Hold` to the input and plans again, so the planner alone decides which
+    gates are exempt, such as those of an abort. If no rule objects, the planner runs once.
+    """
+    key, git, cluster = inputs.key, surroundings.git, surroundings.cluster
+    source, gates = git.source, git.gates_of(key)
+    open_gates = partial(without_drafts, git.output.repository, gates)
+    location = WorkloadLocation(git.output.repository, git.output.root, key, inputs.kind)
+    if not inputs.source_commit:  # the source is unreadable, so the last recorded commit stays
+        inputs = replace(inputs, source_commit=published.file.state.accepted.commit)
+
+    # These rules change the planner's input.
+    kind = select_profile(inputs.kind, published, gates)
+    inputs, warnings = hold_for_profile(replace(inputs, kind=kind), published, cluster, open_gates)
+    inputs, rename_warnings = keep_former_names(inputs, published, source)
+    inputs, trial_plan = surroundings.observe(inputs)
+
+    def run_planner(inputs: PlanInput, precomputed: Plan | None = None) -> Plan:
+        if inputs.command is not None and (why := why_command_refused(inputs, published)):
+            raise Refused(f"{workload_ref(key)}: {why}")
+        return surroundings.earlier_environments.plan_workload(inputs, published, precomputed, source)
+
+    # These rules judge a plan.
+    def plan_and_render(inputs: PlanInput, precomputed: Plan | None = None) -> RenderedPlan:
+        planned = guard_stable(git, inputs, run_planner(inputs, precomputed), cluster, run_planner)
+        if source.repository_error:
+            planned = hold_gate_without_source(kind, planned, open_gates())
+        planned = keep_running_revisions(planned, published, location, cluster)
+        if kind.kind in surroundings.unread_crds:
+            planned = excuse_known_problems(kind, planned, published, inputs.now)
+        unversioned = note_unversioned_config(surroundings.pipeline, source, inputs, planned)
+        if notes := (*warnings, *unversioned, *rename_warnings):
+            planned = replace(planned, notes=(*planned.notes, *notes))
+        return render_plan(kind, key, planned, published, (inputs.source_commit, inputs.now))
+
+    def plan_with_hold(hold: Hold) -> RenderedPlan:
+        return plan_and_render(inputs.with_holds(hold))
+
+    # The dry run judges the rendered objects.
+    rendered = plan_and_render(inputs, trial_plan)
+    if surroundings.judge_step is None:
+        return rendered
+    files = published.file.files
+    return hold_refused_step(rendered, files, open_gates, plan_with_hold, surroundings.judge_step, inputs.now)

@@ -1,0 +1,85 @@
+"""The simulated world's answers to the safety rules in `reconcile.rules`.
+
+The rules read the simulated source, output branch and API server, and a dry run asks the simulated webhooks.
+A simulation has one workload and one pipeline, so the queue and an earlier environment exist only as faults.
+"""
+
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass, field
+from datetime import datetime, timedelta
+from functools import cached_property
+
+from gitops_rollout.api.hold import Hold, HoldKind
+from gitops_rollout.api.json_values import Object
+from gitops_rollout.api.workload import WorkloadKey
+from gitops_rollout.output.listing import Output
+from gitops_rollout.passthrough.selectors import sender_keys_by_namespace
+from gitops_rollout.reconcile.environments import EarlierEnvironments
+from gitops_rollout.reconcile.objects.passthrough import PassThrough
+from gitops_rollout.reconcile.rules.dry_run import DryRunVerdict, JudgeStep, NextStep
+from gitops_rollout.reconcile.rules.surroundings import ClusterReader
+from gitops_rollout.source.parsed_source import ObjectKey, Source
+
+OBSTACLES = (HoldKind.QUEUE, HoldKind.ENVIRONMENT, HoldKind.SOURCE_UNREADABLE, HoldKind.DRY_RUN_REFUSED)
+"""The holds that the `obstacles` fault causes."""
+_VERDICT_LIFETIME = timedelta(minutes=1)
+
+
+@dataclass(frozen=True)
+class SimulatedGit:
+    """Implements `GitView`. The simulator publishes no pass-through objects."""
+
+    source: Source
+    output: Output
+    gates: Mapping[str, str]
+    passthrough: PassThrough = field(default_factory=PassThrough)
+
+    @cached_property
+    def sender_keys(self) -> Mapping[str, Sequence[ObjectKey]]:
+        return sender_keys_by_namespace(self.source)
+
+    def gates_of(self, _key: WorkloadKey) -> Mapping[str, str]:
+        return self.gates
+
+
+@dataclass
+class SimulatedAdmission:
+    """Answers dry runs as the controller's webhooks would."""
+
+    find_refusal: Callable[[Object], str]
+    _accepted: tuple[object, ...] = ()
+    """The identity of the last accepted step, which is not rendered again."""
+
+    def judge(self, step: NextStep, now: datetime) -> DryRunVerdict:
+        objects = () if step.identity == self._accepted else step.render()
+        refusal = "; ".join(filter(None, (self.find_refusal(manifest) for manifest, _ in objects)))
+        self._accepted = () if refusal else step.identity
+        return DryRunVerdict(now + _VERDICT_LIFETIME, refusal)
+
+
+@dataclass(frozen=True, slots=True)
+class OutsideSystems:
+    """The systems besides Git that a pass consults. By default there are none, as without a cluster."""
+
+    cluster: ClusterReader | None = None
+    admission: SimulatedAdmission | None = None
+    obstacle: HoldKind | None = None
+
+    @property
+    def holds(self) -> tuple[Hold, ...]:
+        is_queued = self.obstacle is HoldKind.QUEUE
+        return (Hold(HoldKind.QUEUE, "another rollout"),) if is_queued else ()
+
+    @property
+    def earlier_environments(self) -> EarlierEnvironments:
+        """Return the pipelines that must roll out first. One that cannot be read holds the rollout."""
+        return EarlierEnvironments(("staging",) if self.obstacle is HoldKind.ENVIRONMENT else ())
+
+    @property
+    def judge_step(self) -> JudgeStep | None:
+        if self.obstacle is HoldKind.DRY_RUN_REFUSED:
+            return lambda _step, now: DryRunVerdict(now + _VERDICT_LIFETIME, "it, by an admission policy")
+        return self.admission.judge if self.admission is not None else None
+
+
+NO_OUTSIDE_SYSTEMS = OutsideSystems()
