@@ -147,6 +147,7 @@ class WorkloadLocation:
             None if candidate_object is None else mapping(candidate_object),
             rerouted,
             later,
+            state.routed.pools if state and state.routed and state.routed != own_file.state.routed else (),
         )
 
     def versions(self, head: str) -> Iterator["FolderAtCommit"]:

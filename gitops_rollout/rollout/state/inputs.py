@@ -33,6 +33,7 @@ from gitops_rollout.rollout.state.check_verdict import CheckVerdict
 from gitops_rollout.rollout.state.facts import EMPTY_OBSERVATION, Observation
 from gitops_rollout.rollout.state.model import RolloutFile
 from gitops_rollout.rollout.state.rollout_file import folder_digest
+from gitops_rollout.traffic.pools import Pool
 
 
 class Presence(StrEnum):
@@ -162,6 +163,8 @@ class FolderContents:
     """Whether this version sends traffic to a backend that the recorded route does not reference."""
     newer_than_state: bool = False
     """Whether this version was committed after the current state, so that its partitions count."""
+    protected_pools: tuple[Pool, ...] = ()
+    """The pools that this version protects from pruning, if the service's last commit has others."""
 
 
 @dataclass(frozen=True, slots=True)

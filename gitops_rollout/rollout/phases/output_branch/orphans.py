@@ -3,8 +3,11 @@
 This concerns workloads with one object per revision (a `Graph`). Merging an outdated gate, reverting a merge
 before the next pass, or restoring an older folder can each publish such an object with prune protection
 (annotations that forbid its deletion). Argo CD and Flux would never prune it, so it would keep its GPUs
-forever. Like every deletion, its removal takes two commits: first the protection, then the object.
+forever. Like every deletion, its removal takes two commits: first the protection, then the object. The
+same holds for the pools of any workload with a route.
 """
+
+from dataclasses import replace
 
 from gitops_rollout.api.json_values import Object, mapping
 from gitops_rollout.kinds.rendering.prune_protection import remove_prune_protection
@@ -12,6 +15,7 @@ from gitops_rollout.kinds.values import without
 from gitops_rollout.revision.record import LABEL_DOMAIN
 from gitops_rollout.rollout.state.builder import PlanBuilder
 from gitops_rollout.rollout.state.inputs import PublishedPlanInput
+from gitops_rollout.rollout.state.model import Routed
 from gitops_rollout.rollout.strategies.registry import strategy_of
 
 
@@ -48,7 +52,23 @@ def retire_orphans(inputs: PublishedPlanInput, builder: PlanBuilder) -> PlanBuil
             f"the output branch held {name} without an approval: it {pods}, and the next gate removes it"
         )
         builder = builder.note("ORPHAN_RETIRED", message)
+    builder = _retire_restored_pools(inputs, builder)
     return builder if orphans == builder.state.orphans else builder.with_state(orphans=orphans)
+
+
+def _retire_restored_pools(inputs: PublishedPlanInput, builder: PlanBuilder) -> PlanBuilder:
+    """Republish without prune protection the deleted pools that an older folder has brought back."""
+    routed = builder.state.routed or Routed()
+    known = {pool.name for pool in (*routed.pools, *routed.retiring)}
+    restored = {
+        pool.name: pool
+        for version in reversed(inputs.published.versions)
+        for pool in version.protected_pools
+        if pool.ours and pool.name not in known
+    }
+    if not restored:
+        return builder
+    return builder.with_state(routed=replace(routed, retiring=(*routed.retiring, *restored.values())))
 
 
 def _strip_annotations(manifest: Object) -> Object:
