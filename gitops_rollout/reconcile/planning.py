@@ -50,6 +50,7 @@ def add_observations(
         if cluster_observer is None
         or _awaits_cluster_proof(published)
         or _needs_live_counts(inputs, published)
+        or _may_act_without_merge(inputs, published)
         else plan(replace(inputs, command=None), published)
     )
     if cluster_observer is not None and (trial_plan is None or trial_plan.needs_observation):
@@ -65,6 +66,13 @@ def _awaits_cluster_proof(published: PublishedState) -> bool:
     """Return whether a rollout is in progress under `proof: Cluster`. This needs no trial plan."""
     state = published.file.state
     return bool(state.candidate or state.offered) and state.accepted.parsed_policy.proof is Proof.CLUSTER
+
+
+def _may_act_without_merge(inputs: PlanInput, published: PublishedState) -> bool:
+    """Return whether a deadline or an abort may move traffic or stop pods, which the cluster can forbid."""
+    state = published.file.state
+    is_shared_and_routed = state.published.has_traffic and not state.graphs
+    return state.has_deadlines or (inputs.command is not None and is_shared_and_routed)
 
 
 def _needs_live_counts(inputs: PlanInput, published: PublishedState) -> bool:

@@ -5,11 +5,14 @@ The command line and the replies to `/rollout` comments both use this, so they n
 
 from dataclasses import dataclass
 
+from gitops_rollout.api.policy.policy import Proof
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.kinds.registry import workload_ref
 from gitops_rollout.report.pass_report import Report, WorkloadReport
 from gitops_rollout.report.workload_status import status_of
 from gitops_rollout.rollout.state.inputs import Command, CommandKind
+from gitops_rollout.rollout.state.model import State
+from gitops_rollout.rollout.state.timestamps import format_timestamp
 
 _HEADLINES = {
     CommandKind.ABORT: "Aborted",
@@ -58,10 +61,20 @@ def command_result(report: Report, key: WorkloadKey, command: Command | None, ro
     headline = f"{_headline(workload, command)} {name}"
     if workload.state is None:
         return CommandResult(True, headline)
-    is_routed_at_once = command is not None and command.immediate and workload.state.routed is not None
-    remark = ". Traffic follows when the pods are ready" if is_routed_at_once else ""
+    remark = _traffic_remark(workload, workload.state) if command is not None and command.immediate else ""
     message = f"{headline}: {status_of(workload).message}{remark}"
     return CommandResult(True, message, key=key, headline=f"{headline}{remark}.")
+
+
+def _traffic_remark(workload: WorkloadReport, state: State) -> str:
+    """Say when the traffic of a `rollback --now` moves, if it has not moved yet."""
+    has_moved = state.offered is None and not state.published.has_traffic
+    if state.routed is None or has_moved:
+        return ""
+    if state.accepted.parsed_policy.proof is Proof.CLUSTER:
+        return ". Traffic follows when the pods are ready"
+    deadline = f"at {format_timestamp(workload.look_again)}, or earlier " if workload.look_again else ""
+    return f". Traffic has not moved yet: it moves {deadline}when you merge its gate"
 
 
 def is_deferred(report: Report, key: WorkloadKey) -> bool:

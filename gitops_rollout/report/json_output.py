@@ -161,6 +161,7 @@ def _view_json(view: WorkloadView) -> Object:
                 "readyPods": row.ready_pods,
                 "gpus": row.gpus,
                 "weight": row.traffic,
+                "liveWeight": row.live_traffic,
             }
             for row in view.revisions
         ],

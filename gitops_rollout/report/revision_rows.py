@@ -38,6 +38,15 @@ class RevisionRow:
     """Its weight in percent; None without a route, when traffic follows the replicas."""
     header: bool = False
     """Whether it also gets the requests with the canary header."""
+    live_traffic: int | None = None
+    """Its weight in the cluster's route; None if that was not read."""
+    live_header: bool = False
+
+    @property
+    def is_traffic_unsynced(self) -> bool:
+        """Return whether the cluster's route gives it other requests than the published one."""
+        live, published = (self.live_traffic, self.live_header), (self.traffic, self.header)
+        return self.live_traffic is not None and live != published
 
     @property
     def is_short(self) -> bool:
@@ -62,6 +71,7 @@ def _build_row(report: WorkloadReport, state: State, role: str, revision: str) -
     # A router-only revision uses the workers of stable, whose GPUs are counted there.
     own = [part for part in sized if graph is None or graph_name_of(state, revision, part.name) == graph.name]
     has_route = routing.published_route(state) is not None
+    live = report.seen.live_traffic if has_route else None
     return RevisionRow(
         role,
         revision,
@@ -76,6 +86,8 @@ def _build_row(report: WorkloadReport, state: State, role: str, revision: str) -
         sum(desired[part.name] * part.gpus_per_replica for part in own) if sized else None,
         (100 - weight if role == "stable" else weight) if has_route else None,
         role == "candidate" and bool(state.published.header),
+        live_traffic=live.weights.get(revision, 0) if live else None,
+        live_header=live is not None and live.header_revision == revision,
     )
 
 

@@ -40,7 +40,7 @@ from gitops_rollout.report.conditions import (
 from gitops_rollout.report.pass_report import WorkloadReport
 from gitops_rollout.report.summaries import plain_summary
 from gitops_rollout.rollout.state.facts import Answer, FactType
-from gitops_rollout.rollout.state.gate import COMPLETE, DRAINED, REPLICAS, TRAFFIC_TO_STABLE
+from gitops_rollout.rollout.state.gate import COMPLETE, REPLICAS
 from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.state.timestamps import format_timestamp
 from gitops_rollout.rollout.strategies.candidate_size import describe_candidate_size
@@ -434,6 +434,6 @@ def _waiting_for_gate(report: WorkloadReport, options: str) -> _WaitRow:
 def _gate_passes_at_deadline(report: WorkloadReport) -> bool:
     """Return whether the gate is one that a rollback passes automatically after a deadline.
 
-    These are the gates that move traffic back to stable and that remove the drained replicas.
+    These are the gates that move traffic back and that remove the drained replicas.
     """
-    return report.gate is not None and report.gate.step in (DRAINED, TRAFFIC_TO_STABLE)
+    return report.gate is not None and report.state is not None and report.state.has_deadlines

@@ -67,6 +67,7 @@ PHASES: tuple[Phase, ...] = (
     rollback.publish_now,  # skip the gate of a `rollback --now`
     retire_orphans,  # remove objects that were committed without approval
     advance.act_on_observation,  # advance or roll back based on cluster observations
+    rollback.continue_at_deadline,  # move the traffic of a `rollback --now` without a merge
     parking.update_parking,  # postpone the parking partition while it would do harm
     config_maps.release_plain_names,  # point former revisions at the copies of their ConfigMaps
     notes.add_notes,  # explain to the user why the rollout is not moving
@@ -133,7 +134,7 @@ class Plan(Progress):
         state = self.state
         pending_change = self.gate is not None or state.candidate is not None or state.withdraw is not None
         is_observed = state.accepted.parsed_policy.proof is Proof.CLUSTER
-        if state.unparked and is_observed:
+        if state.has_deadlines or (state.unparked and is_observed):
             return True
         return self.watches_cluster or state.autoscaling is not None or (pending_change and is_observed)
 

@@ -206,7 +206,8 @@ class Simulation:
             return False
         # Polling never ends by itself, so wait for a poll only while the rollout may still move.
         polls = unfinished and service.polls and liveness.may_continue
-        times = (service.wake_at, self._next_poll(liveness) if polls else None)
+        resumptions = [agent.stalled_until for agent in self.world.sync_agents]
+        times = (service.wake_at, self._next_poll(liveness) if polls else None, *resumptions)
         due = min((time for time in times if time is not None and time > now), default=None)
         if due is None:
             return False

@@ -57,6 +57,7 @@ class Faults:
     crash_loop: float = _fault(0.5, "candidate pods crash every few minutes")
     readiness_blip: float = _fault(0.1, "one candidate pod is briefly unready")
     broken_stable: float = _fault(0.3, "the stable pods to be replaced are down")
+    stall: float = _fault(0.02, "the sync of one folder stops for up to an hour")
 
     @property
     def pod_fault_rates(self) -> Mapping[str, float]:

@@ -115,7 +115,7 @@ class Ledger:
     careless_user: bool = False
     """Whether a user merged a gate whose facts were untrue, or edited or rewound the output branch."""
     forced_by_deadline: bool = False
-    """Whether a rollback or drain went ahead at its deadline, without proof. The service reports that."""
+    """Whether a deadline ended a wait for capacity, so that pods may get more traffic than they can carry."""
     replicas_changed: bool = False
     """Whether the replica counts changed during the rollout."""
     rewound: bool = False
@@ -128,6 +128,10 @@ class Ledger:
     The controller may have made such a revision its current one, and then re-creates protected pods from it
     until another revision is fully rolled out.
     """
+    forced_blindly: bool = False
+    """Whether a deadline ended a wait while the service could not see the pods or the route."""
+    revived_objects: frozenset[str] = frozenset()
+    """The objects that the retry of an old sync has created although they were no longer published."""
 
 
 @dataclass(frozen=True, slots=True)

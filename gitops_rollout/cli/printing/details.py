@@ -225,12 +225,18 @@ def describe_cost(report: WorkloadReport) -> str:
 
 def _revision_cells(row: RevisionRow) -> dict[str, str]:
     pods = "?" if row.pods is None else row.pods
-    weight = "" if row.traffic is None else f"{row.traffic}%"
+    traffic = _describe_traffic(row.traffic, header=row.header)
+    if row.is_traffic_unsynced:
+        traffic = f"{_describe_traffic(row.live_traffic, header=row.live_header)} live, {traffic} published"
     return {
         "": row.role,
         "REVISION": row.id,
         "OBJECT": row.object,
         "READY": f"{'?' if row.ready_pods is None else row.ready_pods}/{pods}",
         "GPUS": "?" if row.gpus is None else str(row.gpus),
-        "TRAFFIC": f"{weight} + header" if row.header else weight,
+        "TRAFFIC": traffic,
     }
+
+
+def _describe_traffic(weight: int | None, *, header: bool) -> str:
+    return "" if weight is None else f"{weight}% + header" if header else f"{weight}%"

@@ -21,7 +21,8 @@ Facts about one revision:
 - DRAINED: the requests sent under the previous route have had time to finish.
 """
 
-from collections.abc import Callable, Collection, Mapping
+from collections import Counter
+from collections.abc import Callable, Collection, Iterable, Mapping
 from dataclasses import dataclass, field
 from datetime import datetime, timedelta
 from functools import cached_property
@@ -45,7 +46,12 @@ from gitops_rollout.cluster.observe.replicas.stable_history import (
     check_stable_restorable,
     revision_needed_next,
 )
-from gitops_rollout.cluster.observe.sync_status import sync_status_of, unpruned_statuses, worst_sync_status
+from gitops_rollout.cluster.observe.sync_status import (
+    is_unapplied,
+    sync_status_of,
+    unpruned_statuses,
+    worst_sync_status,
+)
 from gitops_rollout.cluster.observe.traffic.drain_timer import check_drain_time
 from gitops_rollout.cluster.observe.traffic.kthena_router import (
     RouterView,
@@ -53,6 +59,7 @@ from gitops_rollout.cluster.observe.traffic.kthena_router import (
     check_model_route_uncontested,
     check_pools_served,
 )
+from gitops_rollout.cluster.observe.traffic.live_traffic import read_live_traffic
 from gitops_rollout.cluster.observe.traffic.route_acceptance import (
     NamespacedName,
     check_route_accepted,
@@ -78,10 +85,12 @@ from gitops_rollout.rollout.state.facts import (
     Observation,
     ObservedPod,
     PodHealth,
+    PodState,
 )
 from gitops_rollout.rollout.state.gate import targets_former_stable
 from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.state.timestamps import format_timestamp
+from gitops_rollout.rollout.strategies import graphs
 from gitops_rollout.rollout.strategies.traits import strategy_traits
 from gitops_rollout.rollout.traffic import routing
 from gitops_rollout.timeline.rows import ReplicaCount
@@ -174,6 +183,7 @@ class FactEvaluator:
         }
         explained = {fact: finding for fact, finding in findings.items() if finding.description}
         answers = {fact: finding.answer for fact, finding in findings.items()}
+        observed_pods, route, routed = self._observed_pods(), self._route, self.state.routed
         return Observation(
             answers,
             known_counts,
@@ -189,9 +199,38 @@ class FactEvaluator:
                 self.objects.pods,
             ),
             stable_recorded=self._stable_recorded.answer is Answer.YES,
-            observed_pods=self._observed_pods(),
+            observed_pods=observed_pods,
             read_error=replicas.why if isinstance(replicas, Unreadable) else "",
+            live_traffic=read_live_traffic(*route, routed) if route and routed else None,
+            unapplied=frozenset(self._unapplied),
+            is_replacing=self._is_replacing(observed_pods or ()),
         )
+
+    @cached_property
+    def _unapplied(self) -> Mapping[str, str]:
+        """For each revision whose workload objects lack their published change, a message that says so."""
+        messages = {
+            text(at(published, "metadata", "name")): sync_status_of(published, live).message
+            for published, live in self.objects.published
+            if published.get("kind") == self.kind.kind and is_unapplied(published, live)
+        }
+        by_revision = {}
+        for revision in filter(None, (self.state.stable, self.state.candidate)):
+            own = {graph.name for graph in graphs.graphs_of(self.state, revision)}
+            for name, message in messages.items():
+                if name in own or not strategy_traits(self.kind).object_per_revision:
+                    by_revision[revision] = message
+        return by_revision
+
+    def _is_replacing(self, pods: Iterable[ObservedPod]) -> bool:
+        """Return whether a shared object is in the middle of an update that no failed pod holds up."""
+        replicas = self._replicas
+        if isinstance(replicas, Unreadable) or not replicas.one_object or self.state.candidate is None:
+            return False
+        ready = Counter(replica.component for replica in replicas.replicas if replica.ready)
+        is_short = any(ready[name] < count for name, count in replicas.full_counts(self.state.stable).items())
+        has_failed = any(pod.state is PodState.FAILING for pod in pods)
+        return bool(self._unapplied) or (is_short and not has_failed)
 
     def _observed_pods(self) -> tuple[ObservedPod, ...] | None:
         """Describe the pods of all replicas; None if they cannot be listed."""
@@ -289,8 +328,11 @@ class FactEvaluator:
         restoring = withdrawing_candidate or targets_former_stable(state) or state.held is not None
         if not (restoring or replica_ownership.is_release_due(self.kind, state)):
             return self.objects.published
+        # Until an object's change is applied, its live counts are those of an earlier commit.
         return tuple(
-            (with_live_counts(published, live) if isinstance(live, dict) else published, live)
+            (with_live_counts(published, live), live)
+            if isinstance(live, dict) and not is_unapplied(published, live)
+            else (published, live)
             for published, live in self.objects.published
         )
 
@@ -374,9 +416,13 @@ class FactEvaluator:
             return self._explain_unmet(replicas, revision, fact_type)
         if fact_type is FactType.ROUTABLE and (pools := self._check_pools(revision)).answer is not Answer.YES:
             return pools
+        if fact_type is not FactType.ROUTABLE or revision != self.state.stable:
+            return Finding(Answer.YES)
+        # Traffic returns to stable on this fact alone, and a commit not yet applied may remove its pods.
+        if routing.is_restoring_stable(self.state) and revision in self._unapplied:
+            return Finding(Answer.NO, self._unapplied[revision])
         # Serving pods are not enough for stable: its controller must also be able to re-create them.
-        needs_history = fact_type is FactType.ROUTABLE and revision == self.state.stable
-        return self._stable_restorable if needs_history else Finding(Answer.YES)
+        return self._stable_restorable
 
     def _check_pools(self, revision: str) -> Finding:
         """Check that a revision's pools select its pods, if it has any that take requests."""

@@ -45,6 +45,13 @@ def sync_status_of(published: Object, live: Live) -> SyncStatus:
     )
 
 
+def is_unapplied(published: Object, live: Live) -> bool:
+    """Return whether the cluster is seen to lack an object's published change. Later edits do not count."""
+    return not isinstance(live, Unreadable) and (
+        live is None or change_number_of(live) != change_number_of(published)
+    )
+
+
 def compare_with_live(published: Object, live: Object | None) -> SyncStatus:
     """Compare a published object with the live one. `live` is None if it does not exist."""
     name = _display_name(published)

@@ -55,6 +55,7 @@ class LiveStatus:
             serving_replicas=observed.serving_replicas,
             observed_pods=observed.observed_pods,
             read_error=observed.read_error,
+            live_traffic=observed.live_traffic,
         )
         return replace(report, seen=seen)
 

@@ -82,6 +82,7 @@ def gate_timing(inputs: PlanInput, builder: PlanBuilder, gate: Gate | None) -> G
     delete_at = _auto_delete_time(builder)
     replan_times = [
         draining.wait_deadline(builder),
+        immediate_rollback_deadline(inputs, builder, gate),
         next_block_at,
         delete_at if delete_at is not None and delete_at > inputs.now else None,
     ]
@@ -127,6 +128,26 @@ def _find_unknown_policy(inputs: PlanInput, builder: PlanBuilder) -> Hold | None
     remedy = "fix it, or remove the reference to it"
     message = f"its policy, which has never been readable: {remedy}"
     return Hold(HoldKind.POLICY_UNREADABLE, message, remedy=remedy)
+
+
+def immediate_rollback_deadline(
+    inputs: PlanInput, builder: PlanBuilder, gate: Gate | None
+) -> datetime | None:
+    """Return when a gate of a `rollback --now` passes without a merge. None once all traffic has moved."""
+    state, timeouts = builder.state, builder.policy.timeouts
+    if (
+        gate is None
+        or not state.has_deadlines
+        or state.since.drain is not None
+        or not gates.advances_former_stable(inputs.kind, state, gate)
+    ):
+        return None
+    seconds = timeouts.rollback  # for the pods to start
+    if state.routed is not None and gate.step == gates.DRAINED:
+        seconds = timeouts.drain
+    elif state.routed is not None and gate.partition is not None:
+        seconds = 0  # more pods, for which `capacity` had no room before
+    return parse_timestamp(clocks.last_progress(state)) + timedelta(seconds=seconds)
 
 
 def is_absence_confirmed(inputs: PlanInput, builder: PlanBuilder) -> bool:

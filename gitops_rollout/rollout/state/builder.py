@@ -68,9 +68,14 @@ class PlanBuilder:
         # Keep the results of external checks if the revision was rejected, so that reports can show them.
         verdicts = self.state.verdicts if self.state.rejected is not None else ()
         ended = self.with_state(
-            published=Published(), candidate=None, offered=None, verdicts=verdicts, resumed=None
+            published=Published(),
+            candidate=None,
+            offered=None,
+            verdicts=verdicts,
+            resumed=None,
+            immediate=None,
         )
-        since = replace(self.state.since, proven=None, drain=None)
+        since = replace(self.state.since, proven=None, drain=None, unsynced=None)
         return replace(ended.with_state(since=since), approved=None)
 
     @property

@@ -74,7 +74,8 @@ def start_clocks(before: State, builder: PlanBuilder, now: datetime) -> PlanBuil
     since = state.since
     # No rollout is being observed, so drop the health record and the clocks that only observation needs.
     if builder.policy.proof is not Proof.CLUSTER or not (state.candidate or state.offered):
-        return builder.with_state(since=Since(since.changed, since.proven, since.drain), health=None)
+        kept = Since(since.changed, since.proven, since.drain, unsynced=since.unsynced)
+        return builder.with_state(since=kept, health=None)
     new_step = _begins_step(before, builder)
     if state.published != before.published or new_step:
         # Only a new step discards the soak. After scaling, or when traffic returns after an interruption,

@@ -185,6 +185,20 @@ class Numbering:
 
 
 @dataclass(frozen=True, slots=True)
+class LiveTraffic:
+    """The traffic split of the route that is in the cluster."""
+
+    weights: Mapping[str, int]
+    """The percentage of each revision that has any."""
+    header_revision: str = ""
+    """The revision that gets the requests with the canary header, if a rule names one."""
+    is_current: bool = True
+    """Whether this is the published route, and no gateway reports that it still uses an older one."""
+    changed_at: str = ""
+    """When it was last written, by the cluster's clock; empty if unknown."""
+
+
+@dataclass(frozen=True, slots=True)
 class Observation:
     """Everything that was observed about one workload. A fact that is not listed is unknown."""
 
@@ -222,6 +236,12 @@ class Observation:
     """All pods of the workload; None if they were not listed."""
     read_error: str = ""
     """Why the replicas could not be counted. Only reports use it."""
+    live_traffic: LiveTraffic | None = None
+    """None without a route, or if the live one is missing or unreadable."""
+    unapplied: frozenset[str] = frozenset()
+    """The revisions whose workload objects are seen to lack their published change."""
+    is_replacing: bool = False
+    """Whether a change of the workload objects is not applied yet, or a replica is missing or starting."""
 
     def answer_to(self, fact: Fact) -> Answer:
         """Return the answer to a fact."""
@@ -241,6 +261,7 @@ class Observation:
             desired_replicas=self.desired_replicas,
             observed_pods=self.observed_pods,
             read_error=self.read_error,
+            live_traffic=self.live_traffic,
         )
 
     def merged_with(self, other: "Observation") -> "Observation":
@@ -263,6 +284,9 @@ class Observation:
             stable_recorded=self.stable_recorded or other.stable_recorded,
             observed_pods=other.observed_pods if self.observed_pods is None else self.observed_pods,
             read_error=self.read_error or other.read_error,
+            live_traffic=self.live_traffic or other.live_traffic,
+            unapplied=self.unapplied | other.unapplied,
+            is_replacing=self.is_replacing or other.is_replacing,
         )
 
     def missing(self, facts: tuple[Fact, ...]) -> tuple[Fact, ...]:

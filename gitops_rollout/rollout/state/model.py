@@ -132,6 +132,8 @@ class Published:
     """Whether requests with the canary header go to the candidate."""
     weight: int | None = None
     """The candidate's weight in the route, in percent."""
+    emptied: bool = False
+    """Whether the removal of stable's last replicas was already published when the abort began."""
 
     @property
     def has_traffic(self) -> bool:
@@ -257,6 +259,8 @@ class Since:
     pausedSeconds: int = 0  # noqa: N815  # a key of the rollout file
     """The total length of the soak's earlier pauses."""
     pauses: int = 0
+    unsynced: str | None = None
+    """When a drain outlasted its deadline because the live route was not the published one."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -381,11 +385,19 @@ class State:
     """Whether the policy's `parking` is postponed, because the partition would do harm now."""
     autoscaling: Autoscaling | None = None
     """Set while a parallel rollout sizes its objects through autoscalers."""
+    immediate: int | None = None
+    """The attempt that `rollback --now` began. Its gates pass at their deadlines, like those of an abort."""
 
     @property
     def is_parked(self) -> bool:
         """Return whether the output holds every replica behind a partition of 100%."""
         return self.candidate is None and self.accepted.parsed_policy.parking and not self.unparked
+
+    @property
+    def has_deadlines(self) -> bool:
+        """Return whether the next gate may pass at a deadline, without a merge or a proof."""
+        is_immediate = self.immediate == self.attempt and self.published.traffic_percent < 100
+        return self.since.drain is not None or is_immediate
 
     @property
     def partition(self) -> Thresholds | None:

@@ -47,13 +47,15 @@ _OPTIONAL_FIELDS = {
     "resumed",
     "autoscaling",
     "unparked",
+    "immediate",
 }
 """Fields that the first files lack. They are omitted when empty, so that those files keep their seals."""
 _OPTIONAL_GRAPH_FIELDS = ("workers", "holds", "contracts", "released", "omittedLabels")
 _OPTIONAL_NESTED_FIELDS = {
     "rejected": ("said", "unhealthy"),
     "health": ("watched",),
-    "since": ("progress", "traffic", "paused", "pausedSeconds", "pauses"),
+    "since": ("progress", "traffic", "paused", "pausedSeconds", "pauses", "unsynced"),
+    "published": ("emptied",),
 }
 
 

@@ -67,13 +67,19 @@ def uncover_candidate(inputs: PlanInput, builder: PlanBuilder, partition: Thresh
 
     During a rollback, Kthena may re-create a lost protected group from the abandoned revision.
     """
+    positions = first_candidates(inputs, builder)
+    return {name: min(number, positions.get(name, number)) for name, number in partition.items()}
+
+
+def first_candidates(inputs: PlanInput, builder: PlanBuilder) -> Thresholds:
+    """Return the highest partitions that protect no live replica of the candidate, where it has any."""
+    positions: Thresholds = {}
     for numbering in inputs.observation.numberings:
-        if numbering.first_candidate is not None and numbering.name in partition:
-            position = numbering.first_candidate
+        if (position := numbering.first_candidate) is not None:
             if _is_in_percent(inputs, builder, numbering):
                 position = 100 * position // len(numbering.ordinals)
-            partition = lowest_partition(partition, {numbering.name: position})
-    return partition
+            positions = lowest_partition(positions, {numbering.name: position})
+    return positions
 
 
 def _is_in_percent(inputs: PlanInput, builder: PlanBuilder, numbering: Numbering) -> bool:

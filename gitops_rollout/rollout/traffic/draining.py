@@ -8,6 +8,9 @@ for at most `timeouts.rollback`. After traffic has moved, the candidate drains f
 merged gate or an observation ends a wait early. Otherwise the deadline ends it, with a warning, so a rollback
 never depends on an approval. `since.drain` holds the start of the current wait.
 
+A deadline stands in for missing knowledge, and does not override what the cluster shows: it neither removes
+pods while the live route is not the published one, nor sends traffic to a stable without ready pods.
+
 Terms:
 
 - Rollback: the candidate is abandoned and no revision is offered, so everything returns to stable.
@@ -30,7 +33,7 @@ from gitops_rollout.rollout.state.inputs import PlanInput
 from gitops_rollout.rollout.state.timestamps import format_timestamp, parse_timestamp
 from gitops_rollout.rollout.strategies.parallel import sizing
 from gitops_rollout.rollout.strategies.traits import strategy_traits
-from gitops_rollout.rollout.traffic import routing
+from gitops_rollout.rollout.traffic import routing, stable_capacity
 
 
 def drain_abandoned_candidate(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
@@ -52,7 +55,7 @@ def drain_abandoned_candidate(inputs: PlanInput, builder: PlanBuilder) -> PlanBu
     if strategy_traits(inputs.kind).object_per_revision:
         return _restore_stable_graph(inputs, builder)
     if builder.rolling_back and routing.is_stable_undersized(inputs.kind, builder.history, state):
-        return _restore_stable_replicas(inputs, builder)
+        return _wait_for_replicas(inputs, builder, stable_capacity.restore_replicas(inputs, builder))
     if router_policy.is_stable_unbound(state):
         return wait_for_stable_binding(inputs, builder)
     return remove_candidate_traffic(inputs, builder)
@@ -84,14 +87,15 @@ def _undo_traffic_increase(builder: PlanBuilder) -> PlanBuilder:
 def remove_candidate_traffic(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
     """Remove all traffic from the candidate and start its drain."""
     unrouted = builder.state.published.split is not None
-    builder = builder.with_published(header=None, weight=None, split=None)
+    builder = builder.with_published(header=None, weight=None, split=None, emptied=False)
     # Without a route there is nothing to wait for: its traffic only ends when its pods stop.
     return end_wait(builder) if unrouted else start_wait(inputs, builder)
 
 
 def start_wait(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
     """Start or restart the wait."""
-    return builder.with_state(since=replace(builder.state.since, drain=format_timestamp(inputs.now)))
+    since = replace(builder.state.since, drain=format_timestamp(inputs.now), unsynced=None)
+    return builder.with_state(since=since)
 
 
 def wait_for_stable_binding(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
@@ -101,64 +105,107 @@ def wait_for_stable_binding(inputs: PlanInput, builder: PlanBuilder) -> PlanBuil
 
 def end_wait(builder: PlanBuilder) -> PlanBuilder:
     """End the wait, so that the pods may be removed."""
-    return builder.with_state(since=replace(builder.state.since, drain=None))
+    return builder.with_state(since=replace(builder.state.since, drain=None, unsynced=None))
 
 
 def wait_deadline(builder: PlanBuilder) -> datetime | None:
-    """Return the deadline of the current wait, or None if there is no wait."""
-    drain, timeouts = builder.state.since.drain, builder.policy.timeouts
-    if drain is None:
+    """Return the deadline of the current wait; None if there is no wait, or only a sync can end it."""
+    since, timeouts = builder.state.since, builder.policy.timeouts
+    if since.drain is None or since.unsynced is not None:
         return None
     length = timeouts.rollback if routing.is_restoring_stable(builder.state) else timeouts.drain
-    return parse_timestamp(drain) + timedelta(seconds=length)
+    return parse_timestamp(since.drain) + timedelta(seconds=length)
+
+
+def is_overdue(inputs: PlanInput, builder: PlanBuilder) -> bool:
+    """Return whether the current wait has reached its deadline. A drain counts from the route's sync."""
+    deadline, live = wait_deadline(builder), inputs.observation.live_traffic
+    if deadline is None or deadline > inputs.now:
+        return False
+    if live is None or routing.is_restoring_stable(builder.state):
+        return True
+    if not live.is_current or not live.changed_at:
+        return live.is_current
+    # A time in the future comes from a cluster whose clock is wrong.
+    drained_for = inputs.now - parse_timestamp(live.changed_at)
+    return not timedelta() <= drained_for < timedelta(seconds=builder.policy.timeouts.drain)
+
+
+def is_held_by_cluster(inputs: PlanInput, builder: PlanBuilder) -> bool:
+    """Return whether the cluster has kept a wait from ending at its deadline, for `timeouts.rollback`."""
+    since = builder.state.since
+    if since.drain is None or not (since.unsynced or routing.is_restoring_stable(builder.state)):
+        return False
+    return inputs.now - parse_timestamp(since.drain) >= timedelta(seconds=builder.policy.timeouts.rollback)
 
 
 def _check_deadline(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
     """End the current wait if its deadline has passed, or an observation makes it pointless."""
-    since, deadline = builder.state.since, wait_deadline(builder)
-    if since.drain is None or deadline is None:
+    since, previous = builder.state.since, builder.previous
+    # The observation says nothing about a wait that begins with the commit being planned.
+    if since.drain is None or (previous is not None and previous.since.drain != since.drain):
         return builder
     if parse_timestamp(since.drain) > inputs.now:
         # The clock was set back, so restart the wait from the current time.
-        return start_wait(inputs, builder)
-    restoring_stable = routing.is_restoring_stable(builder.state)
-    overridden = _override_by_observation(inputs, builder) if restoring_stable else None
-    if overridden is not None or deadline > inputs.now:
-        return overridden or builder
-    if restoring_stable:
-        message = (
-            "the rollback deadline has passed: traffic returns to stable without proof that its pods are "
-            "ready"
-        )
-        return remove_candidate_traffic(inputs, builder).note("ROLLBACK_DEADLINE", message)
-    if router_policy.must_unbind_candidate(builder.state):
-        return builder  # its router binding must be removed first, in a separate commit
+        return _restart_wait(inputs, builder)
+    if routing.is_restoring_stable(builder.state):
+        return _wait_for_stable(inputs, builder)
+    return _wait_for_drain(inputs, builder)
+
+
+def _restart_wait(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
+    return builder.with_state(since=replace(builder.state.since, drain=format_timestamp(inputs.now)))
+
+
+def _wait_for_drain(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
+    """End a drain at its deadline, unless the live route may still send requests to the leaving pods."""
+    since, live, deadline = builder.state.since, inputs.observation.live_traffic, wait_deadline(builder)
+    if since.unsynced is not None:
+        return start_wait(inputs, builder) if live is not None and live.is_current else builder
+    # Any other route counts, even one that avoids these pods: a late sync may yet apply a commit in between.
+    # This is recorded, so that a later pass which cannot read the cluster does not remove them either.
+    if live is not None and not live.is_current and deadline is not None and deadline <= inputs.now:
+        return builder.with_state(since=replace(since, unsynced=format_timestamp(inputs.now)))
+    # A router binding must be removed first, in a separate commit.
+    if not is_overdue(inputs, builder) or router_policy.must_unbind_candidate(builder.state):
+        return builder
     message = "the drain deadline has passed: the pods stop without proof that their requests have finished"
     return end_wait(builder).note("DRAIN_DEADLINE", message)
 
 
-def _override_by_observation(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder | None:
-    """While traffic waits for stable, let an observation override the deadline; else return None.
-
-    Traffic stays if stable has no pods at all, and moves at once if the candidate is not serving.
-    """
-    state, observation = builder.state, inputs.observation
-    if observation.answer_to(Fact(FactType.GONE, state.stable)) is Answer.YES:
+def _wait_for_stable(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
+    """Move the traffic at the deadline or when the candidate fails, but not to a stable that cannot serve."""
+    state, overdue = builder.state, is_overdue(inputs, builder)
+    # Stable's routers cannot serve until they are bound again.
+    gives_way = _has_candidate_failed(inputs, builder) and not router_policy.is_stable_unbound(state)
+    obstacle = stable_capacity.why_stable_cannot_serve(inputs, builder)
+    if obstacle and stable_capacity.is_candidate_needed(inputs, builder):
         # A bad candidate is better than no backend at all.
-        return builder.note(
-            "STABLE_EMPTY", "stable has no pods: traffic stays on the candidate until it has some"
+        builder = stable_capacity.continue_restoring(inputs, builder)
+        return (
+            builder.note("STABLE_EMPTY", f"{obstacle}: traffic stays on the candidate")
+            if overdue
+            else builder
         )
-    serving = observation.serving_replicas.get(state.candidate or "", {})
-    if sizing.is_unrouted(inputs.kind, state) and any(serving.values()):
-        return None  # unready pods get no requests here, and removing the ready ones would only cost capacity
-    stable_unbound = router_policy.is_stable_unbound(state)  # stable cannot serve until it is bound again
-    if (
-        observation.answer_to(Fact(FactType.ROUTABLE, state.candidate or "")) is Answer.NO
-        and not stable_unbound
-    ):
+    if gives_way:
         message = "the candidate is not serving: its traffic goes to stable at once"
         return remove_candidate_traffic(inputs, builder).note("CANDIDATE_UNROUTABLE", message)
-    return None
+    if not overdue:
+        return stable_capacity.continue_restoring(inputs, builder)
+    message = (
+        "the rollback deadline has passed: traffic returns to stable without proof that its pods are ready"
+    )
+    return remove_candidate_traffic(inputs, builder).note("ROLLBACK_DEADLINE", message)
+
+
+def _has_candidate_failed(inputs: PlanInput, builder: PlanBuilder) -> bool:
+    """Return whether the candidate has lost so many replicas that stable can serve its traffic as well."""
+    state, observation = builder.state, inputs.observation
+    serving = observation.serving_replicas.get(state.candidate or "", {})
+    if sizing.is_unrouted(inputs.kind, state) and any(serving.values()):
+        return False  # unready pods get no requests here, and removing the ready ones would cost capacity
+    is_short = observation.answer_to(Fact(FactType.ROUTABLE, state.candidate or "")) is Answer.NO
+    return is_short and stable_capacity.is_stable_better_off(inputs, builder)
 
 
 def _restore_stable_graph(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
@@ -172,9 +219,12 @@ def _restore_stable_graph(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilde
     # Stable is already at full size and can serve.
     if restored_graphs == builder.state.graphs and not router_policy.is_stable_unbound(builder.state):
         return remove_candidate_traffic(inputs, builder)
-    return start_wait(
-        inputs, builder.with_state(graphs=restored_graphs).with_published(step=routing.RESTORING_STEP)
-    )
+    return _wait_for_replicas(inputs, builder, builder.with_state(graphs=restored_graphs))
+
+
+def _wait_for_replicas(inputs: PlanInput, before: PlanBuilder, restored: PlanBuilder) -> PlanBuilder:
+    emptied = stable_capacity.is_published_empty(inputs, before)
+    return start_wait(inputs, restored.with_published(step=routing.RESTORING_STEP, emptied=emptied))
 
 
 _NO_ROOM = (
@@ -182,29 +232,3 @@ _NO_ROOM = (
     "until the rest have started"
 )
 """The note for a candidate that must stop before stable can grow. Takes the candidate."""
-
-
-def _restore_stable_replicas(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
-    """In a shared object, return about half of the replicas to stable before it gets all traffic back.
-
-    For example, the user aborts with 7 of 8 replicas on the candidate. One replica cannot take all traffic,
-    so the candidate keeps its weight while some of its replicas become stable again.
-    """
-    kind, state, previous = inputs.kind, builder.state, builder.previous
-    splits = routing.component_splits(kind, builder.history, state)
-    same_candidate = previous is not None and previous.candidate == state.candidate
-    splits_before_merge = (
-        routing.component_splits(kind, builder.history, previous)
-        if same_candidate and previous is not None
-        else splits
-    )
-    if strategy_traits(kind).is_in_place:
-        restored = {name: split.in_place_rollback_partition for name, split in splits.items()}
-    else:
-        restored = {
-            name: split.ordinal_rollback_partition(splits_before_merge[name].stable)
-            for name, split in splits.items()
-        }
-    partition = {**(state.partition or {}), **restored}
-    builder = builder.with_partition(partition, builder.state.lowest_partition or partition)
-    return start_wait(inputs, builder.with_published(step=routing.RESTORING_STEP))

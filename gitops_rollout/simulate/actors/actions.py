@@ -16,6 +16,7 @@ from typing import TypeAlias
 
 from gitops_rollout.rollout.routers.delivery import policy_to_send
 from gitops_rollout.rollout.state.check_verdict import CheckVerdict
+from gitops_rollout.rollout.state.facts import EMPTY_OBSERVATION, LIVE, Answer
 from gitops_rollout.rollout.state.inputs import Command, CommandKind
 from gitops_rollout.simulate.actors.accidents import Accidents
 from gitops_rollout.simulate.actors.observer import SimulatedObserver
@@ -40,8 +41,6 @@ from gitops_rollout.simulate.world import World
 
 Actor: TypeAlias = tuple[str, Callable[[], str]]
 _MAX_CONSECUTIVE_WRITES = 8  # limit on consecutive passes that write although no other actor did anything
-_DEADLINE_NOTES = {"DRAIN_DEADLINE", "ROLLBACK_DEADLINE"}
-"""The codes of the notes that report a wait which ended by its deadline, without proof."""
 _SOURCE_VARIANTS = (AFTER, BEFORE, THIRD)
 
 
@@ -152,9 +151,21 @@ class Actors:
             self._run_checks(AFTER_GATE_PUSH, service)
             return f"asks {service.gate_name}"
         self._consecutive_writes += 1
-        if {note.code for note in service.notes} & _DEADLINE_NOTES:
-            self.world.ledger = replace(self.world.ledger, forced_by_deadline=True)
+        self._record_deadlines(service)
         return self.world.branch.commits[update.new or ""].subject
+
+    def _record_deadlines(self, service: SimulatedService) -> None:
+        """Record a wait that ended by its deadline, and whether the service could see the cluster."""
+        codes, seen, ledger = {note.code for note in service.notes}, service.observation, self.world.ledger
+        if "ROLLBACK_DEADLINE" in codes:
+            state = self.world.snapshot.state
+            is_blind = state is None or state.stable not in seen.serving_replicas
+            ledger = replace(
+                ledger, forced_by_deadline=True, forced_blindly=ledger.forced_blindly or is_blind
+            )
+        if "DRAIN_DEADLINE" in codes and seen.answer_to(LIVE) is Answer.UNKNOWN:
+            ledger = replace(ledger, forced_by_deadline=True, forced_blindly=True)
+        self.world.ledger = ledger
 
     def _check_pass(self, service: SimulatedService, *, has_pushes: bool) -> None:
         """Check the invariants of a pass that was just planned."""
@@ -180,7 +191,18 @@ class Actors:
         """Return the action that runs one sync of an agent."""
 
         def sync() -> str:
-            return "is applied" if agent.sync(self.world.faults, self.world.rng) else ""
+            world = self.world
+            if world.faults.stall and agent.stalled_until is None and world.rng.random() < world.faults.stall:
+                agent.stall(world.now + timedelta(minutes=world.rng.randint(1, 60)))
+                return "stalls"
+            resumed = "resumes" if agent.resume_if_due(world.now) else ""
+            if not agent.sync(world.faults, world.rng):
+                return resumed
+            if world.faults.retry_old and world.snapshot.head is not None:
+                created = world.cluster.live.keys() - world.snapshot.live.keys()
+                revived = {name for _, name in created - world.snapshot.head.capacity.keys()}
+                world.ledger = replace(world.ledger, revived_objects=world.ledger.revived_objects | revived)
+            return "is applied"
 
         return sync
 
@@ -297,7 +319,8 @@ class Actors:
             return ""
         self._consecutive_writes = 0
         outside = OutsideSystems(obstacle=self.observer.outside_systems().obstacle)
-        self.command_process.begin_pass(world.source_state, world.now, command, outside=outside)
+        observation = self.observer.observe() if self.observer.has_cluster else EMPTY_OBSERVATION
+        self.command_process.begin_pass(world.source_state, world.now, command, observation, outside=outside)
         while self.command_process.has_pushes:
             self.command_process.push()
         return str(command.kind)

@@ -22,7 +22,7 @@ from gitops_rollout.api.json_values import Object
 from gitops_rollout.api.policy.policy import Proof
 from gitops_rollout.cluster.observe.observer import ClusterObserver
 from gitops_rollout.rollout.routers import delivery
-from gitops_rollout.rollout.state.facts import EMPTY_OBSERVATION, Answer, Fact, FactType, Observation
+from gitops_rollout.rollout.state.facts import EMPTY_OBSERVATION, LIVE, Answer, Fact, FactType, Observation
 from gitops_rollout.rollout.state.inputs import PublishedState
 from gitops_rollout.rollout.state.metric_window import current_query_schedule
 from gitops_rollout.simulate.actors.surroundings import OBSTACLES, OutsideSystems, SimulatedAdmission
@@ -98,6 +98,8 @@ class SimulatedObserver:
     world: World
     always_hidden: frozenset[FactType] = frozenset()
     """The kinds of facts that are always unknown, with or without faults."""
+    has_cluster: bool = False
+    """Whether the service and commands can read the cluster under Manual proof, too."""
     rng: Random = field(init=False)
     _hide_draws: dict[FactType, float] = field(init=False)
     """One random number per fact type.
@@ -132,8 +134,8 @@ class SimulatedObserver:
         return cluster.admission_check(cluster.live.get(manifest.key), manifest)
 
     def observe(self) -> Observation:
-        """Return the observation for a pass. It is empty unless the policy uses Cluster proof."""
-        if not self._uses_cluster_proof():
+        """Return the observation for a pass. It is empty under Manual proof without a cluster."""
+        if not (self.has_cluster or self._uses_cluster_proof()):
             return EMPTY_OBSERVATION
         observation = self._maybe_stale(self._with_check_results(observe_world(self.world)))
         hidden = self.always_hidden | {
@@ -170,6 +172,7 @@ class SimulatedObserver:
             policy_version=version,
             policy_refused=observation.policy_refused and not acks_hidden,
             findings=findings,
+            live_traffic=observation.live_traffic if answers.get(LIVE) in (Answer.YES, Answer.NO) else None,
         )
 
     def observe_as_reviewer(self) -> Observation:

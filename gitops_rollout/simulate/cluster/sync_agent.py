@@ -1,10 +1,11 @@
 """A simulated Argo CD or Flux, which applies one folder of the output branch to the cluster.
 
 A workload's `capacity/` and `traffic/` folders have one agent each, and the two never wait for each other.
-Faults make an agent lag, skip commits, reorder objects, stop halfway or retry an old commit.
+Faults make an agent lag, stall, skip commits, reorder objects, stop halfway or retry an old commit.
 """
 
 from dataclasses import dataclass, field
+from datetime import datetime
 from random import Random
 
 from gitops_rollout.simulate.cluster.api_server import SimulatedApiServer
@@ -29,12 +30,26 @@ class SyncAgent:
     """The commit that is being synced."""
     inventory: set[KindAndName] = field(default_factory=set)
     """The objects that this agent has applied and not pruned."""
+    stalled_until: datetime | None = None
+    _stalled_on: str | None = None
+
+    def stall(self, until: datetime) -> None:
+        """Stop syncing. The next sync is then that of today's head, like a retry that finally succeeds."""
+        self.stalled_until, self._stalled_on = until, self._stalled_on or self.branch.head
+
+    def resume_if_due(self, now: datetime) -> bool:
+        """End a stall whose time is over; return whether there was one."""
+        is_due = self.stalled_until is not None and self.stalled_until <= now
+        if is_due:
+            self.stalled_until = None
+        return is_due
 
     def sync(self, faults: Faults, rng: Random) -> bool:
         """Run one sync, subject to the faults; return whether the cluster changed."""
-        if self.branch.head is None or rng.random() < faults.lag:
+        if self.branch.head is None or self.stalled_until is not None or rng.random() < faults.lag:
             return False
-        self.commit = self._next_commit(self.branch.head, faults, rng)
+        self.commit = self._stalled_on or self._next_commit(self.branch.head, faults, rng)
+        self._stalled_on = None
         commit = self.commit
         if rng.random() < faults.retry_old:
             # Argo CD retries a failed sync with the commit that the sync began with.

@@ -307,6 +307,13 @@ INVARIANTS = (
         applies_to=is_single_object,
     ),
     Invariant(
+        "traffic-returns-to-restored-stable",
+        "before its deadline, an abort returns all traffic only to a stable with half of the replicas",
+        step_check=step_checks.traffic_returns_to_restored_stable,
+        needs_careful_users=True,
+        applies_to=is_single_object,
+    ),
+    Invariant(
         "stable-keeps-protected-replicas",
         "stable keeps the ready replicas that the partition protects",
         step_check=step_checks.stable_keeps_protected_replicas,

@@ -9,7 +9,7 @@ run after each step. All return a description of the violation, or an empty stri
 """
 
 from collections import Counter
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from fractions import Fraction
 from itertools import combinations
 
@@ -47,7 +47,7 @@ def replicas_follow_requests(change: CommitChange) -> str:
     before, after = _serving_replicas(change, change.before), _serving_replicas(change, change.after)
     for revision in sorted(before.keys() & after.keys()):
         fewer = [name for name, count in before[revision].items() if after[revision].get(name, 0) < count]
-        needed = _replicas_needed(change.kind, new, _traffic_share(change.before, revision))
+        needed = _replicas_needed(change.kind, new, _traffic_share(change.before, revision), before[revision])
         short = [name for name in fewer if after[revision].get(name, 0) < needed.get(name, 0)]
         if short:
             left, name = after[revision].get(short[0], 0), short[0]
@@ -88,11 +88,16 @@ def _traffic_share(commit: PublishedCommit, revision: str) -> Fraction:
     return routed_share(commit, revision) or (Fraction(1, 1000) if referenced else Fraction(0))
 
 
-def _replicas_needed(kind: Kind, state: State, share: Fraction) -> Thresholds:
+def _by_component(counts: Thresholds, components: Iterable[str]) -> Thresholds:
+    """Return the count of each component. A count of whole groups applies to every role."""
+    return {name: counts.get(name, counts.get(WHOLE, 0)) for name in components}
+
+
+def _replicas_needed(kind: Kind, state: State, share: Fraction, components: Iterable[str]) -> Thresholds:
     """Return the replicas of each component that a traffic share needs, less maxUnavailable."""
     policy, group = state.accepted.parsed_policy, sizing.routed_group(kind, state)
     needed = {}
-    for name, count in kind.counts(state.accepted.controls).items():
+    for name, count in _by_component(kind.counts(state.accepted.controls), components).items():
         if share and (not group or name in group):
             unavailable = policy.capacity.max_unavailable.rounded_down(count)
             needed[name] = max(min(1, count), int(share * count) - unavailable)
@@ -223,7 +228,7 @@ def routers_keep_to_their_graph(_before: WorldSnapshot, after: WorldSnapshot) ->
 def every_component_serves(_before: WorldSnapshot, after: WorldSnapshot) -> str:
     """Check that a revision with traffic has at least one ready replica of each component."""
     state, serving_replicas = after.state, after.serving_counts
-    if state is None or after.ledger.forced_by_deadline or after.ledger.replicas_changed:
+    if state is None or after.ledger.forced_blindly or after.ledger.replicas_changed:
         return ""
     for revision in sorted(after.traffic_split.revisions & after.ledger.approved_revisions):
         names = _routed_components(after, state, revision)
@@ -255,10 +260,10 @@ def components_cover_traffic_share(_before: WorldSnapshot, after: WorldSnapshot)
         return ""
     for revision in (state.stable, state.candidate):
         share = after.traffic_split.plain.get(revision, Fraction(0))
-        for name, minimum in _replicas_needed(after.kind, state, share).items():
+        components = sorted(after.components_by_revision.get(revision, ()))
+        for name, minimum in _replicas_needed(after.kind, state, share, components).items():
             ready = after.serving_counts.get(revision, {}).get(name, ReplicaCount()).ready
-            known = name in after.components_by_revision.get(revision, ())
-            if known and ready < minimum and not after.is_recovering(revision):
+            if ready < minimum and not after.is_recovering(revision):
                 return (
                     f"{revision} has {format_share(share)} of the traffic, but {ready} ready {name} replicas"
                 )
@@ -285,8 +290,11 @@ def components_keep_their_floor(_before: WorldSnapshot, after: WorldSnapshot) ->
 
 
 def two_graphs_at_most_have_pods(_before: WorldSnapshot, after: WorldSnapshot) -> str:
-    """Check that at most two graphs have pods, not counting graphs whose workers those two use."""
-    graphs = {pod.graph for pod in after.pods}
+    """Check that at most two graphs have pods, not counting graphs whose workers those two use.
+
+    A deleted graph that the retry of an old sync brings back is excused: the service cannot prevent that.
+    """
+    graphs = {pod.graph for pod in after.pods} - after.ledger.revived_objects
     with_workers = [{name, after.worker_graphs.get(name, name)} for name in sorted(graphs)]
     at_most_two = len(graphs) <= 2 or any(
         graphs <= first | second for first, second in combinations(with_workers, 2)
@@ -314,7 +322,7 @@ def nothing_is_changed_in_place(_before: WorldSnapshot, after: WorldSnapshot) ->
 def graph_outlives_its_requests(_before: WorldSnapshot, after: WorldSnapshot) -> str:
     """Check that a graph stays live while it receives traffic or has requests in flight."""
     state, live = after.state, {name for _, name in after.live}
-    if state is None or after.ledger.forced_by_deadline:
+    if state is None or after.ledger.forced_blindly:
         return ""
     needed = {
         name

@@ -1,9 +1,9 @@
 """Invariants of pods and traffic that are checked after every simulation step.
 
 Each check takes the snapshots before and after the step, and returns a description of the violation, or an
-empty string. The checks excuse effects that the service cannot prevent, such as pod deaths, scaling in
-mid-rollout, a lagging sync, or a drain that ran into its deadline; the snapshot's `Ledger` records most of
-them.
+empty string. They judge the live cluster, not the published files. They excuse effects that the service
+cannot prevent, such as pod deaths, scaling in mid-rollout, or a deadline that passed while it could not see
+the cluster; the snapshot's `Ledger` records most of them.
 
 The candidate is the revision being rolled out. As in a StatefulSet, a pod has an index (its ordinal,
 `Pod.place`), and those below the partition stay on the stable revision.
@@ -125,7 +125,7 @@ def requests_find_pods(_before: WorldSnapshot, after: WorldSnapshot) -> str:
 
 
 def _describe_unserved(snapshot: WorldSnapshot, shares: Shares) -> str:
-    if snapshot.ledger.forced_by_deadline or snapshot.ledger.replicas_changed:
+    if snapshot.ledger.forced_blindly or snapshot.ledger.replicas_changed:
         return ""
     for revision, share in shares.items():
         if revision == NOWHERE:
@@ -160,6 +160,25 @@ def replicas_cover_traffic_share(_before: WorldSnapshot, after: WorldSnapshot) -
     if recovering or stable_at_minimum or share * after.desired_routed_replicas <= ready:
         return ""
     return f"{format_share(share)} of the traffic goes to {ready} of {after.desired_routed_replicas} replicas"
+
+
+def traffic_returns_to_restored_stable(before: WorldSnapshot, after: WorldSnapshot) -> str:
+    """Check that an abort returns all traffic only to a stable with half of the replicas, or at its deadline.
+
+    It may return sooner if that lowers the load on the candidate's pods without exceeding it on stable's.
+    """
+    state, ledger = after.state, after.ledger
+    if state is None or state.candidate is None or state.offered is not None:
+        return ""
+    share = before.traffic_split.plain.get(state.candidate, Fraction(0))
+    if not share or after.traffic_split.plain.get(state.stable) != 1:
+        return ""
+    if ledger.forced_by_deadline or ledger.replicas_changed or after.recovering_templates:
+        return ""
+    ready, desired = after.routed_count(state.stable).ready, after.desired_routed_replicas
+    if ready >= desired // 2 or after.routed_count(state.candidate).ready <= share * ready:
+        return ""
+    return f"all traffic returns to {ready} of {desired} replicas"
 
 
 def _partition_multiplier(snapshot: WorldSnapshot, state: State) -> int:
@@ -221,7 +240,7 @@ def nothing_in_flight_is_cut(before: WorldSnapshot, after: WorldSnapshot) -> str
     involuntary = {DeathCause.DIED, DeathCause.RENAMED}
     gone = [before.revision_of(death.pod) for death in after.deaths if death.cause not in involuntary]
     cut = [revision for revision in gone if revision in before.draining - still_routed]
-    excused = after.ledger.forced_by_deadline or after.ledger.replicas_changed or not _is_applied(after)
+    excused = after.ledger.forced_blindly or after.ledger.replicas_changed or not _is_applied(after)
     return f"pods of {cut[0]} are deleted while it has requests in flight" if cut and not excused else ""
 
 

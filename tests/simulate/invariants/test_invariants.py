@@ -18,6 +18,7 @@ from tests.simulate.support.runs import ALL_SCENARIO_NAMES, run, run_findings, r
 
 FAULT_GROUPS = {
     "consumers": "lag,skip,reorder,partial,retry-old",
+    "stalls": "stall,lag,skip,orders,changes",
     "services": "crash,two-services,refuse-push,clock-jumps,obstacles",
     "people": "late-people,orders,changes,scaling",
     "hands": "careless,stale-merges,reverts,edits,force-push",
@@ -26,7 +27,9 @@ FAULT_GROUPS = {
     "facts": "unknown-facts,stale-facts,bad-answers,flapping,pod-deaths,changes",
     "pods": "crash-loop,readiness-blip,broken-stable",
 }
-REGRESSION_FAULTS = ",".join(words for group, words in FAULT_GROUPS.items() if group != "pods")
+REGRESSION_FAULTS = ",".join(
+    words for group, words in FAULT_GROUPS.items() if group not in ("pods", "stalls")
+)
 REGRESSION_FAULTS = REGRESSION_FAULTS.replace(",obstacles", "")
 """The fault set under which the regression seeds reproduce their bugs."""
 SEEDS = st.integers(0, 2**32)

@@ -90,6 +90,7 @@ def fork(world: World) -> World:
     other.branch.ref_targets = dict(world.branch.ref_targets)
     other.location = replace(world.location, repository=other.branch)
     other.cluster, other.gateway = copy(world.cluster), _copy_with_containers(world.gateway)
+    other.routers = copy(world.routers)
     other.controller = _copy_with_containers(world.controller)
     if isinstance(other.controller, PerObjectController):
         other.controller._each = {

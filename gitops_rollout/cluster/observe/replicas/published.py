@@ -14,6 +14,7 @@ from gitops_rollout.api.workload import WHOLE, Thresholds
 from gitops_rollout.kinds.observation.observer import DesiredReplicas
 from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.strategies import graphs
+from gitops_rollout.rollout.traffic.routing import is_restoring_stable
 
 ReplicaCounts: TypeAlias = Mapping[str, Thresholds]
 """Replica counts by revision and component."""
@@ -60,6 +61,9 @@ def _split_at_partition(
     for name, desired in components.items():
         held_back = ceil(partition * desired.replicas / 100) if in_percent else partition
         stable[name] = min(desired.replicas, max(desired.protected, held_back))
+        # An abort that has stopped a step protects all replicas, but needs only half of them on stable.
+        if is_restoring_stable(state) and stable[name] == desired.replicas:
+            stable[name] = ceil(desired.replicas / 2)
     candidate = {name: count - stable[name] for name, count in total.items()}
     return {state.stable: stable, state.candidate: candidate}
 

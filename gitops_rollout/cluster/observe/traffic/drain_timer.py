@@ -5,8 +5,8 @@ This is the default, used when no metric counts in-flight requests.
 
 from datetime import datetime, timedelta
 
-from gitops_rollout.api.json_values import at, mapping, sequence, text
 from gitops_rollout.cluster.observe.read_results import Live
+from gitops_rollout.cluster.observe.traffic.live_traffic import last_spec_write
 from gitops_rollout.rollout.state.facts import Answer, Finding
 from gitops_rollout.rollout.state.timestamps import format_timestamp, parse_timestamp
 
@@ -17,13 +17,7 @@ def check_drain_time(route: Live, shifted_at: str, wait: timedelta, now: datetim
     A route that synced late starts draining late, so the time of its last spec write is taken from
     `managedFields`.
     """
-    managers = sequence(at(route, "metadata", "managedFields")) if isinstance(route, dict) else []
-    write_times = [
-        text(at(entry, "time"))
-        for entry in managers
-        if "f:spec" in mapping(at(entry, "fieldsV1")) and at(entry, "time")
-    ]
-    since = max([shifted_at, *write_times])
+    since = max(shifted_at, last_spec_write(route) if isinstance(route, dict) else "")
     ends = parse_timestamp(since) + wait
     if now >= ends:
         message = "in-flight requests are not counted; the drain time has passed"

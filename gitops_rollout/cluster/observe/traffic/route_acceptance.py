@@ -109,6 +109,20 @@ def _find_obstacles(
                 yield from _check_parent_status(pool, "InferencePool", gateway, "")
 
 
+def is_outdated_at_gateway(route: Object) -> bool:
+    """Return whether a parent of a live route reports on nothing but an earlier generation of it."""
+    namespace, generation = text(at(route, "metadata", "namespace")), at(route, "metadata", "generation")
+    newest: dict[ParentRef, int] = {}
+    for entry in sequence(at(route, "status", "parents")):
+        parent = ParentRef.read(at(entry, "parentRef"), namespace)
+        for condition in sequence(at(entry, "conditions")):
+            if isinstance(observed := at(condition, "observedGeneration"), int):
+                newest[parent] = max(observed, newest.get(parent, 0))
+    return isinstance(generation, int) and any(
+        newest.get(parent, generation) < generation for parent in route_parents(route)
+    )
+
+
 def is_kthena_router(controller: str | Unreadable) -> bool:
     """Return whether a Gateway's controller is Kthena's router, which writes no status."""
     return isinstance(controller, str) and profile_name_of(controller) == KTHENA_ROUTER

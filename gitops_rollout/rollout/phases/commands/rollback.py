@@ -2,7 +2,8 @@
 
 A rollback to the stable revision is published (committed to the output branch) at once, like an abort. Any
 other revision is offered through a gate, unless the command says `--now` and the revision is within the
-policy's `rollbackWindow`.
+policy's `rollbackWindow`. Its traffic then follows as that of an abort does: on proof, on a merge, or at a
+deadline.
 
 The hold is stored in `State.held`, together with the digest of the source's revision that it overrides
 (`insteadOf`). It ends when the source changes to another revision, or with `resume`.
@@ -23,9 +24,11 @@ from gitops_rollout.rollout.phases.output_branch.merges import take_gate
 from gitops_rollout.rollout.phases.settle import settle
 from gitops_rollout.rollout.state import gate as gates
 from gitops_rollout.rollout.state.builder import PlanBuilder
-from gitops_rollout.rollout.state.inputs import Command, CommandKind, PlanInput, Presence
+from gitops_rollout.rollout.state.facts import Answer
+from gitops_rollout.rollout.state.inputs import Command, CommandKind, PlanInput, Presence, PublishedPlanInput
 from gitops_rollout.rollout.state.model import Held, State
 from gitops_rollout.rollout.strategies.registry import strategy_of
+from gitops_rollout.rollout.transitions import required_facts
 
 
 def find_target(builder: PlanBuilder, name: str) -> Revision | None:
@@ -78,7 +81,7 @@ def publish_now(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
     before, one_object = builder, strategy_of(inputs.kind).one_object
     if not one_object and builder.state.candidate == builder.state.offered:
         # The target has its own object already. A further gate would stop serving pods before it is ready.
-        return builder
+        return _mark_immediate(builder)
     # In one object there may be two gates. Example: during the rollout of C over stable B, the target is A.
     # The first gate replaces C's replicas, and the second the rest.
     for _ in range(2 if one_object else 1):
@@ -86,7 +89,35 @@ def publish_now(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
             approval = gate.approval(builder.approved_base)
             builder = settle(inputs, take_gate(inputs, builder, gate, approval))
     message = f"{builder.state.offered} is published without a gate"
-    return builder if builder is before else builder.note("ROLLED_BACK_NOW", message)
+    return _mark_immediate(builder if builder is before else builder.note("ROLLED_BACK_NOW", message))
+
+
+def _mark_immediate(builder: PlanBuilder) -> PlanBuilder:
+    """Record `--now` if the target is published, but more gates stand between it and the traffic."""
+    state = builder.state
+    has_traffic_gates = state.routed is not None or state.graph(state.candidate) is not None
+    is_due = builder.rolling_out and has_traffic_gates and gates.targets_former_stable(state)
+    return builder.with_state(immediate=state.attempt) if is_due else builder
+
+
+def continue_at_deadline(inputs: PublishedPlanInput, builder: PlanBuilder) -> PlanBuilder:
+    """Take the due gate of a `rollback --now` at its deadline, unless a fact of it is seen to be false."""
+    state, published = builder.state, inputs.published
+    if state.immediate != state.attempt or state != published.file.state or not published.is_untouched:
+        return builder
+    gate = due_gate.next_gate_due(inputs.kind, builder.history, state)
+    deadline = timing.immediate_rollback_deadline(inputs, builder, gate)
+    if gate is None or deadline is None or deadline > inputs.now or inputs.desired.route_obstructed:
+        return builder
+    if (
+        any(inputs.observation.answer_to(fact) is Answer.NO for fact in required_facts(state, gate))
+        or not timing.gate_timing(inputs, builder, gate).may_open
+        or strategy_of(inputs.kind).withheld(inputs.observation, state, gate)
+    ):
+        return builder
+    builder = settle(inputs, take_gate(inputs, builder, gate, gate.approval(builder.approved_base)))
+    code = "DRAIN_DEADLINE" if gate.step == gates.DRAINED else "ROLLBACK_DEADLINE"
+    return builder.note(code, f"the deadline has passed: the rollback takes {gate.step} without proof")
 
 
 def _capacity_gate(inputs: PlanInput, builder: PlanBuilder) -> gates.Gate | None:

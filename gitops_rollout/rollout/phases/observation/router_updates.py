@@ -60,8 +60,7 @@ def reissue_if_overtaken(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder
 
 def is_drain_overdue(inputs: PlanInput, builder: PlanBuilder) -> bool:
     """Return whether the deadline of the current drain or rollback wait has passed."""
-    end = draining.wait_deadline(builder)
-    return end is not None and end <= inputs.now
+    return draining.is_overdue(inputs, builder)
 
 
 def is_unbind_forced(inputs: PlanInput, builder: PlanBuilder, gate: Gate | None) -> bool:

@@ -25,6 +25,7 @@ from gitops_rollout.rollout.state.facts import LIVE, Answer, Fact, FactType
 from gitops_rollout.rollout.state.gate import COMPLETE, Gate
 from gitops_rollout.rollout.state.inputs import PlanInput
 from gitops_rollout.rollout.state.timestamps import parse_timestamp
+from gitops_rollout.rollout.traffic import draining, stable_capacity
 from gitops_rollout.rollout.transitions import Transition, classify_gate, required_facts
 
 
@@ -33,6 +34,8 @@ def is_stuck(inputs: PlanInput, builder: PlanBuilder, gate: Gate | None) -> bool
 
     Pods of stable that are still starting extend that to the progress deadline: a large model loads slowly.
     """
+    if builder.rolling_back and draining.is_held_by_cluster(inputs, builder):
+        return True
     if gate is None or builder.policy.proof is not Proof.CLUSTER or not _ends_rollback(builder, gate):
         return False
     observation, timeouts = inputs.observation, builder.policy.timeouts
@@ -108,6 +111,8 @@ def warn_if_stuck(inputs: PlanInput, builder: PlanBuilder, gate: Gate | None) ->
     """Warn of the pods or differences that block a stuck rollback, and suggest a remedy."""
     if gate is None or not is_stuck(inputs, builder, gate):
         return builder
+    if builder.state.since.drain is not None:
+        return builder.note("ROLLBACK_STUCK", _describe_held_wait(inputs, builder))
     if inputs.observation.answer_to(LIVE) is Answer.NO:
         resume = f"gitops-rollout resume {workload_ref(inputs.key)}"
         remedy = (
@@ -123,6 +128,24 @@ def warn_if_stuck(inputs: PlanInput, builder: PlanBuilder, gate: Gate | None) ->
         )
         remedy = f"{delete} a corrected revision, which does not wait for this rollback"
     return builder.note("ROLLBACK_STUCK", f"{_describe_obstacles(inputs, builder, gate)}. {remedy}")
+
+
+def _describe_held_wait(inputs: PlanInput, builder: PlanBuilder) -> str:
+    """Explain why a wait goes on after its deadline, with the remedy."""
+    state, observation = builder.state, inputs.observation
+    sync_remedy = "Look for an error or a suspension in the tool that applies the output branch"
+    if state.since.unsynced is None:
+        obstacle = stable_capacity.why_stable_cannot_serve(inputs, builder) or "stable cannot serve"
+        remedy = (
+            sync_remedy
+            if state.stable in observation.unapplied
+            else "If stable's pods cannot be scheduled, make room by deleting some of the candidate's"
+        )
+        return f"{obstacle}, so the candidate keeps its traffic. {remedy}"
+    live = observation.live_traffic
+    weight = live.weights.get(state.candidate or "", 0) if live is not None else 0
+    route = f"still sends the candidate {weight} % of the traffic" if weight else "is not the published one"
+    return f"the route in effect {route}, so the candidate keeps its pods. {sync_remedy}, then at the gateway"
 
 
 def _describe_obstacles(inputs: PlanInput, builder: PlanBuilder, gate: Gate) -> str:

@@ -259,9 +259,8 @@ def _apply_step_gate(inputs: PlanInput, builder: PlanBuilder, gate: gates.Gate) 
         # traffic.
         return builder.with_partition(partition, lowest_partition(state.lowest_partition, partition))
     builder = strategy_of(inputs.kind).step_taken(inputs, builder, partition)
-    builder = builder.with_state(
-        candidate=state.offered, since=replace(state.since, proven=format_timestamp(inputs.now), drain=None)
-    )
+    since = replace(state.since, proven=format_timestamp(inputs.now))
+    builder = draining.end_wait(builder.with_state(candidate=state.offered, since=since))
     builder = builder.with_partition(partition, lowest_partition(state.lowest_partition, partition))
     bounds = replica_bounds(inputs.kind, builder.history, state)
     return builder.with_published(step=step_reached(inputs.kind, state, bounds, gate))

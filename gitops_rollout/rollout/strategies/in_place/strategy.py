@@ -15,9 +15,9 @@ from gitops_rollout.revision.history import History
 from gitops_rollout.rollout.state.builder import PlanBuilder
 from gitops_rollout.rollout.state.facts import Observation
 from gitops_rollout.rollout.state.gate import Gate
-from gitops_rollout.rollout.state.inputs import PlanInput
+from gitops_rollout.rollout.state.inputs import PlanInput, PublishedState
 from gitops_rollout.rollout.state.model import State
-from gitops_rollout.rollout.state.partition_math import ReplicaBounds
+from gitops_rollout.rollout.state.partition_math import ReplicaBounds, lowest_partition
 from gitops_rollout.rollout.strategies.bounds import replica_bounds
 from gitops_rollout.rollout.strategies.in_place import partitions
 from gitops_rollout.rollout.strategies.ordinals import partition, scaling
@@ -42,6 +42,15 @@ class InPlace(Ordinals):
 
     def step_due(self, kind: Kind, history: History, state: State, land: ReplicaBounds) -> Gate | None:
         return OrdinalGates(kind, history, state, land, partition_is_count=True).next_gate()
+
+    def keeps_shown(self, inputs: PlanInput, published: PublishedState, builder: PlanBuilder) -> PlanBuilder:
+        # A merged gate that was withheld has lowered the partitions on the branch, but not in the state.
+        state, shown = builder.state, published.head_version.candidate
+        if shown is None or not builder.rolling_back or not state.partition:
+            return builder
+        lowered = inputs.kind.read_partition(shown, state.accepted.controls)
+        partition = {name: min(number, lowered.get(name, number)) for name, number in state.partition.items()}
+        return builder.with_partition(partition, lowest_partition(state.lowest_partition, partition))
 
     def kept(self, seen: Observation) -> bool:
         return partitions.is_rollout_field_kept(seen)

@@ -1,0 +1,144 @@
+"""Give stable the replicas for all traffic again, before an abort returns that traffic.
+
+With an object per revision, stable's object is scaled up. In a shared object, about half of the replicas
+return to stable while the others keep serving as the candidate.
+"""
+
+from gitops_rollout.api.policy.policy import Proof
+from gitops_rollout.api.workload import Thresholds
+from gitops_rollout.rollout.state.builder import PlanBuilder
+from gitops_rollout.rollout.state.facts import Answer, Fact, FactType
+from gitops_rollout.rollout.state.inputs import PlanInput
+from gitops_rollout.rollout.strategies import graphs, live_ordinals
+from gitops_rollout.rollout.strategies.parallel import sizing
+from gitops_rollout.rollout.strategies.traits import strategy_traits
+from gitops_rollout.rollout.traffic import routing
+
+
+def restore_replicas(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
+    """In a shared object, return about half of the replicas to stable, or first stop an unfinished step.
+
+    For example, the user aborts with 7 of 8 replicas on the candidate. One replica cannot take all traffic,
+    so the candidate keeps its weight while some of its replicas become stable again.
+    """
+    splits = routing.component_splits(inputs.kind, builder.history, builder.state)
+    if strategy_traits(inputs.kind).is_in_place:
+        return _with_partition(
+            builder, {name: split.in_place_rollback_partition for name, split in splits.items()}
+        )
+    if _may_be_replacing(inputs, builder):
+        # The candidate must keep a ready replica, so the partition must protect those below it, too. Kthena
+        # does not count a protected replica that is starting towards maxUnavailable, and would take down
+        # another. So all are protected for now, which also keeps the step from replacing more of stable.
+        return _with_partition(builder, {name: split.total for name, split in splits.items()})
+    return _revert_upper_half(inputs, builder)
+
+
+def continue_restoring(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
+    """Begin to return replicas to stable once the step that `restore_replicas` stopped has come to rest."""
+    traits, observation = strategy_traits(inputs.kind), inputs.observation
+    if traits.object_per_revision or traits.is_in_place or observation.is_replacing:
+        return builder
+    splits = routing.component_splits(inputs.kind, builder.history, builder.state)
+    has_enough = observation.answer_to(Fact(FactType.ROUTABLE, builder.state.stable)) is Answer.YES
+    if has_enough or any(split.candidate for split in splits.values()):
+        return builder
+    lowest = builder.state.lowest_partition or {}
+    return _revert_upper_half(inputs, _with_partition(builder, lowest))
+
+
+def _may_be_replacing(inputs: PlanInput, builder: PlanBuilder) -> bool:
+    """Return whether a replica may be starting. One that has failed is not waited for."""
+    rejected, observation = builder.state.rejected, inputs.observation
+    if rejected is not None and rejected.why == "failed" and not rejected.said:
+        return False
+    # If the cluster was not read, the next pass finds out under Cluster proof.
+    is_observed = bool(observation.answers)
+    return observation.is_replacing if is_observed else builder.policy.proof is Proof.CLUSTER
+
+
+def _revert_upper_half(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
+    kind, state, previous = inputs.kind, builder.state, builder.previous
+    splits = routing.component_splits(kind, builder.history, state)
+    # The replicas of a gate that was merged just now may not run the candidate yet.
+    was_rolling_out = previous is not None and previous.candidate == previous.offered == state.candidate
+    before_merge = (
+        routing.component_splits(kind, builder.history, previous) if previous and was_rolling_out else splits
+    )
+    observed = live_ordinals.first_candidates(inputs, builder)
+    return _with_partition(
+        builder,
+        {
+            name: split.ordinal_rollback_partition(observed.get(name, before_merge[name].stable))
+            for name, split in splits.items()
+        },
+    )
+
+
+def _with_partition(builder: PlanBuilder, changed: Thresholds) -> PlanBuilder:
+    partition = {**(builder.state.partition or {}), **changed}
+    return builder.with_partition(partition, builder.state.lowest_partition or partition)
+
+
+def is_published_empty(inputs: PlanInput, builder: PlanBuilder) -> bool:
+    """Return whether the output gives stable no replica of a component that its requests need."""
+    state = builder.state
+    if strategy_traits(inputs.kind).object_per_revision:
+        wanted = inputs.kind.counts(state.accepted.controls)
+        published = graphs.replicas_of(state, state.stable)
+        return any(wanted.get(name) and not count for name, count in published.items())
+    return any(
+        not split.stable for split in routing.component_splits(inputs.kind, builder.history, state).values()
+    )
+
+
+def why_stable_cannot_serve(inputs: PlanInput, builder: PlanBuilder) -> str:
+    """Explain why stable is seen to be unable to answer any request, now or after the next sync; else ""."""
+    state, observation = builder.state, inputs.observation
+    if observation.answer_to(Fact(FactType.GONE, state.stable)) is Answer.YES:
+        return "stable has no pods"
+    if state.published.emptied and state.stable in observation.unapplied:
+        return "the cluster has not applied stable's scale-up, and may yet apply the removal of its last pods"
+    return "stable has no ready pods" if _ready_share(inputs, builder, state.stable) == 0 else ""
+
+
+def is_candidate_needed(inputs: PlanInput, builder: PlanBuilder) -> bool:
+    """Return whether the candidate should keep its traffic although stable cannot serve.
+
+    If neither has a ready pod, the traffic goes to stable as soon as that has pods at all.
+    """
+    state = builder.state
+    is_stable_gone = inputs.observation.answer_to(Fact(FactType.GONE, state.stable)) is Answer.YES
+    return is_stable_gone or _ready_share(inputs, builder, state.candidate or "") != 0
+
+
+def is_stable_better_off(inputs: PlanInput, builder: PlanBuilder) -> bool:
+    """Return whether all traffic would load stable's ready replicas no more than the candidate's are now.
+
+    That is assumed if they cannot be counted.
+    """
+    state = builder.state
+    candidate, stable = (
+        _ready_share(inputs, builder, state.candidate or ""),
+        _ready_share(inputs, builder, state.stable),
+    )
+    return candidate is None or stable is None or 100 * candidate <= state.published.traffic_percent * stable
+
+
+def _ready_share(inputs: PlanInput, builder: PlanBuilder, revision: str) -> float | None:
+    """Return the ready fraction of the scarcest component that a revision's requests need; None if unknown.
+
+    It is relative to the larger of the two revisions, so that their fractions can be compared.
+    """
+    ready, desired = inputs.observation.serving_replicas.get(revision), inputs.observation.desired_replicas
+    recorded, group = builder.history.get(revision), sizing.routed_group(inputs.kind, builder.state)
+    if ready is None or recorded is None:
+        return None
+    # Other components, such as a planner, or those of another release group, may be down without harm.
+    serving = inputs.kind.roles(recorded.text) or ready
+    sizes = {
+        name: max((counts.get(name, 0) for counts in desired.values()), default=1)
+        for name in ready
+        if name in serving and (not group or name in group)
+    }
+    return min((ready[name] / size for name, size in sizes.items() if size), default=None)
