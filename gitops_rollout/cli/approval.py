@@ -8,6 +8,7 @@ forge's API, so that neither command can get around branch protection.
 from dataclasses import replace
 from datetime import UTC, datetime
 
+from gitops_rollout.api.policy.steps import RESERVED_STEPS
 from gitops_rollout.api.pull_request import CommitState, PullRequest, PullRequestState
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.cli.delivery import CommandOutcome, Delivery
@@ -24,6 +25,7 @@ from gitops_rollout.reconcile.gate_approval import Approver, GateToMerge, check_
 from gitops_rollout.report.command_result import CommandResult
 from gitops_rollout.report.status_formatter import StatusFormatter
 from gitops_rollout.report.workload_status import Tense
+from gitops_rollout.rollout.state.gate import TRAFFIC_SUFFIX
 from gitops_rollout.rollout.state.inputs import Command
 
 
@@ -71,8 +73,9 @@ def promote_to(delivery: Delivery, command: Command) -> CommandOutcome:
                 f"{name} is not promoted: {pipeline.output.branch} requires reviews, so no gate or soak can "
                 f"be skipped. Have each gate reviewed, then merge it: gitops-rollout gate approve {name}"
             )
-        # If a gate for an earlier step can be merged, merge it first. Otherwise promote directly.
-        if not open_step:
+        # If a gate starts the pods of an earlier step, merge it first. The merge of any other gate would
+        # confirm a fact, such as a finished drain, which this command does not know.
+        if not open_step or open_step in RESERVED_STEPS or open_step.endswith(TRAFFIC_SUFFIX):
             return delivery.deliver(command)
         _merge_pull_request(delivery, forge, open_step)
     # The merge starts a soak. Skip it: the preview above showed that the promotion may go past this step.

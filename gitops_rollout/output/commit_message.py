@@ -62,6 +62,10 @@ def describe_transition(published: PublishedState | None, after: State, *, all_a
         (before.rejected != after.rejected and after.rejected is not None, _describe_rejection(after)),
         (before.rejected != after.rejected, "try again"),
         (bool(_describe_new_verdicts(before, after)), _describe_new_verdicts(before, after)),
+        (
+            after.promoted not in (None, before.promoted),
+            f"promote to {after.promoted and after.promoted.step}",
+        ),
         # `withdraw` tracks the workload's deletion.
         (before.withdraw != after.withdraw, _describe_deletion(after)),
         (before.since.drain is not None and after.since.drain is None, "its requests have ended"),

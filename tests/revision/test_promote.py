@@ -36,9 +36,9 @@ def test_promote_equals_merging_every_gate() -> None:
     assert promoted.state.published == merged.state.published
 
 
-@pytest.mark.parametrize("step", ["complete", "half", "1", ""])
+@pytest.mark.parametrize("step", ["drained", "half", "1", ""])
 def test_step_that_is_not_ahead_is_refused_with_the_remaining_steps(step: str) -> None:
-    assert "50pct, 100pct" in rolling("1").refusal(promote(step))
+    assert "50pct, 100pct, complete" in rolling("1").refusal(promote(step))
 
 
 @pytest.mark.parametrize(
@@ -91,3 +91,29 @@ def test_rollback_within_the_window_has_only_the_step_all() -> None:
     stage = set_source(stable_after(A, B, under=policy(1)), A)
     assert "choose one of all" in stage.refusal(promote("100pct"))
     assert stage.order(promote("all")).partition == 0
+
+
+def test_the_last_soak_is_skipped_but_completion_still_needs_its_merge() -> None:
+    for target in ("complete", "100pct"):
+        stage = rolling(policy=steps("100%", soak=1800)).through("100pct")
+        assert "soaks until" in stage.refusal(promote("complete"))
+        stage.order(promote(target, skip_soak=True, reason="urgent"))
+        assert stage.state.candidate is not None
+        assert stage.through("complete").state.promoted is None
+
+
+def test_repeating_a_promote_does_not_skip_the_soak_of_its_target() -> None:
+    command = promote("100pct", skip_soak=True, reason="urgent")
+    assert "--to complete" in rolling(policy=SOAKED).order(command).refusal(command)
+
+
+@pytest.mark.parametrize("ending", [Command.ABORT, Command.DECLINE])
+def test_a_promotion_does_not_outlive_an_abort_or_a_decline(ending: Command) -> None:
+    stage = rolling(policy=SOAKED).order(promote("complete"))
+    assert open_step(stage) == "complete"
+    assert stage.order(ending).order(Command.RETRY).state.promoted is None
+
+
+def test_a_step_that_collapses_into_a_later_one_is_reached_through_it() -> None:
+    stage = rolling(replicas=2, policy=steps("25%", "50%", "100%")).order(promote("25pct"))
+    assert stage.in_force == (1, 1, "50pct")

@@ -21,7 +21,7 @@ class PromoteOptions:
     """The options of `promote`."""
 
     to: Annotated[
-        str, typer.Option("--to", parser=normalize_step_name, help="The step to advance to, such as 50%")
+        str, typer.Option("--to", parser=normalize_step_name, help="A step, such as 50%, or complete")
     ]
     skip_soak: Annotated[bool, typer.Option("--skip-soak", help="Do not wait for the running soak")] = False
     override: Annotated[
@@ -39,6 +39,9 @@ class PromoteOptions:
 @with_options(PromoteOptions)
 def promote(aim: SelectedWorkload, options: PromoteOptions) -> None:
     """Approve all steps up to the one you name, without their gates.
+
+    `--to complete` goes to the end. Traffic still waits for ready pods, and old pods for their drain. Under
+    `proof: Manual`, the gates that confirm this open at once and need their merge.
 
     Freezes and closed windows block it, unless it brings back a former stable revision. Where the forge
     requires reviews, it only merges the open gate, and only once that is reviewed.

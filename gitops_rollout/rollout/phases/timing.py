@@ -22,6 +22,7 @@ from datetime import datetime, timedelta
 from gitops_rollout.api.hold import Hold, HoldKind, first_hold
 from gitops_rollout.api.policy.calendar import Calendar
 from gitops_rollout.api.policy.policy import BUILT_IN_POLICY, Deletion
+from gitops_rollout.rollout.phases import promotion
 from gitops_rollout.rollout.routers import router_policy
 from gitops_rollout.rollout.state import clocks
 from gitops_rollout.rollout.state import gate as gates
@@ -29,6 +30,7 @@ from gitops_rollout.rollout.state.builder import PlanBuilder
 from gitops_rollout.rollout.state.gate import Gate
 from gitops_rollout.rollout.state.inputs import PlanInput, Presence
 from gitops_rollout.rollout.state.metric_window import soak_seconds
+from gitops_rollout.rollout.state.model import Promotion
 from gitops_rollout.rollout.state.timestamps import parse_timestamp, soak_ends_at
 from gitops_rollout.rollout.strategies.registry import strategy_of
 from gitops_rollout.rollout.traffic import draining
@@ -62,7 +64,8 @@ def gate_timing(inputs: PlanInput, builder: PlanBuilder, gate: Gate | None) -> G
         and waits_for_freezes(gate)
         and not gates.advances_former_stable(inputs.kind, builder.state, gate)
     )
-    calendar = Calendar(builder.policy.windows, inputs.desired.freezes, inputs.key.namespace)
+    promoted = promotion.covering(inputs.kind, builder, gate)
+    calendar, other_holds = _without_overridden(inputs, builder, promoted)
     # An active freeze, or the gap between two rollout windows.
     calendar_block = calendar.closure_at(inputs.now) if advancing else None
     fix = find_awaited_fix(inputs, builder, gate)
@@ -71,7 +74,7 @@ def gate_timing(inputs: PlanInput, builder: PlanBuilder, gate: Gate | None) -> G
         holds.append(calendar_block.hold)
     elif advancing:
         holds.append(_find_unknown_policy(inputs, builder))
-        holds += [hold for hold in inputs.desired.all_holds if hold.kind is not HoldKind.STABLE_NEEDED]
+        holds += [hold for hold in other_holds if hold.kind is not HoldKind.STABLE_NEEDED]
         next_block_at = calendar.next_closing(inputs.now)
     hold = first_hold(holds)
 
@@ -94,6 +97,18 @@ def gate_timing(inputs: PlanInput, builder: PlanBuilder, gate: Gate | None) -> G
     waits_since = calendar_block.since if calendar_block is not None else None if hold else soak_end
     still_ahead = opens_at is not None and opens_at > inputs.now
     return GateTiming(opens_at if still_ahead else None, str(hold or ""), replan_at, waits_since, hold)
+
+
+def _without_overridden(
+    inputs: PlanInput, builder: PlanBuilder, promoted: Promotion | None
+) -> tuple[Calendar, tuple[Hold, ...]]:
+    """Return the calendar and the other holds, except for those that `promote --override` has lifted."""
+    desired, namespace = inputs.desired, inputs.key.namespace
+    if promoted is None or not promoted.override:
+        return Calendar(builder.policy.windows, desired.freezes, namespace), desired.all_holds
+    freezes = [freeze for freeze in desired.freezes if freeze.name not in promoted.freezes]
+    holds = (hold for hold in desired.all_holds if hold.kind not in (HoldKind.QUEUE, HoldKind.ENVIRONMENT))
+    return Calendar((), freezes, namespace), tuple(holds)
 
 
 def find_awaited_fix(inputs: PlanInput, builder: PlanBuilder, gate: Gate | None) -> Hold | None:
@@ -219,6 +234,8 @@ def required_soak_seconds(inputs: PlanInput, builder: PlanBuilder, gate: Gate) -
     if step is None or builder.rolling_back or gate.step == f"{step.name}{gates.TRAFFIC_SUFFIX}":
         return 0
     if gates.advances_former_stable(inputs.kind, builder.state, gate):
+        return 0
+    if promotion.covering(inputs.kind, builder, gate):
         return 0
     if router_policy.is_router_change(gate) and gate.step != gates.PROMOTE:
         return 0

@@ -74,6 +74,7 @@ class PlanBuilder:
             verdicts=verdicts,
             resumed=None,
             immediate=None,
+            promoted=None,
         )
         since = replace(self.state.since, proven=None, drain=None, unsynced=None)
         return replace(ended.with_state(since=since), approved=None)
@@ -116,5 +117,5 @@ class PlanBuilder:
 
 def end_attempt(builder: PlanBuilder) -> PlanBuilder:
     """Stop offering the revision. This ends its attempt and invalidates all of its approvals."""
-    builder = builder.with_state(offered=None, attempt=builder.state.attempt + 1).with_published(step=None)
-    return replace(builder, approved=None)
+    builder = builder.with_state(offered=None, attempt=builder.state.attempt + 1, promoted=None)
+    return replace(builder.with_published(step=None), approved=None)

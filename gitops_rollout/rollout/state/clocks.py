@@ -157,7 +157,9 @@ def _progress_fields(state: State) -> tuple[object, ...]:
     rejected = state.rejected if state.offered is not None else None
     # `bindings` is the router policy: which workers the routers of each revision may use. `suspend` is
     # included so that the time spent suspended does not count towards the progress deadline.
-    return route, state.bindings, state.since.drain, rejected, state.accepted.parsed_policy.suspend
+    # Nor does the part of a soak that passed before `promote` ended it.
+    suspended = state.accepted.parsed_policy.suspend
+    return route, state.bindings, state.since.drain, rejected, suspended, state.promoted
 
 
 def _traffic_fields(state: State) -> tuple[object, ...]:

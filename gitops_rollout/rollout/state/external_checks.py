@@ -146,6 +146,7 @@ def bypassed_checks(state: State, gate: Gate | None, target: str) -> tuple[str, 
     For example, promoting from step 1 to step 4 skips the checks of steps 1 to 3 that have not passed.
     """
     jumped = _steps_up_to(state, target)[:-1] if gate is not None and gate.step != target else ()
+    jumped = _steps(state) if target == gates.COMPLETE else jumped
     return _not_passed(state, [*blocking_checks(state, gate), *_external_check_names(jumped)])
 
 

@@ -218,6 +218,19 @@ class Held:
 
 
 @dataclass(frozen=True, slots=True)
+class Promotion:
+    """A `promote` command: in this attempt, no soak or check delays the gates that lead to `step`."""
+
+    attempt: int
+    step: str
+    """A step of the rollout, or `complete`."""
+    override: bool = False
+    """Whether those gates ignore closed windows, the queue, earlier environments and `freezes`."""
+    freezes: tuple[str, ...] = ()
+    """The names of the freezes that were overridden. A later one holds the rollout again."""
+
+
+@dataclass(frozen=True, slots=True)
 class Baseline:
     """A revision that was imported from the history of the workload's own controller."""
 
@@ -387,6 +400,7 @@ class State:
     """Set while a parallel rollout sizes its objects through autoscalers."""
     immediate: int | None = None
     """The attempt that `rollback --now` began. Its gates pass at their deadlines, like those of an abort."""
+    promoted: Promotion | None = None
 
     @property
     def is_parked(self) -> bool:

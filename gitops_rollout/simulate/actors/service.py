@@ -188,13 +188,20 @@ class SimulatedService:
         self.drop_pushes()
         self._last_known_head = None
 
-    def why_refused(self, source_state: SourceState, now: datetime, command: Command) -> str:
+    def why_refused(
+        self,
+        source_state: SourceState,
+        now: datetime,
+        command: Command,
+        observation: Observation = EMPTY_OBSERVATION,
+    ) -> str:
         """Return why a user's command is refused, or an empty string if it is accepted."""
         head = self.location.published_state(self.branch.head)
         if not isinstance(head, PublishedState):
             return "nothing is published"
+        inputs = self._plan_input(source_state, now, command, observation)
         try:
-            self._decide(head, self._plan_input(source_state, now, command), source_state, NO_OUTSIDE_SYSTEMS)
+            self._decide(head, inputs, source_state, NO_OUTSIDE_SYSTEMS)
         except Refused as refusal:
             return str(refusal)
         return ""

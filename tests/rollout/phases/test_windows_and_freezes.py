@@ -244,3 +244,15 @@ def test_a_parallel_drained_gate_that_was_merged_in_time_counts() -> None:
     stage = parallel_stage(steps("100%")).finish(until="drained").merge(look=False)
     stage.freezes = (Freeze("hold"),)
     assert stage.settle().asks == "complete"
+
+
+def test_an_override_lasts_until_its_target_and_only_for_the_freezes_it_met() -> None:
+    stage = FrozenStage(groups("engine:a"), routed_policy()).settle().through("attach")
+    stage.source(groups("engine:b")).settle().freezes = (YEAR_END,)
+    stage.order(Command(CommandKind.PROMOTE, step="half", override=True, reason="urgent"))
+    assert stage.asks == "half-traffic"
+    stage.freezes = (YEAR_END, Freeze("incident"))
+    assert stage.settle().asks is None
+    stage.freezes = (YEAR_END,)
+    assert stage.settle().through("half-traffic").asks is None
+    assert stage.last.plan.hold.subject == ("year-end",)

@@ -12,30 +12,24 @@ Terms:
   is wanted.
 - `State.stables`: former stable revisions, newest first.
 - `State.withdraw`: set while the workload is being deleted.
-- Soak: the time for which a step must run before the next gate opens.
 - Baseline: a revision that `import-history` copied from the controller's own (legacy) ControllerRevisions.
 """
 
 from collections.abc import Callable, Mapping
 from typing import Literal
 
-from gitops_rollout.api.policy.policy import Proof
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.kinds.registry import workload_ref
 from gitops_rollout.revision.legacy import LegacyRevision, find_workload_uid, read_legacy_revision
-from gitops_rollout.rollout.phases import due_gate, timing
-from gitops_rollout.rollout.phases.commands import rollback, verdicts
+from gitops_rollout.rollout.phases import due_gate
+from gitops_rollout.rollout.phases.commands import promote, rollback, verdicts
 from gitops_rollout.rollout.phases.commands.baselines import pin_baselines, why_import_conflicts
-from gitops_rollout.rollout.phases.observation import checks, stuck_rollback
-from gitops_rollout.rollout.phases.output_branch.merges import take_gate
+from gitops_rollout.rollout.phases.observation import stuck_rollback
 from gitops_rollout.rollout.state import gate as gates
 from gitops_rollout.rollout.state.builder import PlanBuilder, end_attempt
-from gitops_rollout.rollout.state.external_checks import blocking_checks, bypassed_checks
-from gitops_rollout.rollout.state.inputs import Command, CommandKind, PlanInput, Presence
-from gitops_rollout.rollout.state.metric_window import soak_seconds
+from gitops_rollout.rollout.state.external_checks import blocking_checks
+from gitops_rollout.rollout.state.inputs import Command, CommandKind, PlanInput
 from gitops_rollout.rollout.state.model import Rejected
-from gitops_rollout.rollout.state.timestamps import format_timestamp, soak_ends_at
-from gitops_rollout.rollout.strategies.registry import strategy_of
 
 
 def run_command(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
@@ -54,7 +48,7 @@ def why_impossible(inputs: PlanInput, builder: PlanBuilder) -> str:
 def _decline(inputs: PlanInput, builder: PlanBuilder, _command: Command) -> PlanBuilder:
     # `State.held` is left alone. If the declined gate came from a `rollback` command, ending the hold would
     # offer the source's revision again, and a decline must not move anything.
-    return _reject_offered(inputs, builder, "declined")
+    return _reject_offered(inputs, builder, "declined").with_state(promoted=None)
 
 
 def _abort(inputs: PlanInput, builder: PlanBuilder, _command: Command) -> PlanBuilder:
@@ -155,81 +149,6 @@ def _why_not_decline(inputs: PlanInput, builder: PlanBuilder, _command: Command)
     return "there is nothing to decline: no gate of a step is open"
 
 
-def _why_not_promote(inputs: PlanInput, builder: PlanBuilder, command: Command) -> str:
-    state = builder.state
-    gate = due_gate.next_gate_due(inputs.kind, builder.history, state)
-    names = ", ".join(
-        upcoming.step for upcoming in due_gate.remaining_gates(inputs.kind, builder.history, state)
-    )
-    if why := strategy_of(inputs.kind).withheld(inputs.observation, state, gate):  # not even a merge counts
-        return why
-    if gate is None or not names:
-        return "there is nothing to promote: no step remains"
-    if due_gate.find_remaining_gate(inputs.kind, builder.history, state, command.step) is None:
-        return f"{command.step} is not a remaining step; choose one of {names}"
-    if command.skip_soak:
-        return (
-            _why_gate_closed(inputs, builder, command, gate)
-            if command.reason
-            else "--skip-soak needs a --reason"
-        )
-    unpassed = (f"{name} has not passed" for name in bypassed_checks(state, gate, command.step))
-    unfinished = "; ".join(filter(None, (_describe_soak(inputs, builder), *unpassed)))
-    return (
-        f"{unfinished}; to skip that, add --skip-soak and --reason"
-        if unfinished
-        else _why_gate_closed(inputs, builder, command, gate)
-    )
-
-
-def _describe_soak(inputs: PlanInput, builder: PlanBuilder) -> str:
-    """Describe the unfinished soak or the unpassed metric checks that block the next step, or return ""."""
-    state, observed = builder.state, builder.policy.proof is Proof.CLUSTER
-    step = gates.current_step(inputs.kind, state)
-    length = soak_seconds(step, builder.policy.proof) if step is not None else 0
-    soak_end = soak_ends_at(state, length) if step is not None else None
-    if observed and length and soak_end is None:
-        progress = "is paused" if state.since.paused else "has not begun"
-        return f"the soak of step {state.published.step} {progress}"
-    if soak_end is not None and soak_end > inputs.now:
-        return f"step {state.published.step} soaks until {format_timestamp(soak_end)}"
-    unpassed = checks.unpassed_checks(inputs, builder) if observed else ()
-    failures = [
-        f"{fact.subject} has not passed: {inputs.observation.findings.get(fact, 'nobody knows')}"
-        for fact in unpassed
-    ]
-    return "; ".join(failures)
-
-
-def _why_gate_closed(inputs: PlanInput, builder: PlanBuilder, command: Command, gate: gates.Gate) -> str:
-    """Explain why a freeze, a window or another wait blocks a promotion. Empty if none, or if overridden."""
-    obstacle = timing.gate_timing(inputs, builder, gate).blocked_by
-    if inputs.desired.presence is Presence.UNSEEN and not gates.advances_former_stable(
-        inputs.kind, builder.state, gate
-    ):
-        obstacle = obstacle or "the source, which is unreadable now and may hold a freeze"
-    if obstacle and not command.override:
-        return f"it waits for {obstacle}; to promote anyway, add --override and --reason"
-    return "--override needs a --reason" if command.override and not command.reason else ""
-
-
-def _promote(inputs: PlanInput, builder: PlanBuilder, command: Command) -> PlanBuilder:
-    """Take the gate of the requested step at once, as if it had been merged."""
-    gate = due_gate.find_remaining_gate(inputs.kind, builder.history, builder.state, command.step)
-    if gate is None:
-        return builder
-    overridden = timing.gate_timing(inputs, builder, gate).blocked_by
-    why = f": {command.reason}" if command.reason else ""
-    why = f", over {overridden}{why}" if overridden else why
-    skipped = bypassed_checks(
-        builder.state, due_gate.next_gate_due(inputs.kind, builder.history, builder.state), gate.step
-    )
-    builder = verdicts.waive_checks(inputs, builder, skipped, command.reason)
-    return take_gate(inputs, builder, gate, gate.approval(builder.approved_base)).note(
-        "PROMOTED", f"to step {gate.step} by command{why}"
-    )
-
-
 def _reject_offered(
     inputs: PlanInput, builder: PlanBuilder, why: Literal["declined", "aborted"]
 ) -> PlanBuilder:
@@ -272,7 +191,7 @@ _HANDLERS: Mapping[CommandKind, Callable[[PlanInput, PlanBuilder, Command], Plan
     CommandKind.RETRY: _retry,
     CommandKind.ROLLBACK: rollback.hold_target,
     CommandKind.RESUME: _resume,
-    CommandKind.PROMOTE: _promote,
+    CommandKind.PROMOTE: promote.promote,
     CommandKind.IMPORT: _import_history,
     CommandKind.CHECK: verdicts.record_verdict,
 }
@@ -283,7 +202,7 @@ _VALIDATORS: Mapping[CommandKind, Callable[[PlanInput, PlanBuilder, Command], st
     CommandKind.RETRY: _why_not_retry,
     CommandKind.ROLLBACK: rollback.why_refused,
     CommandKind.RESUME: _why_not_resume,
-    CommandKind.PROMOTE: _why_not_promote,
+    CommandKind.PROMOTE: promote.why_refused,
     CommandKind.IMPORT: _why_not_import,
     CommandKind.CHECK: verdicts.why_refused,
 }

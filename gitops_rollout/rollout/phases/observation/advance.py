@@ -22,7 +22,7 @@ from datetime import timedelta
 
 from gitops_rollout.api.policy.policy import Deletion, Proof
 from gitops_rollout.rollout import transitions
-from gitops_rollout.rollout.phases import due_gate, timing
+from gitops_rollout.rollout.phases import due_gate, promotion, timing
 from gitops_rollout.rollout.phases.observation import (
     checks,
     health,
@@ -224,6 +224,7 @@ def is_taken_automatically(inputs: PlanInput, builder: PlanBuilder, gate: Gate) 
     return (
         automatic
         or remainder
+        or promotion.approves(inputs.kind, builder, gate)
         or needs_no_approval
         or _is_uncontested_attach(inputs, builder, transition_type)
     )

@@ -79,6 +79,7 @@ def apply_merges(inputs: PublishedPlanInput, builder: PlanBuilder) -> PlanBuilde
             builder = take_gate(inputs, pool_lifecycle.delete_retired_objects(inputs, builder), due, approval)
         case MergeOutcome.WITHDRAWN:
             builder = reverted_approvals.fall_back_to_approval(inputs, builder, approval)
+            builder = builder.with_state(promoted=None)  # or it would take the reverted step again
         case MergeOutcome.VOID:
             builder = builder.note(
                 "GATE_STALE",
