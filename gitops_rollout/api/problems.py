@@ -29,7 +29,12 @@ class Problem:
         separator = "" if not self.path or self.path.startswith("[") else "."
         return replace(self, path=f"{path}{separator}{self.path}")
 
-    def __str__(self) -> str:
+    @property
+    def located_message(self) -> str:
+        """Return the message, after the file and the path."""
         location = self.file + (f" (document {self.document})" if self.document else "")
         prefix = ": ".join(part for part in (location, self.path) if part)
-        return f"{prefix}: {self.message} [{self.code}]" if prefix else f"{self.message} [{self.code}]"
+        return f"{prefix}: {self.message}" if prefix else self.message
+
+    def __str__(self) -> str:
+        return f"{self.located_message} [{self.code}]"

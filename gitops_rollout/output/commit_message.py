@@ -29,38 +29,55 @@ from gitops_rollout.api.text.markdown import break_autolinks, break_closing_keyw
 from gitops_rollout.api.text.wording import plural
 from gitops_rollout.api.workload import WHOLE, Thresholds, WorkloadKey
 from gitops_rollout.kinds.autoscalers.counts import observed_counts
+from gitops_rollout.output.change_summary import RESTART_SUFFIX, ChangeSummary, Wording
 from gitops_rollout.output.render.diff_text import component_display_name
 from gitops_rollout.rollout.state.inputs import Command, PublishedState
 from gitops_rollout.rollout.state.model import Health, State, encode_partition
 
+_Summary = ChangeSummary | Wording | str
+
 
 def describe_transition(published: PublishedState | None, after: State, *, all_at_once: bool = False) -> str:
+    """Return the stored wording of `summarize_transition`."""
+    return summarize_transition(published, after, all_at_once=all_at_once).stored
+
+
+def summarize_transition(
+    published: PublishedState | None, after: State, *, all_at_once: bool = False
+) -> ChangeSummary:
     """Describe in a few words what a commit does to one workload. The first matching row wins.
 
     `all_at_once` means that the workload updates without a partition.
     """
     if published is None:
-        return f"publish {after.stable}"
+        return ChangeSummary.of(f"publish {after.stable}")
     before = published.file.state
     # Each row: (whether it applies, description).
-    rows = (
+    rows: tuple[tuple[bool, _Summary], ...] = (
         (before.stable != after.stable, f"complete: {after.stable} is stable"),
-        (before.candidate is not None and after.candidate is None, f"back on {after.stable}"),
+        (
+            before.candidate is not None and after.candidate is None,
+            Wording.BACK_ON_STABLE.format(revision=after.stable),
+        ),
         (
             before.candidate != after.candidate,
-            f"all replicas to {after.candidate}"
-            if all_at_once
-            else f"{after.candidate} {_describe_candidate_size(after)}",
+            Wording.UPDATE_ALL.format(revision=after.candidate) if all_at_once else _describe_start(after),
         ),
         (_describe_traffic(before) != _describe_traffic(after), _describe_traffic(after)),
         (_route_settings(before) != _route_settings(after), _describe_route(after)),
         (_describe_route_stage(before) != _describe_route_stage(after), _describe_route_stage(after)),
         (bool(after.partition) and before.partition != after.partition, _describe_step(after)),
-        (before.offered != after.offered and after.offered is not None, f"offer {after.offered}"),
-        (before.offered != after.offered and before.candidate is not None, f"take {before.offered} back"),
-        (before.offered != after.offered, f"no longer offer {before.offered}"),
+        (
+            before.offered != after.offered and after.offered is not None,
+            Wording.OFFER.format(revision=after.offered),
+        ),
+        (
+            before.offered != after.offered and before.candidate is not None,
+            Wording.TAKE_BACK.format(revision=before.offered),
+        ),
+        (before.offered != after.offered, Wording.DROP_OFFER.format(revision=before.offered)),
         (before.rejected != after.rejected and after.rejected is not None, _describe_rejection(after)),
-        (before.rejected != after.rejected, "try again"),
+        (before.rejected != after.rejected, Wording.RETRY),
         (bool(_describe_new_verdicts(before, after)), _describe_new_verdicts(before, after)),
         (
             after.promoted not in (None, before.promoted),
@@ -68,11 +85,11 @@ def describe_transition(published: PublishedState | None, after: State, *, all_a
         ),
         # `withdraw` tracks the workload's deletion.
         (before.withdraw != after.withdraw, _describe_deletion(after)),
-        (before.since.drain is not None and after.since.drain is None, "its requests have ended"),
+        (before.since.drain is not None and after.since.drain is None, Wording.DRAINED),
         (bool(_describe_autoscaling(before, after)), _describe_autoscaling(before, after)),
-        (_hands_over_replicas(before, after), "hand its replicas over to the cluster"),
-        (before.accepted.controls != after.accepted.controls, "follow its controls"),
-        (before.accepted.policy != after.accepted.policy, "follow its policy"),
+        (_hands_over_replicas(before, after), Wording.HAND_OVER),
+        (before.accepted.controls != after.accepted.controls, Wording.CONTROLS),
+        (before.accepted.policy != after.accepted.policy, Wording.POLICY),
         (before.routerPolicy != after.routerPolicy, _describe_router_policy(after)),
         (bool(_describe_parallel_objects(before, after)), _describe_parallel_objects(before, after)),
         (before.since.proven != after.since.proven, _describe_proof(after)),
@@ -87,11 +104,11 @@ def describe_transition(published: PublishedState | None, after: State, *, all_a
     description = next(
         (description for applies, description in rows if applies), ""
     ) or _describe_bookkeeping(published, after)
-    description += _failure_suffix(before, after)
-    return f"{description}, and restart its pods" if _requests_restart(before, after) else description
+    restart = RESTART_SUFFIX if _requests_restart(before, after) else ""
+    return ChangeSummary.of(description).followed_by(_failure_suffix(before, after) + restart)
 
 
-def _describe_bookkeeping(published: PublishedState, after: State) -> str:
+def _describe_bookkeeping(published: PublishedState, after: State) -> _Summary:
     """Describe a commit that does not move the rollout. A manual edit is blamed only if there was one.
 
     The first matching row wins. The rows compare these fields of the state:
@@ -105,9 +122,12 @@ def _describe_bookkeeping(published: PublishedState, after: State) -> str:
     before = published.file.state
     # The approval on the branch now, and the one in the service's last commit.
     merged, approved = published.file.approved, published.last_written.approved
-    rows = (
-        (before.held != after.held and after.held is None, "its rollback is no longer held"),
-        (before.held != after.held, f"hold {after.held.revision if after.held else ''}"),
+    rows: tuple[tuple[bool, _Summary], ...] = (
+        (before.held != after.held and after.held is None, Wording.FOLLOW_SOURCE),
+        (
+            before.held != after.held,
+            Wording.HOLD_ROLLBACK.format(revision=after.held and after.held.revision),
+        ),
         (len(before.baselines) < len(after.baselines), "import its history"),
         (before.baselines != after.baselines, "unpin its imported baselines"),
         (before.turns != after.turns, "repeat the rollback"),
@@ -116,10 +136,10 @@ def _describe_bookkeeping(published: PublishedState, after: State) -> str:
             _RECREATED,
         ),
         (before.published.step != after.published.step, f"step {after.published.step}"),
-        (before.unparked != after.unparked, "lift its parking" if after.unparked else "park it"),
-        (before.stables != after.stables, "remember what was stable"),
+        (before.unparked != after.unparked, Wording.END_PARKING if after.unparked else "park it"),
+        (before.stables != after.stables, Wording.FORMER_STABLES),
         (before.orphans != after.orphans, f"retire {', '.join(after.orphans or before.orphans)}"),
-        (bool(published.recovery_reason), "restore its record"),
+        (bool(published.recovery_reason), Wording.RESTORE),
         (
             merged is None and approved is not None,
             f"the approval of {approved.step if approved else ''} was reverted",
@@ -130,7 +150,7 @@ def _describe_bookkeeping(published: PublishedState, after: State) -> str:
             "a merge or an edit was reverted",
         ),
         (published.is_untouched and before.health != after.health, _describe_health(before, after)),
-        (published.is_untouched, "bring its record up to date"),
+        (published.is_untouched, Wording.BOOKKEEPING),
     )
     return next((description for applies, description in rows if applies), "revert a manual edit")
 
@@ -144,21 +164,21 @@ def _requests_restart(before: State, after: State) -> bool:
     return new_request is not None and old_request != new_request
 
 
-def _describe_autoscaling(before: State, after: State) -> str:
+def _describe_autoscaling(before: State, after: State) -> _Summary:
     """Describe how the commit follows or moves the autoscaler of a parallel rollout; empty if it does not."""
     old, new = before.autoscaling, after.autoscaling
     if new is None or (old == new and before.accepted.controls == after.accepted.controls):
         return ""
     totals = observed_counts(after.accepted.controls)
     if totals != observed_counts(before.accepted.controls):
-        return f"size its steps for {_format_counts(totals)}"
+        return Wording.RESIZE.format(counts=_format_counts(totals))
     if old is not None and old.stage != new.stage:
         return {
             "pinned": f"return its autoscaler to {after.stable}",
             "unpinned": f"release {after.candidate} for its autoscaler",
             "moved": f"move its autoscaler to {after.candidate}",
         }[new.stage]
-    return "follow its autoscaler" if old != new else ""
+    return Wording.AUTOSCALER if old != new else ""
 
 
 def _hands_over_replicas(before: State, after: State) -> bool:
@@ -183,14 +203,16 @@ def _count_replica_fields(state: State) -> int:
     return sum("replicas" in part for part in parts)
 
 
-def _describe_traffic(state: State) -> str:
+def _describe_traffic(state: State) -> _Summary:
     """Describe the traffic that reaches the candidate."""
     if state.candidate is None:
         return "route all traffic to stable"
     published = state.published
-    marked = ["marked requests"] if published.header else []
-    weighted = [f"{published.weight} % of the requests"] if published.weight else []
-    return f"{' and '.join([*marked, *weighted]) or 'no request'} to {state.candidate}"
+    if published.header:
+        wording = Wording.HEADER_AND_WEIGHT if published.weight else Wording.HEADER
+    else:
+        wording = Wording.WEIGHT if published.weight else Wording.NO_TRAFFIC
+    return wording.format(weight=published.weight, revision=state.candidate)
 
 
 def _describe_parallel_objects(before: State, after: State) -> str:
@@ -230,26 +252,23 @@ def _describe_router_policy(state: State) -> str:
     return f"publish router policy version {version}"
 
 
-def _describe_candidate_size(state: State) -> str:
+def _describe_start(state: State) -> _Summary:
     """Describe the candidate's size: the replicas of its own object, or else the partition."""
     graph = state.graph(state.candidate)
     if graph is None:
-        return f"at partition {_format_partition(state)}"
+        return Wording.START.format(revision=state.candidate, counts=_format_partition(state))
     if graph.replicas is None:
-        return "with all of its replicas"
+        return f"{state.candidate} with all of its replicas"
     if WHOLE in graph.replicas:
         count = graph.replicas[WHOLE]
-        return f"with {count} {'replica' if count == 1 else 'replicas'}"
-    return f"with {_format_counts(graph.replicas)}"
+        return f"{state.candidate} with {count} {'replica' if count == 1 else 'replicas'}"
+    return f"{state.candidate} with {_format_counts(graph.replicas)}"
 
 
-def _describe_step(state: State) -> str:
-    parallel = state.graph(state.candidate) is not None
-    return (
-        f"{state.candidate} {_describe_candidate_size(state)}"
-        if parallel
-        else f"partition {_format_partition(state)}"
-    )
+def _describe_step(state: State) -> _Summary:
+    if state.graph(state.candidate) is not None:
+        return _describe_start(state)
+    return Wording.PARTITION.format(counts=_format_partition(state))
 
 
 def _format_partition(state: State) -> str:
@@ -295,16 +314,16 @@ def _describe_health(before: State, after: State) -> str:
     return f"{after.candidate} {'waits for pods' if new.notServingSince else 'is serving'}"
 
 
-def _describe_proof(state: State) -> str:
-    return "its step is proven" if state.since.proven else "its step is not proven any more"
+def _describe_proof(state: State) -> _Summary:
+    return Wording.PROVEN if state.since.proven else Wording.UNPROVEN
 
 
-def _describe_deletion(state: State) -> str:
+def _describe_deletion(state: State) -> _Summary:
     if state.withdraw is None:
-        return "its spec is back"
-    return {"delete": "its spec is gone", "unprotected": "remove its prune protection"}.get(
-        state.withdraw.stage, "removal approved"
-    )
+        return Wording.SPEC_BACK
+    if state.withdraw.stage == "delete":
+        return Wording.SPEC_GONE
+    return "remove its prune protection" if state.withdraw.stage == "unprotected" else "removal approved"
 
 
 SOURCE_TRAILER = "Source-Commit:"

@@ -71,6 +71,8 @@ class PendingGate:
     """The workload's earlier states, used to explain a rollback or a weakened policy."""
     command: Command | None = None
     """The command that this pass executes for the workload."""
+    may_be_grouped: bool = False
+    """Whether the pipeline combines gates in groups."""
 
     def select_gate(self, plan: Plan) -> tuple[Gate | None, str]:
         """Return the gate that should have a branch, if any, and why it must wait (empty if mergeable).
@@ -119,6 +121,7 @@ class PendingGate:
             observation=rendered.plan.seen,
             external_checks=external,
             needs_no_merge=rendered.plan.follows,
+            may_be_grouped=self.may_be_grouped,
         )
         return render_gate_message(rendered.key, context, gate, self.output_location, wait_reason)
 

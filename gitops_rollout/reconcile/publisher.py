@@ -155,6 +155,7 @@ class Publisher:
             pipeline_label=self.pipeline.label,
             lineage=Lineage(location, self.head),
             command=self.commands.get(rendered.key),
+            may_be_grouped=self.pipeline.gate_group,
         )
         gate, wait_reason = pending.select_gate(rendered.plan)
         if gate is None:
@@ -427,6 +428,7 @@ def _build_report(
         previous_state=rendered.previous_state,
         revision_names=revision_display_names(plan.pruned_history, rendered.state),
         change_summary=rendered.change_summary or ("prune history" if rendered.cleanup_changes else ""),
+        change_wording=rendered.change_wording,
         depends_on_cluster=plan.needs_observation,
         impact=None if plan.blocked else offered_impact(location.kind, rendered.key, plan),
         removed=plan.deletes_folder,

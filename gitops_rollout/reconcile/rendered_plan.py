@@ -25,7 +25,8 @@ from gitops_rollout.api.workload import Spec, WorkloadKey
 from gitops_rollout.kinds.autoscalers.counts import observed_counts
 from gitops_rollout.kinds.config_map_diff import compare_specs
 from gitops_rollout.kinds.protocol import Kind
-from gitops_rollout.output.commit_message import describe_transition
+from gitops_rollout.output.change_summary import ChangeSummary
+from gitops_rollout.output.commit_message import summarize_transition
 from gitops_rollout.output.render.context import RenderContext
 from gitops_rollout.output.render.workload import inventory, render_gate_folder, render_workload_folder
 from gitops_rollout.revision.describe import describe_revisions
@@ -63,6 +64,8 @@ class RenderedPlan:
     render_context: RenderContext
     previous_state: State | None = None
     """The state in effect before this pass, including a merged gate. None for a new workload."""
+    change_wording: str = ""
+    """The displayed wording of `change_summary`."""
 
     def gate_files(self) -> FileChanges:
         """Return the changes that merging the next gate makes on top of `files`."""
@@ -102,7 +105,7 @@ def render_plan(
             key, plan, plan.state, {}, removals, {}, "remove", context, _state_before_pass(plan, published)
         )
     state_changed = published is None or needs_commit(plan, published)
-    files, summary = before, ""
+    files, summary = before, ChangeSummary.of("")
     if state_changed:
         # Each commit gets a sequence number above all that the cluster may have seen, even in reverted
         # commits.
@@ -111,7 +114,7 @@ def render_plan(
             replace(plan, state=record_profile(kind, plan.state)), last_seq + 1, *commit_and_time
         )
         files = render_workload_folder(context, plan.state, plan.approved, plan.history)
-        summary = describe_transition(
+        summary = summarize_transition(
             published, plan.state, all_at_once=not kind.under(plan.state.strategy).splits
         )
     final_files = files
@@ -142,9 +145,10 @@ def render_plan(
         final_files,
         main_changes,
         cleanup_changes,
-        summary,
+        summary.stored,
         context,
         _state_before_pass(plan, published),
+        summary.shown,
     )
 
 

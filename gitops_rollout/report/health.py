@@ -19,7 +19,6 @@ from gitops_rollout.report.check_rows import CheckResult, CheckRow
 from gitops_rollout.report.conditions import AWAITED_FACTS
 from gitops_rollout.report.pass_report import WorkloadReport
 from gitops_rollout.report.revision_rows import RevisionRow
-from gitops_rollout.report.summaries import plain_summary
 from gitops_rollout.rollout.state.facts import LIVE, Answer, FactType, PodState
 from gitops_rollout.rollout.state.gate import COMPLETE, DRAINED
 from gitops_rollout.rollout.state.model import Rejected
@@ -219,7 +218,7 @@ def _phase(evidence: Evidence) -> Iterator[Diagnosis]:
 def _due_pass(report: WorkloadReport) -> Diagnosis:
     state = report.state
     is_abandoned = state is not None and state.offered is None and (state.rejected or state.candidate)
-    change = plain_summary(report.change_summary) or "delete it"
+    change = report.shown_change or "delete it"
     summary = "publish it" if report.previous_state is None else change
     return Diagnosis(Health.WARNING if is_abandoned else Health.PROGRESSING, f"next pass: {summary}")
 

@@ -16,7 +16,6 @@ from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.errors import RolloutError, Terminal
 from gitops_rollout.report.failures import FAILURE_WARNINGS, failures_of
 from gitops_rollout.report.pass_report import ROUTINE_NOTES, Report, shared_notes
-from gitops_rollout.report.summaries import plain_summary
 
 log = logging.getLogger("gitops_rollout")
 _MAX_LISTED = 5
@@ -50,7 +49,7 @@ class PassLogger:
         commit = report.commits[0] if report.commits else ""
         for workload_report in report.workloads:
             if workload_report.change_summary:
-                summary = plain_summary(workload_report.change_summary)
+                summary = workload_report.shown_change
                 self._log(logging.INFO, summary, str(workload_report.key), commit)
             if workload_report.gate is not None and workload_report.gate_branch not in (
                 "",

@@ -17,6 +17,7 @@ from gitops_rollout.cluster.apply.results import ApplyResult
 from gitops_rollout.cluster.observe.sync_status import SyncStatus
 from gitops_rollout.gates.text.external_checks_section import describe_external_check
 from gitops_rollout.report.outline import Outline
+from gitops_rollout.report.summaries import plain_summary
 from gitops_rollout.rollout.plan import Progress
 from gitops_rollout.rollout.state.external_checks import CheckState, ExternalCheck, external_checks
 from gitops_rollout.rollout.state.facts import Answer, FactType, Finding
@@ -53,6 +54,13 @@ class WorkloadReport(Progress):
     """Whether its progress depends on the cluster, so that the next pass must observe it again."""
     outline: Outline = field(default_factory=Outline)
     """The steps and revisions of its rollout, for `workload_view`."""
+    change_wording: str = ""
+    """The displayed wording of `change_summary`; empty if only the stored one is known."""
+
+    @property
+    def shown_change(self) -> str:
+        """Return the summary of this pass's change, in the manual's words."""
+        return self.change_summary and (self.change_wording or plain_summary(self.change_summary))
 
     @property
     def checks(self) -> Mapping[str, Finding]:

@@ -38,7 +38,6 @@ from gitops_rollout.report.conditions import (
     unproven_findings,
 )
 from gitops_rollout.report.pass_report import WorkloadReport
-from gitops_rollout.report.summaries import plain_summary
 from gitops_rollout.rollout.state.facts import Answer, FactType
 from gitops_rollout.rollout.state.gate import COMPLETE, REPLICAS
 from gitops_rollout.rollout.state.model import State
@@ -172,7 +171,7 @@ def _reason_and_message(report: WorkloadReport, tense: Tense) -> tuple[str, str]
     if report.blocked:
         return "Blocked", "it gets no commits and no gates until the problem is fixed"
     if tense is Tense.IS and (report.change_summary or report.removed):
-        return "PassDue", f"the next pass: {plain_summary(report.change_summary) or 'remove it'}"
+        return "PassDue", f"the next pass: {report.shown_change or 'remove it'}"
     if state is None:
         if report.problems:
             return "Refused", "its spec is refused, so it is not published"

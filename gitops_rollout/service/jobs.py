@@ -20,6 +20,7 @@ from threading import Lock
 from typing import TYPE_CHECKING
 
 from gitops_rollout.api.failures import Component, Failure
+from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.settings.locations import repository_id
 from gitops_rollout.api.settings.settings import NotifySettings, Pipeline, Settings
 from gitops_rollout.api.workload import WorkloadKey
@@ -119,7 +120,7 @@ class ServiceJobs:
             del self.consecutive_failures[name]
         except RolloutError as error:
             logger.log_error(error)
-            self.board.record_error(name, f"{error} [{error.reason}]")
+            self.board.record_error(name, Problem(code=error.reason, message=str(error)))
             self._count_failure(owned, name, error.reason, time.monotonic() - started_at)
         except Exception:  # a bug must be logged, but must not stop the service
             log.exception("%s: unexpected error; please report it", name)

@@ -10,6 +10,7 @@ from typer.testing import CliRunner
 
 from gitops_rollout.cli.app import app
 from gitops_rollout.gates.branches import GateOwner, read_open_gates
+from gitops_rollout.gates.text.group_gate import render_group_message
 from gitops_rollout.gates.text.pull_request_body import render_pull_request
 from gitops_rollout.history.events import read_events
 from gitops_rollout.history.output_history import fetch_output_history
@@ -187,6 +188,14 @@ def test_a_group_leads_with_the_weakened_policy_and_lists_what_to_check(world):
     assert render_pull_request(replace(group, message=released), 0) == pull_request
     assert "To abort it: `gitops-rollout abort ms/search -n serving --pipeline test`" in pull_request.body
     assert "-n serving --pipeline test --together" in group.message
+    # The group is the same from the members' summaries alone, and from their prose alone.
+    members = [gate for gate in gates if not gate.metadata.members]
+    for texts in (
+        lambda message: message.rpartition("\n\n")[2],
+        lambda message: message.rpartition("\n\n")[0],
+    ):
+        rendered = render_group_message([replace(gate, message=texts(gate.message)) for gate in members])
+        assert group.message.startswith(rendered)
 
 
 def test_the_commands_of_a_gate_work_with_several_pipelines(world, tmp_path):

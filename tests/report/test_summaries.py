@@ -2,6 +2,7 @@
 
 import pytest
 
+from gitops_rollout.output.change_summary import Wording, read_summary
 from gitops_rollout.report.summaries import plain_summary
 
 
@@ -19,3 +20,9 @@ from gitops_rollout.report.summaries import plain_summary
 )
 def test_only_a_whole_summary_is_reworded(stored, shown):
     assert plain_summary(stored) == shown
+
+
+@pytest.mark.parametrize("wording", Wording)
+def test_the_history_reads_every_wording_back(wording):
+    summary = wording.format(revision="r0123456789", weight=10, counts="decode 1, prefill 2")
+    assert read_summary(summary.stored) == summary

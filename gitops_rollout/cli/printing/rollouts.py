@@ -22,7 +22,6 @@ from gitops_rollout.report.failures import FAILURE_WARNINGS, failures_of
 from gitops_rollout.report.health import Health
 from gitops_rollout.report.pass_report import ROUTINE_NOTES, Report, WorkloadReport, shared_notes
 from gitops_rollout.report.status_formatter import StatusFormatter
-from gitops_rollout.report.summaries import plain_summary
 from gitops_rollout.report.workload_status import Tense
 
 _MAX_WORKLOADS = 30
@@ -95,7 +94,7 @@ def show_changes(workloads: Sequence[WorkloadReport], formatter: StatusFormatter
 def _pass_line(report: WorkloadReport, formatter: StatusFormatter) -> Line:
     view, before, after = formatter.view(report), report.previous_state, report.state
     if report.change_summary and view.health is Health.HEALTHY:
-        return Line("", view, plain_summary(report.change_summary))
+        return Line("", view, report.shown_change)
     if (
         view.change is not None
         and after
@@ -104,7 +103,7 @@ def _pass_line(report: WorkloadReport, formatter: StatusFormatter) -> Line:
     ):
         change = "; ".join(filter(None, (view.change.summary, describe_cost(report))))
         return Line("", view, view.cause_at(formatter.now), below=change)
-    return Line("", view, view.cause_at(formatter.now), (plain_summary(report.change_summary),))
+    return Line("", view, view.cause_at(formatter.now), (report.shown_change,))
 
 
 def show_applied(report: Report, *, verbose: bool = False) -> None:
@@ -127,7 +126,7 @@ def show_workload(
     details.show_heading(pipeline)
     details.show_summary(explain=long)
     if long and report.change_summary and formatter.tense is not Tense.IS:
-        show_field("Commit", plain_summary(report.change_summary))
+        show_field("Commit", report.shown_change)
     if long and report.impact is not None:
         show_impact(report.impact, plain)
     else:

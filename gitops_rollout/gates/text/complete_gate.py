@@ -11,7 +11,7 @@ has its own object, called a graph; for Kthena versions whose status is unreliab
 from collections.abc import Iterator
 
 from gitops_rollout.api.workload import WHOLE, WorkloadKey
-from gitops_rollout.gates.text.context import GateContext, confirmation_lines
+from gitops_rollout.gates.text.context import CONFIRM_HEADING, GateContext, confirmation_lines
 from gitops_rollout.gates.text.step_gates.whole_graph import leftover_cleanup_lines
 from gitops_rollout.output.render.diff_text import component_display_name
 from gitops_rollout.revision.record import Revision
@@ -64,7 +64,7 @@ def complete_gate_lines(key: WorkloadKey, context: GateContext, gate: Gate) -> l
     if pod_commands:
         return [*_complete_by_pod_count(context, pod_commands), *image_lines]
     return [
-        "By merging you confirm that:",
+        CONFIRM_HEADING,
         f"- every replica runs {gate.revision} and is updated and available;",
         "- no replica of another revision is left.",
         *image_lines,
@@ -100,7 +100,7 @@ def _complete_by_pod_count(context: GateContext, pod_commands: list[str]) -> lis
     retired = state.candidate if is_rollback else state.stable
     abort_again = f"run `gitops-rollout abort {context.cli_target}` again"
     lines = [
-        "By merging you confirm that:",
+        CONFIRM_HEADING,
         "- all pods are ready;",
         f"- no pod of {retired} is left, so this command lists nothing:",
         *[f"  {command}" for command in pod_commands],

@@ -15,6 +15,15 @@ STEP_HEADING = "In this step:"
 ROUTE_ACCEPTED = "each of its Gateways reports Accepted and ResolvedRefs for the newest generation"
 
 
+class ChecklistHeading(str):
+    """A line that begins a paragraph of things to check. A group gate repeats these paragraphs."""
+
+    __slots__ = ()
+
+
+CONFIRM_HEADING = ChecklistHeading("By merging you confirm that:")
+
+
 @dataclass(frozen=True, slots=True)
 class GateContext:
     """Everything that is needed to render the text of one workload's gate."""
@@ -49,6 +58,8 @@ class GateContext:
     rollback_cause: RollbackCause = RollbackCause()  # noqa: RUF009  # frozen
     warnings: tuple[str, ...] = ()
     """The warnings of the pass that a reviewer has to see."""
+    may_be_grouped: bool = False
+    """Whether the message needs the summary from which a group gate is built."""
 
 
 def describe_acceptance(state: State) -> str:
@@ -63,4 +74,4 @@ def confirmation_lines(*facts: str, then: str = "") -> list[str]:
     """Format the facts that a reviewer confirms by merging, followed by the sentence `then`, if any."""
     last = len(facts) - 1
     listed = [f"- {fact}{'.' if index == last else ';'}" for index, fact in enumerate(facts)]
-    return ["By merging you confirm that:", *listed, *([then] if then else [])]
+    return [CONFIRM_HEADING, *listed, *([then] if then else [])]

@@ -10,18 +10,25 @@ the service more careful: a branch without it counts as a user's and is not over
 
 import re
 from collections.abc import Iterator
+from itertools import takewhile
 
 from gitops_rollout.api.text.markdown import break_closing_keywords
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.gates.text.body_dispatch import gate_body_lines
-from gitops_rollout.gates.text.context import GateContext
+from gitops_rollout.gates.text.context import ChecklistHeading, GateContext
 from gitops_rollout.gates.text.external_checks_section import external_check_lines, external_check_trailers
+from gitops_rollout.gates.text.member_summary import MemberSummary
 from gitops_rollout.gates.text.rollback_notice import is_rollback, rollback_line
 from gitops_rollout.gates.text.step_gates.checklist import draft_checklist
 from gitops_rollout.gates.text.step_gates.whole_graph import mid_update_rollback_lines
 from gitops_rollout.gates.text.step_phrases import version_names
-from gitops_rollout.gates.text.title_and_summary import gate_title, summary_lines
-from gitops_rollout.gates.text.what_changes_section import what_changes_section
+from gitops_rollout.gates.text.title_and_summary import (
+    abort_command,
+    gate_title,
+    summary_items,
+    summary_lines,
+)
+from gitops_rollout.gates.text.what_changes_section import change_items, what_changes_section
 from gitops_rollout.kinds.registry import workload_ref
 from gitops_rollout.output.commit_message import shorten_line
 from gitops_rollout.revision.describe import describe_revision_by_id
@@ -31,6 +38,7 @@ from gitops_rollout.rollout.transitions import required_facts
 
 _BASE_TRAILER, OUTPUT_TRAILER = "Gate-Base", "Rollout-Output"
 WEAKENED_PREFIX = "- Policy weakened: "
+ROLLBACK_PREFIX = "- Rollback: "
 WARNING_PREFIX = "- Warning: "
 _WAITS_LINE = re.compile(r"^- Wait(?:ing|s): (.*)$", re.MULTILINE)
 """Earlier releases wrote "Waits". Their drafts must still match, or an upgrade would push each again."""
@@ -54,9 +62,10 @@ def render_gate_message(
     summary = summary_lines(key, context, gate, is_draft=bool(wait_reason))
     opening = [*_notices(context, gate, wait_reason), *summary]
     lines = [shorten_line(gate_title(name, gate, context)), "", *opening, *([""] if opening else [])]
+    body = draft_checklist(context, gate) if wait_reason else ["", *gate_body_lines(key, context, gate)]
     lines += [
         *_revision_lines(context, gate),
-        *(draft_checklist(context, gate) if wait_reason else ["", *gate_body_lines(key, context, gate)]),
+        *body,
     ]
     running = context.state.offered is not None
     lines += external_check_lines(context.external_checks, context.cli_target, running=running)
@@ -76,9 +85,36 @@ def render_gate_message(
         *external_check_trailers(context.external_checks if running else ()),
         *(["Rollout-Gate: Automatic"] if is_automatic(context.kind, context.state, gate) else []),
         *([f"Rollout-Pipeline: {context.pipeline}"] if context.pipeline else []),
+        *(
+            [_summarize(key, context, gate, body).trailer]
+            if context.may_be_grouped and not wait_reason
+            else []
+        ),
         f"{OUTPUT_TRAILER}: {output}",
     ]
     return "\n".join(map(break_closing_keywords, lines)) + "\n"
+
+
+def _summarize(key: WorkloadKey, context: GateContext, gate: Gate, body: list[str]) -> MemberSummary:
+    """Collect the parts of a gate that its group repeats."""
+    name, items = (
+        in_pipeline(f"{key.namespace}/{key.name}", context.pipeline),
+        summary_items(key, context, gate),
+    )
+    checklists = [
+        "\n".join(map(break_closing_keywords, takewhile(bool, body[index:])))
+        for index, line in enumerate(body)
+        if isinstance(line, ChecklistHeading)
+    ]
+    return MemberSummary(
+        effect=shorten_line(gate_title(name, gate, context).removeprefix(name)),
+        version=shorten_line(version_names(context, gate.revision)[0]),
+        pods=break_closing_keywords(items.get("Pods", "")),
+        abort_command=abort_command(context) if "To abort" in items else "",
+        notices=[*map(break_closing_keywords, _notices(context, gate, ""))],
+        changes=[*map(break_closing_keywords, change_items(context, gate))],
+        checklists=checklists,
+    )
 
 
 def in_pipeline(subject: str, pipeline: str) -> str:
@@ -98,7 +134,7 @@ def _notices(context: GateContext, gate: Gate, wait_reason: str) -> Iterator[str
         yield f"{WEAKENED_PREFIX}{'; '.join(context.policy_weakenings)}"
     if is_rollback(state):
         version = version_names(context, state.offered or state.candidate or "")[0]
-        yield f"- Rollback: {rollback_line(state, context.rollback_cause, version)}"
+        yield f"{ROLLBACK_PREFIX}{rollback_line(state, context.rollback_cause, version)}"
     yield from (f"{WARNING_PREFIX}{warning}" for warning in context.warnings)
     # Warn if the step depends on stable serving and the cluster shows that it does not.
     stable_serves = Fact(FactType.ROUTABLE, state.stable)

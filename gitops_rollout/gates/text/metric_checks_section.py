@@ -15,7 +15,7 @@ from gitops_rollout.api.policy import checks
 from gitops_rollout.api.policy.checks import Check
 from gitops_rollout.api.policy.policy import Step
 from gitops_rollout.api.workload import WorkloadKey
-from gitops_rollout.gates.text.context import GateContext
+from gitops_rollout.gates.text.context import ChecklistHeading, GateContext
 from gitops_rollout.rollout.state.facts import Answer, Fact, FactType, Observation
 from gitops_rollout.rollout.state.gate import Gate, current_step, rollout_steps
 from gitops_rollout.rollout.state.metric_subjects import subject_of
@@ -106,7 +106,7 @@ def _result_lines(subject: QuerySubject, step: Step, observation: Observation) -
     facts = {check: Fact(FactType.PASSED, check.name) for check in metric_checks(step)}
     bad = [check.name for check, fact in facts.items() if observation.answer_to(fact) is Answer.NO]
     if bad:
-        yield f"Check before you merge: {' and '.join(bad)} failed."
+        yield ChecklistHeading(f"Check before you merge: {' and '.join(bad)} failed.")
     yield (
         f"Checks of {subject.revision} at step {step.name}, as of this commit "
         "(`gitops-rollout status` shows the latest):"
@@ -121,7 +121,9 @@ def _result_lines(subject: QuerySubject, step: Step, observation: Observation) -
 
 def _manual_query_lines(subject: QuerySubject, step: Step) -> Iterator[str]:
     """Yield queries for the reviewer to run. Each returns a single result that covers the whole soak."""
-    yield f"Check before you merge: run these queries for step {step.name}; they have no results yet."
+    yield ChecklistHeading(
+        f"Check before you merge: run these queries for step {step.name}; they have no results yet."
+    )
     for check in metric_checks(step):
         yield f"- not evaluated: {checks.describe_check(check, _soak_seconds(step))}"
         yield _query_line(check, subject, _soak_seconds(step))

@@ -11,7 +11,7 @@ from gitops_rollout.api.impact import Verdict
 from gitops_rollout.api.json_values import Json, Object, mapping
 from gitops_rollout.api.text.wording import plural
 from gitops_rollout.api.workload import WHOLE, Spec, WorkloadKey
-from gitops_rollout.gates.text.context import GateContext
+from gitops_rollout.gates.text.context import ChecklistHeading, GateContext
 from gitops_rollout.rollout.phases.source_spec import replica_ownership
 from gitops_rollout.rollout.state.gate import Gate
 from gitops_rollout.rollout.traffic import routing
@@ -24,7 +24,7 @@ def replicas_gate_lines(key: WorkloadKey, context: GateContext, gate: Gate) -> l
     with_scaling_adapter = context.kind.adapted(context.state.accepted.controls) & gate.counts.keys()
     managers = "(Flux: kustomize-controller, Argo CD: argocd-controller)"
     lines = [
-        "By merging you confirm that another field manager owns these counts.:",
+        ChecklistHeading("By merging you confirm that another field manager owns these counts:"),
         *(
             f"- {replica_ownership.replicas_path(name)}: {replica_ownership.describe_reset(count)}"
             for name, count in sorted(gate.counts.items())

@@ -86,10 +86,22 @@ def gate_title(name: str, gate: Gate, context: GateContext) -> str:
 
 def summary_lines(key: WorkloadKey, context: GateContext, gate: Gate, *, is_draft: bool = False) -> list[str]:
     """Return the summary of a gate. A draft has no "Checks" line, because nothing is to be confirmed yet."""
+    items = summary_items(key, context, gate, is_draft=is_draft)
+    return [f"- {label}: {value}" for label, value in items.items()]
+
+
+def abort_command(context: GateContext) -> str:
+    return f"`gitops-rollout abort {context.cli_target}`"
+
+
+def summary_items(
+    key: WorkloadKey, context: GateContext, gate: Gate, *, is_draft: bool = False
+) -> dict[str, str]:
+    """Return the text of each summary line that applies, by its label."""
     is_step = bool(step_position(context, gate))
     effect = _describe_step(key, context, gate) if is_step else describe_gate_effect(key, context, gate)
     if effect is None:
-        return []
+        return {}
     # `offered` is None after an abort, when nothing is left to abort or decline.
     advances = is_step or (gate.step in (COMPLETE, DRAINED) and context.state.offered is not None)
     lines = {
@@ -98,10 +110,10 @@ def summary_lines(key: WorkloadKey, context: GateContext, gate: Gate, *, is_draf
         "Pods": effect.pods,
         "Checks": "" if is_draft else _describe_checks(context, gate),
         "Next": effect.next,
-        "To abort": f"run `gitops-rollout abort {context.cli_target}`" if advances else "",
+        "To abort": f"run {abort_command(context)}" if advances else "",
         "To decline": f"run `gitops-rollout gate decline {context.cli_target}`; {STAYS}" if advances else "",
     }
-    return [f"- {label}: {value}" for label, value in lines.items() if value]
+    return {label: value for label, value in lines.items() if value}
 
 
 def _describe_step(key: WorkloadKey, context: GateContext, gate: Gate) -> GateEffect:

@@ -56,6 +56,13 @@ def what_changes_section(key: WorkloadKey, context: GateContext, impact: Impact)
     ]
 
 
+def change_items(context: GateContext, gate: Gate) -> list[str]:
+    """Return the list items of the "What changes" section, without the YAML blocks below them."""
+    if context.impact is None or gate.partition is None:
+        return []
+    return [line for line in _inert_lines(context.impact) if line.startswith("- ")]
+
+
 def _inert_lines(impact: Impact) -> list[str]:
     return [_inert(line) for line in impact_lines(impact)]
 

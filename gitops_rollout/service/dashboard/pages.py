@@ -13,6 +13,7 @@ from markupsafe import Markup
 
 from gitops_rollout.api.codes import load_explanations
 from gitops_rollout.api.duration import format_duration
+from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.text.wording import plural
 from gitops_rollout.kinds.registry import kind_named
 from gitops_rollout.output.render.diff_text import change_lines, component_line
@@ -35,7 +36,7 @@ def _environment() -> Environment:
         "component": component_line,
         "change": change_lines,
         "code": _link_code,
-        "linked": _link_trailing_code,
+        "linked": _link_problem,
         "drawn": _trusted_svg,
         "described": _revision_description,
         "plural": plural,
@@ -70,12 +71,9 @@ def _link_code(name: str) -> str:
     )
 
 
-def _link_trailing_code(message: object) -> str:
-    """Link the `[code]` at the end of a message; the rest is escaped."""
-    text, _, code = str(message).rpartition(" [")
-    if not text or not code.endswith("]"):
-        return _mark_code(str(message))
-    return Markup("{} [{}]").format(_mark_code(text), _link_code(code[:-1]))
+def _link_problem(problem: Problem) -> str:
+    """Show a problem with a link to its code; the rest is escaped."""
+    return Markup("{} [{}]").format(_mark_code(problem.located_message), _link_code(problem.code))
 
 
 def _mark_code(text: str) -> Markup:

@@ -8,13 +8,15 @@ from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 from functools import cache
-from typing import ClassVar
+from typing import Annotated, ClassVar
 
-from pydantic import ConfigDict, TypeAdapter
+from pydantic import ConfigDict, Field, TypeAdapter
 from pydantic.alias_generators import to_camel
+from pydantic.json_schema import SkipJsonSchema
 
 from gitops_rollout.api.failures import Failure
 from gitops_rollout.api.json_values import Object
+from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.text.masking import mask_text
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.kinds.registry import kind_named, workload_ref
@@ -36,6 +38,8 @@ from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.strategies.candidate_size import component_sizes
 
 BLOCKED, NEEDS_USER, MOVING, AT_REST = "blocked", "asked", "moving", "rests"
+_PageOnlyProblems = Annotated[SkipJsonSchema[tuple[Problem, ...]], Field(exclude=True)]
+"""Problems as data, for the pages. The API returns their texts."""
 PASS_DUE = "PassDue"  # noqa: S105
 """The state of a workload for which a dry run found a change that is not pushed yet."""
 _WAITING_FOR_USER = {
@@ -124,6 +128,8 @@ class Row:
     warnings: tuple[str, ...] = ()
     pods: tuple[ObservedPod, ...] | None = None
     """None if the cluster was not read. The API lists them only for a single rollout."""
+    problem_details: _PageOnlyProblems = ()
+    warning_details: _PageOnlyProblems = ()
 
     @property
     def place(self) -> str:
@@ -200,13 +206,16 @@ def build_row(
         tuple(map(_external_verdict, report.external_checks)),
         tuple(map(str, report.notes)),
         report.seen.observed_pods,
+        problem_details=(*report.blocked, *report.problems),
+        warning_details=report.notes,
     )
 
 
 def with_failures(row: Row, failures: Sequence[Failure]) -> Row:
     """Add the failures that affect a workload to its row. Idle passes change them but rebuild no row."""
-    if own := [str(failure.problem) for failure in failures if failure.workload]:
-        row = replace(row, urgency=BLOCKED, problems=(*row.problems, *own))
+    if own := [failure.problem for failure in failures if failure.workload]:
+        texts, details = (*row.problems, *map(str, own)), (*row.problem_details, *own)
+        row = replace(row, urgency=BLOCKED, problems=texts, problem_details=details)
     # An otherwise healthy workload shows what the failures alone mean for the health.
     healthy = WorkloadReport(row.key)
     diagnosis = diagnose(Evidence(healthy, "Stable", (), (), failures, datetime.now(UTC)))

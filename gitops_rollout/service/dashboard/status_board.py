@@ -104,19 +104,21 @@ class StatusBoard:
             and str(row.key) not in report.skippable_workloads
         ]
 
-    def record_error(self, pipeline: str, why: str) -> None:
-        """Record the error that ended a pass, given as `message [code]`.
+    def record_error(self, pipeline: str, why: Problem | str) -> None:
+        """Record the error that ended a pass. Earlier callers give it as the text `message [code]`.
 
         Failures of other components are kept, because the pass did not get to check them again.
         """
-        self.pass_errors[pipeline] = why
+        self.pass_errors[pipeline] = str(why)
         earlier = (
             failure for failure in self.failures.get(pipeline, ()) if failure.component is not Component.PASS
         )
-        coded = _MESSAGE_WITH_CODE.fullmatch(why)
-        problem = (
-            Problem(code=coded[2], message=coded[1]) if coded else Problem(code="Unexpected", message=why)
-        )
+        if isinstance(why, Problem):
+            problem = why
+        elif coded := _MESSAGE_WITH_CODE.fullmatch(why):
+            problem = Problem(code=coded[2], message=coded[1])
+        else:
+            problem = Problem(code="Unexpected", message=why)
         self.set_failures(pipeline, (Failure(Component.PASS, problem), *earlier))
 
     def set_failures(self, name: str, failures: Iterable[Failure]) -> None:

@@ -37,10 +37,11 @@ def parallel_lines(context: GateContext, gate: Gate) -> list[str]:
         for component, count in target.items()
         if is_new or count != current.get(component, 0)
     ]
-    start_line = f"- {name} starts next to stable, which keeps all of its replicas"
     # Without a route, traffic follows the replicas, so stable shrinks and does not keep all of them.
     shrink_lines = _stable_scale_down_lines(context, gate) if sizing.is_unrouted(context.kind, state) else []
-    start_line = start_line.partition(", which")[0] if shrink_lines else start_line
+    start_line = (
+        f"- {name} starts next to stable{'' if shrink_lines else ', which keeps all of its replicas'}"
+    )
     # A router-only candidate has no workers of its own and uses those in another object.
     shared_workers = [
         f"- it has routers only: the workers of {graph_name} serve both"

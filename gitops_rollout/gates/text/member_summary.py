@@ -1,0 +1,61 @@
+"""The parts of a gate's text that its group repeats, stored as data in the gate's commit.
+
+A group is built from its members' branches, in a pass that may not have planned them. So a gate that may join
+a group carries these parts in its `Gate-Summary` trailer. Only a gate without one is read from its prose: an
+earlier release opened it, or `gateGroup` was set later.
+"""
+
+import json
+import re
+from dataclasses import asdict, dataclass
+
+SUMMARY_TRAILER = "Gate-Summary"
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class MemberSummary:
+    effect: str
+    """The title without the workload's name."""
+    version: str
+    pods: str
+    abort_command: str
+    """As a code span; empty if the gate has nothing to abort."""
+    notices: list[str]
+    """The lines about a weakened policy, a rollback and warnings."""
+    changes: list[str]
+    checklists: list[str]
+    """The paragraphs that tell the reviewer what to check."""
+
+    @property
+    def trailer(self) -> str:
+        return f"{SUMMARY_TRAILER}: {json.dumps(asdict(self))}"
+
+
+def read_member_summary(message: str, name: str) -> MemberSummary:
+    """Read the summary of a gate. `name` is the workload as the title begins with it."""
+    for line in message.rstrip("\n").rpartition("\n\n")[2].split("\n"):
+        trailer, _, value = line.partition(": ")
+        if trailer == SUMMARY_TRAILER:
+            try:
+                return MemberSummary(**json.loads(value))
+            except (ValueError, TypeError):
+                break
+    return _read_prose(message, name)
+
+
+def _read_prose(message: str, name: str) -> MemberSummary:
+    def find(pattern: str) -> list[str]:
+        return re.findall(pattern, message, re.MULTILINE)
+
+    title = message.partition("\n")[0]
+    changes = find(r"^What changes over the whole rollout:\n\n((?:- .*\n?)+)")
+    checklists = find(r"^(?:By merging you confirm|(?:Check|Look) before you merge).*\n(?:.+\n)*")
+    return MemberSummary(
+        effect=title.removeprefix(name).strip(),
+        version=title.rpartition("→ ")[2],
+        pods=next(iter(find(r"^- (?:Pods: |(?=Restarts: ))(.*)$")), ""),
+        abort_command=next(iter(find(r"^- To (?:abort|stop): .*(`gitops-rollout abort [^`]*`)")), ""),
+        notices=find(r"^- (?:Policy weakened|Rollback|Warning): .*$"),
+        changes=changes[0].splitlines() if changes else [],
+        checklists=[checklist.rstrip() for checklist in checklists],
+    )
