@@ -6,6 +6,7 @@ from datetime import timedelta
 import pytest
 
 from gitops_rollout.api.controllers import Kthena
+from gitops_rollout.reconcile.publisher import GATE_REF_PATTERN
 from gitops_rollout.report.workload_status import status_of
 from gitops_rollout.rollout.state.facts import FactType
 from gitops_rollout.rollout.state.inputs import Command, CommandKind
@@ -13,6 +14,7 @@ from gitops_rollout.simulate.engine import Simulation
 from gitops_rollout.simulate.faults import Faults
 from gitops_rollout.simulate.run import prepare_simulation
 from gitops_rollout.simulate.source import AFTER, BEFORE, SimulatedSource
+from gitops_rollout.simulate.world import World
 from tests.drawn import LONG
 from tests.simulate.support import graph_runs, policies
 from tests.simulate.support.runs import workload
@@ -112,6 +114,10 @@ def promoted(simulation: Simulation, target: str) -> Simulation:
     return copy
 
 
+def new_gates(world: World, original: Simulation) -> set[str]:
+    return set(world.branch.refs(GATE_REF_PATTERN).values()) - set(original.world.branch.ref_targets.values())
+
+
 def check_promotion(simulation: Simulation, target: str, proof: str) -> None:
     start, offered = simulation.world.now, simulation.world.snapshot.state.offered
     copy = promoted(simulation, target)
@@ -119,6 +125,10 @@ def check_promotion(simulation: Simulation, target: str, proof: str) -> None:
     for snapshot in copy._calm():
         assert proof == "Manual" or snapshot.actor != "people", snapshot.description
         report = world.services[0].report
+        if target == "complete":
+            assert not any(
+                "soaks for" in world.branch.info(ref).message for ref in new_gates(world, simulation)
+            )
         if report and report.gate_from and not world.services[0].has_pushes:
             break
     state = world.snapshot.state
