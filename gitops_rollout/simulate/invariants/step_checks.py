@@ -102,9 +102,8 @@ def abandoned_revision_never_grows(before: WorldSnapshot, after: WorldSnapshot) 
 
 def _is_published(snapshot: WorldSnapshot, revision: str) -> bool:
     """Return whether a revision has an object on the branch. Always true for single-object strategies."""
-    return snapshot.kind.parallel is None or (
-        snapshot.state is not None and snapshot.state.graph(revision) is not None
-    )
+    graph = snapshot.state.graph(revision) if snapshot.state is not None else None
+    return snapshot.kind.parallel is None or (graph is not None and graph.stage != "named")
 
 
 def _is_applied(snapshot: WorldSnapshot) -> bool:
