@@ -104,6 +104,7 @@ class World:
     users: Users = field(init=False)
     snapshot: WorldSnapshot = field(init=False)
     _commit_cache: dict[str, PublishedCommit] = field(default_factory=dict)
+    _template_sets: dict[Manifest, frozenset[str]] = field(default_factory=dict)
     _known_revisions: set[str] = field(default_factory=set)
     _selection_cache: dict[object, PoolSelection] = field(default_factory=dict)
     _deaths_reported: int = 0
@@ -193,8 +194,9 @@ class World:
 
     def revision_of(self, manifest: Manifest) -> str:
         """Return the revision of a workload object."""
-        templates = frozenset(self.controller.made_from(manifest.value).values())
-        return self.revision_by_template_set.get(templates, "(unknown)")
+        if manifest not in self._template_sets:
+            self._template_sets[manifest] = frozenset(self.controller.made_from(manifest.value).values())
+        return self.revision_by_template_set.get(self._template_sets[manifest], "(unknown)")
 
     def kind_of(self, commit: PublishedCommit | None) -> Kind:
         """Return the workload kind under the strategy that a commit records."""

@@ -5,6 +5,7 @@ from collections import deque
 from collections.abc import Callable, Iterator
 from copy import copy
 from dataclasses import dataclass, field, replace
+from functools import lru_cache
 from typing import TypeVar
 
 from gitops_rollout.rollout.state.inputs import Command
@@ -15,10 +16,13 @@ from gitops_rollout.simulate.controllers.per_object import PerObjectController
 from gitops_rollout.simulate.controllers.protocol import admission_check_for
 from gitops_rollout.simulate.faults import Faults
 from gitops_rollout.simulate.run import prepare_simulation
+from gitops_rollout.simulate.cluster.manifests import Manifest
+from gitops_rollout.simulate.snapshots import PublishedCommit
 from gitops_rollout.simulate.source import SimulatedSource
 from gitops_rollout.simulate.world import World
 
 _SEQ = re.compile(r"'gitops-rollout.io/seq': '[0-9]+'")
+_STATES_BY_SEAL: dict[str, str] = {}
 Thing = TypeVar("Thing")
 Move = tuple[str, Callable[[Actors], str]]
 
@@ -40,10 +44,10 @@ def moves(wants: tuple[str, ...], replicas: tuple[int, ...]) -> list[Move]:
     wishes: list[Move] = [(f"source {name}", _change_source(name, None)) for name in wants]
     scaled: list[Move] = [(f"replicas {number}", _change_source("", number)) for number in replicas]
     return [
-        ("pass", _run_pass),
+        ("pass", _once_per_git_state(_run_pass)),
         ("merge", lambda actors: actors.merge()),
         ("merge blindly", lambda actors: actors.merge_blindly()),
-        ("abort", lambda actors: actors._ordered(Command.ABORT)),
+        ("abort", _once_per_git_state(lambda actors: actors._ordered(Command.ABORT))),
         ("apply capacity", lambda actors: actors._syncing(actors.world.sync_agents[0])()),
         ("apply traffic", lambda actors: actors._syncing(actors.world.sync_agents[1])()),
         ("control", _settle_controller),
@@ -51,6 +55,26 @@ def moves(wants: tuple[str, ...], replicas: tuple[int, ...]) -> list[Move]:
         *wishes,
         *scaled,
     ]
+
+
+def _once_per_git_state(move: Callable[[Actors], str]) -> Callable[[Actors], str]:
+    """Reuse the result of a service's move in states that differ only in the cluster, which it cannot see."""
+    results: dict[object, tuple[str, dict[str, str]]] = {}
+
+    def remembered(actors: Actors) -> str:
+        world = actors.world
+        assert not actors.observer._uses_cluster_proof()
+        key = (*world.branch.ref_targets.items(), str(world.source_state), world.now)
+        if key in results:
+            did, targets = results[key]
+            world.branch.ref_targets = dict(targets)
+            return did
+        ledger, did = world.ledger, move(actors)
+        if world.ledger == ledger and not world.violations:
+            results[key] = did, dict(world.branch.ref_targets)
+        return did
+
+    return remembered
 
 
 def explore(source: SimulatedSource, moves: list[Move], most: int) -> Exploration:
@@ -78,6 +102,7 @@ def _neighbours(world: World, moves: list[Move]) -> Iterator[tuple[str, World]]:
     for name, move in moves:
         after = fork(world)
         did = move(Actors(after))
+        world.last_observation = after.last_observation  # a cache, which the later moves inherit
         if did:
             after.step("service" if name == "pass" else name, did)
             yield name, after
@@ -119,17 +144,18 @@ def _copy_with_containers(thing: Thing) -> Thing:
 
 def state_key(world: World) -> tuple[object, ...]:
     """Identify a state, ignoring counters that only grow."""
-    state = world.snapshot.state
+    head = world.snapshot.head
     ready = tuple((pod.graph, pod.place, pod.made_from, pod.ready) for pod in world.controller.pods)
     # Ignore a ControllerRevision's content: only its number ever changes, when the revision is reused.
     live = tuple(
         sorted(
-            (name, "" if name[0] == "ControllerRevision" else _without_seq(manifest.value))
+            (name, "" if name[0] == "ControllerRevision" else _without_seq(manifest))
             for name, manifest in world.cluster.live.items()
         )
     )
-    open_ = tuple(sorted(gate.approval.step for gate in world.users.open_gates()))
-    mergeable = tuple(world.users.mergeable(gate) for gate in world.users.open_gates())
+    gates = world.users.open_gates()
+    open_ = tuple(sorted(gate.approval.step for gate in gates))
+    mergeable = tuple(map(world.users.mergeable, gates))
     programmed, controller = world.gateway.programmed_route, world.controller
     status_is_reliable = getattr(getattr(controller, "version", None), "status_true", False)
     remembered = (
@@ -137,18 +163,24 @@ def state_key(world: World) -> tuple[object, ...]:
     )
     return (
         str(world.source_state),
-        repr(_without_counters(state)) if state is not None else "",
-        world.snapshot.head is not None and world.snapshot.head.has_merged_gate,
+        _describe_head(head) if head is not None else "",
         ready,
         live,
         repr(remembered),
         open_,
         mergeable,
-        _without_seq(programmed.value) if programmed is not None else "",
+        _without_seq(programmed) if programmed is not None else "",
         world.gateway.in_flight,
         world.gateway.draining,
         repr(replace(world.ledger, highest_seq=0)),
     )
+
+
+def _describe_head(head: PublishedCommit) -> tuple[str, bool]:
+    file = head.folder.file
+    if file.seal not in _STATES_BY_SEAL:
+        _STATES_BY_SEAL[file.seal] = repr(_without_counters(file.state))
+    return _STATES_BY_SEAL[file.seal], head.has_merged_gate
 
 
 def _without_counters(state: State) -> State:
@@ -157,8 +189,9 @@ def _without_counters(state: State) -> State:
     return replace(state, seq=0, attempt=0, since=since, rejected=rejected)
 
 
-def _without_seq(value: object) -> str:
-    return _SEQ.sub("", repr(value))
+@lru_cache(4096)
+def _without_seq(manifest: Manifest) -> str:
+    return _SEQ.sub("", repr(manifest.value))
 
 
 def _change_source(name: str, replicas: int | None) -> Callable[[Actors], str]:
