@@ -24,6 +24,7 @@ from gitops_rollout.simulate.actors.review import reason_not_to_merge
 from gitops_rollout.simulate.actors.service import SimulatedService
 from gitops_rollout.simulate.actors.surroundings import OutsideSystems
 from gitops_rollout.simulate.actors.users import GateBranch
+from gitops_rollout.simulate.cluster.manifests import ARGO_PROTECTION
 from gitops_rollout.simulate.cluster.routers import PolicyClient
 from gitops_rollout.simulate.cluster.sync_agent import SyncAgent
 from gitops_rollout.simulate.invariants.catalog import SETTLES
@@ -116,6 +117,7 @@ class Actors:
         """Return the actions with which users clean up after the faults have stopped."""
         return [
             ("source", self.restore_replicas),
+            ("people", self.delete_revived_objects),
             ("command", lambda: self._ordered(Command.RETRY)),
             ("command", self.abort_deadlock),
             ("command", self.abort_after_upgrade),
@@ -199,8 +201,8 @@ class Actors:
             if not agent.sync(world.faults, world.rng):
                 return resumed
             if world.faults.retry_old and world.snapshot.head is not None:
-                created = world.cluster.live.keys() - world.snapshot.live.keys()
-                revived = {name for _, name in created - world.snapshot.head.capacity.keys()}
+                known = {*world.snapshot.live, *world.snapshot.head.capacity, *world.snapshot.head.traffic}
+                revived = {name for _, name in world.cluster.live.keys() - known}
                 world.ledger = replace(world.ledger, revived_objects=world.ledger.revived_objects | revived)
             return "is applied"
 
@@ -257,6 +259,20 @@ class Actors:
         report = self.world.services[0].report
         stuck = report is not None and bool(report.stuck)
         return "deletes pods that the update left behind" if stuck and self.world.controller.tidy() else ""
+
+    def delete_revived_objects(self) -> str:
+        """Delete the objects that an old sync has brought back with prune protection. Nothing else would."""
+        world, head = self.world, self.world.snapshot.head
+        published = {*head.capacity, *head.traffic} if head is not None else set()
+        revived = [
+            key
+            for key, manifest in world.cluster.live.items()
+            if manifest.object_name in world.ledger.revived_objects
+            and key not in published
+            and manifest.is_protected(ARGO_PROTECTION)
+        ]
+        deleted = [world.cluster.delete(key) for key in revived]
+        return "deletes objects that an old sync brought back" if deleted else ""
 
     def merge(self) -> str:
         """Merge an open gate as a careful reviewer would: only if the facts that it lists are true.
