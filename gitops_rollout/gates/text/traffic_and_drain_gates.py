@@ -106,7 +106,9 @@ def parallel_drained_lines(context: GateContext, stable_replicas: Thresholds) ->
     )
     facts = (
         f"the current route is applied, and {describe_acceptance(state)}",
-        "the pods to be removed have drained",
+        "the pods to be removed have drained"
+        if state.published.traffic_percent == 100
+        else "stable's pods finish their requests when they are deleted (preStop)",
     )
     if sizing.is_unrouted(context.kind, state):
         facts = (
