@@ -131,6 +131,8 @@ def _describe_bookkeeping(published: PublishedState, after: State) -> _Summary:
         (len(before.baselines) < len(after.baselines), "import its history"),
         (before.baselines != after.baselines, "unpin its imported baselines"),
         (before.turns != after.turns, "repeat the rollback"),
+        (after.since.unsynced != before.since.unsynced, _describe_route_sync(after)),
+        (after.immediate not in (None, before.immediate), "roll back without further merges"),
         (
             None not in (before.workload.uid, after.workload.uid) and before.workload != after.workload,
             _RECREATED,
@@ -156,6 +158,10 @@ def _describe_bookkeeping(published: PublishedState, after: State) -> _Summary:
 
 
 _RECREATED = "its object was re-created"
+
+
+def _describe_route_sync(state: State) -> str:
+    return "keep its pods until its route is synced" if state.since.unsynced else "its route is synced: drain"
 
 
 def _requests_restart(before: State, after: State) -> bool:

@@ -239,6 +239,9 @@ def _convergence(evidence: Evidence) -> Iterator[Diagnosis]:
 
 
 def _describe_awaited(evidence: Evidence) -> str:
+    candidate = next((row for row in evidence.revisions if row.role == "candidate"), None)
+    if candidate is not None and (candidate.live_traffic or 0) > (candidate.traffic or 0):
+        return f"waiting for the route to sync: the candidate still gets {candidate.live_traffic}%"
     fact = next(iter(evidence.report.unproven), None)
     if fact is None:
         return "returning to stable"

@@ -12,7 +12,8 @@ from gitops_rollout.cluster.observe import facts as cluster_facts
 from gitops_rollout.cluster.observe.observer import ClusterObserver
 from gitops_rollout.reconcile.planning import add_observations
 from gitops_rollout.report.revision_rows import build_revision_rows
-from gitops_rollout.report.workload_status import status_of
+from gitops_rollout.report.status_formatter import StatusFormatter
+from gitops_rollout.report.workload_status import Tense, status_of
 from gitops_rollout.rollout.plan import plan
 from gitops_rollout.rollout.state.facts import FactType
 from gitops_rollout.rollout.state.inputs import Command, CommandKind, PlanInput
@@ -111,6 +112,12 @@ def test_stalled_route_keeps_the_candidates_pods_and_is_reported():
     (warning,) = [note.message for note in report.notes if note.code == "ROLLBACK_STUCK"]
     assert "still sends the candidate 50 % of the traffic" in warning
     assert status_of(report).waiting.who == "the cluster's operator"
+    assert (
+        "keep its pods until its route is synced"
+        in simulation.world.branch.commits[simulation.world.branch.head].subject
+    )
+    cause = StatusFormatter(Tense.DID).view(report).cause
+    assert cause == "stuck waiting for the route to sync: the candidate still gets 50%"
     cells = [_revision_cells(row)["TRAFFIC"] for row in build_revision_rows(report, report.state)]
     assert cells == ["50% live, 100% published", "50% live, 0% published"]
 
