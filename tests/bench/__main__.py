@@ -5,7 +5,7 @@ from contextlib import contextmanager
 
 import pytest
 
-from tests.bench import builds, cluster, run
+from tests.bench import abort, builds, cluster, run
 from tests.bench.measuring import print_comparison_header, print_row
 
 
@@ -20,6 +20,7 @@ def unless_missing(part: str) -> Iterator[None]:
 
 print_comparison_header()
 run.print_rows()
+abort.print_rows()
 for name, layout in builds.LAYOUTS.items():
     with unless_missing(name):
         builds.print_rows(layout)
