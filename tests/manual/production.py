@@ -7,6 +7,7 @@ import itertools
 import re
 import time
 from contextlib import ExitStack, contextmanager
+from dataclasses import replace
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from threading import Lock
@@ -14,6 +15,7 @@ from types import SimpleNamespace
 
 import requests
 
+from gitops_rollout.cluster.sync_tools.owners import deny_window
 from gitops_rollout.pipeline.runner import open_pipeline
 from gitops_rollout.pipeline.settings_file import load_settings
 from gitops_rollout.report.workload_status import status_of
@@ -173,7 +175,13 @@ class Production:
         self.now = max(self.now, datetime.now(UTC))
 
     def run_until(self, reason):
-        """Run passes on a fast clock, and review and merge each pull request, until `chat` rests there."""
+        """Run passes until `chat` rests there."""
+        for report, chat in self.passes():
+            if status_of(chat).reason == reason and report.had_nothing_to_push:
+                return
+
+    def passes(self):
+        """Run passes on a fast clock, and review and merge each pull request. Yield each with `chat`."""
         synced = None
         for _ in range(60):
             head = self.gitea.ask(MEL, "GET", f"/repos/{self.repository}/branches/rollouts")["commit"]["id"]
@@ -183,15 +191,23 @@ class Production:
                 synced = head
             self.serve_requests()
             with open_pipeline(self.settings, self.settings.pipelines[0]) as runner:
-                report = runner.run_pass(self.now)
+                # Without requests, nothing is synced before the test has seen this pass.
+                report = replace(runner, sync_requests=None).run_pass(self.now)
                 chat = _find_chat(report) or _find_chat(runner.status(self.now))
             status = status_of(chat)
             print(f"{datetime.now(UTC):%X} {status.reason}: {status.message}")
             assert not report.refused, report
-            if status.reason == reason and report.had_nothing_to_push:
-                return
+            yield report, chat
             self._merge_pull_requests()
-        raise AssertionError(f"chat never became {reason}")
+        raise AssertionError("the passes come to no end")
+
+    def stall(self, name, *, stalled=True):
+        """Keep a Kustomization or an Application from syncing, or let it go on."""
+        if self.tool.name == "flux":
+            target, spec = reference(*flux.KUSTOMIZATION, self.tool.namespace, name), {"suspend": stalled}
+        else:
+            target, spec = argocd.INSTALLED[-1], {"syncWindows": [deny_window(name)] if stalled else None}
+        assert self.tool.objects.patch(target, {"spec": spec}, "on-call").status == 200
 
     def _sync(self, commit):
         if self.tool.name != "flux":
@@ -200,7 +216,12 @@ class Production:
 
         def is_applied():
             time.sleep(0.1)
-            statuses = (value.get("status", {}) for value in self.tool.objects.list(*flux.KUSTOMIZATION))
+            syncing = (
+                value
+                for value in self.tool.objects.list(*flux.KUSTOMIZATION)
+                if not value["spec"].get("suspend")
+            )
+            statuses = (value.get("status", {}) for value in syncing)
             return all(status.get("lastAppliedRevision", "").endswith(commit) for status in statuses)
 
         self.tool.refresh()

@@ -5,7 +5,10 @@ that `init --deploy` wrote. The sync tools are stand-ins, and the real ones if C
 name them. docker and `kubectl exec` are stand-ins.
 """
 
+import re
 from dataclasses import replace
+from datetime import timedelta
+from itertools import islice
 
 import pytest
 
@@ -127,6 +130,7 @@ def test_adopt_promote_roll_back_and_leave_restart_no_other_pod(guide, productio
     assert (list(promoted.values()), len(production.merged)) == ([GOOD, GOOD], 3)
 
     production.push(workload("chat", BAD))
+    abort_while_traffic_is_stalled(guide, production)
     production.run_until("Failed")
     guide.run()
     assert (production.pods(), len(production.merged)) == (promoted | bystanders, 4)
@@ -150,6 +154,19 @@ def test_a_sync_tool_that_does_not_know_the_repository_gets_access(guide, produc
         production.until(lambda: len(production.list(GATEWAY, "httproutes")) == 2)
         production.serve_requests()
         guide.run()
+
+
+def abort_while_traffic_is_stalled(guide, production):
+    """The bad candidate fails its check, and the route's sync stalls for longer than any drain may take."""
+    chat = next(chat for _, chat in production.passes() if chat.state.rejected)
+    production.stall("serving.chat.traffic")
+    candidate = {uid for uid, image in production.pods("chat").items() if image == BAD}
+    drain = timedelta(seconds=chat.state.accepted.parsed_policy.timeouts.drain)
+    for _ in islice(production.passes(), 3):
+        production.now += drain
+    assert set() < candidate <= production.pods("chat").keys()
+    assert re.search(r"\d+%.* live, .* published", guide.shell("gitops-rollout status chat"))
+    production.stall("serving.chat.traffic", stalled=False)
 
 
 def objects_in_use(production):
