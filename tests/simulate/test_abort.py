@@ -239,3 +239,16 @@ def test_pool_that_a_force_push_brings_back_is_unprotected_before_it_is_removed(
     list(simulation._calm())
     assert (world.violations, simulation._unfinished()) == ([], "")
     assert first_pool not in world.snapshot.live
+
+
+def test_abort_keeps_pods_that_only_the_live_route_still_uses():
+    world = fork(at_half("parallel-routed", stable_pods=4))
+    location = world.location
+    published = location.published_state(world.branch.head)
+    seen = ClusterObserver(lambda: ApiView(world)).observation(location, published, world.now)
+    state = replace(published.file.state, published=replace(published.file.state.published, weight=None))
+    file = replace(published.file, state=state)
+    desired = world.source_state.desired
+    inputs = PlanInput(location.key, location.kind, desired, world.now, "c0ffee", "test", Command.ABORT, seen)
+    after = plan(inputs, replace(published, file=file, last_written=file)).state
+    assert after.graph(after.candidate).replicas == {"*": 2}

@@ -45,7 +45,7 @@ def drain_abandoned_candidate(inputs: PlanInput, builder: PlanBuilder) -> PlanBu
         builder = _undo_traffic_increase(builder)
         state = builder.state
     # Even without a weight it may have requests: its routers are bound, or the weight has only just fallen.
-    in_use = router_policy.must_unbind_candidate(state) or (abandoned and _had_lost_traffic(builder))
+    in_use = router_policy.must_unbind_candidate(state) or (abandoned and _had_lost_traffic(inputs, builder))
     if not state.published.has_traffic and state.since.drain is None and in_use:
         return start_wait(inputs, builder)
     # There is no traffic to move, or it already waits for stable, which `_check_deadline` handles.
@@ -61,13 +61,17 @@ def drain_abandoned_candidate(inputs: PlanInput, builder: PlanBuilder) -> PlanBu
     return remove_candidate_traffic(inputs, builder)
 
 
-def _had_lost_traffic(builder: PlanBuilder) -> bool:
-    """Return whether the candidate had lost traffic to unready pods just before it was given up.
+def _had_lost_traffic(inputs: PlanInput, builder: PlanBuilder) -> bool:
+    """Return whether the candidate may have lost its traffic only just before it was given up.
 
-    Its weight may then be 0 while requests are still in flight. `health.loweredFrom` is its earlier weight.
+    Its weight is then 0 while requests are still in flight, or while the live route still sends it some.
+    `health.loweredFrom` is its weight before it lost pods.
     """
-    health = builder.previous.health if builder.previous is not None else None
-    return health is not None and bool(health.loweredFrom)
+    previous, live = builder.previous, inputs.observation.live_traffic
+    if previous is None or previous.candidate is None or previous.offered != previous.candidate:
+        return False
+    is_routed = live is not None and previous.candidate in (*live.weights, live.header_revision)
+    return is_routed or (previous.health is not None and bool(previous.health.loweredFrom))
 
 
 def _undo_traffic_increase(builder: PlanBuilder) -> PlanBuilder:
