@@ -130,6 +130,8 @@ class Ledger:
     """
     forced_blindly: bool = False
     """Whether a deadline ended a wait while the service could not see the pods or the route."""
+    candidate_lost_pods: bool = False
+    """Whether traffic went back to stable because a fault took down pods of the candidate, or seemed to."""
     revived_objects: frozenset[str] = frozenset()
     """The objects that the retry of an old sync has created although they were no longer published."""
 

@@ -354,7 +354,13 @@ class World:
         scaled = commit_scales or (
             ledger.replicas_changed and (self.source_state.replicas is not None or source_ahead or starting)
         )
-        return replace(ledger, forced_by_deadline=False, forced_blindly=False, replicas_changed=scaled)
+        return replace(
+            ledger,
+            forced_by_deadline=False,
+            forced_blindly=False,
+            candidate_lost_pods=False,
+            replicas_changed=scaled,
+        )
 
     def _take_snapshot(self, actor: str, description: str) -> WorldSnapshot:
         head = self.read_commit(self.branch.head) if self.branch.head is not None else None

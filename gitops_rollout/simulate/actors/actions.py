@@ -153,11 +153,11 @@ class Actors:
             self._run_checks(AFTER_GATE_PUSH, service)
             return f"asks {service.gate_name}"
         self._consecutive_writes += 1
-        self._record_deadlines(service)
+        self._record_excuses(service)
         return self.world.branch.commits[update.new or ""].subject
 
-    def _record_deadlines(self, service: SimulatedService) -> None:
-        """Record a wait that ended by its deadline, and whether the service could see the cluster."""
+    def _record_excuses(self, service: SimulatedService) -> None:
+        """Record why a pass moved traffic or stopped pods without proof, and whether it saw the cluster."""
         codes, seen, ledger = {note.code for note in service.notes}, service.observation, self.world.ledger
         if "ROLLBACK_DEADLINE" in codes:
             state = self.world.snapshot.state
@@ -167,6 +167,12 @@ class Actors:
             )
         if "DRAIN_DEADLINE" in codes and seen.answer_to(LIVE) is Answer.UNKNOWN:
             ledger = replace(ledger, forced_by_deadline=True, forced_blindly=True)
+        faults = self.world.faults
+        may_lose_pods = (
+            faults.pod_fault_rates or faults.pod_deaths or faults.router_restarts or faults.flapping
+        )
+        if may_lose_pods and codes & {"SHARE_LOWERED", "CANDIDATE_UNROUTABLE"}:
+            ledger = replace(ledger, candidate_lost_pods=True)
         self.world.ledger = ledger
 
     def _check_pass(self, service: SimulatedService, *, has_pushes: bool) -> None:

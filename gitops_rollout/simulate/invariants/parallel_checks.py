@@ -258,7 +258,10 @@ def components_cover_traffic_share(_before: WorldSnapshot, after: WorldSnapshot)
         or after.ledger.replicas_changed
     ):
         return ""
-    for revision in (state.stable, state.candidate):
+    # Stable takes the traffic of pods that the candidate has lost, even if it has shrunk.
+    for revision in (
+        (state.candidate,) if after.ledger.candidate_lost_pods else (state.stable, state.candidate)
+    ):
         share = after.traffic_split.plain.get(revision, Fraction(0))
         components = sorted(after.components_by_revision.get(revision, ()))
         for name, minimum in _replicas_needed(after.kind, state, share, components).items():
@@ -327,7 +330,7 @@ def graph_outlives_its_requests(_before: WorldSnapshot, after: WorldSnapshot) ->
     needed = {
         name
         for graph in state.graphs
-        if graph.revision in after.traffic_split.revisions | after.draining
+        if graph.stage != "named" and graph.revision in after.traffic_split.revisions | after.draining
         for name in (graph.name, *([graph.workers] if graph.workers else ()))
     }
     gone = sorted(needed - live)

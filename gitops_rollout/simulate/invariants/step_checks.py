@@ -172,7 +172,8 @@ def traffic_returns_to_restored_stable(before: WorldSnapshot, after: WorldSnapsh
     share = before.traffic_split.plain.get(state.candidate, Fraction(0))
     if not share or after.traffic_split.plain.get(state.stable) != 1:
         return ""
-    if ledger.forced_by_deadline or ledger.replicas_changed or after.recovering_templates:
+    excused = ledger.forced_by_deadline or ledger.replicas_changed or ledger.candidate_lost_pods
+    if excused or after.recovering_templates:
         return ""
     ready, desired = after.routed_count(state.stable).ready, after.desired_routed_replicas
     if ready >= desired // 2 or after.routed_count(state.candidate).ready <= share * ready:

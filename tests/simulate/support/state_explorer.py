@@ -12,11 +12,11 @@ from gitops_rollout.rollout.state.inputs import Command
 from gitops_rollout.rollout.state.model import Since, State
 from gitops_rollout.simulate.actors.actions import Actors
 from gitops_rollout.simulate.actors.service import SimulatedService
+from gitops_rollout.simulate.cluster.manifests import Manifest
 from gitops_rollout.simulate.controllers.per_object import PerObjectController
 from gitops_rollout.simulate.controllers.protocol import admission_check_for
 from gitops_rollout.simulate.faults import Faults
 from gitops_rollout.simulate.run import prepare_simulation
-from gitops_rollout.simulate.cluster.manifests import Manifest
 from gitops_rollout.simulate.snapshots import PublishedCommit
 from gitops_rollout.simulate.source import SimulatedSource
 from gitops_rollout.simulate.world import World
