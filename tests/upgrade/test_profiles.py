@@ -50,9 +50,7 @@ def test_abort_works_while_the_version_is_unknown(name, tmp_path):
     stage = restore(BY_NAME[f"19c8bc9-{name}"], tmp_path)
     stage.merge()
     aborted = stage.typed("abort", "ms/search" if "roles" in name else "ms/chat", "-n", "serving")
-    assert aborted.code == (
-        3 if "traffic" in name else 0
-    )  # v1.0, the default, refuses the route in the source
+    assert aborted.code == 0
     stage.until("Aborted")
     assert ".98" not in str(published_specs(stage))
 

@@ -81,7 +81,7 @@ def test_mismatched_verdict_is_refused_and_writes_nothing(waiting):
 
 def test_a_failure_rolls_back_and_a_late_pass_is_refused(waiting):
     waiting.commit({"other.yaml": serving("other")})
-    (chat, _) = report_verdict(waiting, "fail", "--link", LINK, "-o", "json").json["workloads"]
+    (chat,) = report_verdict(waiting, "fail", "--link", LINK, "-o", "json").json["workloads"]
     assert (chat["reason"], chat["requests"]["header"], chat["checks"][0]["link"]) == (
         "RollingBack",
         False,

@@ -162,8 +162,8 @@ def test_a_change_is_noticed_in_the_next_pass_and_costs_one_plan(waiting, change
 
 
 def test_a_command_is_carried_out(waiting):
-    report, planned = poll(waiting, Command.ABORT)
-    assert (planned, chat_of(report).state.offered, waiting.gates("chat/")) == ({"chat"}, None, [])
+    report, planned = poll(waiting, Command.DECLINE)
+    assert (planned, chat_of(report).state.rejected.why, waiting.gates("chat/")) == ({"chat"}, "declined", [])
 
 
 def test_an_unreachable_cluster_closes_the_gates_after_one_request(waiting):
