@@ -77,7 +77,7 @@ class UrgentPass:
         reconciler, commands = self.reconciler, self.reconciler.commands
         if (snapshot := self._read_snapshot(refs)) is None:
             return None
-        keys = sorted(commands) or self._select_rollouts(snapshot)
+        keys = sorted(commands) or self._select_rollouts(snapshot, now)
         if not all(key in snapshot.workload_kinds for key in keys):
             return None
         output, decisions = snapshot.output, PassDecisions()
@@ -133,28 +133,32 @@ class UrgentPass:
             read_live_seq=observer.highest_change_number if observer and not last_head else None,
         )
 
-    def _select_rollouts(self, snapshot: Snapshot) -> list[WorkloadKey]:
+    def _select_rollouts(self, snapshot: Snapshot, now: datetime) -> list[WorkloadKey]:
         """Return the workloads that are rolling back, and this turn's share of those that may have to."""
-        output, cache, kinds = snapshot.output, self.reconciler.pass_cache, self.reconciler.kinds
+        reconciler, output = self.reconciler, snapshot.output
+        cache, observer, store = reconciler.pass_cache, reconciler.cluster_observer, reconciler.report_store
         last_trees = read_output(output.repository, cache.output_commit or None, output.root).workload_trees
         at_rest = cache.load_workload_fingerprints()
-        aborts: list[tuple[str, str]] = []
-        canaries: list[tuple[str, str]] = []
+        aborts: list[list[WorkloadKey]] = []  # for each folder, a key of each kind
+        canaries: list[list[WorkloadKey]] = []
+        same_in_git: list[WorkloadKey] = []
         for (namespace, name), tree in output.workload_trees.items():
-            was_at_rest = any(str(WorkloadKey(namespace, kind, name)) in at_rest for kind in kinds)
-            if not (was_at_rest and last_trees.get((namespace, name)) == tree):
-                raw = dict(output.files(namespace, name, (NAME,))).get(NAME, b"")
-                if _HAS_CANDIDATE.search(raw):
-                    (canaries if _HAS_OFFER.search(raw) else aborts).append((namespace, name))
+            keys = [WorkloadKey(namespace, kind, name) for kind in reconciler.kinds]
+            is_same = last_trees.get((namespace, name)) == tree
+            if is_same and any(str(key) in at_rest for key in keys):
+                continue
+            raw = dict(output.files(namespace, name, (NAME,))).get(NAME, b"")
+            if _HAS_CANDIDATE.search(raw):
+                (canaries if _HAS_OFFER.search(raw) else aborts).append(keys)
+                same_in_git += keys if is_same else ()
+        if observer is None:
+            canaries = []  # nothing shows that a candidate fails
+        elif store is not None:
+            undisturbed = store.find_undisturbed(same_in_git, observer, now)
+            canaries = [keys for keys in canaries if undisturbed.isdisjoint(keys)]
         start = self.turn * MAX_CANARIES % max(len(canaries), 1)
-        # Without a cluster, nothing shows that a candidate fails.
-        watched = (
-            [*canaries[start:], *canaries[:start]][:MAX_CANARIES] if self.reconciler.cluster_observer else []
-        )
-        keys = (
-            WorkloadKey(namespace, kind, name) for namespace, name in (*aborts, *watched) for kind in kinds
-        )
-        return [key for key in keys if key in snapshot.workload_kinds]
+        watched = [*canaries[start:], *canaries[:start]][:MAX_CANARIES]
+        return [key for keys in (*aborts, *watched) for key in keys if key in snapshot.workload_kinds]
 
     def _with_exact_config_warning(self, output: Output, rendered: RenderedPlan) -> RenderedPlan:
         """Warn only of published ConfigMaps. Without a source, the planner suspects every one."""

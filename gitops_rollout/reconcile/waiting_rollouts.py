@@ -106,6 +106,19 @@ class ReportStore:
         except ValueError:
             return
 
+    def find_undisturbed(
+        self, keys: Iterable[WorkloadKey], observer: ClusterObserver, now: datetime
+    ) -> set[WorkloadKey]:
+        """Return the rollouts that only waited in the last pass, and for which the cluster is the same."""
+        entries = {key: entry for key in keys if (entry := self.load(key))}
+        return observer.find_unchanged(
+            {
+                key: entry.cluster_reads
+                for key, entry in entries.items()
+                if entry.planned_at <= now < entry.expires_at
+            }
+        )
+
     def discard(self, key: WorkloadKey) -> None:
         self.cache.put(f"waiting/{key}", b"")
 
