@@ -16,7 +16,7 @@ LONG ?= 1
 
 .DEFAULT_GOAL := help
 .PHONY: help demo check test test-slow test-wheel test-oldest canary programs apiserver forge gateway actionlint
-.PHONY: test-upstream prometheus python browser base bench manifests schemas codes docs lock sbom audit fuzz clean
+.PHONY: test-upstream prometheus dynamo python browser base bench manifests schemas codes docs lock sbom audit fuzz clean
 
 help:
 	@echo "make demo         run a canary and an abort on real Git repositories; options: VERBOSE=1, DASHBOARD=1, PORT=8080"
@@ -69,8 +69,10 @@ test-upstream: programs prometheus
 	tests/e2e/isolated $(BIN)/pytest tests/upstream
 	tests/e2e/isolated $(BIN)/pytest tests/cluster/sync_tools tests/manual/test_production.py -k "real-flux or real-argocd"
 
-canary: programs prometheus
+dynamo: $(INSTALLED)
 	$(BIN)/python -m tests.e2e.dynamo
+
+canary: programs prometheus dynamo
 	tests/e2e/isolated $(BIN)/pytest --capture=no --tb=short tests/e2e/unattended_canary.py
 
 programs apiserver forge gateway actionlint: $(INSTALLED)
