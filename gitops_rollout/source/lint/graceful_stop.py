@@ -18,6 +18,7 @@ from gitops_rollout.kinds.modelserving.revision.canonical_form import role_name,
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.kinds.registry import list_exporters, workload_ref
 from gitops_rollout.kinds.values import read_count
+from gitops_rollout.rollout.strategies.traits import strategy_traits
 from gitops_rollout.source.lint.steps import StepForecast
 
 _KUBERNETES_GRACE, _DYNAMO_GRACE = 30, 60
@@ -54,7 +55,8 @@ def describe_abrupt_stop(kind: Kind, policy: Policy, spec: Spec) -> str:
 
 def _stops_serving_pods(forecast: StepForecast) -> bool:
     """Return whether stable loses replicas before it has lost all of its traffic."""
-    if forecast.kind.parallel is None or forecast.policy.capacity.max_surge is not None:
+    shares_object = not strategy_traits(forecast.kind).object_per_revision
+    if shares_object or forecast.policy.capacity.max_surge is not None:
         return True
     largest = max(forecast.counts.values(), default=100)
     weights = (weight or 0 for weight in forecast.weight_by_taken_step.values())
