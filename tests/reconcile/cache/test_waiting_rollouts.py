@@ -16,6 +16,7 @@ from gitops_rollout.errors import MetricsUnavailable, Refused
 from gitops_rollout.git.objects import ObjectReader
 from gitops_rollout.ports import Series
 from gitops_rollout.reconcile.reconciler import Reconciler
+from gitops_rollout.reconcile.urgent import UrgentPass
 from gitops_rollout.report.workload_status import status_of
 from gitops_rollout.rollout.state.inputs import Command
 from tests import gitrepo
@@ -369,11 +370,13 @@ def try_command(world, command):
 )
 def test_every_pass_of_a_random_history_equals_one_without_a_cache(original, tmp_path_factory, history):
     world = copy_of(original, tmp_path_factory.mktemp("history"))
-    for event, minutes in history:
-        EVENTS[event](world)
-        for _ in range(3):
-            poll(world)
-            world.later(minutes=minutes)
+    # An urgent pass makes a commit of its own, which a preview does not.
+    with patch.object(UrgentPass, "reconcile", return_value=None):
+        for event, minutes in history:
+            EVENTS[event](world)
+            for _ in range(3):
+                poll(world)
+                world.later(minutes=minutes)
 
 
 def test_a_new_revision_rollout_plans_only_its_own_workload(waiting):
