@@ -1,9 +1,9 @@
 """Deliver a user's command (abort, rollback, promote...) to a rollout.
 
 There are two routes. Normally this process runs a pass that includes the command and pushes the result to the
-output branch. For an abort, that is an urgent pass, which leaves all other workloads alone. If the
-user may not push there, the command is posted as a `/rollout` comment on the workload's
-pull request, and this process waits for the running service to reply.
+output branch. For an abort, that is an urgent pass, which leaves all other workloads alone. If the user may
+not push there, the command is posted as a `/rollout` comment on the workload's pull request, and this process
+waits for the running service to reply.
 
 Only the service's own account maintains pull requests. With any other token, a command pushes the output
 branch or writes one comment, and nothing else.

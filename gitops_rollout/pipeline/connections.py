@@ -130,14 +130,17 @@ def open_watch(settings: Settings, pipeline: Pipeline) -> "KubernetesWatch":
     from gitops_rollout.cluster.client.watch import KubernetesWatch  # noqa: PLC0415
 
     if pipeline.cluster is None:
-        raise BadSettings("this pipeline has no cluster; add `cluster:` to its settings")
+        raise BadSettings(_NO_CLUSTER)
     return KubernetesWatch(pipeline.cluster, pipeline_cache_folder(settings, pipeline) / "cluster")
+
+
+_NO_CLUSTER = "this pipeline has no cluster; add `cluster:` to its settings"
 
 
 def open_cluster(settings: ClusterSettings | None, folder: Path, timeout: int) -> Cluster:
     """Create a client for reading the pipeline's cluster. Raises BadSettings if it has no cluster."""
     if settings is None:
-        raise BadSettings("this pipeline has no cluster; add `cluster:` to its settings")
+        raise BadSettings(_NO_CLUSTER)
     # Imported lazily: the Kubernetes client is slow to load.
     from gitops_rollout.cluster.client.reader import KubernetesCluster  # noqa: PLC0415
 
@@ -150,7 +153,7 @@ def open_sync_objects(settings: ClusterSettings | None, folder: Path) -> SyncObj
     from gitops_rollout.cluster.client.sync_objects import KubernetesSyncObjects  # noqa: PLC0415
 
     if settings is None:
-        raise BadSettings("this pipeline has no cluster; add `cluster:` to its settings")
+        raise BadSettings(_NO_CLUSTER)
     return KubernetesSyncObjects(settings, folder, MAX_CLUSTER_TIMEOUT // 2)
 
 

@@ -448,7 +448,6 @@ class Reconciler:
         """
         planner = WorkloadPlanner(
             pipeline=self.pipeline,
-            output=self.output,
             commands=self.commands,
             metrics_observer=self.metrics_observer,
             earlier_environments=self.earlier_environments,

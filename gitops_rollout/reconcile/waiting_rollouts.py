@@ -61,6 +61,9 @@ class _Entry:
     warnings: tuple[Problem, ...]
     config_maps: tuple[str, ...]
 
+    def is_valid_at(self, now: datetime) -> bool:
+        return self.planned_at <= now < self.expires_at
+
     @cached_property
     def rollout(self) -> WaitingRollout:
         answers = {fact: answer for fact, answer, _ in self.findings}
@@ -111,13 +114,8 @@ class ReportStore:
     ) -> set[WorkloadKey]:
         """Return the rollouts that only waited in the last pass, and for which the cluster is the same."""
         entries = {key: entry for key in keys if (entry := self.load(key))}
-        return observer.find_unchanged(
-            {
-                key: entry.cluster_reads
-                for key, entry in entries.items()
-                if entry.planned_at <= now < entry.expires_at
-            }
-        )
+        logs = {key: entry.cluster_reads for key, entry in entries.items() if entry.is_valid_at(now)}
+        return observer.find_unchanged(logs)
 
     def discard(self, key: WorkloadKey) -> None:
         self.cache.put(f"waiting/{key}", b"")
@@ -153,7 +151,7 @@ class WaitingRollouts:
     def _is_current(self, key: WorkloadKey, entry: _Entry) -> bool:
         """Return whether an entry still holds as far as the time and Git are concerned."""
         return (
-            entry.planned_at <= self.now < entry.expires_at
+            entry.is_valid_at(self.now)
             and entry.git_inputs == self._git_inputs(self.snapshot, entry.rollout)
             and self.snapshot.own_commits.is_untouched(self.snapshot.output.path(key.namespace, key.name))
         )

@@ -15,7 +15,6 @@ from gitops_rollout.kinds.registry import workload_ref
 from gitops_rollout.output.published_state import Unpublished
 from gitops_rollout.output.render.root import path_taken_problem
 from gitops_rollout.output.workload_folder import WorkloadLocation
-from gitops_rollout.ports import Repository
 from gitops_rollout.reconcile.environments import EarlierEnvironments
 from gitops_rollout.reconcile.objects.routes_and_folders import find_route_conflict
 from gitops_rollout.reconcile.planning import add_observations, plan_new_workload
@@ -34,7 +33,6 @@ class WorkloadPlanner:
     """Plans the workloads of one pipeline. `Reconciler` describes the fields."""
 
     pipeline: Pipeline
-    output: Repository
     commands: Mapping[WorkloadKey, Command]
     metrics_observer: MetricsObserver
     earlier_environments: EarlierEnvironments

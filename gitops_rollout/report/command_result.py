@@ -67,7 +67,7 @@ def command_result(report: Report, key: WorkloadKey, command: Command | None, ro
 
 
 def _traffic_remark(workload: WorkloadReport, state: State) -> str:
-    """Say when the traffic of a `rollback --now` moves, if it has not moved yet."""
+    """Return a sentence that tells the user when `rollback --now` will move the traffic; "" if it has."""
     has_moved = state.offered is None and not state.published.has_traffic
     if state.routed is None or has_moved:
         return ""

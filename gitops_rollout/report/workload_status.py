@@ -73,13 +73,15 @@ _REASONS_WITH_CANDIDATE_SIZE = {
 _REVIEWER = "a reviewer of the output branch"
 _SERVICE = "the service"
 """The `who` of a wait that ends without any user's action."""
-_HOLD_ADVICE = {
-    HoldKind.FREEZE: ("the freeze's owner", True),
-    HoldKind.QUEUE: ("the reviewers of their gates", False),
-    HoldKind.DRY_RUN_REFUSED: ("the spec's owner", True),
-    HoldKind.DRY_RUN_PENDING: (_SERVICE, False),
+_HOLD_OWNERS = {
+    HoldKind.FREEZE: "the freeze's owner",
+    HoldKind.QUEUE: "the reviewers of their gates",
+    HoldKind.DRY_RUN_REFUSED: "the spec's owner",
+    HoldKind.DRY_RUN_PENDING: _SERVICE,
 }
-"""Who can end a hold, and whether its remedy has to be added because its message lacks it."""
+"""The person or system that can end each kind of hold."""
+_HOLDS_WITH_SEPARATE_REMEDY = (HoldKind.FREEZE, HoldKind.DRY_RUN_REFUSED)
+"""The messages of these holds name only the cause, so the status shows their remedy as well."""
 
 _WaitRow = tuple[str, str, str, str]
 """The `what`, `who`, `how` and `command` of a `Waiting`, in that order."""
@@ -387,8 +389,8 @@ def _waiting_for_hold(report: WorkloadReport, until: str) -> _WaitRow:
     hold = report.hold or Hold(HoldKind.OTHER, report.closed, until=report.gate_from)
     if hold.until is not None and until:
         return f"{hold} (until {until})", _SERVICE, "", ""
-    who, repeats_remedy = _HOLD_ADVICE.get(hold.kind, ("its owner", False))
-    return hold.message, who, hold.remedy if repeats_remedy else "", ""
+    remedy = hold.remedy if hold.kind in _HOLDS_WITH_SEPARATE_REMEDY else ""
+    return hold.message, _HOLD_OWNERS.get(hold.kind, "its owner"), remedy, ""
 
 
 def _waiting_since(report: WorkloadReport, reason: str) -> str:

@@ -239,4 +239,6 @@ def _revision_cells(row: RevisionRow) -> dict[str, str]:
 
 
 def _describe_traffic(weight: int | None, *, header: bool) -> str:
-    return "" if weight is None else f"{weight}% + header" if header else f"{weight}%"
+    if weight is None:
+        return ""
+    return f"{weight}% + header" if header else f"{weight}%"

@@ -237,9 +237,8 @@ class FactEvaluator:
         if isinstance(self._replicas, Unreadable):
             return None
         pods = {text(at(pod, "metadata", "name")): pod for pod in self._all_pods}
-        not_serving = {uid for uid, reason in self.objects.not_serving.items() if isinstance(reason, str)}
         return tuple(
-            describe_pod(pods[name], replica, not_serving)
+            describe_pod(pods[name], replica, self._refusing_pods)
             for replica in self._replicas.replicas
             for name in replica.pods
         )
@@ -289,9 +288,8 @@ class FactEvaluator:
             pods = self.objects.pods.get(text(at(published, "metadata", "name")), ())
             if published.get("kind") == self.kind.kind and not isinstance(pods, Unreadable):
                 own += [pod for pod in pods if counter.serves_only_candidate(pod, published)]
-        not_serving = {uid for uid, reason in self.objects.not_serving.items() if isinstance(reason, str)}
         components = {name: replica.component for replica in self._replicas.replicas for name in replica.pods}
-        return summarize_pods(own, not_serving, components)
+        return summarize_pods(own, self._refusing_pods, components)
 
     @property
     def _shared_object(self) -> Live:
@@ -485,15 +483,17 @@ class FactEvaluator:
             f"{label}={values[0]}" if len(values) == 1 else f"'{label} in ({','.join(values)})'"
             for label, values in values_by_label.items()
         )
-        not_serving = {
-            uid: reason for uid, reason in self.objects.not_serving.items() if isinstance(reason, str)
-        }
         return ReplicaExplainer(
             replicas,
             tuple(self._all_pods),
             f"kubectl get pods -n {self.namespace} -l {selector}",
-            not_serving,
+            self._refusing_pods,
         )
+
+    @cached_property
+    def _refusing_pods(self) -> Mapping[str, str]:
+        """The reason of each pod that is known to refuse requests, by UID. A failed probe proves nothing."""
+        return {uid: reason for uid, reason in self.objects.not_serving.items() if isinstance(reason, str)}
 
     @cached_property
     def _replicas(self) -> LiveReplicas | Unreadable:
@@ -505,9 +505,7 @@ class FactEvaluator:
         """The live replicas, assuming that every pod whose probe failed is serving."""
         if not any(isinstance(reason, Unreadable) for reason in self.objects.not_serving.values()):
             return self._replicas
-        return self._live_replicas(
-            {uid for uid, reason in self.objects.not_serving.items() if isinstance(reason, str)}
-        )
+        return self._live_replicas(self._refusing_pods.keys())
 
     def _live_replicas(self, not_serving: Collection[str]) -> LiveReplicas | Unreadable:
         """Count the live replicas, with the pod UIDs in `not_serving` as not serving.

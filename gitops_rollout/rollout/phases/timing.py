@@ -94,7 +94,9 @@ def gate_timing(inputs: PlanInput, builder: PlanBuilder, gate: Gate | None) -> G
         replan_times.append(inputs.now)
     replan_at = min((time for time in replan_times if time is not None), default=None)
 
-    waits_since = calendar_block.since if calendar_block is not None else None if hold else soak_end
+    waits_since = None if hold else soak_end
+    if calendar_block is not None:
+        waits_since = calendar_block.since
     still_ahead = opens_at is not None and opens_at > inputs.now
     return GateTiming(opens_at if still_ahead else None, str(hold or ""), replan_at, waits_since, hold)
 

@@ -128,8 +128,10 @@ def is_overdue(inputs: PlanInput, builder: PlanBuilder) -> bool:
         return False
     if live is None or routing.is_restoring_stable(builder.state):
         return True
-    if not live.is_current or not live.changed_at:
-        return live.is_current
+    if not live.is_current:
+        return False
+    if not live.changed_at:
+        return True
     # A time in the future comes from a cluster whose clock is wrong.
     drained_for = inputs.now - parse_timestamp(live.changed_at)
     return not timedelta() <= drained_for < timedelta(seconds=builder.policy.timeouts.drain)
@@ -150,15 +152,11 @@ def _check_deadline(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
     if since.drain is None or (previous is not None and previous.since.drain != since.drain):
         return builder
     if parse_timestamp(since.drain) > inputs.now:
-        # The clock was set back, so restart the wait from the current time.
-        return _restart_wait(inputs, builder)
+        # The clock was set back, so restart the wait. Unlike `start_wait`, this keeps `unsynced`.
+        return builder.with_state(since=replace(since, drain=format_timestamp(inputs.now)))
     if routing.is_restoring_stable(builder.state):
         return _wait_for_stable(inputs, builder)
     return _wait_for_drain(inputs, builder)
-
-
-def _restart_wait(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
-    return builder.with_state(since=replace(builder.state.since, drain=format_timestamp(inputs.now)))
 
 
 def _wait_for_drain(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
@@ -209,7 +207,7 @@ def _has_candidate_failed(inputs: PlanInput, builder: PlanBuilder) -> bool:
     if sizing.is_unrouted(inputs.kind, state) and any(serving.values()):
         return False  # unready pods get no requests here, and removing the ready ones would cost capacity
     is_short = observation.answer_to(Fact(FactType.ROUTABLE, state.candidate or "")) is Answer.NO
-    return is_short and stable_capacity.is_stable_better_off(inputs, builder)
+    return is_short and stable_capacity.can_stable_take_over(inputs, builder)
 
 
 def _restore_stable_graph(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:

@@ -1,7 +1,8 @@
-"""Give stable the replicas for all traffic again, before an abort returns that traffic.
+"""Restore the stable revision's capacity during an abort, and judge whether it can take the traffic back.
 
-With an object per revision, stable's object is scaled up. In a shared object, about half of the replicas
-return to stable while the others keep serving as the candidate.
+Late in a rollout, stable has too few replicas for all requests. If both revisions share one workload object,
+about half of the replicas first return to stable, while the others keep serving as the candidate. If each
+revision has its own object, `draining` scales up stable's, and only the checks of this module apply.
 """
 
 from gitops_rollout.api.policy.policy import Proof
@@ -112,7 +113,7 @@ def is_candidate_needed(inputs: PlanInput, builder: PlanBuilder) -> bool:
     return is_stable_gone or _ready_share(inputs, builder, state.candidate or "") != 0
 
 
-def is_stable_better_off(inputs: PlanInput, builder: PlanBuilder) -> bool:
+def can_stable_take_over(inputs: PlanInput, builder: PlanBuilder) -> bool:
     """Return whether all traffic would load stable's ready replicas no more than the candidate's are now.
 
     That is assumed if they cannot be counted.

@@ -4,8 +4,8 @@ from collections.abc import Iterator, Mapping
 
 from gitops_rollout.api.json_values import Object, at, mapping, sequence, text
 from gitops_rollout.cluster.observe.read_results import Live
+from gitops_rollout.cluster.observe.sync_status import is_unapplied
 from gitops_rollout.cluster.observe.traffic.route_acceptance import is_outdated_at_gateway
-from gitops_rollout.output.object_names import change_number_of
 from gitops_rollout.rollout.state.facts import LiveTraffic
 from gitops_rollout.rollout.state.model import Routed
 from gitops_rollout.traffic.kthena.objects import rules_of, server_name, targets_of, weight_of
@@ -16,10 +16,9 @@ def read_live_traffic(published: Object, live: Live, routed: Routed) -> LiveTraf
     if not isinstance(live, dict) or routed.route is None:
         return None
     revisions = {pool.name: pool.revision for pool in (*routed.retiring, *routed.pools)}
-    split = _read_split(live, revisions, routed.route.header.name)
-    is_applied = change_number_of(live) == change_number_of(published) and split == _read_split(
-        published, revisions, routed.route.header.name
-    )
+    header_name = routed.route.header.name
+    split = _read_split(live, revisions, header_name)
+    is_applied = not is_unapplied(published, live) and split == _read_split(published, revisions, header_name)
     weights, header = split
     return LiveTraffic(
         weights, header, is_applied and not is_outdated_at_gateway(live), last_spec_write(live)
