@@ -28,6 +28,9 @@ _MAX_BYTES = 1 << 20
 _MAX_STEM_LENGTH = 200
 """How much of the plain name a copy keeps. The result must be both an object name and a file name."""
 
+ReadableKeys = frozenset[str] | None
+"""The keys of a ConfigMap that pods can read; None for all."""
+
 
 @dataclass(frozen=True, slots=True)
 class ConfigMapContent:
@@ -41,6 +44,18 @@ class ConfigMapContent:
         """Return `data` and `binaryData` as in a manifest, without empty ones."""
         parts = {"data": self.data, "binaryData": self.binary_data}
         return {name: {**values} for name, values in parts.items() if values}
+
+    def only(self, keys: ReadableKeys) -> "ConfigMapContent":
+        """Return the content that pods see if they can read only these keys."""
+        if keys is None:
+            return self
+        data = {key: value for key, value in self.data.items() if key in keys}
+        return ConfigMapContent(data, {key: value for key, value in self.binary_data.items() if key in keys})
+
+
+def look_alike(first: ConfigMapContent | None, second: ConfigMapContent | None, keys: ReadableKeys) -> bool:
+    """Return whether both contents are known, and are the same to pods that can read only these keys."""
+    return first is not None and second is not None and first.only(keys) == second.only(keys)
 
 
 @dataclass(frozen=True, slots=True)

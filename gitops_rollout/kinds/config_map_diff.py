@@ -17,7 +17,7 @@ from gitops_rollout.api.text.masking import mask_pair
 from gitops_rollout.api.text.wording import plural
 from gitops_rollout.api.workload import Spec
 from gitops_rollout.kinds.protocol import Kind
-from gitops_rollout.kinds.revision.references import find_config_maps
+from gitops_rollout.kinds.revision.references import find_config_maps, find_readable_keys
 
 _MAX_KEYS = 20
 _MAX_LINES_PER_KEY = 60
@@ -34,7 +34,13 @@ def compare_specs(kind: Kind, old: Spec, new: Spec) -> Impact:
         return impact
     renames = [(_name_in_use(before), _name_in_use(after)) for before, after in pairs]
     others = (change for change in impact.changes if (change.old, change.new) not in renames)
-    return replace(impact, changes=(*others, *_describe([*pairs, *added])))
+    readable = [(_readable_part(was, old), _readable_part(now, new)) for was, now in (*pairs, *added)]
+    return replace(impact, changes=(*others, *_describe(readable)))
+
+
+def _readable_part(version: ConfigMapVersion, spec: Spec) -> ConfigMapVersion:
+    keys = find_readable_keys(spec.text, spec.key.namespace, _name_in_use(version))
+    return replace(version, content=version.content.only(keys))
 
 
 def pair_changed_config_maps(old: Spec, new: Spec) -> list[tuple[ConfigMapVersion, ConfigMapVersion]]:

@@ -5,26 +5,42 @@ the revision's identity to the pods that restart, then follows as it does for a 
 
 Renaming a reference restarts pods. A revision that began under the plain name therefore keeps it until the
 content changes. Within one revision, all references to a ConfigMap have the same name.
+
+Content is compared only in the keys that pods can read. A copy still holds every key, and is named by all of
+them, so its other keys may be out of date.
 """
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from dataclasses import replace
+from dataclasses import dataclass, replace
 
 from gitops_rollout.api.config_maps import (
     ConfigMapContent,
     ConfigMapStatus,
     ConfigMapVersion,
+    ReadableKeys,
     SourceConfigMap,
     build_version,
+    look_alike,
 )
+from gitops_rollout.api.json_values import Json
 from gitops_rollout.api.workload import Spec, WorkloadKey
-from gitops_rollout.kinds.revision.references import find_config_maps, rename_config_maps
+from gitops_rollout.kinds.revision.references import find_config_maps, find_readable_keys, rename_config_maps
 from gitops_rollout.revision.record import Revision, copy_names
 
 FindConfigMap = Callable[[str], SourceConfigMap]
 """Looks up a ConfigMap of the workload's namespace in the source, by name."""
-PlainNames = Mapping[str, ConfigMapContent | None]
-"""The plain names that pods use, each with its content if a revision has recorded it."""
+
+
+@dataclass(frozen=True, slots=True)
+class PlainUse:
+    """How a workload's pods use a ConfigMap under its plain name."""
+
+    pinned: ConfigMapContent | None = None
+    """Its content, if a revision has recorded it."""
+    keys: ReadableKeys = None
+
+
+PlainNames = Mapping[str, PlainUse]
 
 
 def bind_config_maps(spec: Spec, find: FindConfigMap, earlier: Sequence[Revision | Spec] = ()) -> Spec:
@@ -47,19 +63,21 @@ def _choose_versions(
         known |= {version.name: version for version in revision.config_maps}
     for name, optional in find_config_maps(spec.text, spec.key.namespace).items():
         found, version = find(name), known.get(name)
+        keys = find_readable_keys(spec.text, spec.key.namespace, name) if version is not None else None
         if found.status is ConfigMapStatus.VERSIONED and found.content is not None:
-            if version is not None and version.content == found.content:
+            if version is not None and look_alike(version.content, found.content, keys):
                 yield version
             elif version is not None or name not in known:
                 yield build_version(spec.key.name, name, found.content)
         elif version is not None and found.status is not ConfigMapStatus.UNVERSIONED:
             # Pods keep the last content, unless they can do without it: an empty copy is the same to them.
             can_go = found.status is ConfigMapStatus.ABSENT and optional and version.uses_copy
-            yield build_version(spec.key.name, name, ConfigMapContent()) if can_go else version
+            empty = build_version(spec.key.name, name, ConfigMapContent())
+            yield empty if can_go and not look_alike(version.content, empty.content, keys) else version
 
 
-def plain_config_maps(key: WorkloadKey, revision: Revision | Spec) -> PlainNames:
-    """Return the ConfigMaps that a revision uses under their plain names."""
+def plain_config_maps(key: WorkloadKey, revision: Revision | Spec) -> Mapping[str, ConfigMapContent | None]:
+    """Return the ConfigMaps that a revision uses under their plain names, with any recorded content."""
     copies = set(copy_names(revision.config_maps).values())
     recorded = {version.name: version.content for version in revision.config_maps}
     return {
@@ -71,8 +89,13 @@ def plain_config_maps(key: WorkloadKey, revision: Revision | Spec) -> PlainNames
 
 def plain_names_in(key: WorkloadKey, revisions: Iterable[Revision]) -> PlainNames:
     """Return the ConfigMaps that any of these revisions uses under their plain names."""
-    names: dict[str, ConfigMapContent | None] = {}
+    pins: dict[str, ConfigMapContent | None] = {}
+    readers: dict[str, list[Json]] = {}
     for revision in revisions:
         for name, content in plain_config_maps(key, revision).items():
-            names[name] = content or names.get(name)
-    return names
+            pins[name] = content or pins.get(name)
+            readers.setdefault(name, []).append(revision.text)
+    return {
+        name: PlainUse(pinned, find_readable_keys(readers[name], key.namespace, name))
+        for name, pinned in pins.items()
+    }

@@ -7,6 +7,7 @@ kustomize's `configMapGenerator` are versioned too, so that a rollback works aft
 source.
 """
 
+from collections.abc import Sequence
 from dataclasses import replace
 from functools import partial
 
@@ -60,9 +61,9 @@ def classify_config_map(manifest: Object) -> SourceConfigMap:
     return SourceConfigMap(ConfigMapStatus.VERSIONED, content)
 
 
-def bind_spec(source: Source, key: WorkloadKey) -> Spec:
-    """Return a workload's spec as if it were published for the first time, with copies of its ConfigMaps."""
-    return bind_config_maps(source.specs[key], partial(find_config_map, source, key.namespace))
+def bind_spec(source: Source, key: WorkloadKey, earlier: Sequence[Spec] = ()) -> Spec:
+    """Return a workload's spec with copies of its ConfigMaps, as if only `earlier` had been published."""
+    return bind_config_maps(source.specs[key], partial(find_config_map, source, key.namespace), earlier)
 
 
 def bind_spec_pair(before: Source, after: Source, key: WorkloadKey) -> tuple[Spec, Spec]:

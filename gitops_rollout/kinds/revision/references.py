@@ -6,8 +6,10 @@ kind.
 """
 
 import json
+import posixpath
 from collections.abc import Iterator, Mapping
 
+from gitops_rollout.api.config_maps import ReadableKeys
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
 
 _REFERENCE_FIELDS: Mapping[str, tuple[str, tuple[str, ...]]] = {
@@ -74,6 +76,43 @@ def find_config_maps(value: Json, namespace: str) -> dict[str, bool]:
         name = text(reference["name"])
         optional[name] = optional.get(name, True) and reference.get("optional") is True
     return dict(sorted(optional.items()))
+
+
+def find_readable_keys(value: Json, namespace: str, name: str) -> ReadableKeys:
+    """Return the keys of a ConfigMap that the pod templates anywhere in `value` can read."""
+    volume_names = {
+        id(reference): text(at(volume, "name"))
+        for volume in _list_entries(value, "volumes")
+        for reference in _config_map_references(volume, namespace)
+    }
+    readable: set[str] = set()
+    for reference in _config_map_references(value, namespace):
+        if reference["name"] != name:
+            continue
+        selectors = sequence(reference.get("items")) or [reference]
+        keys = {text(at(selector, "key")) for selector in selectors} - {""}
+        if not keys and id(reference) in volume_names:
+            keys = _find_mounted_files(value, volume_names[id(reference)])
+        if not keys:
+            return None
+        readable |= keys
+    return frozenset(readable)
+
+
+def _find_mounted_files(value: Json, volume: str) -> set[str]:
+    """Return the files of a volume that are mounted by `subPath`; none if any mount shows more."""
+    mounts = (mount for mount in _list_entries(value, "volumeMounts") if at(mount, "name") == volume)
+    paths = {posixpath.normpath(text(at(mount, "subPath"))) for mount in mounts}
+    # The kubelet keeps all keys in the folder `..data`.
+    return set() if any(path == "." or path.startswith("..") for path in paths) else paths
+
+
+def _list_entries(value: Json, field: str) -> Iterator[Json]:
+    """Yield the entries of every list named `field`, at any depth."""
+    yield from sequence(mapping(value).get(field))
+    for member in (*mapping(value).values(), *sequence(value)):
+        if isinstance(member, dict | list):
+            yield from _list_entries(member, field)
 
 
 def rename_config_maps(value: Object, namespace: str, new_names: Mapping[str, str]) -> Object:

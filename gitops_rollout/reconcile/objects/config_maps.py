@@ -3,6 +3,7 @@
 Copies belong to a workload's folder. A ConfigMap is also still published under its plain name, as a
 pass-through object, for Deployments, Jobs and pods that started before it was versioned. While a workload's
 revision still uses the plain name, that name is *held*: it keeps the content that the pods started with.
+A change to keys that those pods cannot read is not held.
 """
 
 import hashlib
@@ -12,7 +13,7 @@ from dataclasses import dataclass, replace
 from functools import cache, cached_property, partial
 from itertools import chain
 
-from gitops_rollout.api.config_maps import ConfigMapContent, ConfigMapStatus, SourceConfigMap
+from gitops_rollout.api.config_maps import ConfigMapContent, ConfigMapStatus, SourceConfigMap, look_alike
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.settings.settings import Pipeline
 from gitops_rollout.api.text.wording import first_few
@@ -31,7 +32,7 @@ from gitops_rollout.reconcile.objects.passthrough import PassThrough, object_pat
 from gitops_rollout.reconcile.objects.plain_name_cache import PlainNameCache
 from gitops_rollout.reconcile.objects.ungated_config import warn_of_ungated_config
 from gitops_rollout.reconcile.pass_cache import fingerprint
-from gitops_rollout.revision.config_maps import PlainNames, plain_names_in
+from gitops_rollout.revision.config_maps import PlainNames, PlainUse, plain_names_in
 from gitops_rollout.revision.record import CONFIG_MAPS_ANNOTATION
 from gitops_rollout.rollout.state.inputs import ConfigMapInputs, PublishedState
 from gitops_rollout.source.config_maps import classify_config_map, config_map_key, find_config_map
@@ -149,9 +150,9 @@ class PassConfigMaps:
             return {}
         published = self.read_published_state(location, self.pipeline.name)
         if not isinstance(published, PublishedState):
-            return dict.fromkeys(mentioned) if isinstance(published, Problem) else {}
+            return dict.fromkeys(mentioned, PlainUse()) if isinstance(published, Problem) else {}
         names = plain_names_in(key, published.history)
-        return {name: names.get(name) for name in mentioned if name in names or published.damage}
+        return {name: names.get(name, PlainUse()) for name in mentioned if name in names or published.damage}
 
     def hold_plain_names(self, needs_after_pass: Mapping[WorkloadKey, WorkloadNeeds | None]) -> PassThrough:
         """Return the pass-through objects to publish, with warnings about held and about ungated changes."""
@@ -163,11 +164,11 @@ class PassConfigMaps:
         """Keep the old content under each plain name that pods depend on."""
         users = dict(self._plain_users)
         users |= {key: needs.plain_names if needs else {} for key, needs in needs_after_pass.items()}
-        holders: dict[tuple[str, str], dict[WorkloadKey, ConfigMapContent | None]] = {}
+        holders: dict[tuple[str, str], dict[WorkloadKey, PlainUse]] = {}
         for key, names in sorted(users.items()):
-            for name, pinned in names.items():
-                if pinned is not None or self.pipeline.versions_config_maps:
-                    holders.setdefault((key.namespace, name), {})[key] = pinned
+            for name, use in names.items():
+                if use.pinned is not None or self.pipeline.versions_config_maps:
+                    holders.setdefault((key.namespace, name), {})[key] = use
         if not holders and not self.pipeline.versions_config_maps:
             return self.passthrough
         desired, warnings = {}, list(self.passthrough.warnings)
@@ -181,17 +182,25 @@ class PassConfigMaps:
         return replace(self.passthrough, desired=desired, warnings=tuple(warnings))
 
     def _hold(
-        self, wanted: PassThroughObject, holders: Mapping[WorkloadKey, ConfigMapContent | None]
+        self, wanted: PassThroughObject, users: Mapping[WorkloadKey, PlainUse]
     ) -> tuple[bytes | None, Problem | None]:
         """Return the file to publish for an object, if any, and a warning if it is not the source's."""
         if not _is_config_map(wanted):
             return wanted.raw, None
         before = self._published_file(wanted.namespace, wanted.name)
-        pinned = next((content for content in holders.values() if content is not None), None)
-        if pinned is None and before in (None, wanted.raw):
+        if before in (None, wanted.raw) and not any(use.pinned for use in users.values()):
             return wanted.raw, None
         manifest, published = read_object(wanted.raw), self._find_published(wanted.namespace, wanted.name)
-        found, content = classify_config_map(manifest), pinned or published.content
+        found = classify_config_map(manifest)
+        holders = {
+            key: use
+            for key, use in users.items()
+            if not look_alike(use.pinned or published.content, found.content, use.keys)
+        }
+        # A pin is out of date in the keys that its pods cannot read, so the published content is preferred.
+        pin = next((use for use in holders.values() if use.pinned), PlainUse())
+        is_published = pin.pinned is None or look_alike(pin.pinned, published.content, pin.keys)
+        content = published.content if is_published else pin.pinned
         if found.status is ConfigMapStatus.UNVERSIONED or content in (None, found.content):
             return wanted.raw, None
         if not holders:

@@ -12,7 +12,7 @@ from gitops_rollout.api.config_maps import ConfigMapContent
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.cache.content_cache import Cache
 from gitops_rollout.reconcile.pass_cache import fingerprint
-from gitops_rollout.revision.config_maps import PlainNames
+from gitops_rollout.revision.config_maps import PlainNames, PlainUse
 
 
 @dataclass(frozen=True, slots=True)
@@ -28,11 +28,20 @@ class PlainNameCache:
         """Return the stored result if it was found from the same `inputs`, or else `search` again."""
         if not self.is_trusted(key):
             return search()
-        slot, version = f"plain-names/{key}", fingerprint(self.settings_digest, inputs).encode()
+        slot, version = f"plain-uses/{key}", fingerprint(self.settings_digest, inputs).encode()
         stored_version, _, stored = (self.cache.get(slot) or b"").partition(b" ")
         if stored_version == version:
-            return {name: parts and ConfigMapContent(*parts) for name, parts in json.loads(stored).items()}
+            return {name: _decode(*parts) for name, parts in json.loads(stored).items()}
         names = search()
-        parts = {name: pin and [{**pin.data}, {**pin.binary_data}] for name, pin in names.items()}
+        parts = {name: _encode(use) for name, use in names.items()}
         self.cache.put(slot, b" ".join((version, json.dumps(parts).encode())))
         return names
+
+
+def _encode(use: PlainUse) -> list[object]:
+    pinned = use.pinned and [{**use.pinned.data}, {**use.pinned.binary_data}]
+    return [pinned, None if use.keys is None else sorted(use.keys)]
+
+
+def _decode(pinned: list[dict[str, str]] | None, keys: list[str] | None) -> PlainUse:
+    return PlainUse(ConfigMapContent(*pinned) if pinned else None, None if keys is None else frozenset(keys))

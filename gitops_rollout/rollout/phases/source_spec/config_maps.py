@@ -3,8 +3,8 @@
 The other phases see only pod templates that name copies (see `revision.config_maps`). This module handles the
 revisions whose pods started under a ConfigMap's plain name. Each goes through three stages:
 
-1. While the source does not change the ConfigMap, nothing is recorded. Turning versioning on writes nothing.
-2. When the source changes it, the published content is *pinned*: recorded in the revision. The plain name is
+1. While the source changes no key that pods read, nothing is recorded. Turning versioning on writes nothing.
+2. When it changes such a key, the published content is *pinned*: recorded in the revision. The plain name is
    held at that content, and the change becomes a new revision.
 3. When no pod uses the plain name any more, the revision is pointed at the copy of its pinned content. The
    plain name follows the source again, and a rollback still finds the old content.
@@ -29,14 +29,15 @@ from gitops_rollout.api.config_maps import (
     ConfigMapVersion,
     SourceConfigMap,
     build_version,
+    look_alike,
     read_content,
 )
-from gitops_rollout.api.json_values import Object
+from gitops_rollout.api.json_values import Json, Object
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.workload import Spec, WorkloadKey
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.kinds.rendering.injection import Injection
-from gitops_rollout.kinds.revision.references import find_config_maps, rename_config_maps
+from gitops_rollout.kinds.revision.references import find_config_maps, find_readable_keys, rename_config_maps
 from gitops_rollout.revision.config_maps import FindConfigMap, bind_config_maps, plain_config_maps
 from gitops_rollout.revision.history import History, build_pod_labels
 from gitops_rollout.revision.record import Revision, copy_names, read_copy
@@ -53,9 +54,9 @@ def bind_to_history(inputs: _Inputs, builder: PlanBuilder) -> tuple[_Inputs, Pla
     config_maps, spec = inputs.desired.config_maps, inputs.desired.spec
     if config_maps is None or not (config_maps.versioned or _recorded_names(builder.history)):
         return inputs, builder
-    find = partial(_find_in_effect, config_maps, builder)
+    find = partial(_find_in_effect, inputs.key, config_maps, builder)
     if not builder.history.damaged:
-        pinned = tuple(_update_pins(inputs.key, revision, config_maps, find) for revision in builder.history)
+        pinned = tuple(_update_pins(inputs, revision, config_maps, find) for revision in builder.history)
         builder = replace(builder, history=replace(builder.history, revisions=pinned))
         builder = release_plain_names(inputs, builder)
     if spec is None:
@@ -79,7 +80,9 @@ def _recorded_names(history: History) -> set[str]:
     return {version.name for revision in history for version in revision.config_maps}
 
 
-def _find_in_effect(config_maps: ConfigMapInputs, builder: PlanBuilder, name: str) -> SourceConfigMap:
+def _find_in_effect(
+    key: WorkloadKey, config_maps: ConfigMapInputs, builder: PlanBuilder, name: str
+) -> SourceConfigMap:
     """Look up a ConfigMap. With versioning turned off, it stays versioned until its content changes.
 
     Turning the setting off thus restarts nothing, and lets a running rollout finish or be aborted.
@@ -90,7 +93,13 @@ def _find_in_effect(config_maps: ConfigMapInputs, builder: PlanBuilder, name: st
     state = builder.state
     current = (state.stable, state.candidate, state.offered, state.rejected and state.rejected.revision)
     is_copied = any(
-        version.uses_copy and (version.name, version.content) == (name, found.content)
+        version.uses_copy
+        and version.name == name
+        and look_alike(
+            version.content,
+            found.content,
+            find_readable_keys(revision.text, key.namespace, version.copy_name),
+        )
         for revision in builder.history
         if revision.id in current
         for version in revision.config_maps
@@ -99,10 +108,13 @@ def _find_in_effect(config_maps: ConfigMapInputs, builder: PlanBuilder, name: st
 
 
 def _update_pins(
-    key: WorkloadKey, revision: _Versioned, config_maps: ConfigMapInputs, find: FindConfigMap
+    inputs: PlanInput, revision: _Versioned, config_maps: ConfigMapInputs, find: FindConfigMap
 ) -> _Versioned:
     """Pin the plain names that the source is changing, and unpin those that are no longer versioned."""
     versions = {version.name: version for version in revision.config_maps}
+    key, spec = inputs.key, inputs.desired.spec
+    # The spec counts too: a key that it starts to read may be missing under a name that is held for others.
+    readers: Json = [revision.text, spec.text if spec else None]
     optional = find_config_maps(revision.text, key.namespace)
     for name in plain_config_maps(key, revision):
         found = find(name)
@@ -110,7 +122,10 @@ def _update_pins(
             versions.pop(name, None)
         elif name not in versions and config_maps.versioned:
             content = _content_to_pin(config_maps, name, found, optional=optional[name])
-            if content is not None:
+            if content is None:
+                continue
+            keys = find_readable_keys(readers, key.namespace, name)
+            if config_maps.find_published is None or not look_alike(content, found.content, keys):
                 versions[name] = build_version(key.name, name, content, uses_copy=False)
     return replace(revision, config_maps=_sorted(versions))
 
@@ -137,7 +152,7 @@ def _content_to_pin(
 
 
 def release_plain_names(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
-    """Point revisions at the copies of their pinned ConfigMaps, once no pod uses the plain name."""
+    """Point revisions at the copies of their pinned ConfigMaps, once no pod needs the plain name held."""
     state, history = builder.state, builder.history
     # During a rollout, pods of a replaced candidate may remain as well.
     if state.candidate is not None or not _recorded_names(history):
@@ -147,7 +162,8 @@ def release_plain_names(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
         name
         for revision in history
         if revision.id in running
-        for name in plain_config_maps(inputs.key, revision)
+        for name, pinned in plain_config_maps(inputs.key, revision).items()
+        if pinned is not None
     }
 
     def release(revision: Revision) -> Revision:
@@ -210,7 +226,13 @@ def _bind_to_revisions(inputs: PlanInput, builder: PlanBuilder, spec: Spec, find
     active = [
         revision for name in (state.offered, state.candidate, state.stable) if (revision := history.get(name))
     ]
-    for revision in (*active, *reversed(history.revisions)):
+
+    def is_outdated(revision: Revision) -> bool:
+        contents = ((version.content, find(version.name).content) for version in revision.config_maps)
+        return any(current not in (None, recorded) for recorded, current in contents)
+
+    # Earlier releases made revisions that differ only in unread keys. Reverting such a key ends its rollout.
+    for revision in (*sorted(active, key=is_outdated), *reversed(history.revisions)):
         bound = bind_config_maps(spec, find, [revision])
         if forms_equal(kind.canonical(bound.text), kind.canonical(revision.text)):
             return bound
@@ -248,7 +270,8 @@ def _warn_of_other_tool(
     if config_maps.find_published is not None or stable is None:
         return
     for name, pinned in plain_config_maps(key, stable).items():
-        if pinned is not None and config_maps.find(name).content not in (None, pinned):
+        content, keys = config_maps.find(name).content, find_readable_keys(stable.text, key.namespace, name)
+        if pinned is not None and content is not None and not look_alike(pinned, content, keys):
             message = (
                 f"pods of {stable.id} use ConfigMap {name} under its plain name, which another tool applies "
                 "(others: Ignore). This change reaches them without a gate, and abort cannot take it back. "
