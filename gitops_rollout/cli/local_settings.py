@@ -1,7 +1,8 @@
 """Choose the settings with which `diff` and `validate` read local files.
 
 Like the other commands, they use ./gitops-rollout.yaml if it is there, unless its pipeline does not read
-those files. Unlike the others, they also work without it, with the default of every setting.
+those files. Unlike the others, they also work without it, with the default of every setting. Its `limits`
+belong to no pipeline, and always apply.
 """
 
 from collections.abc import Callable
@@ -13,7 +14,12 @@ from gitops_rollout.api.settings.settings import Pipeline, Settings
 from gitops_rollout.cli.printing import console
 from gitops_rollout.diff.read_side import NO_PIPELINE
 from gitops_rollout.errors import BadSettings
-from gitops_rollout.pipeline.settings_file import default_settings_file, load_settings, select_pipeline
+from gitops_rollout.pipeline.settings_file import (
+    default_settings_file,
+    load_limits,
+    load_settings,
+    select_pipeline,
+)
 
 
 def select_local_settings(
@@ -35,7 +41,7 @@ def select_local_settings(
             return _with_local_programs(settings), pipeline
         reason = f"its pipeline reads only {', '.join(pipeline.source.paths)}. To use it, add --config"
     console.show_warning(f"{default_settings_file()} is not used, so the defaults apply: {reason}")
-    return Settings(()), NO_PIPELINE
+    return Settings((), limits=load_limits()), NO_PIPELINE
 
 
 def _with_local_programs(settings: Settings) -> Settings:

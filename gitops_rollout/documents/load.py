@@ -8,11 +8,12 @@ expanded, and errors have line numbers.
 import re
 from base64 import b64decode
 from collections.abc import Iterator
-from dataclasses import dataclass
+from dataclasses import InitVar, dataclass
 
 import yaml
 
 from gitops_rollout.api.json_values import Json, Object
+from gitops_rollout.api.settings.settings import ReadingLimits
 from gitops_rollout.documents import scalars
 from gitops_rollout.documents.boundaries import DocumentBoundaries
 from gitops_rollout.documents.composers import QUOTED, Composer, TooManyNodes, choose_composer
@@ -20,6 +21,8 @@ from gitops_rollout.documents.load_errors import Unreadable, encoding_error, syn
 
 _MAX_DEPTH = 300
 """Values are walked recursively, so no setting allows more levels than fit on Python's stack."""
+_WRAPPING_DEPTH = 8
+"""The levels that a record on the output branch may add around a value of the source."""
 _SETTING_NAMES = {"file_bytes": "fileBytes"}
 _TOO_MANY = "more values, after expanding aliases, than"
 _BOM = "\ufeff"
@@ -49,9 +52,26 @@ class Limits:
     documents: int = 1_000
     from_settings: bool = False
     """Whether users can raise these limits. Only then does an error name the setting."""
+    extra_depth: InitVar[int] = 0
 
-    def __post_init__(self) -> None:
-        object.__setattr__(self, "depth", min(self.depth, _MAX_DEPTH))
+    def __post_init__(self, extra_depth: int) -> None:
+        object.__setattr__(self, "depth", min(self.depth, _MAX_DEPTH) + extra_depth)
+
+    @classmethod
+    def configured(cls, limits: ReadingLimits) -> "Limits":
+        """Return the limits that the settings put on input."""
+        return cls(limits.file_bytes, limits.depth, limits.nodes, limits.documents, from_settings=True)
+
+    @classmethod
+    def for_accepted(cls, raw: bytes) -> "Limits":
+        """Return the limits for a file made from accepted input, such as one on the output branch.
+
+        They admit whatever any settings did, because an abort must also work without the settings or after a
+        limit was lowered. Only the growth through aliases is bounded.
+        """
+        default = cls()
+        size, nodes = default.file_bytes + len(raw), default.nodes + len(raw)
+        return cls(size, _MAX_DEPTH, nodes, extra_depth=_WRAPPING_DEPTH)
 
     def describe(self, limit: str) -> str:
         """Format one limit for an error message: `64`, or `64 (limits.depth)`."""

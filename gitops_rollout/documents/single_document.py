@@ -7,10 +7,13 @@ from gitops_rollout.documents.load import Limits, load
 from gitops_rollout.documents.load_errors import Unreadable
 
 
-def load_single_or_none(raw: bytes) -> Json:
-    """Return the value of a single-document file; None if it is unreadable or has no or several documents."""
+def load_single_or_none(raw: bytes, limits: Limits | None = None) -> Json:
+    """Return the value of a single-document file; None if it is unreadable or has no or several documents.
+
+    Pass `limits` for input whose size has not been checked yet.
+    """
     try:
-        return load_single(raw)
+        return load_single(raw) if limits is None else _load_uncached(raw, limits)
     except Unreadable:
         return None
 
@@ -24,8 +27,8 @@ def load_single(raw: bytes) -> Json:
     return _load_cached(raw) if len(raw) <= _MAX_CACHED_BYTES else _load_uncached(raw)
 
 
-def _load_uncached(raw: bytes) -> Json:
-    documents = load(raw, Limits())
+def _load_uncached(raw: bytes, limits: Limits | None = None) -> Json:
+    documents = load(raw, limits or Limits.for_accepted(raw))
     return documents[0].value if len(documents) == 1 else None
 
 

@@ -7,6 +7,7 @@ from functools import cache, cached_property
 
 from gitops_rollout.api.json_values import mapping
 from gitops_rollout.api.text.wording import first_few
+from gitops_rollout.documents.load import Limits
 from gitops_rollout.documents.single_document import load_single_or_none
 from gitops_rollout.onboarding.proposal import charts, layout
 from gitops_rollout.onboarding.proposal.result import LeftOut, Request
@@ -135,7 +136,11 @@ class ReleaseProposer:
         fitting = [entry.path for entry in files.base.walk(files.commit, chart)]
         exclusive = []
         for file in self._loose_values_files:
-            keys = mapping(load_single_or_none(files.tree.read(files.commit, file) or b"")).keys()
+            keys = mapping(
+                load_single_or_none(
+                    files.tree.read(files.commit, file) or b"", Limits.configured(files.limits)
+                )
+            ).keys()
             if keys & known_keys(chart):
                 fitting.append(file)
             if keys and keys <= known_keys(chart) and charts.is_generic_path(file):

@@ -7,7 +7,7 @@ from dataclasses import dataclass, field, replace
 from functools import cached_property
 
 from gitops_rollout.api.json_values import mapping
-from gitops_rollout.api.settings.settings import Pipeline, Settings
+from gitops_rollout.api.settings.settings import Pipeline, ReadingLimits, Settings
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.cache.content_cache import Cache, MemoryCache
 from gitops_rollout.documents.single_document import load_single_or_none
@@ -38,6 +38,7 @@ class SourceFiles:
     commit: str
     added: Mapping[str, str] = field(default_factory=dict)
     cache: Cache = field(default_factory=MemoryCache)
+    limits: ReadingLimits = field(default_factory=ReadingLimits)
 
     def with_files(self, files: Mapping[str, str]) -> "SourceFiles":
         """Return a copy with more proposed files."""
@@ -62,7 +63,7 @@ class SourceFiles:
 
     def reader(self, pipeline: Pipeline) -> SourceReader:
         """Return the reader that a pass of this pipeline would use."""
-        return make_reader(Settings(()), pipeline, self.tree, self.cache)
+        return make_reader(Settings((), limits=self.limits), pipeline, self.tree, self.cache)
 
     def read(self, pipeline: Pipeline) -> Source:
         """Read the files as a pass of this pipeline would."""

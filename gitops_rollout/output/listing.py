@@ -138,7 +138,7 @@ def _read_raw_state(output: Output, namespace: str, name: str) -> Object | None:
     if raw is None:
         return None
     try:
-        documents = load(raw, Limits())
+        documents = load(raw, Limits.for_accepted(raw))
     except Unreadable:
         return {}
     return mapping(at(documents[0].value, "state")) if documents else {}

@@ -7,7 +7,7 @@ from pathlib import Path
 from gitops_rollout.api.json_values import Json
 from gitops_rollout.api.settings.lint import with_origins
 from gitops_rollout.api.settings.schema import read_settings
-from gitops_rollout.api.settings.settings import Pipeline, Settings
+from gitops_rollout.api.settings.settings import Pipeline, ReadingLimits, Settings
 from gitops_rollout.documents.load import Limits, load
 from gitops_rollout.documents.load_errors import Unreadable
 from gitops_rollout.errors import BadSettings
@@ -29,6 +29,14 @@ def load_settings(config: Path | None) -> Settings:
         return with_origins(read_settings(document, expanduser), document, str(path))
     except BadSettings as error:
         raise BadSettings("\n".join(f"{path}: {line}" for line in str(error).splitlines())) from None
+
+
+def load_limits(config: Path | None = None) -> ReadingLimits:
+    """Return the limits of the settings file, or the defaults without a usable one."""
+    try:
+        return load_settings(config).limits
+    except BadSettings:
+        return ReadingLimits()
 
 
 def read_settings_document(path: Path) -> Json:

@@ -59,7 +59,7 @@ def _refs_with_rollout_files(repository: Repository, output_location: str, pipel
 def _belongs_to_pipeline(raw: bytes | None, pipeline: str) -> bool:
     """Return whether `raw` is a rollout file that this pipeline wrote."""
     try:
-        documents = load(raw, Limits()) if raw is not None else []
+        documents = load(raw, Limits.for_accepted(raw)) if raw is not None else []
     except Unreadable:
         return False
     return any(text(at(document.value, "state", "installation")) == pipeline for document in documents)

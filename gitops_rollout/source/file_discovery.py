@@ -17,6 +17,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 
 from gitops_rollout.api.problems import Problem
+from gitops_rollout.documents.load import Limits
 from gitops_rollout.documents.single_document import load_single_or_none
 from gitops_rollout.errors import BadSettings
 from gitops_rollout.ports import SUBMODULE, Entry, Trees
@@ -165,7 +166,7 @@ def is_within(path: str, folders: Mapping[str, object]) -> bool:
 
 def _is_object(repository: Trees, entry: Entry) -> bool:
     """Return whether a file named Chart.yaml may be a Kubernetes object instead."""
-    value = load_single_or_none(repository.blob(entry.oid)) if entry.mode in REGULAR else None
+    value = load_single_or_none(repository.blob(entry.oid), Limits()) if entry.mode in REGULAR else None
     return not isinstance(value, dict) or "kind" in value
 
 

@@ -256,7 +256,7 @@ def make_reader(
         source,
         parse_options_of(pipeline, kinds_of(pipeline, schemas)),
         cache,
-        Limits(limits.file_bytes, limits.depth, limits.nodes, limits.documents, from_settings=True),
+        Limits.configured(limits),
         KustomizeRunner(binary, settings.timeout, limits.file_bytes) if binary else None,
         withholds_secrets=pipeline.publishes_passthrough and not pipeline.secrets,
     )

@@ -54,7 +54,8 @@ def import_history(
     from_cluster = not files and not undo and aim.selected_pipeline.pipeline.cluster is not None
     if bool(files) is undo and not from_cluster:  # both files and --undo, or neither
         raise BadSettings("name files to import, or use --undo to unpin the imported baselines")
-    values = tuple(value for file in files or () for value in _read_objects(file))
+    limits = Limits.configured(aim.selected_pipeline.settings.limits)
+    values = tuple(value for file in files or () for value in _read_objects(file, limits))
     values = tuple(_read_from_cluster(aim)) if from_cluster else values
     deliver_and_exit(aim, Command(CommandKind.IMPORT, legacy_objects=values, undo=undo), form)
 
@@ -74,10 +75,10 @@ def _read_from_cluster(target: SelectedWorkload) -> Iterator[Json]:
             yield from cluster.everything(version, target.key.kind, namespace)
 
 
-def _read_objects(file: Path) -> list[Json]:
+def _read_objects(file: Path, limits: Limits) -> list[Json]:
     """Read the objects in a file, unwrapping any kubectl `List`."""
     try:
-        documents = load(read_within_limit(file), Limits())
+        documents = load(read_within_limit(file, limits), limits)
     except OSError as error:
         raise BadSettings(f"{file}: {error.strerror}") from None
     except Unreadable as error:

@@ -36,7 +36,12 @@ from gitops_rollout.onboarding.proposal.routes import GatewayChoice
 from gitops_rollout.onboarding.proposal.summary import summarize
 from gitops_rollout.onboarding.repository import OpenedSource, locate_checkout, open_specs
 from gitops_rollout.onboarding.survey import SourceFiles
-from gitops_rollout.pipeline.settings_file import DEFAULT_SETTINGS_FILE, load_settings, read_settings_document
+from gitops_rollout.pipeline.settings_file import (
+    DEFAULT_SETTINGS_FILE,
+    load_limits,
+    load_settings,
+    read_settings_document,
+)
 
 _REMOTE_TIMEOUT = 20
 _SETTINGS_ONLY_TIMEOUT = 8
@@ -157,7 +162,7 @@ def init(
         console.spinner("Looking at the specs"),
         open_specs(settings, checkout, source_branch, prefers_main=not writes_files) as opened,
     ):
-        proposal = _propose(request, opened, target.read_cluster if target else read_cluster)
+        proposal = _propose(request, opened, target.read_cluster if target else read_cluster, config)
     if opened.tree is None and output is None:
         cause = opened.error or f"it has no branch {opened.branch}"
         raise BadSettings(f"SOURCE cannot be read: {cause}. To write settings anyway, also name OUTPUT")
@@ -225,9 +230,9 @@ def _text(value: object) -> str | None:
     return None if value is None else str(value)
 
 
-def _propose(request: Request, opened: OpenedSource, read: ReadCluster) -> Proposal:
+def _propose(request: Request, opened: OpenedSource, read: ReadCluster, config: Path) -> Proposal:
     source: Object = {**mapping(request.pipeline["source"]), "branch": opened.branch}
-    files = SourceFiles(opened.tree, opened.commit) if opened.tree else None
+    files = SourceFiles(opened.tree, opened.commit, limits=load_limits(config)) if opened.tree else None
     return propose(replace(request, pipeline={**request.pipeline, "source": source}), files, read)
 
 

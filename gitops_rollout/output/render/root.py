@@ -109,7 +109,7 @@ def listed_resources(raw: bytes | None) -> list[str]:
     if raw is None or is_user_file(raw):
         return []
     try:
-        documents = load(raw, Limits())
+        documents = load(raw, Limits.for_accepted(raw))
     except Unreadable:
         return []
     resources = sequence(at(documents[0].value, "resources")) if documents else []
@@ -242,7 +242,7 @@ def is_data_kind(raw: bytes) -> bool:
     True if it is unreadable.
     """
     try:
-        documents = load(raw, Limits())
+        documents = load(raw, Limits.for_accepted(raw))
     except Unreadable:
         return True
     return any(text(at(document.value, "kind")) in NEVER_PRUNED_KINDS for document in documents)

@@ -142,7 +142,7 @@ def read_passthrough(source: Source, output: Output) -> PassThrough:
 def read_object(raw: bytes) -> Object:
     """Read a published file; one that was damaged by hand reads as empty."""
     try:
-        return next((mapping(document.value) for document in load(raw, Limits())), {})
+        return next((mapping(document.value) for document in load(raw, Limits.for_accepted(raw))), {})
     except Unreadable:
         return {}
 

@@ -27,9 +27,10 @@ from gitops_rollout.api.policy.parsing import API_VERSION, GROUP, read_policy, r
 from gitops_rollout.api.policy.probe_requests import read_probe_requests
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.settings.settings import Pipeline
+from gitops_rollout.documents.alias_limits import find_alias_overflow
 from gitops_rollout.documents.ambiguity import find_merge_keys, is_unambiguous
 from gitops_rollout.documents.emit import emit
-from gitops_rollout.documents.load import Document
+from gitops_rollout.documents.load import Document, Limits
 from gitops_rollout.documents.load_errors import TEMPLATED
 from gitops_rollout.documents.templates import find_unrendered
 from gitops_rollout.kinds.protocol import Kind
@@ -58,7 +59,7 @@ from gitops_rollout.source.items import ItemCategory, SourceItem
 from gitops_rollout.source.lint.documents import lint_outside_spec
 from gitops_rollout.source.lint.manifests.document import lint_manifest
 
-CACHE_FORMAT = 13
+CACHE_FORMAT = 14
 """Part of every cache key. Increase it when the same bytes would be parsed differently."""
 
 _MAX_OBJECT_BYTES = 1536 * 1024
@@ -278,7 +279,9 @@ def _classify_passthrough(item: SourceItem, value: Object, raw: bytes) -> tuple[
         item = replace(item, value=widened)
     if widened != value:
         return _with_warning(item, "SELECTOR_WIDENED", SELECTOR_WARNING), emit(widened).encode()
-    return item, raw if is_unambiguous(raw) else emit(value).encode()
+    # Aliases that fit only into raised limits are expanded, so that the object can be read without those.
+    is_portable = is_unambiguous(raw) and not find_alias_overflow(raw, Limits.for_accepted(raw))
+    return item, raw if is_portable else emit(value).encode()
 
 
 _LOCAL_CONFIG_ANNOTATION = "config.kubernetes.io/local-config"

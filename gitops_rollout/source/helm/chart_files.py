@@ -17,6 +17,7 @@ from dataclasses import dataclass, field
 from gitops_rollout import __version__
 from gitops_rollout.api.json_values import Json, at, mapping, sequence, text
 from gitops_rollout.cache.content_cache import Cache
+from gitops_rollout.documents.load import Limits
 from gitops_rollout.documents.single_document import load_single_or_none
 from gitops_rollout.ports import Entry, Trees
 from gitops_rollout.source.helm.archives import (
@@ -181,4 +182,4 @@ def _list_subcharts(chart: Chart, prefix: str) -> Iterator[str]:
 
 
 def _parse(content: bytes | Chart | None) -> Json:
-    return load_single_or_none(content) if isinstance(content, bytes) else None
+    return load_single_or_none(content, Limits()) if isinstance(content, bytes) else None

@@ -14,6 +14,7 @@ from collections.abc import Callable, Sequence
 
 from gitops_rollout.api.json_values import at
 from gitops_rollout.api.policy.chart_release_schema import PinnedVersion
+from gitops_rollout.documents.load import Limits
 from gitops_rollout.documents.single_document import load_single_or_none
 from gitops_rollout.source.helm.archives import Chart, iter_files, rewrite_files
 from gitops_rollout.source.helm.runner import ChartInput
@@ -117,7 +118,7 @@ def _pin_top_chart(chart: Chart, pins: Sequence[PinnedVersion]) -> Chart:
     raw = chart.get("Chart.yaml")
     if not isinstance(raw, bytes):
         return chart
-    name = at(load_single_or_none(raw), "name")
+    name = at(load_single_or_none(raw, Limits()), "name")
     version = next((pin.version for pin in pins if pin.name == name), DEFAULT_PINNED_VERSION)
     return {**chart, "Chart.yaml": _VERSION_LINE.sub(f'version: "{version}"'.encode(), raw)}
 

@@ -50,7 +50,9 @@ class Rendering:
         try:
             everything = parse_output(self.helm.template(self.release, given), self.limits)
         except HelmError as error:
-            raise NotRendered("HELM_FAILED", f"helm failed: {_mask_error(str(error), given)}") from None
+            raise NotRendered(
+                "HELM_FAILED", f"helm failed: {_mask_error(str(error), given, self.limits)}"
+            ) from None
         warnings += self._check_hooks([found for found in everything if found.hooks])
         objects: Sequence[RenderedObject] = [found for found in everything if not found.hooks]
         for variant in probes.vary(given):
@@ -177,10 +179,10 @@ def _refers_outside(schema: bytes) -> bool:
     return not all(map(_OWN_REFERENCE.match, references))
 
 
-def _mask_error(error: str, given: ChartInput) -> str:
+def _mask_error(error: str, given: ChartInput, limits: Limits) -> str:
     """Format helm's error as one line, without the secrets among the values."""
     defaults = [raw for path, raw in iter_files(given.chart) if path.rpartition("/")[2] == "values.yaml"]
-    values = [load_single_or_none(raw) for raw in (*defaults, *given.values)]
+    values = [load_single_or_none(raw, limits) for raw in (*defaults, *given.values)]
     for secret in sorted(
         {secret for value in values for secret in _find_secrets(value)}, key=len, reverse=True
     ):
