@@ -6,7 +6,7 @@ workload is deleted while an identical one is added (LOOKS_MOVED), if configurat
 without a gate (UNGATED_CONFIG), and if replica counts get a new owner (REPLICAS_KEPT, REPLICAS_UNSEEN).
 """
 
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cached_property
 
@@ -22,7 +22,9 @@ from gitops_rollout.kinds.config_map_diff import compare_specs
 from gitops_rollout.kinds.protocol import Kind, RouterOnlyUpdate, TextWithContracts
 from gitops_rollout.kinds.registry import workload_ref
 from gitops_rollout.kinds.revision.references import find_config_maps, find_references
+from gitops_rollout.passthrough.pod_selectors import PodSelector, read_source_selectors
 from gitops_rollout.passthrough.selectors import SelectorForecast, sender_keys_by_namespace
+from gitops_rollout.passthrough.stale_selectors import forecast_stale, warn_of_early_edits
 from gitops_rollout.reconcile.desired_state import MOVED_FROM
 from gitops_rollout.reconcile.objects.ungated_config import ungated_config_warning
 from gitops_rollout.rollout.phases.source_spec import image_updates, replica_ownership
@@ -98,10 +100,7 @@ class Side:
             warning for key in sorted(self.source.specs) for warning in self._policy_warnings(key)
         ]
         workload_warnings += self.with_prefix(
-            warning
-            for key in sorted(self.source.specs)
-            if key.namespace in self.selector_forecast.sender_keys
-            for warning in self.stranded_warnings(key, self)
+            warning for key in sorted(self.source.specs) for warning in self.stranded_warnings(key, self)
         )
         document_warnings = [
             warning
@@ -122,12 +121,19 @@ class Side:
     def selector_forecast(self) -> SelectorForecast:
         return SelectorForecast(self.source, sender_keys_by_namespace(self.source))
 
+    @cached_property
+    def pod_selectors(self) -> Sequence[PodSelector]:
+        return tuple(read_source_selectors(self.source))
+
     def stranded_warnings(self, key: WorkloadKey, earlier: "Side") -> Iterator[Problem]:
         """Warn of the objects that a rollout from `earlier` to this side would leave without pods."""
         strategy = self.strategy(key)
-        return self.selector_forecast.warnings(
-            key, earlier.source, renames=strategy is not None and strategy.parallel
-        )
+        renames = strategy is not None and strategy.parallel
+        yield from self.selector_forecast.warnings(key, earlier.source, renames=renames)
+        for stale in forecast_stale(self.pod_selectors, key, earlier.source, self.source, renames=renames):
+            yield stale.problem
+        if earlier is not self:
+            yield from warn_of_early_edits(self.pod_selectors, key, earlier.source, self.source)
 
     @property
     def unversioned_config_warnings(self) -> tuple[Problem, ...]:

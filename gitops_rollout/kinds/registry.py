@@ -21,12 +21,12 @@ from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.kinds.dynamograph import schema as dynamograph
 from gitops_rollout.kinds.dynamograph.kind import DYNAMO_GRAPH, DynamoGraphKind
 from gitops_rollout.kinds.dynamograph.observation.metrics import list_graph_exporters
-from gitops_rollout.kinds.dynamograph.observation.pod_labels import graph_exposure
+from gitops_rollout.kinds.dynamograph.observation.pod_labels import COMPONENT_LABEL, graph_exposure
 from gitops_rollout.kinds.modelserving import schema as modelserving
 from gitops_rollout.kinds.modelserving.controllers import CONTROLLERS
 from gitops_rollout.kinds.modelserving.kind import MODEL_SERVING, ModelServingKind
 from gitops_rollout.kinds.modelserving.observation.metrics import list_serving_exporters
-from gitops_rollout.kinds.modelserving.observation.pod_labels import serving_exposure
+from gitops_rollout.kinds.modelserving.observation.pod_labels import LABEL_DOMAIN, serving_exposure
 from gitops_rollout.kinds.modelserving.validation.own_labels import written_groups
 from gitops_rollout.kinds.observation.pod_labels import Exposure, template_labels
 from gitops_rollout.kinds.protocol import Kind
@@ -46,6 +46,8 @@ KINDS: Mapping[tuple[str, str], Kind] = {
 """Every supported kind, keyed by (API group, kind)."""
 _EXPORTERS = {MODEL_SERVING.kind: list_serving_exporters, DYNAMO_GRAPH.kind: list_graph_exporters}
 _EXPOSURES = {MODEL_SERVING.kind: serving_exposure, DYNAMO_GRAPH.kind: graph_exposure}
+COMPONENT_LABELS = (f"{LABEL_DOMAIN}/role", f"{LABEL_DOMAIN}/entry", COMPONENT_LABEL)
+"""The pod labels that tell the templates of one workload apart."""
 
 
 def list_exporters(kind: Kind, spec: Object, name: str) -> list[tuple[str, Exporter]]:

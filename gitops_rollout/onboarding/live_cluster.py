@@ -11,6 +11,7 @@ from gitops_rollout.errors import BadSettings, ClusterUnavailable, NotReadable, 
 from gitops_rollout.kinds.autoscalers.targets import API_VERSIONS
 from gitops_rollout.kinds.registry import KINDS
 from gitops_rollout.onboarding.proposal.cluster_facts import GROVE_CRD, LEADER_WORKER_SET_CRD, ClusterFacts
+from gitops_rollout.passthrough.pod_selectors import LIVE_KINDS
 from gitops_rollout.pipeline.connections import MAX_CLUSTER_TIMEOUT, open_cluster
 from gitops_rollout.ports import Cluster
 from gitops_rollout.traffic.gateway_api.defaults import GATEWAY_GROUP
@@ -19,7 +20,7 @@ from gitops_rollout.traffic.pools import INFERENCE_GROUP
 
 _LISTED = {
     **{kind.kind: kind.api_versions for kind in KINDS.values()},
-    **{kind: (version,) for kind, version in API_VERSIONS.items()},
+    **{kind: (version,) for kind, version in (*API_VERSIONS.items(), *LIVE_KINDS.items())},
     **dict.fromkeys(("Gateway", "GatewayClass", "HTTPRoute"), (f"{GATEWAY_GROUP}/v1",)),
     **dict.fromkeys(("ModelRoute", "ModelServer"), (router.API_VERSION,)),
     "InferencePool": (f"{INFERENCE_GROUP}/v1",),

@@ -1,7 +1,7 @@
 """Choose a policy for each workload of a pipeline, by validating the options in order."""
 
 import posixpath
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 
 from gitops_rollout.api.settings.settings import Pipeline
@@ -17,6 +17,9 @@ from gitops_rollout.onboarding.proposal.cluster_facts import ClusterFacts
 from gitops_rollout.onboarding.proposal.layout import contains
 from gitops_rollout.onboarding.proposal.policy_file import render_policy
 from gitops_rollout.onboarding.survey import SourceFiles, Survey
+from gitops_rollout.passthrough.pod_selectors import read_live_selectors, read_source_selectors
+from gitops_rollout.passthrough.stale_selectors import forecast_stale
+from gitops_rollout.source.parsed_source import Source
 
 POLICY_FOLDER = "rollout-policies"
 
@@ -81,7 +84,7 @@ def choose_policies(
         source = files.with_files(placement.render(tried)).read(extended)
         found = {canary.key: next(find_objections(source, cluster, canary), "") for canary in tried}
         if not any(found.values()):
-            for canary in tried:
+            for canary in _with_selector_advice(source, cluster, tried):
                 remaining[canary.key][0] = with_probed_ports(source, with_stop_advice(source, canary))
             break
         for key in filter(found.get, found):
@@ -99,3 +102,15 @@ def _with_folder(pipeline: Pipeline, placement: Placement) -> Pipeline:
             pipeline, source=replace(source, inner_paths=(*source.inner_paths, placement.new_folder))
         )
     return replace(pipeline, source=replace(source, paths=(*source.paths, placement.new_folder)))
+
+
+def _with_selector_advice(
+    source: Source, cluster: ClusterFacts, canaries: Sequence[Canary]
+) -> Iterator[Canary]:
+    """Add a note for each policy, budget or monitor that would lose the pods of a renamed workload."""
+    selectors = list(read_source_selectors(source))
+    selectors += [live for live in read_live_selectors(cluster.objects) if live.key not in source.passthrough]
+    for canary in canaries:
+        found = forecast_stale(selectors, canary.key, source, source, renames=canary.is_parallel)
+        notes = [f"Before its first rollout: {stale.problem.message}." for stale in found]
+        yield replace(canary, notes=(*canary.notes, *notes))

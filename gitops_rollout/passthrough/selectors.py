@@ -108,8 +108,13 @@ def other_pods(source: Source, key: WorkloadKey) -> Iterator[PodLabels]:
             spec = source.specs[other]
             if any(source.kinds[other.kind].counts(spec.controls).values()):
                 yield from _without_patterns(exposure_of(spec.text, other, _NO_LABELS).pods)
+    yield from passthrough_pods(source, key.namespace)
+
+
+def passthrough_pods(source: Source, namespace: str) -> Iterator[PodLabels]:
+    """Yield the labels of the pods that Deployments and their like run in a namespace."""
     for object_key in source.passthrough:
-        if object_key.namespace == key.namespace and object_key.kind in _POD_OWNING_KINDS:
+        if object_key.namespace == namespace and object_key.kind in _POD_OWNING_KINDS:
             manifest = source.passthrough[object_key].value
             yield from template_labels(manifest) if at(manifest, "spec", "replicas") != 0 else ()
 
@@ -197,12 +202,17 @@ def _selector_remedy(labels: Mapping[str, str], before: Exposure, after: Exposur
     kept = {
         name: text(value)
         for name, value in selected[0].fixed.items()
-        if (name.startswith("app.kubernetes.io/") or "/" not in name)
+        if is_user_label(name)
         and all(pod.fixed.get(name) == value for pod in selected)
         and _selects({name: text(value)}, after.pods)
     }
     example = f", such as {_format_labels(kept)}" if kept else ""
     return f"Let it select labels that the pods of both revisions have{example}, or remove it"
+
+
+def is_user_label(name: str) -> bool:
+    """Return whether a label is one that users commonly write, and not one in a controller's domain."""
+    return name.startswith("app.kubernetes.io/") or "/" not in name
 
 
 def _format_labels(labels: Mapping[str, str]) -> str:

@@ -27,6 +27,7 @@ from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.output.commit_message import command_trailers, read_trailers
 from gitops_rollout.output.lineage import Lineage
 from gitops_rollout.passthrough.selectors import LAST_PODS_SELECTED
+from gitops_rollout.passthrough.stale_selectors import GRAPH_RENAMED
 from gitops_rollout.ports import Repository
 from gitops_rollout.reconcile.environments import COUNTERPART_UNKNOWN
 from gitops_rollout.reconcile.rendered_plan import RenderedPlan
@@ -45,6 +46,7 @@ from gitops_rollout.source.unversioned_config import CONFIG_UNVERSIONED
 _REVIEWER_CODES = (
     COUNTERPART_UNKNOWN,
     CONFIG_UNVERSIONED,
+    GRAPH_RENAMED,
     LAST_PODS_SELECTED,
     NO_NEW_GROUPS,
     SELECTORS_UNCHECKED,

@@ -27,6 +27,7 @@ from gitops_rollout.output.published_state import (
 )
 from gitops_rollout.output.render.root import path_taken_problem
 from gitops_rollout.output.workload_folder import WorkloadLocation
+from gitops_rollout.passthrough.pod_selectors import PodSelector, may_select_pods, read_source_selectors
 from gitops_rollout.passthrough.selectors import sender_keys_by_namespace
 from gitops_rollout.reconcile.desired_state import DesiredState
 from gitops_rollout.reconcile.objects.config_maps import PassConfigMaps
@@ -120,6 +121,16 @@ class Snapshot:
         digest = self.source.passthrough.digest
         return {namespace: fingerprint([*map(digest, keys)]) for namespace, keys in self.sender_keys.items()}
 
+    @cached_property
+    def pod_selectors(self) -> Sequence[PodSelector]:
+        """The selectors of the source's network policies, budgets and monitors, in all namespaces."""
+        return tuple(read_source_selectors(self.source))
+
+    @cached_property
+    def _pod_selectors_digest(self) -> str:
+        objects = self.source.passthrough
+        return fingerprint(sorted(objects.digest(key) for key in objects if may_select_pods(key.kind)))
+
     def fingerprint_of(self, key: WorkloadKey) -> str:
         """Return a hash of the inputs to a workload's plan that come from Git.
 
@@ -131,7 +142,7 @@ class Snapshot:
         return fingerprint(
             self._shared_fingerprint,
             self.output.tree(key),
-            sorted(gates.items()) if gates else None,
+            (sorted(gates.items()), self._pod_selectors_digest) if gates else None,
             (specs.digest(key), specs.file(key)) if key in specs else key in source.refused,
             sorted(annotations.items()) if annotations else None,
             self._rollout_inputs(key) if key in source.policies.revision_rollouts else None,

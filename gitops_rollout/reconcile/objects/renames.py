@@ -2,22 +2,21 @@
 
 The Parallel (NewGraph) strategy runs each revision as a separate object, called a graph after the
 DynamoGraphDeployment, and named after the revision. The first such rollout retires the object that has the
-workload's plain name, so pass-through objects that mention that name stop working. Those that send requests
-hold the rollout instead (see `stranded_senders.py`).
+workload's plain name, so pass-through objects that mention that name stop working. Selectors and routes are
+the subject of `stranded_senders.py`.
 """
 
-from collections.abc import Collection, Iterable, Iterator
-from dataclasses import replace
+from collections.abc import Iterable, Iterator
 
-from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
+from gitops_rollout.api.json_values import Json, mapping, sequence
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.kinds.autoscalers.targets import API_VERSIONS as AUTOSCALER_VERSIONS
 from gitops_rollout.kinds.protocol import Kind
-from gitops_rollout.kinds.registry import exposure_of, workload_ref
-from gitops_rollout.kinds.rendering.injection import Injection
+from gitops_rollout.kinds.registry import workload_ref
 from gitops_rollout.passthrough.selectors import SENDING_KINDS
+from gitops_rollout.passthrough.stale_selectors import GRAPH_RENAMED
 from gitops_rollout.reconcile.rendered_plan import RenderedPlan
 from gitops_rollout.rollout.strategies import graphs
 from gitops_rollout.source.parsed_source import Source
@@ -37,14 +36,13 @@ def warn_of_renames(source: Source, rendered_plans: Iterable[tuple[Kind, Rendere
         if not retires_plain_name or not has_new_graph:
             continue
         names = _retired_names(kind, key, rendered)
-        own_labels = _labels_named_after_object(key, rendered.plan.history[state.stable].text)
         referrers = [
             f"{object_key.kind}/{object_key.name}"
             for object_key in sorted(source.passthrough)
             if object_key.namespace == key.namespace
             and object_key.kind not in _HANDLED_KINDS
             and key.name.encode() in source.passthrough[object_key].raw
-            and names & set(_mentions(source.passthrough[object_key].value, own_labels))
+            and names & set(_mentions(source.passthrough[object_key].value))
         ]
         if referrers:
             yield _warning(key, names, referrers)
@@ -64,33 +62,15 @@ def _retired_names(kind: Kind, key: WorkloadKey, rendered: RenderedPlan) -> set[
     return component_names if graph_is_shared else {key.name, f"{key.name}-pool", *component_names}
 
 
-def _labels_named_after_object(key: WorkloadKey, spec: Object) -> set[str]:
-    """Return the pod labels whose values change with the object's name."""
-    before, after = (
-        exposure_of(spec, replace(key, name=name), Injection({})).pods for name in (key.name, f"r-{key.name}")
-    )
-    return {
-        label
-        for old, new in zip(before, after, strict=True)
-        for label, value in {**old.fixed, **old.patterns}.items()
-        if {**new.fixed, **new.patterns}[label] != value
-    }
-
-
-def _mentions(value: Json, own_labels: Collection[str], *, in_selector: bool = False) -> Iterator[str]:
-    """Yield the strings that may refer to an object.
-
-    Metadata refers to none, and a selector only by the `own_labels`: `app: chat` survives a renaming.
-    """
-    if isinstance(value, str) and not in_selector:
+def _mentions(value: Json) -> Iterator[str]:
+    """Yield the strings that may refer to an object. Metadata and selectors hold labels, not references."""
+    if isinstance(value, str):
         yield value
     for member in sequence(value):
-        yield from _mentions(member, own_labels, in_selector=in_selector)
+        yield from _mentions(member)
     for field, member in mapping(value).items():
-        if field != "metadata":
-            label = text(at(value, "key")) if field == "values" else field
-            selects = (in_selector or field.lower().endswith("selector")) and label not in own_labels
-            yield from _mentions(member, own_labels, in_selector=selects)
+        if field != "metadata" and not field.lower().endswith("selector"):
+            yield from _mentions(member)
 
 
 def _warning(key: WorkloadKey, names: set[str], referrers: list[str]) -> Problem:
@@ -102,4 +82,4 @@ def _warning(key: WorkloadKey, names: set[str], referrers: list[str]) -> Problem
         f"after this rollout {effect}, but {shown} names it. Select labels that every revision carries, or "
         "name the new object after the rollout"
     )
-    return Problem(code="GRAPH_RENAMED", message=f"{workload_ref(key)}: {message}")
+    return Problem(code=GRAPH_RENAMED, message=f"{workload_ref(key)}: {message}")

@@ -12,6 +12,8 @@ from gitops_rollout.api.hold import Hold, HoldKind
 from gitops_rollout.api.policy.policy import Proof
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.output.workload_folder import WorkloadLocation
+from gitops_rollout.passthrough.selectors import Stranded
+from gitops_rollout.passthrough.stale_selectors import StaleSelector
 from gitops_rollout.reconcile.rules.growth import find_stalled_objects, growth_record_of
 from gitops_rollout.reconcile.rules.stranded_senders import check_senders, warn_of_abandoned_senders
 from gitops_rollout.reconcile.rules.surroundings import ClusterReader, GitView
@@ -38,15 +40,14 @@ def guard_stable(
     senders = check_senders(snapshot, kind, location.key, planned, observer)
     stalled = tuple(find_stalled_objects(location, snapshot.output.head, planned, observer))
     notes = [obstacle.problem for obstacle in senders.stranded] + [obstacle.problem for obstacle in stalled]
+    notes += [stale.problem for stale in senders.stale]
     notes += warn_of_abandoned_senders(snapshot, kind, location.key, planned)
     reads_cluster = senders.read_cluster or (
         observer is not None and growth_record_of(kind, planned) is not None
     )
 
-    holds = []
-    for stranded in senders.stranded:
-        message = f"a change of {stranded.sender}, which {stranded.cause}. {stranded.remedy}"
-        holds.append(Hold(HoldKind.STABLE_NEEDED, message, (str(stranded.sender),), remedy=stranded.remedy))
+    holds = [_await_change(str(stranded.sender), stranded) for stranded in senders.stranded]
+    holds += [_await_change(str(stale.selector), stale) for stale in senders.stale if stale.cuts_off]
     for obstacle in stalled:
         if obstacle.is_stable and obstacle.is_observed and not targets_former_stable(state):
             remedy = f"Run `{obstacle.fix_command}`"
@@ -68,3 +69,8 @@ def guard_stable(
     if not notes and not reads_cluster:
         return planned
     return replace(planned, notes=(*planned.notes, *notes), watches_cluster=reads_cluster)
+
+
+def _await_change(name: str, obstacle: Stranded | StaleSelector) -> Hold:
+    message = f"a change of {name}, which {obstacle.cause}. {obstacle.remedy}"
+    return Hold(HoldKind.STABLE_NEEDED, message, (name,), remedy=obstacle.remedy)

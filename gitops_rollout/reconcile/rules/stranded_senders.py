@@ -1,10 +1,11 @@
-"""Find the senders in the source and in the cluster that a planned rollout would leave without pods.
+"""Find the objects in the source and in the cluster that a planned rollout would leave without pods.
 
-`passthrough/selectors.py` defines senders and decides which are stranded. This module collects them, and
-predicts the pods of both revisions from the rollout's state.
+`passthrough/selectors.py` defines senders and decides which are stranded, and `stale_selectors.py` does
+the same for policies and monitors. This module collects them, and predicts the pods of both revisions from
+the rollout's state.
 """
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass, replace
 
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
@@ -19,8 +20,9 @@ from gitops_rollout.kinds.registry import exposure_of
 from gitops_rollout.kinds.rendering.injection import Injection
 from gitops_rollout.output.object_names import name_of
 from gitops_rollout.output.render.root import OTHERS
-from gitops_rollout.passthrough import selectors
+from gitops_rollout.passthrough import pod_selectors, selectors
 from gitops_rollout.passthrough.selectors import Sender, Stranded
+from gitops_rollout.passthrough.stale_selectors import StaleSelector, find_stale, read_own_selectors
 from gitops_rollout.reconcile.objects.passthrough import read_object
 from gitops_rollout.reconcile.rules.surroundings import ClusterReader, GitView
 from gitops_rollout.revision.record import LABEL_DOMAIN, Revision
@@ -36,6 +38,7 @@ _LIVE_KINDS = tuple(
             *TRAFFIC_KINDS,
             ("inference.networking.x-k8s.io/v1alpha2", "InferencePool"),
             ("networking.serving.volcano.sh/v1alpha1", "ModelServer"),
+            *((version, kind) for kind, version in pod_selectors.LIVE_KINDS.items()),
         )
     )
 )
@@ -58,6 +61,7 @@ class SenderCheck:
     read_cluster: bool = False
     unreadable: tuple[str, ...] = ()
     """The kinds that could not be listed in the cluster."""
+    stale: tuple[StaleSelector, ...] = ()
 
 
 def check_senders(
@@ -67,7 +71,7 @@ def check_senders(
     state, source = plan.state, snapshot.source
     stable, offered = plan.history.get(state.stable), plan.history.get(state.offered)
     senders = list(_read_published_senders(snapshot, key.namespace)) if offered is not None else []
-    if stable is None or offered is None or (not senders and observer is None):
+    if stable is None or offered is None:
         return SenderCheck()
     if strategy_traits(kind).object_per_revision and state.graph(offered.id) is None:
         return SenderCheck()  # its object has no name yet, and no gate opens without one
@@ -77,12 +81,18 @@ def check_senders(
         _predict_pods(kind, key, state, replace(revision, injection=Injection({})))
         for revision in (stable, offered)
     )
-    reads_cluster = observer is not None and plain_before != plain_after
-    live, unreadable = _read_live_senders(observer, key.namespace) if observer and reads_cluster else ([], [])
+    changes_labels = plain_before != plain_after
+    reads_cluster = observer is not None and changes_labels
+    live, unreadable = _read_live_objects(observer, key.namespace) if observer and reads_cluster else ({}, [])
     # An object that left the source stays published only for as long as stable needs it.
     leaving = () if source.partly_unreadable else snapshot.passthrough.removed.values()
     ignored = selectors.replaced_objects(source, key) | {removal.key for removal in leaving}
-    relevant = [sender for sender in (*senders, *live) if sender.key not in ignored]
+    senders += [
+        selectors.read_sender(found, live[found]) for found in live if found.kind in selectors.SENDING_KINDS
+    ]
+    relevant = [sender for sender in senders if sender.key not in ignored]
+    all_stale = _find_stale_selectors(snapshot, key, live, before, after) if changes_labels else ()
+    stale = tuple(found for found in all_stale if found.selector.key not in ignored)
     running = None
     if observer is not None and any(selectors.names_hash(sender, before) for sender in relevant):
         reads_cluster, running = True, _read_hashes(observer, key.namespace, before, after)
@@ -95,7 +105,22 @@ def check_senders(
         relevant, before, after, lambda: selectors.other_pods(source, key)
     ):
         by_key.setdefault(stranded.sender.key, stranded)
-    return SenderCheck(tuple(by_key.values()), reads_cluster, tuple(unreadable))
+    return SenderCheck(tuple(by_key.values()), reads_cluster, tuple(unreadable), stale)
+
+
+def _find_stale_selectors(
+    snapshot: GitView, key: WorkloadKey, live: Mapping[ObjectKey, Object], before: Exposure, after: Exposure
+) -> Iterable[StaleSelector]:
+    """Judge the source and the cluster separately, because a fix counts only once it is applied."""
+    written = [*snapshot.pod_selectors, *read_own_selectors(snapshot.source, key)]
+    for kept in _read_kept_objects(snapshot, lambda found: pod_selectors.may_select_pods(found.kind)):
+        written += pod_selectors.read_selectors(*kept)
+    applied = [*pod_selectors.read_live_selectors(live.values())]
+    by_place: dict[tuple[ObjectKey, str], StaleSelector] = {}
+    for candidates in (written, applied):
+        for stale in find_stale(candidates, key, before, after, snapshot.source):
+            by_place.setdefault((stale.selector.key, stale.selector.path), stale)
+    return by_place.values()
 
 
 def warn_of_abandoned_senders(
@@ -175,13 +200,23 @@ def _predict_pods(kind: Kind, key: WorkloadKey, state: State, revision: Revision
 
 def _read_published_senders(snapshot: GitView, namespace: str) -> Iterator[Sender]:
     """Yield the source's senders. One that is refused or unreadable there counts as it was last published."""
-    source, passthrough = snapshot.source, snapshot.passthrough
-    yield from selectors.read_source_senders(source, snapshot.sender_keys.get(namespace, ()))
+    yield from selectors.read_source_senders(snapshot.source, snapshot.sender_keys.get(namespace, ()))
+    for kept in _read_kept_objects(
+        snapshot, lambda key: key.namespace == namespace and key.kind in selectors.SENDING_KINDS
+    ):
+        yield selectors.read_sender(*kept)
+
+
+def _read_kept_objects(
+    snapshot: GitView, is_wanted: Callable[[ObjectKey], bool]
+) -> Iterator[tuple[ObjectKey, Object, str]]:
+    """Yield the key, value and path of published objects that are refused or missing in the source."""
+    passthrough = snapshot.passthrough
     for path in sorted({*passthrough.refused_files, *passthrough.removed}):
         key = passthrough.published_keys.get(path)
-        if key is not None and key.namespace == namespace and key.kind in selectors.SENDING_KINDS:
+        if key is not None and is_wanted(key):
             folder, _, name = path.rpartition("/")
-            yield selectors.read_sender(key, read_object(passthrough.listings[folder].files[name]), path)
+            yield key, read_object(passthrough.listings[folder].files[name]), path
 
 
 def _read_output_senders(snapshot: GitView, namespace: str) -> Iterator[Sender]:
@@ -194,9 +229,9 @@ def _read_output_senders(snapshot: GitView, namespace: str) -> Iterator[Sender]:
             yield selectors.read_sender(key, value, snapshot.output.path(namespace, OTHERS, name))
 
 
-def _read_live_senders(observer: ClusterReader, namespace: str) -> tuple[list[Sender], list[str]]:
-    """Return the senders that users keep in a namespace, and the kinds that could not be listed."""
-    senders, unreadable = [], []
+def _read_live_objects(observer: ClusterReader, namespace: str) -> tuple[dict[ObjectKey, Object], list[str]]:
+    """Return the selecting objects that users keep in a namespace, and the kinds that could not be listed."""
+    objects, unreadable = {}, []
     for api_version, kind in _LIVE_KINDS:
         listed = observer.list_if_allowed(api_version, kind, namespace)
         if isinstance(listed, Unreadable):
@@ -206,8 +241,8 @@ def _read_live_senders(observer: ClusterReader, namespace: str) -> tuple[list[Se
             if not _is_generated(live) and at(live, "metadata", "deletionTimestamp") is None:
                 name = text(at(live, "metadata", "name"))
                 key = ObjectKey(namespace, api_version.rpartition("/")[0], kind, name)
-                senders.append(selectors.read_sender(key, live))
-    return senders, list(dict.fromkeys(unreadable))
+                objects[key] = live
+    return objects, list(dict.fromkeys(unreadable))
 
 
 def _is_generated(live: Object) -> bool:

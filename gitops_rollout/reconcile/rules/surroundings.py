@@ -14,6 +14,7 @@ from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.cluster.observe.read_results import Listed, Live
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.output.listing import Output
+from gitops_rollout.passthrough.pod_selectors import PodSelector
 from gitops_rollout.reconcile.environments import EarlierEnvironments
 from gitops_rollout.reconcile.objects.passthrough import PassThrough
 from gitops_rollout.reconcile.rules.dry_run import JudgeStep
@@ -58,6 +59,9 @@ class GitView(Protocol):
 
     @property
     def sender_keys(self) -> Mapping[str, Sequence[ObjectKey]]: ...
+
+    @property
+    def pod_selectors(self) -> Sequence[PodSelector]: ...
 
     def gates_of(self, key: WorkloadKey) -> Mapping[str, str]: ...
 

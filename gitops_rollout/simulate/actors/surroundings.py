@@ -13,6 +13,7 @@ from gitops_rollout.api.hold import Hold, HoldKind
 from gitops_rollout.api.json_values import Object
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.output.listing import Output
+from gitops_rollout.passthrough.pod_selectors import PodSelector, read_source_selectors
 from gitops_rollout.passthrough.selectors import sender_keys_by_namespace
 from gitops_rollout.reconcile.environments import EarlierEnvironments
 from gitops_rollout.reconcile.objects.passthrough import PassThrough
@@ -37,6 +38,10 @@ class SimulatedGit:
     @cached_property
     def sender_keys(self) -> Mapping[str, Sequence[ObjectKey]]:
         return sender_keys_by_namespace(self.source)
+
+    @cached_property
+    def pod_selectors(self) -> Sequence[PodSelector]:
+        return tuple(read_source_selectors(self.source))
 
     def gates_of(self, _key: WorkloadKey) -> Mapping[str, str]:
         return self.gates

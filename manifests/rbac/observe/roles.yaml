@@ -35,6 +35,10 @@ rules:
 - apiGroups: [workload.serving.volcano.sh]
   resources: [autoscalingpolicies, autoscalingpolicybindings]
   verbs: [get, list, watch]
+# Optional: find the selectors that would lose the pods of a renamed workload.
+- apiGroups: [networking.k8s.io, policy, monitoring.coreos.com]
+  resources: [networkpolicies, poddisruptionbudgets, podmonitors]
+  verbs: [list]
 # With `configMaps: Versioned`, adoption compares a running workload's ConfigMaps with the source's.
 - apiGroups: [""]
   resources: [configmaps]

@@ -71,7 +71,8 @@ class MemoryCluster:
         self.requests.append(kind)
         if not self.reachable:
             raise ClusterUnavailable("it does not answer")
-        return {name: value for (plural, name), value in self.objects.items() if plural == f"{kind.lower()}s"}
+        wanted = f"{kind.lower()}s".replace("policys", "policies")
+        return {name: value for (plural, name), value in self.objects.items() if plural == wanted}
 
 
 @dataclass
