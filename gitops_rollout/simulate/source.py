@@ -84,6 +84,7 @@ class SimulatedSource:
     versions_config_maps: bool = False
     """Whether the manifests' ConfigMaps are part of their revisions. BEFORE then runs on copies already."""
     upstream: UpstreamSettings = field(default_factory=UpstreamSettings)
+    limits: Limits = field(default_factory=Limits)
     warnings: tuple[Problem, ...] = field(init=False, default=())
     """The warning that the simulation leaves the workload's ConfigMaps out, if it does."""
     key: WorkloadKey = field(init=False)
@@ -122,7 +123,9 @@ class SimulatedSource:
         )
         if problems := [config_map.problem for config_map in found if config_map.problem is not None]:
             raise NotPlayable(*problems)
-        return bind_spec(source, self.key)
+        before = self.states.get((BEFORE, None))
+        running = [before.desired.spec] if before and before.desired.spec else []
+        return bind_spec(source, self.key, running)
 
     def _kinds(self) -> Mapping[tuple[str, str], Kind]:
         return known_kinds(self.kthena, self.dynamo, self.extra_crd_fields, self.upstream)
@@ -151,7 +154,7 @@ class SimulatedSource:
         commit = tree.write(NewCommit((), files, "", 0))
         options = ParseOptions(self._kinds())
         source = SourceReader(
-            CachedParser(tree, options, MemoryCache()), ("",), allows_cluster_proof=True
+            CachedParser(tree, options, MemoryCache(), self.limits), ("",), allows_cluster_proof=True
         ).read(commit)
         variant = name if replicas is None else f"{name}-{replicas}"
         return replace(source, commit=variant)
@@ -160,7 +163,7 @@ class SimulatedSource:
         raw = self.manifests[AFTER if name == THIRD else name]
         if name != THIRD and replicas is None:
             return raw
-        values = [mapping(document.value) for document in load(raw, Limits())]
+        values = [mapping(document.value) for document in load(raw, self.limits)]
         return b"---\n".join(emit(self._altered(value, name, replicas)).encode() for value in values)
 
     def _altered(self, value: Object, name: str, replicas: int | None) -> Object:

@@ -79,7 +79,7 @@ class SourceObject:
     @property
     def value(self) -> Object:
         """The parsed object. Parsing cannot fail, because the object was already accepted."""
-        (document,) = load(self.raw, Limits())
+        (document,) = load(self.raw, Limits.for_accepted(self.raw))
         return mapping(document.value)
 
 

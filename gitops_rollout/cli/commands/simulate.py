@@ -42,8 +42,10 @@ from gitops_rollout.cli.selection import (
     parse_known_fields,
     parse_kthena_option,
 )
+from gitops_rollout.documents.load import Limits
 from gitops_rollout.errors import BadSettings
 from gitops_rollout.kinds.registry import UpstreamSettings
+from gitops_rollout.pipeline.settings_file import load_limits
 from gitops_rollout.report.summaries import plain_summary
 from gitops_rollout.simulate.faults import Faults, fault_descriptions
 from gitops_rollout.simulate.invariants.catalog import INVARIANTS, PASS_AND_RUN_INVARIANTS
@@ -171,8 +173,9 @@ def _read_input(args: SimulateOptions) -> SimulatedSource:
     paths = (args.before, args.after, *(args.policy or ()))
     short_names = dict(zip(paths, _relative_names(paths), strict=True))
     names = {BEFORE: short_names[args.before], AFTER: short_names[args.after]}
-    manifests = {BEFORE: _read_file(args.before), AFTER: _read_file(args.after)}
-    attachments = {short_names[path]: _read_file(path) for path in args.policy or ()}
+    limits = Limits.configured(load_limits())
+    manifests = {BEFORE: _read_file(args.before, limits), AFTER: _read_file(args.after, limits)}
+    attachments = {short_names[path]: _read_file(path, limits) for path in args.policy or ()}
     kthena, dynamo = parse_kthena_option(args.kthena), parse_dynamo_option(args.dynamo)
     fields = parse_known_fields(args.known_field)
     return SimulatedSource(
@@ -183,6 +186,7 @@ def _read_input(args: SimulateOptions) -> SimulatedSource:
         args.controller,
         dynamo=dynamo,
         extra_crd_fields=fields,
+        limits=limits,
         versions_config_maps=args.config_maps is ConfigMapMode.VERSIONED,
         upstream=UpstreamSettings(
             parse_relax_option(args.relax_rule),
@@ -205,9 +209,9 @@ def _relative_names(paths: Sequence[Path]) -> list[str]:
     return [path.replace("/.", "/dot.")[1:] for path in relative]
 
 
-def _read_file(path: Path) -> bytes:
+def _read_file(path: Path, limits: Limits) -> bytes:
     try:
-        return read_within_limit(path)
+        return read_within_limit(path, limits)
     except OSError as error:
         raise BadSettings(f"{path}: {error.strerror}") from None
 

@@ -230,7 +230,7 @@ def _is_route(raw: bytes, route: ObjectKey) -> bool:
     if route.kind.encode() not in raw:
         return False
     try:
-        documents = load(raw, Limits())
+        documents = load(raw, Limits.for_accepted(raw))
     except Unreadable:
         return False
     return any(
