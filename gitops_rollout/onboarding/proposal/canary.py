@@ -29,7 +29,7 @@ from gitops_rollout.source.lint.readiness import describe_missing_probe
 from gitops_rollout.source.parsed_source import ObjectKey, Source
 from gitops_rollout.traffic.pools import NoPool, build_pool
 
-_BLOCKING_WARNINGS = ("STEPS_NOT_KEPT", "CHECK_INEFFECTIVE")
+_BLOCKING_WARNINGS = ("STEPS_NOT_KEPT", "CHECK_INEFFECTIVE", "POOL_UNSERVABLE")
 _FALLBACK_REMEDY = re.compile(r"[;,.] (or )?write `?strategy: Whole`?\.?$", re.IGNORECASE)
 
 

@@ -25,6 +25,16 @@ rules:
 - apiGroups: [""]
   resources: [services, pods]
   verbs: [get, list, watch]
+# An InferencePool gets traffic once its endpoint picker is applied and has a ready endpoint.
+- apiGroups: [apps]
+  resources: [deployments]
+  verbs: [get, list, watch]
+- apiGroups: [networking.istio.io]
+  resources: [destinationrules]
+  verbs: [get, list, watch]
+- apiGroups: [discovery.k8s.io]
+  resources: [endpointslices]
+  verbs: [get, list, watch]
 # A parallel rollout of an autoscaled workload follows its autoscaler.
 - apiGroups: [autoscaling]
   resources: [horizontalpodautoscalers]
