@@ -33,6 +33,13 @@ def without_nulls(value: Object) -> Object:
     return {key: part for key, part in value.items() if part is not None}
 
 
+def drop_nulls(value: Json) -> Json:
+    """Return a deep copy without the keys whose value is null."""
+    if isinstance(value, dict):
+        return {key: drop_nulls(member) for key, member in value.items() if member is not None}
+    return [drop_nulls(member) for member in value] if isinstance(value, list) else value
+
+
 def explicit_count(value: Json, default: int) -> int | None:
     """Return the count as an integer, or None if the manifest does not set it."""
     return None if value is None else read_count(value, default)

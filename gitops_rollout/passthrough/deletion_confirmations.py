@@ -67,7 +67,11 @@ def _why_unused(keys: Sequence[ObjectKey]) -> str:
 def _matching_keys(entry: str, by_name: Mapping[str, Iterable[ObjectKey]]) -> list[ObjectKey]:
     """Return the keys that a kubectl-style entry can refer to."""
     flag = _NAMESPACE_FLAG.search(entry)
-    *words, name = re.split(r"[/\s]+", _NAMESPACE_FLAG.sub(" ", entry).strip())
+    reference = _NAMESPACE_FLAG.sub(" ", entry).strip()
+    *words, name = reference.split("/")
+    if name not in by_name:  # a space separates, unless it is part of a name, as in RBAC
+        *words, name = re.split(r"[/\s]+", reference)
+    words = " ".join(words).split()
     keys = [key for key in by_name.get(name, ()) if _matches_kind_and_namespace(words, key)]
     if flag is not None:
         return [key for key in keys if key.namespace in (flag["namespace"], "")]

@@ -5,5 +5,5 @@ list equals an absent one. It uses the Go field types in `go_types`, and `scalar
 leaves. `changes` lists the differences between two values. `crd_schema` loads CRD schemas and strips their
 defaults, and `crd_validation` checks values against them (without CEL). `paths` formats field paths, and
 `memoize` caches results by value. `sops` recognises encrypted objects. The only I/O is reading bundled JSON
-data, in `go_types` and `crd_schema`.
+data, in `go_types` and `crd_schema`. `go_regexp` checks the syntax of patterns.
 """

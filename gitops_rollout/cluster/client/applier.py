@@ -35,7 +35,7 @@ from gitops_rollout.cluster.apply.inventory_config_maps import (
 )
 from gitops_rollout.cluster.apply.ownership import OWNER, Owner
 from gitops_rollout.cluster.apply.results import Refusal
-from gitops_rollout.cluster.client.connection import APPLY_PATCH, Connection, api_errors
+from gitops_rollout.cluster.client.connection import APPLY_PATCH, Connection, api_errors, path_segment
 from gitops_rollout.errors import NotReadable
 from gitops_rollout.output.object_names import ObjectName, name_of
 from gitops_rollout.semantics.canonical import canonical_bytes
@@ -62,7 +62,7 @@ class KubernetesApplier:
         with api_errors(f"{name.kind} in {name.namespace}"):
             try:
                 response = self._server.resource(version, name.kind).get(
-                    name=name.name, namespace=name.namespace, serialize=False
+                    name=path_segment(name.name), namespace=name.namespace, serialize=False
                 )
             except NotFoundError:
                 return None
@@ -123,7 +123,7 @@ class KubernetesApplier:
         with api_errors(f"{live.get('kind')} (to delete one)"):
             try:
                 self._server.resource(version, text(live.get("kind"))).delete(
-                    name=metadata.get("name"),
+                    name=path_segment(text(metadata.get("name"))),
                     namespace=metadata.get("namespace"),
                     body={"propagationPolicy": "Background", "preconditions": preconditions},
                     serialize=False,
@@ -192,7 +192,7 @@ class KubernetesApplier:
         name = name_of(live, "")
         with api_errors(f"{name} (to adopt it)"):
             response = self._server.resource(version, name.kind).patch(
-                name=name.name,
+                name=path_segment(name.name),
                 namespace=name.namespace,
                 body={"metadata": {"resourceVersion": at(live, "metadata", "resourceVersion"), **change}},
                 content_type="application/merge-patch+json",
@@ -208,7 +208,7 @@ class KubernetesApplier:
             try:
                 resource = self._server.resource(text(value.get("apiVersion")), name.kind)
                 response = resource.patch(
-                    name=name.name,
+                    name=path_segment(name.name),
                     namespace=name.namespace,
                     body=canonical_bytes(value),
                     content_type=APPLY_PATCH,

@@ -14,6 +14,7 @@ from copy import deepcopy
 from pathlib import Path
 from threading import Thread
 from typing import Any
+from urllib.parse import quote
 
 from kubernetes.client import ApiClient, Configuration
 from kubernetes.config import load_incluster_config, load_kube_config
@@ -201,3 +202,8 @@ def api_errors(what: str) -> Iterator[None]:
         raise ClusterUnavailable(f"it does not answer ({type(error).__name__})") from None
     except (ValueError, AttributeError, KeyError, TypeError):
         raise ClusterUnavailable("its response is not from an API server") from None
+
+
+def path_segment(name: str) -> str:
+    """Escape an object's name for a URL. The client does not, and would take the Role `a?b` for `a`."""
+    return quote(name, safe=":")

@@ -3,7 +3,7 @@
 from kubernetes.dynamic.exceptions import ConflictError, NotFoundError
 
 from gitops_rollout.api.json_values import Object, at, mapping, text
-from gitops_rollout.cluster.client.connection import api_errors
+from gitops_rollout.cluster.client.connection import api_errors, path_segment
 from gitops_rollout.cluster.client.reader import KubernetesCluster
 from gitops_rollout.output.object_names import name_of
 
@@ -18,7 +18,7 @@ class KubernetesEditor(KubernetesCluster):
         with api_errors(f"{name} (to patch it)"):
             try:
                 response = self._server.resource(text(live.get("apiVersion")), name.kind).patch(
-                    name=name.name,
+                    name=path_segment(name.name),
                     namespace=name.namespace or None,
                     body={**change, "metadata": metadata},
                     content_type="application/merge-patch+json",

@@ -15,7 +15,7 @@ from kubernetes.dynamic.exceptions import NotFoundError, ServiceUnavailableError
 
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
 from gitops_rollout.api.settings.settings import ClusterSettings
-from gitops_rollout.cluster.client.connection import Connection, api_errors
+from gitops_rollout.cluster.client.connection import Connection, api_errors, path_segment
 from gitops_rollout.cluster.client.dry_run import KubernetesDryRun
 from gitops_rollout.cluster.client.object_versions import ACCEPT_METADATA, parse_versions
 from gitops_rollout.errors import ClusterUnavailable, NotReadable
@@ -51,7 +51,10 @@ class KubernetesCluster:
         with api_errors(f"{kind} in {namespace or 'the whole cluster'}"):
             try:
                 response = self._server.resource(api_version, kind).get(
-                    name=name, namespace=namespace or None, serialize=False, header_params=self._headers()
+                    name=path_segment(name),
+                    namespace=namespace or None,
+                    serialize=False,
+                    header_params=self._headers(),
                 )
             except NotFoundError:
                 return None

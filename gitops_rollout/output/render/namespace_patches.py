@@ -25,6 +25,9 @@ from gitops_rollout.semantics.paths import iter_scalars
 _WRITTEN_NAMESPACE = re.compile(rb"^metadata:\n(?:  .*\n)*?  namespace: (?!null\b)[a-z0-9]", re.MULTILINE)
 """Matches the usual spelling of a namespace, which saves parsing most manifests."""
 _CLUSTER_KIND = re.compile(r"Cluster[A-Z]")
+_REGEXP_SYNTAX = re.compile(r"[\\.+*?()|\[\]{}^$]")
+_ALTERNATIVE = re.compile(r"(?:\\.|[^\\|])+")
+"""Matches one escaped name in the target of a patch, which is a regular expression."""
 _LONG_NUMBER = re.compile(rb"\d{16}")
 _MAX_EXACT_INTEGER = 2**53
 """A JSON patch converts all numbers of its target to floating point, which rounds larger integers."""
@@ -74,7 +77,7 @@ class FolderNamespacer:
         """Return the patches for the folder's kustomization."""
         names: dict[tuple[str, str], list[str]] = {}
         for group, kind, name in sorted(self.targets):
-            names.setdefault((group, kind), []).append(name.replace(".", r"\."))  # a regular expression
+            names.setdefault((group, kind), []).append(_REGEXP_SYNTAX.sub(r"\\\g<0>", name))
         patch = json.dumps([{"op": "add", "path": "/metadata/namespace", "value": self.namespace}])
         return [
             {
@@ -98,9 +101,9 @@ def read_patch_targets(kustomization: bytes | None) -> frozenset[PatchTarget]:
         return frozenset()
     selectors = [at(patch, "target") for patch in sequence(at(load_single_or_none(kustomization), "patches"))]
     return frozenset(
-        PatchTarget(text(at(selector, "group")), text(at(selector, "kind")), name)
+        PatchTarget(text(at(selector, "group")), text(at(selector, "kind")), re.sub(r"\\(.)", r"\1", name))
         for selector in selectors
-        for name in text(at(selector, "name")).replace(r"\.", ".").split("|")
+        for name in _ALTERNATIVE.findall(text(at(selector, "name")))
     )
 
 

@@ -6,6 +6,7 @@ and is never overwritten; if it occupies a generated path, the result is a PATH_
 """
 
 import hashlib
+import re
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import lru_cache
@@ -66,8 +67,10 @@ class PassThroughObject:
         """Return its file name, `KIND[.GROUP]-NAME.yaml`, such as `configmap-notes.yaml`."""
         kind = f"{self.kind}.{self.group}" if self.group else self.kind
         stem = f"{kind.lower()}-{self.name}"
-        if len(stem) > _MAX_STEM_LENGTH:  # file systems reject longer names, which would break every checkout
-            stem = f"{stem[:_MAX_STEM_LENGTH]}-{hashlib.sha256(stem.encode()).hexdigest()[:10]}"
+        # File systems reject long names and some characters, or ignore case, which would break a checkout.
+        portable = re.sub(r"[^-.:a-z0-9]", "_", stem.lower())[:_MAX_STEM_LENGTH]
+        if portable != stem:
+            stem = f"{portable}-{hashlib.sha256(stem.encode()).hexdigest()[:10]}"
         return f"{stem}.yaml"
 
 

@@ -21,8 +21,10 @@ from dataclasses import dataclass, replace
 from functools import cached_property
 
 from gitops_rollout import __version__
+from gitops_rollout.api.controllers import Kthena
 from gitops_rollout.api.json_values import Object, at, mapping, text
 from gitops_rollout.api.policy.calendar_schema import read_freeze
+from gitops_rollout.api.policy.gateway import MODEL_ROUTE
 from gitops_rollout.api.policy.parsing import API_VERSION, GROUP, read_policy, read_rollout
 from gitops_rollout.api.policy.probe_requests import read_probe_requests
 from gitops_rollout.api.problems import Problem
@@ -33,6 +35,7 @@ from gitops_rollout.documents.emit import emit
 from gitops_rollout.documents.load import Document, Limits
 from gitops_rollout.documents.load_errors import TEMPLATED
 from gitops_rollout.documents.templates import find_unrendered
+from gitops_rollout.kinds.modelserving.kind import ModelServingKind
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.kinds.registry import index_kinds_by_alias
 from gitops_rollout.kinds.rendering.prune_protection import NEVER_PRUNED_KINDS, add_prune_protection
@@ -48,6 +51,12 @@ from gitops_rollout.source.classify.encryption import (
     why_withheld,
 )
 from gitops_rollout.source.classify.misspelt_kinds import ReadKind, find_intended_kind, find_kind_by_content
+from gitops_rollout.source.classify.object_names import (
+    PATH_SEGMENT,
+    name_warning,
+    stricter_name_error,
+    takes_path_segment,
+)
 from gitops_rollout.source.classify.scale_targets import find_scale_targets
 from gitops_rollout.source.file_discovery import is_json
 from gitops_rollout.source.helm.version_selectors import (
@@ -58,6 +67,8 @@ from gitops_rollout.source.helm.version_selectors import (
 from gitops_rollout.source.items import ItemCategory, SourceItem
 from gitops_rollout.source.lint.documents import lint_outside_spec
 from gitops_rollout.source.lint.manifests.document import lint_manifest
+from gitops_rollout.traffic.kthena.objects import API_VERSION as MODEL_ROUTE_VERSION
+from gitops_rollout.traffic.kthena.schema import model_route_problems
 
 CACHE_FORMAT = 14
 """Part of every cache key. Increase it when the same bytes would be parsed differently."""
@@ -69,7 +80,6 @@ _DNS_LABEL = re.compile(r"[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?", re.ASCII)
 _DNS_SUBDOMAIN = re.compile(
     r"(?=.{1,253}$)[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*", re.ASCII
 )
-_RBAC_NAME = re.compile(r"(?=.{1,253}$)[a-z0-9]([-.:a-z0-9]*[a-z0-9])?", re.ASCII)
 _CORE_VERSION = re.compile(r"v[0-9]{1,5}((alpha|beta)[0-9]{1,5})?", re.ASCII)
 """Without a group, anything else is a group that lacks its version, such as `apps`."""
 _VERSION = re.compile(r"[a-z]([-a-z0-9]{0,61}[a-z0-9])?", re.ASCII)
@@ -77,7 +87,6 @@ _VERSION = re.compile(r"[a-z]([-a-z0-9]{0,61}[a-z0-9])?", re.ASCII)
 _KIND = re.compile(r"[A-Z][A-Za-z0-9]{0,62}", re.ASCII)
 _PLACEHOLDER = re.compile(r"\$\{[^}]*\}?|\$\([^)]*\)?|\$\w+|\{\{[^}]*(\}\})?|<[^>]+>")
 """Matches unrendered template syntax: `${X}`, `$(X)`, `$X`, `{{X}}` or `<X>`."""
-_RBAC = "rbac.authorization.k8s.io"
 _OUR_CLUSTER_SCOPED_KINDS = {(GROUP, "RolloutPolicy"), (GROUP, "Freeze"), (GROUP, "ProbeRequests")}
 
 
@@ -109,6 +118,15 @@ class ParseOptions:
     def kind_aliases(self) -> Mapping[str, str]:
         """Maps each lower-case name or abbreviation that users may write to its workload kind."""
         return {word: kind.kind for word, kind in index_kinds_by_alias(self.kinds.values()).items()}
+
+    @property
+    def may_have_model_providers(self) -> bool:
+        """False if Kthena is known to be older than the kind ExternalModelProvider."""
+        servings = (kind for kind in self.kinds.values() if isinstance(kind, ModelServingKind))
+        return all(
+            kind.version_assumed or kind.controller.version not in (Kthena.V0_4, Kthena.V1_0)
+            for kind in servings
+        )
 
     @cached_property
     def cache_key(self) -> str:
@@ -251,12 +269,29 @@ def _classify_other(
         if problem is not None:
             return replace(item, category=ItemCategory.OTHER).with_problem(problem), b""
         item = item.with_warnings([published_encrypted(value, is_whole_file=item.document == 1)])
+    if options.publishes_passthrough and not encrypted:
+        item = _check_admission(item, value, options)
+        if item.problems:
+            return item, b""
     if item.kind in NEVER_PRUNED_KINDS:
         # Add prune protection. Deleting a Namespace, for example, deletes even the protected objects in it.
         protected_value = add_prune_protection(value)
         value, raw = protected_value, raw if protected_value == value else emit(protected_value).encode()
     targets = tuple(find_scale_targets(value, item.namespace, options.kind_names))
     return _classify_passthrough(replace(item, scale_targets=targets), value, raw)
+
+
+def _check_admission(item: SourceItem, value: Object, options: ParseOptions) -> SourceItem:
+    """Refuse a pass-through object that the cluster is known to refuse, because it would fail the sync."""
+    item = replace(item, category=ItemCategory.OTHER)
+    if why := stricter_name_error(item.group, item.kind, value):
+        return item.with_problem(Problem(path="metadata.name", code="NAME", message=why))
+    if why := name_warning(item.group, item.kind, item.name):
+        return item.with_warnings([Problem(path="metadata.name", code="NAME", message=why)])
+    if (value["apiVersion"], item.kind) == (MODEL_ROUTE_VERSION, MODEL_ROUTE):
+        for problem in model_route_problems(value, has_providers=options.may_have_model_providers):
+            item = item.with_problem(problem)
+    return item
 
 
 def _classify_passthrough(item: SourceItem, value: Object, raw: bytes) -> tuple[SourceItem, bytes]:
@@ -379,18 +414,15 @@ def _check_shape(value: Object) -> Problem | None:
 def _check_names(value: Object, metadata: Object) -> Problem | None:
     group, _, version = text(value["apiVersion"]).rpartition("/")
     namespace = "default" if metadata.get("namespace") in (None, "") else metadata["namespace"]
-    name_pattern = _RBAC_NAME if group == _RBAC else _DNS_SUBDOMAIN
+    name_rule = (_DNS_SUBDOMAIN, "use at most 253 characters: a-z, 0-9, inner dashes and dots")
+    if takes_path_segment(group, text(value["kind"])):
+        name_rule = (PATH_SEGMENT, 'use any name but "." and "..", without "/", "%" and control characters')
     version_pattern = _VERSION if group else _CORE_VERSION
     rules = (
         ("apiVersion", version, version_pattern, "write group/version, such as apps/v1"),
         ("apiVersion", group or "core", _DNS_SUBDOMAIN, "the group is not a DNS name"),
         ("kind", value["kind"], _KIND, "a kind must consist of letters and digits, and start with a capital"),
-        (
-            "metadata.name",
-            metadata["name"],
-            name_pattern,
-            "use at most 253 characters: a-z, 0-9, inner dashes and dots",
-        ),
+        ("metadata.name", metadata["name"], *name_rule),
         ("metadata.namespace", namespace, _DNS_LABEL, "use at most 63 characters: a-z, 0-9 and inner dashes"),
     )
     for path, actual, pattern, rule in rules:
@@ -398,7 +430,7 @@ def _check_names(value: Object, metadata: Object) -> Problem | None:
             hint = (
                 _placeholder_hint(actual)
                 or _unquoted_hint(path, actual)
-                or f"{rule}{_bad_character_hint(actual)}"
+                or rule + ("" if pattern is PATH_SEGMENT else _bad_character_hint(actual))
             )
             return Problem(path=path, code="NAME", message=hint)
     return None

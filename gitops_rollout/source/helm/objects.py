@@ -9,6 +9,7 @@ from gitops_rollout.api.json_values import Json, at, mapping, sequence, text
 from gitops_rollout.documents.load import Limits, load
 from gitops_rollout.documents.load_errors import Unreadable
 from gitops_rollout.kinds.rendering.prune_protection import add_prune_protection, with_annotations
+from gitops_rollout.kinds.values import drop_nulls
 from gitops_rollout.semantics.paths import Path, format_path
 from gitops_rollout.source.classify.cluster_scoped_kinds import CLUSTER_SCOPED
 from gitops_rollout.source.helm.release import NotRendered, Release
@@ -81,7 +82,7 @@ def complete(rendered: RenderedObject, release: Release, workload_kinds: Collect
     A template leaves a key without a value when its list or mapping is empty. The API server drops these from
     a workload that helm creates, but server-side apply refuses them.
     """
-    value = mapping(_drop_nulls(rendered.value) if rendered.kind in workload_kinds else rendered.value)
+    value = mapping(drop_nulls(rendered.value) if rendered.kind in workload_kinds else rendered.value)
     metadata = mapping(value.get("metadata"))
     if not metadata:
         return rendered
@@ -93,12 +94,6 @@ def complete(rendered: RenderedObject, release: Release, workload_kinds: Collect
     if at(metadata, "annotations", "helm.sh/resource-policy") == "keep":
         value = add_prune_protection(value)
     return replace(rendered, value=value)
-
-
-def _drop_nulls(value: Json) -> Json:
-    if isinstance(value, dict):
-        return {key: _drop_nulls(member) for key, member in value.items() if member is not None}
-    return [_drop_nulls(member) for member in value] if isinstance(value, list) else value
 
 
 def find_differences(first: Json, second: Json, steps: Steps = ()) -> Iterator[Steps]:

@@ -19,7 +19,6 @@ from gitops_rollout.kinds.values import without
 from gitops_rollout.traffic.gateway_api.defaults import parent_with_defaults
 from gitops_rollout.traffic.kthena import selection
 from gitops_rollout.traffic.kthena.objects import (
-    MAX_WEIGHT,
     has_target,
     match_labels,
     pd_group,
@@ -31,13 +30,12 @@ from gitops_rollout.traffic.kthena.objects import (
     weight_of,
 )
 from gitops_rollout.traffic.kthena.precedence import rival_routes
+from gitops_rollout.traffic.kthena.schema import MAX_ENTRIES
 from gitops_rollout.traffic.route_input import RouteInput
 from gitops_rollout.traffic.step_traffic import step_traffic_problems, with_default_traffic
 from gitops_rollout.traffic.validation import adopt_problems, invalid_policy
 
 ROUTE_BYPASSED = "ROUTE_BYPASSED"
-_MAX_ENTRIES = 16
-"""The most rules of a ModelRoute, and the most targets of a rule."""
 _PROFILE = GatewayProfile()
 _DERIVED_SETTINGS = ("parent_refs", "hostnames", "matches", "backend", "target_port", "endpoint_picker")
 
@@ -76,7 +74,7 @@ def resolve_model_route(route_input: RouteInput, steps: Sequence[Step]) -> Gatew
         ),
         *(
             invalid_policy("route", f"ModelRoute {gateway.replaces}: {why}")
-            for why in (*_route_faults(route), *_split_faults(gateway, steps))
+            for why in _split_faults(gateway, steps)
         ),
         *_role_problems(route_input, gateway, roles),
         *_rival_problems(route_input, gateway),
@@ -135,19 +133,6 @@ def _server_faults(
         yield "write spec.inferenceEngine, such as vLLM"
 
 
-def _route_faults(route: Object) -> Iterator[str]:
-    """Yield the faults for which Kthena would refuse the user's route, and therefore its copy."""
-    if not text(at(route, "spec", "modelName")) and not sequence(at(route, "spec", "loraAdapters")):
-        yield "write spec.modelName or spec.loraAdapters"
-    for index, targets in enumerate(map(targets_of, rules_of(route))):
-        path = f"spec.rules[{index}].targetModels"
-        weights = [target["weight"] for target in targets if target.get("weight") is not None]
-        if not all(_is_between(weight, 0, MAX_WEIGHT) for weight in weights):
-            yield f"{path}: write each weight as a whole number from 0 to {MAX_WEIGHT}"
-        elif not any(map(weight_of, targets)):
-            yield f"{path}: write a target with a weight above 0"
-
-
 def _is_between(value: Json, lowest: int, highest: int) -> bool:
     return isinstance(value, int) and not isinstance(value, bool) and lowest <= value <= highest
 
@@ -158,15 +143,15 @@ def _split_faults(gateway: Gateway, steps: Sequence[Step]) -> Iterator[str]:
     uses_header = any(step.traffic and step.traffic.header for step in with_default_traffic(steps))
     split = {index: rule for index, rule in enumerate(gateway.rules) if has_target(rule, routing.server_name)}
     needed = len(gateway.rules) + (len(split) if uses_header else 0)
-    if needed > _MAX_ENTRIES:
+    if needed > MAX_ENTRIES:
         yield (
-            f"with the canary header it needs {needed} rules, but Kthena allows {_MAX_ENTRIES}. Move some to "
+            f"with the canary header it needs {needed} rules, but Kthena allows {MAX_ENTRIES}. Move some to "
             "another ModelRoute, or leave header out of the steps"
         )
     for index, rule in split.items():
         names = [server_name(target) for target in targets_of(rule)]
-        if len(names) + names.count(routing.server_name) > _MAX_ENTRIES:
-            yield f"spec.rules[{index}] has no room for the candidate: Kthena allows {_MAX_ENTRIES} targets"
+        if len(names) + names.count(routing.server_name) > MAX_ENTRIES:
+            yield f"spec.rules[{index}] has no room for the candidate: Kthena allows {MAX_ENTRIES} targets"
         headers = {name.lower() for name in mapping(at(rule, "modelMatch", "headers"))}
         if uses_header and gateway.header.name.lower() in headers:
             yield f"spec.rules[{index}] matches {gateway.header.name}; choose another gateway.canaryHeader"

@@ -71,7 +71,7 @@ def test_reference_to_another_kind_is_refused():
 
 
 def test_other_rules_and_targets_keep_their_requests():
-    elsewhere = {"modelMatch": PREMIUM, "targetModels": [{"externalModelProviderName": "cloud"}]}
+    elsewhere = {"modelMatch": PREMIUM, "targetModels": [{"modelServerName": "cloud"}]}
     uri = {"uri": {"prefix": "/v1/chat"}}
     targets = [{**CHAT, "weight": 70}, {"modelServerName": "small", "weight": 30}]
     gateway = resolve(with_rules(elsewhere, {"modelMatch": uri, "targetModels": targets})).policy.gateway
@@ -121,8 +121,6 @@ REFUSED = {
     ),
     "needs 18 rules": with_rules(*[{"targetModels": [CHAT]}] * 9),
     "no room for the candidate": with_rules({"targetModels": [CHAT, *[{"modelServerName": "x"}] * 15]}),
-    "whole number": with_rules({"targetModels": [{**CHAT, "weight": "50"}]}),
-    "weight above 0": with_rules({"targetModels": [{**CHAT, "weight": 0}]}),
     "another gateway.canaryHeader": with_rules(
         {"modelMatch": {"headers": {"X-Canary": {"exact": "1"}}}, "targetModels": [CHAT]}
     ),
