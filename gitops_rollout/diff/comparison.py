@@ -16,6 +16,7 @@ from gitops_rollout.diff.workloads import (
     new_policy_problems,
     source_warnings,
 )
+from gitops_rollout.source.kustomize.dropped import find_dropped
 from gitops_rollout.source.parsed_source import Source
 
 
@@ -50,6 +51,9 @@ class Comparison:
 
 def compare_locations(reader: SideReader, old: Location, new: Location, *, build_all: bool) -> Comparison:
     """Read and compare two locations. With `build_all`, unchanged overlays and releases are built, too."""
+    old_layout, layout = (reader.source_reader(side).read_layout(side.commit) for side in (old, new))
+    dropped = find_dropped(old_layout, layout, former_path=lambda path: old.resolve(new.relative(path)))
+    new = replace(new, dropped=dropped)
     before, after, skipped = (
         (reader.read(old), reader.read(new), frozenset[str]())
         if build_all

@@ -43,6 +43,8 @@ class Location:
     """Those of `paths` that are files, if several arguments are read together."""
     root: Path | None = None
     """The absolute folder that the tree starts at; None for a stream or a Git revision."""
+    dropped: frozenset[str] = frozenset()
+    """The folders that have lost their last reference since the other side of a comparison."""
 
     def relative(self, path: str) -> str:
         """Return a path relative to the folders that are read, which also applies to another location."""
@@ -50,7 +52,11 @@ class Location:
 
     def object_id(self, relative: str) -> str | None:
         """Return the ID of the content at a relative path; None if there is nothing."""
-        return self.tree.tree(self.commit, posixpath.normpath(f"/{self._base}/{relative}").lstrip("/"))
+        return self.tree.tree(self.commit, self.resolve(relative))
+
+    def resolve(self, relative: str) -> str:
+        """Return the path in the tree for a result of `relative`."""
+        return posixpath.normpath(posixpath.join("/", self._base, relative)).lstrip("/")
 
     @property
     def _base(self) -> str:

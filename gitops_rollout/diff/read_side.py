@@ -114,6 +114,7 @@ class SideReader:
             paths=location.paths,
             any_extension=location.is_single_file,
             named_chart=location.chart,
+            dropped=location.dropped,
         )
         # Without settings, a policy that needs a cluster or metrics may well have them.
         return reader if self.has_settings else replace(reader, allows_cluster_proof=True, has_metrics=None)

@@ -257,7 +257,9 @@ class PipelineRunner(PipelineParts):
     def _comment_on_source_pull_requests(self, report: Report, now: datetime) -> Report:
         if self.pipeline.previews is None or not report.source_commit:
             return report
-        with self._preview_publisher(self.pipeline.previews, partial(self.preview_commit, now)) as previews:
+        with self._preview_publisher(
+            self.pipeline.previews, partial(self.preview_commit, now), report.output_commit
+        ) as previews:
             return _with_warnings(report, previews.publish(report))
 
     # Errors of a pass. If the pass carries out commands, its error goes only to the user who gave them.

@@ -37,7 +37,7 @@ from gitops_rollout.forge.sync import PullRequestSync
 from gitops_rollout.gates.branches import GateOwner
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.kinds.registry import kinds_of
-from gitops_rollout.output.listing import Output
+from gitops_rollout.output.listing import Output, read_output
 from gitops_rollout.pipeline.connections import (
     MAX_CLUSTER_TIMEOUT,
     commit_identity,
@@ -54,6 +54,7 @@ from gitops_rollout.pipeline.connections import (
 from gitops_rollout.pipeline.schemas import PipelineSchemas
 from gitops_rollout.ports import Forge, Metrics, Repository, Routers, SourceRepository
 from gitops_rollout.probe.prober import Prober
+from gitops_rollout.reconcile.dropped_folders import without_dropped_folders
 from gitops_rollout.reconcile.environments import EarlierEnvironments
 from gitops_rollout.reconcile.gate_groups import GateGroups
 from gitops_rollout.reconcile.pass_cache import (
@@ -67,6 +68,7 @@ from gitops_rollout.reconcile.waiting_rollouts import ReportStore
 from gitops_rollout.report.failures import FailureRecord
 from gitops_rollout.report.pass_report import Report
 from gitops_rollout.rollout.state.inputs import Command, CommandKind
+from gitops_rollout.source.parsed_source import Source
 from gitops_rollout.source.reader import SourceReader, make_reader
 
 if TYPE_CHECKING:
@@ -202,7 +204,13 @@ class PipelineParts:
             ReportStore(self.reader.parser.cache, self.settings_fingerprint) if cache.written_at else None,
             self._server_dry_run(commands),
             self.kinds.keys() - self.schemas.installed if self.schemas and self.pipeline.uses_cluster else (),
+            reader=self.reader,
         )
+
+    def _read_source_after(self, output_commit: str | None, commit: str) -> Source:
+        """Read a source commit as a pass on `output_commit` would."""
+        output = read_output(self.output, output_commit or None, self.pipeline.output.root)
+        return without_dropped_folders(self.reader, self.source, commit, output).read(commit)
 
     def _server_dry_run(self, commands: Commands) -> ServerDryRun | None:
         if self.cluster_observer is None or not self.pipeline.makes_dry_runs:
@@ -286,7 +294,7 @@ class PipelineParts:
 
     @contextmanager
     def _preview_publisher(
-        self, settings: ForgeSettings, preview_commit: Callable[[str], Report]
+        self, settings: ForgeSettings, preview_commit: Callable[[str], Report], output_commit: str | None
     ) -> Iterator["PreviewPublisher"]:
         from gitops_rollout.forge.previews.publisher import PreviewPublisher  # noqa: PLC0415
 
@@ -298,7 +306,7 @@ class PipelineParts:
                 self.output,
                 self.pipeline,
                 self.kinds,
-                self.reader.read,
+                partial(self._read_source_after, output_commit),
                 preview_commit,
                 cache,
                 list_builds=self.reader.list_builds,

@@ -50,6 +50,7 @@ from gitops_rollout.probe.prober import Prober
 from gitops_rollout.reconcile.concurrency import WorkloadDecision, decide_within_limit
 from gitops_rollout.reconcile.decisions import PassDecisions
 from gitops_rollout.reconcile.desired_state import build_desired_state
+from gitops_rollout.reconcile.dropped_folders import without_dropped_folders
 from gitops_rollout.reconcile.environments import EarlierEnvironments
 from gitops_rollout.reconcile.lost_branch import refuse_if_branch_lost
 from gitops_rollout.reconcile.objects.autoscalers import AutoscalerRewriter
@@ -84,6 +85,7 @@ from gitops_rollout.rollout.state.gate import gate_ref_prefix
 from gitops_rollout.rollout.state.inputs import Command, CommandKind
 from gitops_rollout.rollout.state.rollout_file import NAME
 from gitops_rollout.source.parsed_source import Source, unreachable_source
+from gitops_rollout.source.reader import SourceReader
 
 MAX_PUSH_ATTEMPTS = 5
 """Number of attempts per pass when somebody else pushes to the output branch first."""
@@ -136,6 +138,8 @@ class Reconciler:
     """The result of an urgent pass just before. Its workloads have had their step, and are only reported."""
     prober: Prober | None = None
     """Runs the probes that are due. Without it, none is started and none is collected."""
+    reader: SourceReader | None = None
+    """The reader behind `read_source`. Without it, a folder that has lost its last reference is built."""
     _last_attempt: list[tuple[Snapshot, PassDecisions]] = field(default_factory=list, init=False)
     """During `reconcile`, the inputs and decisions of the attempt that lost its race, if any."""
 
@@ -327,12 +331,8 @@ class Reconciler:
         if remote_refs.output_head is None and not clone_has_old_head:
             owner = GateOwner(self.committer, self.pipeline.output.branch_and_root)
             refuse_if_branch_lost(self.output, owner, remote_refs.output_refs, self.pipeline.name)
-        source = (
-            unreachable_source(remote_refs.source_error, self.kinds)
-            if remote_refs.source_error
-            else self._read_source(remote_refs)
-        )
         output = read_output(self.output, remote_refs.output_head, self.pipeline.output.root)
+        source, dropped_folders = self._read_source(remote_refs, output)
         keys, problems = list_workloads(self.kinds, source, output)
         published_workloads = [key for key in keys if output.tree(key) is not None]
         # A workload without a folder is new, or its folder was deleted. The branch's history tells which.
@@ -341,6 +341,7 @@ class Reconciler:
             removed = self.output.removed_on_first_parent(remote_refs.output_head, output.root, NAME)
         keeps_passthrough = self._ignores_passthrough or source.repository_error
         passthrough = unchanged_passthrough(output) if keeps_passthrough else read_passthrough(source, output)
+        passthrough = replace(passthrough, dropped_folders=dropped_folders)
         desired_state = build_desired_state(
             source,
             with_recorded_mode(self.pipeline, output),
@@ -372,14 +373,19 @@ class Reconciler:
             lambda key: own_commits.is_untouched(output.path(key.namespace, key.name)),
         )
 
-    def _read_source(self, remote_refs: RemoteRefs) -> Source:
+    def _read_source(self, remote_refs: RemoteRefs, output: Output) -> tuple[Source, frozenset[str] | None]:
+        """Return the source, and its dropped folders if they are known."""
+        if remote_refs.source_error:
+            return unreachable_source(remote_refs.source_error, self.kinds), None
         # A failed build is not cached, and would take its time again in each attempt.
         for before, _ in self._last_attempt:
             if before.source.commit == remote_refs.source_commit:
-                return before.source
+                return before.source, before.passthrough.dropped_folders
         self.source.fetch(remote_refs.source_refs)
         report_progress("building and validating the specs")
-        return self.read_source(remote_refs.source_commit)
+        commit = remote_refs.source_commit
+        reader = self.reader and without_dropped_folders(self.reader, self.source, commit, output)
+        return (reader.read(commit), reader.dropped) if reader else (self.read_source(commit), None)
 
     def _detect_rewrites(self, remote_refs: RemoteRefs) -> tuple[tuple[Problem, ...], str | None]:
         """Warn about a branch whose head does not descend from the head that the last pass saw.

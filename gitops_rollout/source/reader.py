@@ -32,6 +32,7 @@ from gitops_rollout.source.helm.workload_selectors import widen_workload_selecto
 from gitops_rollout.source.hydrator import read_dry_commit
 from gitops_rollout.source.items import ItemCategory, ParsedFile
 from gitops_rollout.source.kustomize.dangling import warn_of_dangling_names
+from gitops_rollout.source.kustomize.dropped import Layout
 from gitops_rollout.source.kustomize.folders import Kustomizations, KustomizeFolder
 from gitops_rollout.source.kustomize.runner import KustomizeRunner, find_kustomize_binary
 from gitops_rollout.source.kustomize.unlisted import find_unlisted_objects, warn_of_unlisted
@@ -85,6 +86,12 @@ class SourceReader:
     """If set, each of `paths` that is a chart is rendered with these options, without a ChartRelease."""
     inner_paths: tuple[str, ...] = ()
     """The configured folders inside `paths`."""
+    dropped: frozenset[str] = frozenset()
+    """The folders that are not built because they have lost their last reference."""
+
+    def read_layout(self, commit: str) -> Layout:
+        """Read the kustomizations of a commit, without building any."""
+        return Layout(self.parser, self._discover(commit)[1])
 
     def list_builds(self, commit: str) -> Sequence[Build]:
         """List the builds that `read` can skip, without running any of them.
@@ -212,7 +219,7 @@ class SourceReader:
         )
         named = {*self.paths, *self.inner_paths}
         return found, Kustomizations(
-            repository, commit, found.kustomizations, limits, found.covered_files, cache, named
+            repository, commit, found.kustomizations, limits, found.covered_files, cache, named, self.dropped
         )
 
 

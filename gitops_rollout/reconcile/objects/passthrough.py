@@ -18,6 +18,7 @@ from gitops_rollout.api.json_values import Object, at, mapping, text
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.documents.load import Limits, load
 from gitops_rollout.documents.load_errors import Unreadable
+from gitops_rollout.output.dropped_folders import render_dropped_folders
 from gitops_rollout.output.listing import AGGREGATES, Output
 from gitops_rollout.output.render.flux import FLUX_FILES, remove_flux_files, render_flux
 from gitops_rollout.output.render.root import (
@@ -63,6 +64,8 @@ class PassThrough:
     """Every published object, by folder/name."""
     removed: Mapping[str, RemovedObject] = field(default_factory=dict)
     """The published objects that have left the source, by folder/name."""
+    dropped_folders: frozenset[str] | None = None
+    """The source folders to record as dropped; None leaves the record alone."""
 
     def stays_by_item(self) -> dict[NamespacedName, bool]:
         """Map every published object to whether it stays: it is still in the source, or it holds data.
@@ -221,6 +224,8 @@ def passthrough_files(
         warnings += rendered.warnings
         if rendered.listed:
             folders.append(folder)
+    if passthrough.dropped_folders is not None:
+        files |= render_dropped_folders(output, passthrough.dropped_folders)
     before = output.aggregates()
     # A folder that this pass must not change stays in the root kustomization if it is listed there now.
     folders += passthrough.skipped_folders & set(listed_resources(before.get("kustomization.yaml")))

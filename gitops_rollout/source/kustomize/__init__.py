@@ -6,5 +6,6 @@ reads, and `runner` runs the binary on a temporary copy of them. `kustomization_
 kustomization.
 
 kustomize does not update references to renamed objects in custom kinds. `references` finds those, `renames`
-updates them, and `dangling` reports the rest. `unlisted` reports whatever no kustomization lists.
+updates them, and `dangling` reports the rest. `unlisted` reports whatever no kustomization lists, and
+`dropped` finds the folders that one used to list.
 """

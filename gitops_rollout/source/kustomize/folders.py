@@ -86,15 +86,17 @@ class Kustomizations:
     cache: Cache = field(default_factory=MemoryCache)
     named: Collection[str] = ()
     """The folders that the user named, which are meant to stand alone."""
+    dropped: Collection[str] = ()
+    """The folders that have lost their last reference (see `dropped`)."""
 
     @cached_property
     def selection(self) -> Roots:
         """The role of each folder."""
-        return select_roots(self.entries, self._graph.parsed, self._graph.includes, self.named)
+        return select_roots(self.entries, self._graph.parsed, self._graph.includes, self.named, self.dropped)
 
     def folders_to_build(self) -> tuple[tuple[KustomizeFolder, ...], tuple[Problem, ...]]:
         """Return the sorted folders to build, and a problem for each kustomization that cannot be built."""
-        folders, problems = self._collect_all(self.selection.roots)
+        folders, problems = self.collect_all(self.selection.roots)
         bases = sorted(self.selection.included.intersection(self.entries).difference(self.selection.roots))
         problems += filter(None, map(self._own_problem, bases))
         problems += [_cycle_problem(self.entries[folder]) for folder in self.selection.cyclic]
@@ -111,7 +113,7 @@ class Kustomizations:
         """
         includes = self._graph.includes
         bases = {base for folder in self.entries for base in includes[folder] if base != folder}
-        return self._collect_all(sorted(self.entries.keys() - bases - {*self.selection.roots}))
+        return self.collect_all(sorted(self.entries.keys() - bases - {*self.selection.roots}))
 
     def split(self, folder: KustomizeFolder) -> list[KustomizeFolder]:
         """Return the parts of a folder, or only the folder itself if it is built as a whole."""
@@ -177,7 +179,8 @@ class Kustomizations:
         problem = self._graph.unparsable[folder] if parsed is None else parsed.refusal
         return replace(problem, file=self.entries[folder].path) if problem else None
 
-    def _collect_all(self, roots: Iterable[str]) -> tuple[list[KustomizeFolder], list[Problem]]:
+    def collect_all(self, roots: Iterable[str]) -> tuple[list[KustomizeFolder], list[Problem]]:
+        """Return these folders with their inputs, and a problem for each one that cannot be built."""
         folders, problems = [], []
         for root in roots:
             if (problem := self._own_problem(root)) is not None:

@@ -4,11 +4,12 @@ A kustomization is not a root if another one includes it, if it is a Component, 
 unlisted if no root includes it although it is not meant to stand alone:
 
 - another kustomization has an entry for it that is commented out, or
+- it has lost its last reference (see `dropped`), or
 - it is below another kustomization, or
 - it is inside a folder `base` or `bases`, from which an overlay includes other folders.
 
-Building such a folder would start a second copy of a workload that was just switched off. The last two rules
-do not apply to a folder that `source.paths` names, since it is meant to stand alone.
+Building such a folder would start a second copy of a workload that was just switched off. The last three
+rules do not apply to a folder that `source.paths` names, since it is meant to stand alone.
 """
 
 from collections.abc import Collection, Iterable, Iterator, Mapping
@@ -20,7 +21,10 @@ from gitops_rollout.source.kustomize.kustomization_file import Kustomization
 _BASE_FOLDERS = ("base", "bases")
 _LIST = "List it in a kustomization, or remove it"
 _STAND_ALONE = "List it in a kustomization, add it to source.paths to build it on its own, or remove it"
-_UNCOMMENT = "Restore that entry, or remove the folder. To build it on its own, delete the comment"
+_UNCOMMENT = (
+    "Restore that entry, or remove the folder. To build it on its own, delete the comment and add it to "
+    "source.paths"
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -41,6 +45,7 @@ def select_roots(
     parsed: Mapping[str, Kustomization],
     includes: Mapping[str, Collection[str]],
     named: Collection[str] = (),
+    dropped: Collection[str] = (),
 ) -> Roots:
     """Select the roots among `folders`. `includes` also covers the folders outside that these lead to."""
     # kustomize refuses to include a folder above, so such an entry does not turn that folder into a base.
@@ -51,7 +56,8 @@ def select_roots(
         if base != folder and not is_within(folder, {base: None})
     ]
     bases = {base for _, base in edges}
-    dependent = dict(_find_dependent(folders, parsed, edges, named))
+    dependent = dict.fromkeys(dropped, f"no kustomization lists it any more. {_STAND_ALONE}")
+    dependent.update(_find_dependent(folders, parsed, edges, named))
     roots = tuple(sorted(folders.keys() - bases - dependent.keys()))
     included = find_reachable(includes, roots)
     unlisted = {
