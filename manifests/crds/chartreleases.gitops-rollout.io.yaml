@@ -40,6 +40,23 @@ spec:
                 description: 'How the `crds` folders of a chart are treated. Values: Publish, Skip.'
                 pattern: ^([Pp][Uu][Bb][Ll][Ii][Ss][Hh]|[Ss][Kk][Ii][Pp])$
                 type: string
+              fileValues:
+                description: Values that are read from files. They override all other values.
+                items:
+                  description: One value that is the text of a file, as with helm's `--set-file`.
+                  properties:
+                    name:
+                      description: The value to set, such as engine.config.
+                      type: string
+                    path:
+                      description: The file, relative to this one.
+                      minLength: 1
+                      type: string
+                  required:
+                  - name
+                  - path
+                  type: object
+                type: array
               hooks:
                 description: 'How a chart''s hooks are treated. They are never run. Values: Refuse, Skip.'
                 pattern: ^([Rr][Ee][Ff][Uu][Ss][Ee]|[Ss][Kk][Ii][Pp])$

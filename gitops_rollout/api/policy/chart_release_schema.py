@@ -57,6 +57,11 @@ _ChartVersion = Annotated[
     ),
 ]
 _ApiVersion = Annotated[str, matching(r"\w[-.\w]*(/\w+){0,2}", "write group/version or group/version/Kind")]
+_KEY = r"(?:[-\w/]|\\\.)+(?:\[\d{1,4}\])*"
+_ValueName = Annotated[
+    str,
+    matching(rf"{_KEY}(?:\.{_KEY})*", r"name a value as for --set-file: a.b, a[0].b or files.engine\.yaml"),
+]
 _Word = Annotated[str, matching(r"[-+.\w]+", "write only letters, digits and - + . _")]
 
 
@@ -66,6 +71,13 @@ class PinnedVersion(DocumentModel):
     name: _Word = Field(description="The name of the chart or subchart, or its alias if it has one.")
     version: _ChartVersion = Field(description="Its installed version.")
     app_version: _Word | None = Field(None, description="Its installed appVersion; 0.0.0 by default.")
+
+
+class FileValue(DocumentModel):
+    """One value that is the text of a file, as with helm's `--set-file`."""
+
+    name: _ValueName = Field(description="The value to set, such as engine.config.")
+    path: _Path = Field(description="The file, relative to this one.")
 
 
 class ReleaseSpec(DocumentModel):
@@ -82,6 +94,9 @@ class ReleaseSpec(DocumentModel):
     )
     values: Annotated[Object, WithJsonSchema(ANY_FORM)] = Field(
         default={}, description="Values that override the files."
+    )
+    file_values: list[FileValue] = Field(
+        default=[], description="Values that are read from files. They override all other values."
     )
     release_name: str = Field(default="", description="The release's name; metadata.name by default.")
     kube_version: _KubeVersion = Field(

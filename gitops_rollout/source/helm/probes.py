@@ -11,6 +11,7 @@ date.
 
 import re
 from collections.abc import Callable, Sequence
+from dataclasses import replace
 
 from gitops_rollout.api.json_values import at
 from gitops_rollout.api.policy.chart_release_schema import PinnedVersion
@@ -57,15 +58,16 @@ def vary(given: ChartInput) -> list[ChartInput]:
     low = _rewrite_code(low, _AGO, rb"toString")
     # Helm no longer sets .Release.Time, and `date` takes a missing time for now.
     low = _rewrite_code(low, _RELEASE_TIME, rb"now")
-    values = given.values
+    values, texts = given.values, given.file_values
     if _calls(given.chart, _EVALUATES_TEXT):
         low = rewrite_files(low, lambda _, raw: _advance_clock_in_text(raw))
         values = [_advance_clock_in_text(raw) for raw in values]
-    variants = [ChartInput(_rewrite_code(low, _NOW, _LATER), values)]
+        texts = [(name, _advance_clock_in_text(raw)) for name, raw in texts]
+    variants = [ChartInput(_rewrite_code(low, _NOW, _LATER), values, texts)]
     if _calls(given.chart, _MAY_REPEAT):
         high = _rewrite_code(given.chart, _RANDOM_NUMBER, rb"max")
         high = _rewrite_code(high, _KEYS, rb"\g<0> | sortAlpha | reverse | toStrings")
-        variants.append(ChartInput(_rewrite_code(high, _VALUES, rb"\g<0> | reverse"), given.values))
+        variants.append(replace(given, chart=_rewrite_code(high, _VALUES, rb"\g<0> | reverse")))
     return variants
 
 
@@ -88,7 +90,7 @@ def break_lookups(given: ChartInput) -> tuple[ChartInput, list[str]]:
     """Return a variant that fails if it asks the cluster or DNS, and the templates that could ask."""
     broken = _rewrite_code(given.chart, _ASKS_OUTSIDE, b"fail")
     pairs = zip(iter_files(given.chart), iter_files(broken), strict=True)
-    return ChartInput(broken, given.values), [before[0] for before, after in pairs if before != after]
+    return replace(given, chart=broken), [before[0] for before, after in pairs if before != after]
 
 
 def pin_versions(given: ChartInput, pins: Sequence[PinnedVersion]) -> ChartInput:
@@ -108,10 +110,10 @@ def pin_versions(given: ChartInput, pins: Sequence[PinnedVersion]) -> ChartInput
             lambda line: _replace_in_actions(line[0], pattern, app_version), raw
         ),
     )
-    texts = (*(raw for _, raw in iter_files(given.chart)), *given.values)
+    texts = (*(raw for _, raw in (*iter_files(given.chart), *given.file_values)), *given.values)
     if any(b".Version" in raw for raw in texts):
         chart = _pin_top_chart(chart, pins)
-    return ChartInput(chart, given.values)
+    return replace(given, chart=chart)
 
 
 def _pin_top_chart(chart: Chart, pins: Sequence[PinnedVersion]) -> Chart:

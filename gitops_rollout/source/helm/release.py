@@ -53,6 +53,8 @@ class Release:
     """The name and content of each values file from the command line."""
     annotations: tuple[tuple[str, str], ...] = ()
     """The `gitops-rollout.io/` annotations of the ChartRelease, which its workloads inherit."""
+    file_values: tuple[tuple[str, str], ...] = ()
+    """The name of each value that is the text of a file, and that file's path from the root."""
 
     def __post_init__(self) -> None:
         if not _RELEASE_NAME.fullmatch(self.name):
@@ -99,12 +101,17 @@ def read_release(item: SourceItem) -> Release:
         spec,
         tuple(locate(path, f"spec.valuesFiles[{index}]") for index, path in enumerate(spec.values_files)),
         annotations=tuple(item.annotations.items()),
+        file_values=tuple(
+            (entry.name, locate(entry.path, f"spec.fileValues[{index}].path"))
+            for index, entry in enumerate(spec.file_values)
+        ),
     )
 
 
 def list_named_paths(value: Json, file: str) -> list[str]:
     """Return the paths of the chart and the values files that a ChartRelease names, even an invalid one."""
     written = [at(value, "spec", "chart"), *sequence(at(value, "spec", "valuesFiles"))]
+    written += [at(entry, "path") for entry in sequence(at(value, "spec", "fileValues"))]
     paths = (resolve_path(posixpath.dirname(file), path) for path in written if isinstance(path, str))
     return [path for path in paths if path is not None]
 

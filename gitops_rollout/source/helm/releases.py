@@ -38,6 +38,7 @@ from gitops_rollout.source.helm.runner import ChartInput, HelmRunner, TimedOut
 from gitops_rollout.source.items import ItemCategory, ParsedFile, SourceItem, decode_parsed_files
 from gitops_rollout.source.parsed_source import LoadContent
 
+_ENCRYPTED_MESSAGE = "{} is encrypted, and nothing is decrypted here; refer to a Secret instead"
 _NO_HELM_MESSAGE = "helm is needed to render this chart; install it, or name it in the settings"
 
 
@@ -158,7 +159,8 @@ class Releases:
         return contents
 
     def _add(self, release: Release, file: str, document: int) -> None:
-        values = [self._files.find_file(path) for path in release.values_files]
+        paths = (*release.values_files, *(path for _, path in release.file_values))
+        values = [self._files.find_file(path) for path in paths]
         chart = self._files.list_inputs(release.chart)
         identity = [
             [self._helm_version, release.name, release.namespace, document, release.spec.model_dump_json()],
@@ -166,7 +168,7 @@ class Releases:
             [hashlib.sha256(raw).hexdigest() for _, raw in release.given_values],
         ]
         key = f"release-{self._parser.cache_key}-{hashlib.sha256(json.dumps(identity).encode()).hexdigest()}"
-        inputs = dict.fromkeys((*chart, *release.values_files, *(entry.path for entry in values)))
+        inputs = dict.fromkeys((*chart, *paths, *(entry.path for entry in values)))
         self._used_paths.update(inputs)
         self.located.append(LocatedRelease(release, file, document, (file, *inputs), key))
 
@@ -196,7 +198,8 @@ class Releases:
         if slow := self._slow_charts.get(release.chart):
             message = f"it is rendered in a later pass, because its chart has just timed out for {slow}"
             raise NotRendered("HELM_FAILED", message, is_transient=True)
-        given = ChartInput(self._files.collect(release.chart, Budget()), self._read_values(release))
+        texts = [(name, self._read_text(path)) for name, path in release.file_values]
+        given = ChartInput(self._files.collect(release.chart, Budget()), self._read_values(release), texts)
         kinds = {kind for _, kind in parser.options.kinds}
         objects, warnings = Rendering(self._helm, release, parser.limits, kinds).render(given)
         classified = [self._classify(found, located) for found in objects]
@@ -225,9 +228,17 @@ class Releases:
             if len(documents) > 1 or not all(isinstance(document.value, dict) for document in documents):
                 raise NotRendered("HELM_VALUES", f"{path}: a values file must contain one mapping")
             if documents and at(documents[0].value, "sops", "mac"):
-                message = f"{path} is encrypted, and nothing is decrypted here; refer to a Secret instead"
-                raise NotRendered("HELM_VALUES", message)
+                raise NotRendered("HELM_VALUES", _ENCRYPTED_MESSAGE.format(path))
         return [*(raw for _, raw in files), emit(release.spec.values).encode()]
+
+    def _read_text(self, path: str) -> bytes:
+        """Return a file that becomes one value. Raises NotRendered."""
+        raw, limits = self._files.repository.blob(self._files.find_file(path).oid), self._parser.limits
+        if len(raw) > limits.file_bytes:
+            raise NotRendered("LIMIT", f"{path}: more bytes than {limits.describe('file_bytes')}")
+        if b"ENC[AES256_GCM," in raw:
+            raise NotRendered("HELM_VALUES", _ENCRYPTED_MESSAGE.format(path))
+        return raw
 
     def _classify(self, rendered: RenderedObject, located: LocatedRelease) -> tuple[SourceItem, bytes]:
         document = Document(0, 0, rendered.value, emit(rendered.value).encode())

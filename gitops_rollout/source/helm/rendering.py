@@ -1,14 +1,15 @@
 """Render one release into the objects to publish, and check that Git alone determines them.
 
 Problem codes: HELM_FAILED, HELM_HOOK, HELM_NOT_DETERMINISTIC; the warnings HELM_EMPTY, HELM_LOOKUP,
-HELM_SCHEMA_UNCHECKED, HELM_TEST_HOOK and NO_EFFECT.
+HELM_API_MISSING, HELM_SCHEMA_UNCHECKED, HELM_TEST_HOOK and NO_EFFECT.
 """
 
 import json
 import re
 from base64 import b64encode
 from collections.abc import Collection, Iterator, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
+from functools import partial
 
 from gitops_rollout.api.json_values import Json, at, mapping, sequence
 from gitops_rollout.api.policy.chart_release_schema import Hooks
@@ -20,6 +21,7 @@ from gitops_rollout.documents.single_document import load_single_or_none
 from gitops_rollout.source.helm import probes
 from gitops_rollout.source.helm.aliases import check_aliases
 from gitops_rollout.source.helm.archives import Chart, iter_files, rewrite_files
+from gitops_rollout.source.helm.capabilities import warn_of_missing_apis
 from gitops_rollout.source.helm.chart_files import parse_chart_files
 from gitops_rollout.source.helm.objects import RenderedObject, complete, find_differences, parse_output
 from gitops_rollout.source.helm.release import NotRendered, Release
@@ -45,7 +47,7 @@ class Rendering:
     def render(self, given: ChartInput) -> tuple[list[RenderedObject], list[Problem]]:
         """Return the objects to publish, and warnings. Raises NotRendered."""
         chart, warnings = _without_remote_schemas(given.chart)
-        given = ChartInput(chart, given.values)
+        given = replace(given, chart=chart)
         check_aliases(self.helm, self.release, chart)
         try:
             everything = parse_output(self.helm.template(self.release, given), self.limits)
@@ -58,6 +60,8 @@ class Rendering:
         for variant in probes.vary(given):
             _refuse_differences(objects, self._render_variant(variant))
         warnings += self._check_lookups(given)
+        listed = self.release.spec.api_versions
+        warnings += warn_of_missing_apis(given, listed, objects, partial(self._render_with_apis, given))
         pins = self.release.spec.pinned_versions
         pinned = probes.pin_versions(given, pins)
         if pinned != given:
@@ -100,6 +104,15 @@ class Rendering:
         except HelmError:
             return None
         return [found for found in parse_output(output, self.limits) if not found.hooks]
+
+    def _render_with_apis(self, given: ChartInput, apis: Sequence[str]) -> list[RenderedObject] | None:
+        spec = self.release.spec.model_copy(update={"api_versions": [*self.release.spec.api_versions, *apis]})
+        try:
+            return replace(self, release=replace(self.release, spec=spec))._render_variant(given)
+        except NotRendered as error:
+            if error.is_transient:
+                raise
+            return None  # a fault in output that is not published
 
     def _check_hooks(self, hooks: Sequence[RenderedObject]) -> list[Problem]:
         """Refuse install and upgrade hooks, and warn about tests, unless the release skips hooks."""
@@ -183,6 +196,7 @@ def _mask_error(error: str, given: ChartInput, limits: Limits) -> str:
     """Format helm's error as one line, without the secrets among the values."""
     defaults = [raw for path, raw in iter_files(given.chart) if path.rpartition("/")[2] == "values.yaml"]
     values = [load_single_or_none(raw, limits) for raw in (*defaults, *given.values)]
+    values += [{name: raw.decode(errors="replace").strip()} for name, raw in given.file_values]
     for secret in sorted(
         {secret for value in values for secret in _find_secrets(value)}, key=len, reverse=True
     ):

@@ -26,6 +26,8 @@ class ChartInput:
 
     chart: Chart
     values: Sequence[bytes]
+    file_values: Sequence[tuple[str, bytes]] = ()
+    """The name and text of each value for `--set-file`."""
 
 
 class HelmError(Exception):
@@ -57,6 +59,10 @@ class HelmRunner:
         """Return helm's output. Raises HelmError, or NotRendered if helm did not run to its end."""
         values = {f"values-{index}.yaml": raw for index, raw in enumerate(given.values)}
         files = {f"chart/{name}": raw for name, raw in pack_subcharts(given.chart)}
+        options = [*_list_options(release), *(f"--values=../{name}" for name in values)]
+        for index, (name, raw) in enumerate(given.file_values):
+            files[f"text-{index}"] = raw
+            options.append(f"--set-file={name}=../text-{index}")
         try:
             with tempfile.TemporaryDirectory(prefix="gitops-rollout-") as temporary_folder:
                 root = Path(temporary_folder).resolve()
@@ -64,8 +70,7 @@ class HelmRunner:
                     (root / path).parent.mkdir(parents=True, exist_ok=True)
                     (root / path).write_bytes(content)
                 (root / "nothing").mkdir()
-                command = [str(self.binary), "template", release.name, str(root / "chart")]
-                command += [*_list_options(release), *(f"--values=../{name}" for name in values)]
+                command = [str(self.binary), "template", release.name, str(root / "chart"), *options]
                 finished = run_confined(command, root / "nothing", self.timeout, self.max_output_bytes)
         except OSError as error:
             message = f"{self.binary.name} cannot be run: {error.strerror}"
