@@ -43,7 +43,8 @@ ALWAYS_USED = {
     "LabelModel": "key value",
     "ReleaseGroupModel": "name",
     "FreezeModel": "from reason",
-    "ReleaseSpec": "chart valuesFiles values releaseName kubeVersion apiVersions",
+    "ReleaseSpec": "chart valuesFiles values fileValues releaseName kubeVersion apiVersions",
+    "FileValue": "name path",
 }
 """Used whenever the mapping that holds them is."""
 
