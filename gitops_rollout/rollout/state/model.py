@@ -192,6 +192,11 @@ class Graph:
 
     It is fixed before the graph is published, because a change would restart its pods.
     """
+    standsFor: str = ""  # noqa: N815
+    """The workload, as `namespace/name`, if its pod templates refer to it by name.
+
+    They are published with this graph's name instead. Like `omittedLabels`, it is fixed beforehand.
+    """
 
 
 @dataclass(frozen=True, slots=True)
