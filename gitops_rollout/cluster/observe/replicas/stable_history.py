@@ -46,6 +46,8 @@ def revision_needed_next(
     controls, partition = state.accepted.controls, None
     if state.unparked:
         controls = kind.parked(controls)
+    elif state.offered is not None and history.get(state.offered) is None:
+        return ""  # its record is damaged, so no gate is due
     elif (gate := next_gate_due(kind, history, state)) is not None and gate.partition:
         partition = gate.partition
     else:
