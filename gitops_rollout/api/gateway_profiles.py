@@ -36,6 +36,12 @@ class GatewayProfile:
     """
     pool_per_rule: bool = True
     """Supports a different InferencePool in each of two rules of one route."""
+    needs_picker: bool = False
+    """Fails the requests to an InferencePool that has no endpoint picker."""
+    calls_picker: bool = True
+    """Lets a pool's endpoint picker choose the pod."""
+    pools_removed: str = ""
+    """Says which version dropped InferencePools, if one did."""
 
     @property
     def feature_list(self) -> str:
@@ -57,10 +63,12 @@ KTHENA_ROUTER = "kthena-router"
 PROFILES: Mapping[str, GatewayProfile] = {
     DEFAULT_PROFILE: GatewayProfile(evidence="only the core features of HTTPRoute are assumed"),
     "agentgateway": GatewayProfile(
+        needs_picker=True,
         weighted_pools=True,
         evidence="agentgateway 1.6.0 passes the Inference Extension 1.6.2 conformance tests",
     ),
     "envoy-gateway": GatewayProfile(
+        needs_picker=True,
         honours_zero_weight=False,
         evidence=(
             "Envoy AI Gateway 0.7 accepts one InferencePool per rule: its issues #2231 and #2657, and #2495 "
@@ -68,12 +76,14 @@ PROFILES: Mapping[str, GatewayProfile] = {
         ),
     ),
     "higress": GatewayProfile(
+        needs_picker=True,
         pool_per_rule=False,
         evidence=(
             "the last pool's endpoint picker serves all rules of a route: Higress issues #4519 and #4393"
         ),
     ),
     "istio": GatewayProfile(
+        needs_picker=True,
         weighted_pools=True,
         honours_zero_weight=False,
         evidence=(
@@ -81,15 +91,21 @@ PROFILES: Mapping[str, GatewayProfile] = {
             "its #61601, and see its #31745 on weight 0"
         ),
     ),
-    "kgateway": GatewayProfile(evidence="two weighted pools answer 503: kgateway issue #11667"),
+    "kgateway": GatewayProfile(
+        needs_picker=True,
+        pools_removed="kgateway 2.2 left InferencePools to agentgateway",
+        evidence="two weighted pools answer 503: kgateway issue #11667",
+    ),
     KTHENA_ROUTER: GatewayProfile(
         weighted_pools=True,
         headers=False,
         services=False,
         paths_only=True,
+        calls_picker=False,
         evidence="skips matches with headers, methods or queries, which a ModelRoute can match",
     ),
     "nginx-gateway-fabric": GatewayProfile(
+        needs_picker=True,
         weighted_pools=True,
         evidence=(
             "NGINX Gateway Fabric 2.7.0 passes the Inference Extension 1.6.0 test of weighted pools: its "

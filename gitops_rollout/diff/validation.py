@@ -21,6 +21,7 @@ from gitops_rollout.git.local_trees import DiskTree, find_checkout
 from gitops_rollout.ports import Entry
 from gitops_rollout.source.file_discovery import is_within
 from gitops_rollout.source.workload_mentions import declares_workload, read_manifest_like
+from gitops_rollout.traffic.pickers.lint import POOL_UNSERVABLE
 
 _OWN_API = b"gitops-rollout.io/"
 
@@ -73,6 +74,8 @@ def validate_locations(
     sides = share_policies(map(reader.read, [*(_combine(group) for group in groups if group), *apart]))
     problems = [problem for side in sides for problem in (*side.problems, *side.policy_problems)]
     warnings = [warning for side in sides for warning in reader.audit(side, alone=len(sides) == 1)]
+    problems += [warning for warning in warnings if warning.code == POOL_UNSERVABLE]
+    warnings = [warning for warning in warnings if warning.code != POOL_UNSERVABLE]
     # An argument that several groups share has its workloads, and its RevisionRollouts, in each of them.
     workloads = dict.fromkeys(place for side in sides for place in _locate_workloads(side))
     applied = {place for side in sides for place in _locate_applied_rollouts(side)}

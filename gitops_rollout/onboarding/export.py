@@ -31,6 +31,7 @@ from gitops_rollout.pipeline.runner import PipelineRunner
 from gitops_rollout.rollout.state.facts import Answer
 from gitops_rollout.rollout.state.inputs import PublishedState
 from gitops_rollout.rollout.state.model import State
+from gitops_rollout.traffic.pickers.render import picker_files
 
 _KUSTOMIZATION = "kustomization.yaml"
 
@@ -127,7 +128,8 @@ def _add_workload(export: Export, output: Output, location: WorkloadLocation, co
         for version in published.history[graph.revision].config_maps
         if version.uses_copy
     }
-    retired_pools = {f"traffic/{pool.filename}" for pool in state.routed.retiring} if state.routed else set()
+    retired = (*state.routed.retiring, *state.routed.removed) if state.routed else ()
+    retired_pools = {f"traffic/{name}" for pool in retired for name in (pool.filename, *picker_files(pool))}
     folder = f"{key.namespace}/{key.name}"
     for manifest in read_manifests(output, folder):
         kind, name = manifest.name.kind, manifest.name.name

@@ -69,7 +69,7 @@ def summarize_needs(
         uses |= links.uses
         if route.model_routing is not None:
             uses |= links.backends - {ref("ModelServer", namespace, route.model_routing.server_name)}
-        if route.picker is not None:
+        if route.picker is not None and route.picker.template is None:
             names = (route.picker.name.replace("{revision}", revision) for revision in revisions)
             uses.update(ref("Service", namespace, name) for name in names)
     pods = tuple(labels for exposure in exposures for labels in exposure.pods)

@@ -55,6 +55,7 @@ from gitops_rollout.rollout.state.model import FORMAT, Accepted, Approval, Ident
 from gitops_rollout.rollout.state.retention import prune_history
 from gitops_rollout.rollout.state.timestamps import format_timestamp
 from gitops_rollout.rollout.strategies import live_ordinals
+from gitops_rollout.rollout.traffic import pool_lifecycle
 from gitops_rollout.semantics.memoize import shared_copy
 
 Phase = Callable[[PublishedPlanInput, PlanBuilder], PlanBuilder]
@@ -69,6 +70,7 @@ PHASES: tuple[Phase, ...] = (
     retire_orphans,  # remove objects that were committed without approval
     advance.act_on_observation,  # advance or roll back based on cluster observations
     rollback.continue_at_deadline,  # move the traffic of a `rollback --now` without a merge
+    pool_lifecycle.retire_pickers,  # remove the endpoint pickers that no route needs
     parking.update_parking,  # postpone the parking partition while it would do harm
     config_maps.release_plain_names,  # point former revisions at the copies of their ConfigMaps
     notes.add_notes,  # explain to the user why the rollout is not moving
@@ -134,6 +136,7 @@ class Plan(Progress):
         """Return whether a rollout, gate, deletion or parking is pending that depends on the cluster."""
         state = self.state
         pending_change = self.gate is not None or state.candidate is not None or state.withdraw is not None
+        pending_change = pending_change or (state.routed is not None and state.routed.has_idle_pickers)
         is_observed = state.accepted.parsed_policy.proof is Proof.CLUSTER
         if state.has_deadlines or (state.unparked and is_observed) or due_probes(state, lambda: self.gate):
             return True

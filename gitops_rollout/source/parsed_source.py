@@ -9,7 +9,7 @@ import json
 import re
 from collections.abc import Callable, Hashable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from functools import cached_property
+from functools import cached_property, partial
 from typing import TypeAlias, TypeVar
 
 from gitops_rollout.api.gateway_profiles import KTHENA_ROUTER
@@ -38,6 +38,8 @@ from gitops_rollout.traffic.gateway_api.defaults import GATEWAY_GROUP
 from gitops_rollout.traffic.gateway_api.render import render_reference_grants
 from gitops_rollout.traffic.kthena.objects import MODEL_SERVER, RouterObjects
 from gitops_rollout.traffic.kthena.resolve import shared_server_warnings
+from gitops_rollout.traffic.neighbours import Neighbours
+from gitops_rollout.traffic.pickers.template import COMPANION_KINDS
 from gitops_rollout.traffic.resolve import resolve_route
 from gitops_rollout.traffic.route_input import RouteInput, route_name
 
@@ -158,6 +160,21 @@ class SourceObjects(_LazyDocuments[ObjectKey, SourceObject]):
         return SourceObject(
             key.namespace or None, key.group, key.kind, key.name, raw, item.file, item.document
         )
+
+    def neighbours(self, namespace: str) -> Neighbours:
+        """Return the objects of one namespace."""
+        return self._neighbours.get(namespace) or Neighbours()
+
+    @cached_property
+    def _neighbours(self) -> Mapping[str, Neighbours]:
+        def parse(key: ObjectKey) -> Object:
+            return self[key].value
+
+        loaders: dict[str, dict[str, dict[str, Callable[[], Object]]]] = {}
+        # Of two objects with one kind and name, the first API group wins: a core Service, a v1 pool.
+        for key in sorted(self, reverse=True):
+            loaders.setdefault(key.namespace, {}).setdefault(key.kind, {})[key.name] = partial(parse, key)
+        return {namespace: Neighbours(by_kind) for namespace, by_kind in loaders.items()}
 
     @cached_property
     def router_keys(self) -> tuple[ObjectKey, ...]:
@@ -316,6 +333,22 @@ class Source:
         )
         return next(present, candidates[0])
 
+    def picker_inputs(self, key: WorkloadKey) -> list[str]:
+        """Return the digests of the objects that may go into the workload's endpoint picker template."""
+        rollout = self.policies.revision_rollouts.get(key)
+        picker = rollout.routing.gateway.endpoint_picker if rollout and rollout.routing else None
+        if picker is None or picker.template is None:
+            return []
+        objects, deployment = (
+            self.passthrough,
+            ObjectKey(key.namespace, "apps", "Deployment", picker.template),
+        )
+        return sorted(
+            objects.digest(other)
+            for other in objects
+            if other.namespace == key.namespace and (other.kind in COMPANION_KINDS or other == deployment)
+        )
+
     def template_server_key(self, key: WorkloadKey) -> ObjectKey | None:
         """Return the ModelServer whose only use is as the template of this workload's own, if any."""
         replaced = self.replaced_route_key(key)
@@ -404,6 +437,7 @@ class Source:
             kind.by_component(spec.controls),
             route_is_refused=replaced in self.refused_objects,
             unreadable_files=self.unreadable_files,
+            neighbours=self.passthrough.neighbours(key.namespace),
         )
         result = resolve_route(merged, route_input)
         if (gateway := result.policy.gateway) is not None and gateway.model_routing is not None:

@@ -13,7 +13,7 @@ from collections.abc import Collection, Mapping
 from dataclasses import dataclass, replace
 
 from gitops_rollout.api.json_values import Json, Object, at, text
-from gitops_rollout.api.policy.gateway import Backend, Gateway, ModelRouting, Picker
+from gitops_rollout.api.policy.gateway import Backend, Gateway, ModelRouting, Picker, PickerTemplate
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.kinds.observation.endpoint import Endpoint
 from gitops_rollout.kinds.protocol import Kind
@@ -69,6 +69,18 @@ class Pool:
         _, _, suffix = self.name.rpartition(self.revision)
         return f"{prefix}-{self.revision}{suffix}.yaml"
 
+    @property
+    def picker_template(self) -> PickerTemplate | None:
+        """Return the template of the pool's endpoint picker, if the service publishes that."""
+        return self.picker.template if self.picker is not None else None
+
+    @property
+    def picker_name(self) -> str:
+        """Return the name of the endpoint picker's Service; empty without a picker."""
+        if self.picker is None:
+            return ""
+        return f"{self.name.replace('.', '-')}-epp" if self.picker.template else self.picker.name
+
     def same(self, other: "Pool") -> bool:
         """Return whether two pools are equal except for their names."""
         return replace(self, name="") == replace(other, name="")
@@ -117,7 +129,7 @@ def build_pool(
     selector = {**endpoint.labels, **_revision_selector(revision, gateway, endpoint)}
     picker = gateway.picker
     if picker is not None:
-        picker = Picker(picker.name.replace("{revision}", revision.id), picker.port)
+        picker = replace(picker, name=picker.name.replace("{revision}", revision.id))
     picker = picker if gateway.backend is Backend.POOL else None
     return Pool(_pool_name(key, revision.id), revision.id, selector, port, gateway.backend, picker)
 
@@ -220,7 +232,8 @@ def with_unique_name(pool: Pool, taken: Collection[Pool]) -> Pool:
         return same
     if all(other.name != pool.name for other in taken):
         return pool
-    content: list[Json] = [dict(pool.selector), pool.port, pool.backend.value, str(pool.picker)]
+    picker = pool.picker.to_json() if pool.picker is not None else str(None)
+    content: list[Json] = [dict(pool.selector), pool.port, pool.backend.value, picker]
     content += [pool.server] if pool.server is not None else []
     suffix = f"-{hashlib.sha256(canonical_bytes(content)).hexdigest()[:6]}"
     stem, _, _ = pool.name.rpartition(f"-{pool.revision}")

@@ -5,6 +5,7 @@ becomes a `Gateway` value with every default filled in, which is stored in the w
 of each value is recorded for `plan --explain-policy`.
 """
 
+import hashlib
 from collections.abc import Iterable, Iterator
 from dataclasses import replace
 
@@ -17,13 +18,17 @@ from gitops_rollout.api.gateway_profiles import (
 )
 from gitops_rollout.api.json_values import Object, at, mapping, sequence, text
 from gitops_rollout.api.policy import gateway_schema as documents
-from gitops_rollout.api.policy.gateway import MODEL_ROUTE, Gateway
+from gitops_rollout.api.policy.gateway import MODEL_ROUTE, Gateway, Picker
 from gitops_rollout.api.policy.merge import FieldOrigin, MergedPolicy
 from gitops_rollout.api.policy.policy import Policy
 from gitops_rollout.api.problems import Problem
+from gitops_rollout.semantics.canonical import canonical_bytes
 from gitops_rollout.traffic.gateway_api import defaults
+from gitops_rollout.traffic.gateway_api.target_port import backend_port
 from gitops_rollout.traffic.kthena.pool_support import pool_support_problems, pool_support_warnings
 from gitops_rollout.traffic.kthena.resolve import bypass_warnings, model_route_origins, resolve_model_route
+from gitops_rollout.traffic.pickers.lint import lint_pools
+from gitops_rollout.traffic.pickers.template import BadTemplate, read_picker
 from gitops_rollout.traffic.route_input import RouteInput
 from gitops_rollout.traffic.route_input import route_name as route_name  # noqa: PLC0414  # a released name
 from gitops_rollout.traffic.step_traffic import with_default_traffic, without_traffic
@@ -57,13 +62,19 @@ def _resolve_http_route(merged: MergedPolicy, route_input: RouteInput) -> Merged
     steps = merged.policy.steps
     profile, profile_name, profile_problems = _gateway_profile(route_input)
     problems = (*profile_problems, *settings_problems(route_input, profile, steps))
-    gateway = _build_gateway(route_input)
+    try:
+        gateway = _build_gateway(route_input)
+    except BadTemplate as error:
+        return _without_route(
+            merged, (*problems, invalid_policy("gateway.endpointPicker.template", str(error)))
+        )
     problems = problems or tuple(resolved_route_problems(route_input, gateway, profile, steps))
     if profile_name == KTHENA_ROUTER:
         problems = (*problems, *pool_support_problems(route_input, gateway))
         merged = replace(merged, warnings=(*merged.warnings, *pool_support_warnings(route_input)))
     if problems:
         return _without_route(merged, problems)
+    merged = replace(merged, warnings=(*merged.warnings, *lint_pools(route_input, gateway, profile)))
     return _with_route(
         merged, gateway, _origins(route_input, gateway, f"{profile_name} ({profile.feature_list})")
     )
@@ -125,11 +136,20 @@ def _build_gateway(route_input: RouteInput) -> Gateway:
         hostnames=tuple(map(text, hostnames)),
         header=route_input.header,
         backend=documents.parse_backend(settings.backend),
-        port=settings.target_port,
-        picker=documents.picker_from_model(settings.endpoint_picker) if settings.endpoint_picker else None,
+        port=settings.target_port or backend_port(route_input),
+        picker=_resolve_picker(route_input),
         replaces=route_input.routing.route,
         adopt=route_input.adopt,
     )
+
+
+def _resolve_picker(route_input: RouteInput) -> Picker | None:
+    settings = route_input.routing.gateway.endpoint_picker
+    if settings is None:
+        return None
+    if settings.template is None:
+        return documents.picker_from_model(settings)
+    return read_picker(settings, route_input) if route_input.generates_pools else None
 
 
 def _rule_without_backends(rule: Object) -> Object:
@@ -162,7 +182,7 @@ def _origins(route_input: RouteInput, gateway: Gateway, implementation: str) -> 
             settings.target_port,
             settings_document,
         ),
-        ("gateway.endpointPicker", _format_picker(gateway), settings.endpoint_picker, settings_document),
+        ("gateway.endpointPicker", format_picker(gateway), settings.endpoint_picker, settings_document),
         ("gateway.filters", _format_filters(gateway), route_input.routing.route, source),
         ("gateway.timeouts", _format_timeouts(gateway), route_input.routing.route, source),
         ("adopt.revisionLabel", "=".join(gateway.adopt or ("none",)), gateway.adopt, settings_document),
@@ -187,7 +207,11 @@ def _step_origins(policy: Policy) -> Iterator[FieldOrigin]:
         )
 
 
-def _format_picker(gateway: Gateway) -> str:
+def format_picker(gateway: Gateway) -> str:
+    if gateway.picker is not None and gateway.picker.template is not None:
+        # The digest lets `diff` show that an edit of the Deployment changes the route.
+        digest = hashlib.sha256(canonical_bytes(gateway.picker.to_json())).hexdigest()[:6]
+        return f"a copy of Deployment {gateway.picker.name} ({digest}), port {gateway.picker.port}"
     return f"{gateway.picker.name}:{gateway.picker.port}" if gateway.picker is not None else "none"
 
 

@@ -3,14 +3,16 @@
 from dataclasses import dataclass, field
 
 from gitops_rollout.api.json_values import Object
-from gitops_rollout.api.policy.gateway import HTTP_ROUTE, MODEL_ROUTE, Header
-from gitops_rollout.api.policy.gateway_schema import header_from_model
+from gitops_rollout.api.policy.gateway import HTTP_ROUTE, MODEL_ROUTE, Backend, Header
+from gitops_rollout.api.policy.gateway_schema import header_from_model, parse_backend
 from gitops_rollout.api.policy.parsing import RouteFields
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.text.wording import describe_absence
 from gitops_rollout.api.workload import WorkloadKey
+from gitops_rollout.kinds.observation.endpoint import Endpoint
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.traffic.kthena.objects import RouterObjects
+from gitops_rollout.traffic.neighbours import Neighbours
 
 _DEFAULT_CANARY_HEADER = Header("x-canary", "true")
 
@@ -42,6 +44,20 @@ class RouteInput:
     """Whether `route` is None because the route is invalid, or is defined twice."""
     unreadable_files: tuple[str, ...] = ()
     """Files of the source that cannot be read, and so may hold an object that is not found."""
+    neighbours: Neighbours = field(default_factory=Neighbours)
+
+    @property
+    def endpoint(self) -> Endpoint | None:
+        """Describe the pods that serve requests; None if the component is unknown."""
+        return self.kind.endpoint(self.source_text, self.key.name, self.component)
+
+    @property
+    def generates_pools(self) -> bool:
+        """Return whether the backends are InferencePools that no operator creates."""
+        endpoint = self.endpoint
+        return parse_backend(self.routing.gateway.backend) is Backend.POOL and not (
+            endpoint and endpoint.pool
+        )
 
     @property
     def component(self) -> str:

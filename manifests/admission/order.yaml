@@ -33,6 +33,10 @@ spec:
       apiVersions: [v1]
       operations: [UPDATE]
       resources: [services]
+    - apiGroups: [apps]
+      apiVersions: [v1]
+      operations: [UPDATE]
+      resources: [deployments]
   matchConditions:
   - name: published
     expression: >-

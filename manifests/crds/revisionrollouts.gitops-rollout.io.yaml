@@ -168,20 +168,28 @@ spec:
                     minLength: 1
                     type: string
                   endpointPicker:
-                    description: The Service of an endpoint picker, in the workload's namespace.
+                    description: The endpoint picker of each revision's pool, in the workload's namespace.
                     properties:
                       name:
-                        description: Name of the endpoint picker; {revision} is replaced by the pool's revision.
+                        description: The Service of a picker that you start; {revision} is replaced by the pool's revision.
                         maxLength: 253
                         minLength: 1
                         type: string
                       port:
+                        description: The port of the picker's Service; optional with template.
                         maximum: 65535
                         minimum: 1
                         type: integer
-                    required:
-                    - name
-                    - port
+                      replicas:
+                        description: The replicas of each copy; by default those of the template, and at least 1.
+                        maximum: 1000
+                        minimum: 1
+                        type: integer
+                      template:
+                        description: The Deployment of a picker in the source. It is copied for each revision.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
                     type: object
                   hostnames:
                     description: The host names, as in an HTTPRoute.

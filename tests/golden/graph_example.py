@@ -91,7 +91,10 @@ def _describe_backends(world: World, rule: str) -> str:
     graphs, services = _graphs(world), _services(world)
     rules = [mapping(entry) for entry in sequence(at(read_document(world, ROUTE), "spec", "rules"))]
     refs = [
-        mapping(ref) for entry in rules if entry["name"] == rule for ref in sequence(entry["backendRefs"])
+        mapping(ref)
+        for entry in rules
+        if str(entry["name"]).startswith(rule)
+        for ref in sequence(entry["backendRefs"])
     ]
     return ", ".join(f"{_revision_alias(graphs[services[str(ref['name'])]])} {ref['weight']}" for ref in refs)
 

@@ -144,7 +144,10 @@ def _describe_backends(world: World, rule: str) -> str:
         return ""
     rules = [mapping(entry) for entry in sequence(at(read_document(world, ROUTE), "spec", "rules"))]
     refs = [
-        mapping(ref) for entry in rules if entry["name"] == rule for ref in sequence(entry["backendRefs"])
+        mapping(ref)
+        for entry in rules
+        if str(entry["name"]).startswith(rule)
+        for ref in sequence(entry["backendRefs"])
     ]
     pools = _pools(world)
     return ", ".join(f"{pools[str(ref['name'])][0]} {ref['weight']}" for ref in refs)

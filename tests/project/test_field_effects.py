@@ -37,7 +37,7 @@ ALWAYS_USED = {
     "CapacityModel": "maxSurge",
     "GatewayModel": "targetPort implementation",
     "HeaderModel": "name value",
-    "PickerModel": "name port",
+    "PickerModel": "name port template replicas",
     "ProfileModel": "pools weightedPools headers services",
     "AdoptModel": "revisionLabel",
     "LabelModel": "key value",

@@ -35,6 +35,7 @@ PLURALS = {
     "DynamoGraphDeployment": "dynamographdeployments",
     "HorizontalPodAutoscaler": "horizontalpodautoscalers",
     "HTTPRoute": "httproutes",
+    "Deployment": "deployments",
     "InferencePool": "inferencepools",
     "ModelRoute": "modelroutes",
     "ModelServer": "modelservers",

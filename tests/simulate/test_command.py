@@ -47,12 +47,12 @@ def test_merged_gates_follow_the_policy(files: Path) -> None:
     assert [action.removeprefix("merges ") for action in merged] == ["attach", *ALL_GATES]
 
 
-@pytest.mark.parametrize("words", [(), ("--faults", "some", "--seed", "7")])
+@pytest.mark.parametrize("words", [(), ("--faults", "some", "--seed", "6")])
 def test_canary_example_violates_no_invariant(files: Path, words: tuple[str, ...]) -> None:
     specs = ROOT / "examples/05-canary-by-requests/specs"
     files.joinpath("before.yaml").write_bytes((specs / "chat.yaml").read_bytes())
     files.joinpath("after.yaml").write_bytes((specs / "chat.yaml").read_bytes().replace(b"0.10.1", b"0.10.2"))
-    policies = ("--policy", str(specs / "rollout.yaml"), "--policy", str(specs / "route.yaml"))
+    policies = [f"--policy={specs / name}.yaml" for name in ("rollout", "route", "picker")]
     assert simulate(files, "--kthena", "main", *policies, *words).exit_code == 0
 
 

@@ -22,7 +22,7 @@ from tests.source.source_repo import SourceRepo, policy
 
 CHAT = serving(image="vllm/vllm-openai:1.1.0")
 GRAPH = (ROOT / "examples/06-graph-by-requests/specs/assist.yaml").read_text(encoding="utf-8")
-ROUTE = "gateway: {parentRefs: [{name: edge}], targetPort: 8000, implementation: istio}"
+ROUTE = "gateway: {parentRefs: [{name: edge}], targetPort: 8000, backend: Service}"
 ADOPT = "adopt: {revisionLabel: {key: modelserving.volcano.sh/revision, value: abc}}"
 PARALLEL = "strategy: Parallel, renames: Accepted"
 FOLDER = '{gitops-rollout.io/folder: "true"}'

@@ -14,7 +14,7 @@ spec:
   gateway:
     canaryHeader: {name: x-chat-canary, value: "true"}
     component: server
-    endpointPicker: {name: "{revision}-picker", port: 9002}
+    endpointPicker: {template: chat-picker}
     implementation: istio
   adopt:
     # The label of the pods that run today:

@@ -75,11 +75,42 @@ class Header:
 
 
 @dataclass(frozen=True, slots=True)
+class PickerTemplate:
+    """The parts of the user's endpoint picker that are copied for each pool."""
+
+    objects: tuple[Object, ...]
+    """Its Deployment, its Service and any DestinationRule, in this order, without names and selectors."""
+    pool: Object
+    """The `failureMode`, `appProtocol` and `targetPorts` of the user's pool, where they are not ours."""
+
+
+@dataclass(frozen=True, slots=True)
 class Picker:
     """The endpoint picker of an InferencePool. `{revision}` in its name expands to the pool's revision."""
 
     name: str
+    """The name of its Service, or with a template, of the user's Deployment."""
     port: int
+    template: PickerTemplate | None = None
+    """Set if the service publishes the picker."""
+
+    def to_json(self) -> Object:
+        """Return the form that is stored in the rollout file."""
+        value: Object = {"name": self.name, "port": self.port}
+        if self.template is not None:
+            value["template"] = {"objects": [*self.template.objects], "pool": self.template.pool}
+        return value
+
+    @classmethod
+    def from_json(cls, value: Object) -> "Picker":
+        """Parse the output of `to_json`."""
+        stored = mapping(value.get("template"))
+        template = PickerTemplate(
+            tuple(map(mapping, sequence(stored.get("objects")))), mapping(stored.get("pool"))
+        )
+        return cls(
+            text(value.get("name")), _int_or_none(value.get("port")) or 0, template if stored else None
+        )
 
 
 @dataclass(frozen=True, slots=True)
@@ -169,7 +200,7 @@ class Gateway:
         if self.port is not None:
             value["targetPort"] = self.port
         if self.picker is not None:
-            value["endpointPicker"] = {"name": self.picker.name, "port": self.picker.port}
+            value["endpointPicker"] = self.picker.to_json()
         if self.replaces:
             value["replaces"] = self.replaces
         if self.adopt is not None:
@@ -200,9 +231,7 @@ class Gateway:
             header=Header(text(header.get("name")), text(header.get("value"))),
             backend=Backend(text(fields.get("backend"))),
             port=_int_or_none(fields.get("targetPort")),
-            picker=Picker(text(picker.get("name")), _int_or_none(picker.get("port")) or 0)
-            if picker
-            else None,
+            picker=Picker.from_json(picker) if picker else None,
             replaces=text(fields.get("replaces")),
             adopt=(text(adopt.get("key")), text(adopt.get("value"))) if adopt else None,
             model_routing=ModelRouting.from_json(model_routing) if model_routing else None,

@@ -5,9 +5,9 @@ InferencePool; both are defined by the Gateway API Inference Extension (GAIE). C
 descriptions are copied into the CRDs.
 """
 
-from typing import Annotated, Literal
+from typing import Annotated, Literal, Self
 
-from pydantic import AfterValidator, BeforeValidator, Field, ValidationError, WithJsonSchema
+from pydantic import AfterValidator, BeforeValidator, Field, ValidationError, WithJsonSchema, model_validator
 from pydantic.alias_generators import to_camel
 
 from gitops_rollout.api.base_model import ANY_FORM, DocumentModel
@@ -55,12 +55,30 @@ class HeaderModel(DocumentModel):
 
 
 class PickerModel(DocumentModel):
-    """The Service of an endpoint picker, in the workload's namespace."""
+    """The endpoint picker of each revision's pool, in the workload's namespace."""
 
-    name: Name = Field(
-        description="Name of the endpoint picker; {revision} is replaced by the pool's revision."
+    template: Name | None = Field(
+        None, description="The Deployment of a picker in the source. It is copied for each revision."
     )
-    port: Port
+    replicas: Annotated[int, Field(ge=1, le=1000)] | None = Field(
+        None, description="The replicas of each copy; by default those of the template, and at least 1."
+    )
+    name: Name | None = Field(
+        None,
+        description="The Service of a picker that you start; {revision} is replaced by the pool's revision.",
+    )
+    port: Port | None = Field(None, description="The port of the picker's Service; optional with template.")
+
+    @model_validator(mode="after")
+    def _check_form(self) -> Self:
+        is_copied = self.template and not self.name
+        is_external = self.name and self.port and not (self.template or self.replicas)
+        if not (is_copied or is_external):
+            raise ValueError(
+                "write template with the name of a picker's Deployment, or else only the name and port of a "
+                "picker's Service"
+            )
+        return self
 
 
 class ProfileModel(DocumentModel):
@@ -116,7 +134,7 @@ class GatewayModel(DocumentModel):
         None, description="The pods' port; by default the container port of each revision."
     )
     endpoint_picker: PickerModel | None = Field(
-        None, description="The pools' endpoint picker; needed before Gateway API Inference Extension 1.6."
+        None, description="The pools' endpoint picker, which most gateways require."
     )
     implementation: Implementation | None = Field(
         None, description="The gateway's name, such as istio, or its capabilities: {weightedPools: true}."
@@ -147,7 +165,7 @@ def header_from_model(model: HeaderModel) -> Header:
 
 
 def picker_from_model(model: PickerModel) -> Picker:
-    return Picker(model.name, model.port)
+    return Picker(model.name or "", model.port or 0)
 
 
 def profile_from_model(model: ProfileModel) -> GatewayProfile:

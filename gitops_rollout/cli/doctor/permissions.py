@@ -94,11 +94,20 @@ def _observe_permissions(fleet: Fleet, resource_name_of: ResourceLookup) -> Iter
             manifest
         ).values():
             yield from _permissions("get", "", "pods/proxy", text(at(manifest, "metadata", "namespace")))
+    yield from _route_permissions(fleet, resource_name_of)
+
+
+def _route_permissions(fleet: Fleet, resource_name_of: ResourceLookup) -> Iterator[Permission]:
     for key, _, gateway in fleet.routed_workloads():
         if gateway.model_routing is not None:
             for resource in ("modelroutes", "modelservers"):
                 yield from _permissions("get list", MODEL_ROUTE_GROUP, resource, key.namespace)
             continue
+        for template in gateway.picker.template.objects if gateway.picker and gateway.picker.template else ():
+            version, kind = text(template["apiVersion"]), text(template["kind"])
+            yield from _permissions(
+                "get list", version.rpartition("/")[0], resource_name_of(version, kind), key.namespace
+            )
         yield from _permissions("list", GATEWAY_GROUP, "httproutes", "")
         yield from _permissions("get", GATEWAY_GROUP, "gatewayclasses", "")
         for parent in gateway.parents:

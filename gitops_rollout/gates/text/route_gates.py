@@ -14,6 +14,7 @@ from gitops_rollout.rollout.state.gate import Gate
 from gitops_rollout.rollout.traffic import routing
 from gitops_rollout.rollout.traffic.model_servers import adds_only_rate_limit
 from gitops_rollout.traffic.pools import Pool
+from gitops_rollout.traffic.resolve import format_picker
 
 
 def attach_gate_lines(_key: WorkloadKey, context: GateContext, gate: Gate) -> list[str]:
@@ -38,7 +39,7 @@ def attach_gate_lines(_key: WorkloadKey, context: GateContext, gate: Gate) -> li
     )
     facts = [
         f"{name} is applied and selects the serving pods of {gate.revision}: `{labels}`",
-        *(["its endpoint picker runs"] if stable_pool is not None and stable_pool.picker is not None else []),
+        *picker_facts(stable_pool),
     ]
     traffic = "its traffic for this workload" if stable_pool and stable_pool.server else "all of its traffic"
     then = f"After the merge, the route {gate.allows.get('route')} sends {traffic} to {name}."
@@ -50,6 +51,11 @@ def attach_gate_lines(_key: WorkloadKey, context: GateContext, gate: Gate) -> li
         f"The source's route {wanted_route.replaces} is older, so it keeps the traffic until the next gate."
     )
     return [*confirmation_lines(*facts, then=then), older_route, *route_lines]
+
+
+def picker_facts(pool: Pool | None) -> list[str]:
+    """Return the checklist's entry for a pool's endpoint picker, if it has one."""
+    return [f"the endpoint picker {pool.picker_name} has a ready endpoint"] if pool and pool.picker else []
 
 
 def pool_of_gate(context: GateContext, gate: Gate) -> Pool | None:
@@ -76,6 +82,8 @@ def _route_lines(before: Gateway | None, after: Gateway | None, stable: str) -> 
 def _route_fields(route: Gateway, stable: str) -> Object:
     stored, settings = route.to_json(), route.model_routing
     fields = {name: stored[name] for name in _ROUTE_FIELDS if name in stored}
+    if route.picker is not None:
+        fields["endpointPicker"] = format_picker(route)
     if settings is None:
         return fields
     fields = {name: value for name, value in fields.items() if value}

@@ -11,7 +11,7 @@ from gitops_rollout.api.duration import format_duration
 from gitops_rollout.api.workload import WHOLE, Thresholds, WorkloadKey
 from gitops_rollout.gates.text.context import GateContext, confirmation_lines, describe_acceptance
 from gitops_rollout.gates.text.metric_checks_section import in_flight_note
-from gitops_rollout.gates.text.route_gates import pool_of_gate
+from gitops_rollout.gates.text.route_gates import picker_facts, pool_of_gate
 from gitops_rollout.output.render.diff_text import component_display_name
 from gitops_rollout.rollout.state.gate import Gate
 from gitops_rollout.rollout.strategies import graphs
@@ -64,6 +64,7 @@ def traffic_gate_lines(_key: WorkloadKey, context: GateContext, gate: Gate) -> l
         f"{name} is applied"
         if is_first_shift
         else f"the current route is applied, and {describe_acceptance(state)}",
+        *picker_facts(pool),
     ]
     header = f"{route.header.name}: {route.header.value}" if route is not None else ""
     possible_effects = (

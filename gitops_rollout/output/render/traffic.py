@@ -1,4 +1,4 @@
-"""Render the `traffic/` subfolder of a workload: its pools, ReferenceGrants and route.
+"""Render the `traffic/` subfolder of a workload: its pools, pickers, ReferenceGrants and route.
 
 The files are derived from the state alone, so weights are never read back from a published route. Only
 objects that the service owns are rendered; a pool that the user provides is merely referenced.
@@ -11,17 +11,20 @@ Terms:
 - `seq` is this commit's sequence number, which is stamped on the objects that change.
 """
 
-from gitops_rollout.api.json_values import Object, at
-from gitops_rollout.api.policy.gateway import HTTP_ROUTE, MODEL_ROUTE, Gateway
+from gitops_rollout.api.json_values import Json, Object, at, mapping, text
+from gitops_rollout.api.policy.gateway import HTTP_ROUTE, MODEL_ROUTE, Backend, Gateway
 from gitops_rollout.api.workload import WorkloadKey
+from gitops_rollout.documents.single_document import load_single_or_none
 from gitops_rollout.output.render.context import RenderContext
 from gitops_rollout.output.render.kustomization import render_kustomization
 from gitops_rollout.output.render.object_files import render_live_object
 from gitops_rollout.revision.history import History
 from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.traffic import routing
-from gitops_rollout.traffic.gateway_api.render import render_reference_grants
+from gitops_rollout.traffic.gateway_api.render import render_reference_grants, rule_name_suffix
+from gitops_rollout.traffic.kthena.objects import rules_of
 from gitops_rollout.traffic.objects import render_pool, render_route
+from gitops_rollout.traffic.pickers.render import picker_files, render_picker_object
 from gitops_rollout.traffic.pools import Pool, TrafficSplit
 
 ROUTE = "traffic/httproute.yaml"
@@ -47,6 +50,10 @@ def render_traffic(context: RenderContext, state: State, history: History, seq: 
         objects[f"traffic/{pool.filename}"] = (render_pool(key, pool), keeps_protection)
     for pool in (pool for pool in routed.retiring if pool.ours):
         objects[f"traffic/{pool.filename}"] = (render_pool(key, pool), False)
+    for pool in routed.known_pools:
+        for name, template in picker_files(pool).items():
+            protect = keeps_protection and pool in routed.pools and routed.uses_picker_of(pool)
+            objects[f"traffic/{name}"] = (render_picker_object(key, pool, template), protect)
     if gateway is not None:
         # At the stage "leaving", the route is about to be removed.
         protect = keeps_protection and routed.stage != "leaving"
@@ -54,7 +61,7 @@ def render_traffic(context: RenderContext, state: State, history: History, seq: 
             objects[_grant_path(namespace)] = (grant, protect)
         split = _traffic_split(context, state, history)
         if split is not None:
-            objects[ROUTE_PATHS[gateway.route_kind]] = (render_route(key, gateway, split), protect)
+            objects[ROUTE_PATHS[gateway.route_kind]] = (_render_route(context, gateway, split), protect)
         elif ROUTE_PATHS[gateway.route_kind] in context.published_files:
             # Stable's pool is unknown, so no route can be rendered. Keep the published files until it is
             # known.
@@ -65,6 +72,26 @@ def render_traffic(context: RenderContext, state: State, history: History, seq: 
     }
     resources = sorted(path.removeprefix("traffic/") for path in files)
     return {**files, KUSTOMIZATION: render_kustomization(resources)} if files else {}
+
+
+def _render_route(context: RenderContext, gateway: Gateway, split: TrafficSplit) -> Object:
+    """Render the route. One from an earlier release may keep its short rule names, such as `default`.
+
+    With InferencePools, it keeps them until its rules change anyway, so that an upgrade outdates no gate.
+    With Services they do no harm, and stay for the policies that are attached to a rule by name.
+    """
+    route, suffix = render_route(context.key, gateway, split), rule_name_suffix(context.key, gateway)
+    published = context.published_files.get(ROUTE)
+    if gateway.route_kind != HTTP_ROUTE or published is None or suffix.encode() in published:
+        return route
+    rules: list[Json] = [
+        {**rule, "name": text(rule["name"]).removesuffix(suffix)} for rule in rules_of(route)
+    ]
+    before = rules_of(load_single_or_none(published))
+    has_short_names = any(text(rule.get("name")).startswith("default") for rule in before)
+    if before == rules or (has_short_names and gateway.backend is Backend.SERVICE):
+        return {**route, "spec": {**mapping(route["spec"]), "rules": rules}}
+    return route
 
 
 def _traffic_split(context: RenderContext, state: State, history: History) -> TrafficSplit | None:
@@ -85,6 +112,8 @@ def traffic_items(key: WorkloadKey, state: State) -> list[str]:
     if routed is None:
         return []
     names = [pool.item for pool in (*routed.pools, *routed.retiring) if pool.ours]
+    for pool in routed.known_pools:
+        names += [f"{template['kind']}/{pool.picker_name}" for template in picker_files(pool).values()]
     if gateway is None:
         return names
     grants = [
@@ -102,7 +131,8 @@ def traffic_paths(state: State) -> tuple[str, ...]:
     pools: list[Pool] = [pool for pool in (*routed.pools, *routed.retiring) if pool.ours]
     gateway = routing.published_route(state)
     owned = _route_and_grant_paths(state, gateway) if gateway is not None else ()
-    return (KUSTOMIZATION, *(f"traffic/{pool.filename}" for pool in pools), *owned)
+    pickers = [f"traffic/{name}" for pool in routed.known_pools for name in picker_files(pool)]
+    return (KUSTOMIZATION, *(f"traffic/{pool.filename}" for pool in pools), *pickers, *owned)
 
 
 def _route_and_grant_paths(state: State, gateway: Gateway) -> tuple[str, ...]:

@@ -157,6 +157,22 @@ class Routed:
     pools: tuple[Pool, ...] = ()
     retiring: tuple[Pool, ...] = ()
     """Pools that no route references any more. Their prune protection is off, and they are removed next."""
+    removed: tuple[Pool, ...] = ()
+    """Pools that are no longer published, but whose endpoint pickers still are."""
+
+    @property
+    def known_pools(self) -> tuple[Pool, ...]:
+        """Return the pools at every stage."""
+        return (*self.pools, *self.retiring, *self.removed)
+
+    def uses_picker_of(self, pool: Pool) -> bool:
+        """Return whether a pool's endpoint picker is a copy of the published route's template."""
+        return self.route is not None and self.route.picker == pool.picker
+
+    @property
+    def has_idle_pickers(self) -> bool:
+        """Return whether an endpoint picker is published that no route needs."""
+        return any(pool.picker_template for pool in (*self.retiring, *self.removed))
 
     @cached_property
     def route(self) -> Gateway | None:

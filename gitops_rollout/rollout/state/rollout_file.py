@@ -58,6 +58,7 @@ _OPTIONAL_NESTED_FIELDS = {
     "health": ("watched",),
     "since": ("progress", "traffic", "paused", "pausedSeconds", "pauses", "unsynced"),
     "published": ("emptied",),
+    "routed": ("removed",),
 }
 
 
@@ -86,14 +87,19 @@ def as_json(value: State | Approval) -> Object:
         result["graphs"] = [_omit_empty(mapping(graph), _OPTIONAL_GRAPH_FIELDS) for graph in graphs]
     if routed := mapping(result.get("routed")):
         pools: Object = {
-            name: [_omit_empty(mapping(pool), ("server",)) for pool in sequence(routed[name])]
-            for name in ("pools", "retiring")
+            name: [_stored_pool(mapping(pool)) for pool in sequence(routed[name])]
+            for name in ("pools", "retiring", "removed")
         }
         result["routed"] = {**routed, **pools}
     for name, optional in _OPTIONAL_NESTED_FIELDS.items():
         if member := mapping(result.get(name)):
             result[name] = _omit_empty(member, optional)
     return result
+
+
+def _stored_pool(pool: Object) -> Object:
+    picker = _omit_empty(mapping(pool["picker"]), ("template",)) or None
+    return _omit_empty({**pool, "picker": picker}, ("server",))
 
 
 def _omit_empty(value: Object, optional: tuple[str, ...]) -> Object:

@@ -6,7 +6,7 @@ the output branch, and the wanted route is the one that the policy asks for.
 Creating a pool needs no approval, because it gets no traffic until a gate changes the route. Removal takes
 two commits. An unreferenced pool first loses its prune protection, the annotations that keep Argo CD or Flux
 from deleting it. It is deleted when the next gate is taken, which confirms that the earlier commit was
-applied.
+applied. An endpoint picker that the service publishes comes with its pool, and leaves one commit after it.
 
 A gate is a pull request that approves a step. Stable is the revision being replaced, and the candidate is the
 one being rolled out. `state.routed` records the published route's configuration (`terms`, a `Gateway` as
@@ -18,8 +18,8 @@ from dataclasses import replace
 from gitops_rollout.api.policy.gateway import Gateway
 from gitops_rollout.api.policy.policy import Proof
 from gitops_rollout.rollout.state.builder import PlanBuilder
-from gitops_rollout.rollout.state.facts import LIVE, Answer
-from gitops_rollout.rollout.state.inputs import PlanInput
+from gitops_rollout.rollout.state.facts import LIVE, Answer, Fact, FactType
+from gitops_rollout.rollout.state.inputs import PlanInput, PublishedPlanInput
 from gitops_rollout.rollout.state.model import Routed
 from gitops_rollout.rollout.traffic import model_servers, routing
 from gitops_rollout.traffic.pools import NoPool, Pool, build_pool, with_unique_name
@@ -29,7 +29,7 @@ def update_pools(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
     """Publish a pool for each revision that may get traffic, and retire all other pools."""
     if inputs.desired.route_obstructed:  # a user's file is in the place of the route
         return builder
-    builder = _accept_server_change(_accept_adopt_change(inputs, builder))
+    builder = _accept_server_change(_accept_adopt_change(inputs, _keep_published_port(inputs, builder)))
     routed = builder.state.routed or Routed()
     needed: list[Pool] = []
     for gateway, revision in _needed_pools(builder):
@@ -39,15 +39,58 @@ def update_pools(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
         except NoPool as error:
             builder = builder.note("TRAFFIC_REFUSED", str(error))
             continue
-        pool = with_unique_name(pool, (*needed, *routed.pools, *routed.retiring))
+        pool = with_unique_name(pool, (*needed, *routed.known_pools))
         if pool not in needed:
             needed.append(pool)
             is_new = pool not in (*routed.pools, *routed.retiring)
             builder = (
                 _warn_of_undeclared_port(inputs, builder, pool, gateway.component) if is_new else builder
             )
-    unneeded = [pool for pool in (*routed.pools, *routed.retiring) if pool not in needed]
-    return _store_routed(builder, replace(routed, pools=tuple(needed), retiring=tuple(unneeded)))
+    names = {pool.name for pool in needed}
+    unneeded = [
+        _without_unused_picker(builder, pool)
+        for pool in (*routed.pools, *routed.retiring)
+        if pool.name not in names
+    ]
+    names.update(pool.name for pool in unneeded)
+    removed = tuple(pool for pool in routed.removed if pool.name not in names)
+    return _store_routed(
+        builder, replace(routed, pools=tuple(needed), retiring=tuple(unneeded), removed=removed)
+    )
+
+
+def _without_unused_picker(builder: PlanBuilder, pool: Pool) -> Pool:
+    """Drop a retiring pool's picker at once if it was never attached, and so has no prune protection.
+
+    The API server may have refused it. It would then keep the corrected template from ever being synced.
+    """
+    before, picker = builder.previous.routed if builder.previous else None, pool.picker
+    if picker is None or picker.template is None or before is None:
+        return pool
+    if pool not in before.pools or before.uses_picker_of(pool):
+        return pool
+    return replace(pool, picker=replace(picker, template=replace(picker.template, objects=())))
+
+
+def _keep_published_port(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
+    """Record a sidecar's port that an earlier release chose by default, so that only a gate changes it.
+
+    The sidecar may be a proxy that requests are meant to pass.
+    """
+    routed, stable = builder.state.routed, builder.history.get(builder.state.stable)
+    if (
+        routed is None
+        or stable is None
+        or routed.route is None
+        or routed.route.port
+        or routed.route.model_routing
+    ):
+        return builder
+    endpoint = inputs.kind.endpoint(stable.text, inputs.key.name, routed.route.component)
+    ports = [pool.port for pool in routed.pools if pool.revision == stable.id and pool.ours]
+    if endpoint is None or not ports or any(endpoint.ports.get(port, True) for port in ports):
+        return builder
+    return builder.with_state(routed=replace(routed, terms=replace(routed.route, port=ports[0]).to_json()))
 
 
 def _store_routed(builder: PlanBuilder, routed: Routed) -> PlanBuilder:
@@ -134,6 +177,36 @@ def delete_retired_objects(inputs: PlanInput, builder: PlanBuilder) -> PlanBuild
     applied = builder.policy.proof is Proof.MANUAL or inputs.observation.answer_to(LIVE) is Answer.YES
     if applied and builder.state.orphans:
         builder = builder.with_state(orphans={})
-    if routed is None or not routed.retiring or not applied:
+    if routed is None or not applied:
         return builder
-    return _store_routed(builder, replace(routed, retiring=()))
+    return _store_routed(builder, _remove_retiring_pools(inputs, builder, routed))
+
+
+def _remove_retiring_pools(inputs: PlanInput, builder: PlanBuilder, routed: Routed) -> Routed:
+    """Remove the retiring pools. One with a picker waits for the drain: responses stream through it."""
+    with_picker = tuple(pool for pool in routed.retiring if pool.picker_template)
+    drained = inputs.observation.answer_to(Fact(FactType.DRAINED, builder.state.stable))
+    if builder.policy.proof is Proof.CLUSTER and drained is not Answer.YES:
+        return replace(routed, retiring=with_picker, removed=())
+    return replace(routed, retiring=(), removed=with_picker)
+
+
+def retire_pickers(inputs: PublishedPlanInput, builder: PlanBuilder) -> PlanBuilder:
+    """Remove the endpoint pickers of the pools that an earlier commit removed.
+
+    A picker has pods. So with `proof: Cluster`, its pool does not wait for a gate of the next rollout.
+    """
+    state, routed, before = builder.state, builder.state.routed, inputs.published.file.state
+    if routed is None or before.routed is None or not routed.has_idle_pickers:
+        return builder
+    is_observed = builder.policy.proof is Proof.CLUSTER
+    if not inputs.published.is_untouched or (
+        is_observed and inputs.observation.answer_to(LIVE) is not Answer.YES
+    ):
+        return builder
+    routed = replace(
+        routed, removed=tuple(pool for pool in routed.removed if pool not in before.routed.removed)
+    )
+    if is_observed and state == before and state.candidate is None and state.offered is None:
+        routed = _remove_retiring_pools(inputs, builder, routed)
+    return _store_routed(builder, routed)

@@ -21,6 +21,7 @@ _FREE_FORM_FIELDS = frozenset({"annotations", "labels", "nodeSelector"})
 _ROLLOUT_FIELDS = {
     ("spec", "policyRef"): "RolloutPolicy",
     ("spec", "gateway", "endpointPicker", "name"): "Service",
+    ("spec", "gateway", "endpointPicker", "template"): "Deployment",
 }
 _DEFAULT_KINDS = {
     "backendRef": "Service",

@@ -13,7 +13,7 @@ from dataclasses import replace
 
 from gitops_rollout.api.gateway_profiles import GatewayProfile
 from gitops_rollout.api.json_values import Object, at, sequence, text
-from gitops_rollout.api.policy.gateway import Backend, Gateway, Picker
+from gitops_rollout.api.policy.gateway import Backend, Gateway
 from gitops_rollout.api.policy.policy import Step
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.workload import WorkloadKey
@@ -42,7 +42,7 @@ def preflight_route(
     Problem paths refer to the route without canary rules, which corresponds to the user's settings.
     """
     stable, candidate = _placeholder_pool("stable", gateway), _placeholder_pool("candidate", gateway)
-    problems = [*_header_problems(gateway), *_rule_problems(gateway)]
+    problems = [*_header_problems(gateway), *_rule_problems(key, gateway)]
     problems += lint_route(render_route(key, gateway, TrafficSplit(stable)))
     problems += _unsupported_match_problems(gateway, profile) if profile.paths_only else []
     if gateway.backend is Backend.POOL:
@@ -78,7 +78,7 @@ def _header_problems(gateway: Gateway) -> Iterator[Problem]:
         yield Problem(path="canaryHeader", code="DUPLICATE", message=message)
 
 
-def _rule_problems(gateway: Gateway) -> Iterator[Problem]:
+def _rule_problems(key: WorkloadKey, gateway: Gateway) -> Iterator[Problem]:
     if not gateway.parents:
         yield Problem(path="parentRefs", code="REQUIRED", message="it names no Gateway")
     if all(map(is_redirect, gateway.rules)):
@@ -87,6 +87,8 @@ def _rule_problems(gateway: Gateway) -> Iterator[Problem]:
         )
     if gateway.picker is not None:
         name = gateway.picker.name.replace("{revision}", _ANY_REVISION)
+        if gateway.picker.template is not None:
+            name = replace(_placeholder_pool("", gateway), name=key.name[:MAX_POOL_NAME_LENGTH]).picker_name
         if (why := dns_1035_error(name)) or len(name) > LABEL_LENGTH:
             message = why or f'"{name}" is longer than the {LABEL_LENGTH} characters of a Service'
             yield Problem(path="endpointPicker.name", code="NAME", message=message)
@@ -166,7 +168,7 @@ def _placeholder_pool(revision: str, gateway: Gateway) -> Pool:
     port = gateway.port or 8000
     picker = gateway.picker
     if picker is not None:
-        picker = Picker(picker.name.replace("{revision}", _ANY_REVISION), picker.port)
+        picker = replace(picker, name=picker.name.replace("{revision}", _ANY_REVISION))
     return Pool(
         revision.ljust(MAX_POOL_NAME_LENGTH, "x"),
         revision,

@@ -22,7 +22,8 @@ def render_route(key: WorkloadKey, gateway: Gateway, split: TrafficSplit) -> Obj
     spec: Object = {"parentRefs": [*gateway.parents]}
     if gateway.hostnames:
         spec["hostnames"] = [*gateway.hostnames]
-    spec["rules"] = [*_canary_rules(gateway, split), *_default_rules(gateway, split)]
+    rules = [*_canary_rules(gateway, split), *_default_rules(gateway, split)]
+    spec["rules"] = [{**rule, "name": f"{rule['name']}{rule_name_suffix(key, gateway)}"} for rule in rules]
     return {
         "apiVersion": f"{GATEWAY_GROUP}/v1",
         "kind": "HTTPRoute",
@@ -31,7 +32,15 @@ def render_route(key: WorkloadKey, gateway: Gateway, split: TrafficSplit) -> Obj
     }
 
 
-def _canary_rules(gateway: Gateway, split: TrafficSplit) -> Iterator[Json]:
+def rule_name_suffix(key: WorkloadKey, gateway: Gateway) -> str:
+    """Return the ending that makes a route's rule names unique in the cluster.
+
+    Istio merges the routes of a host, and then finds each endpoint picker by the name of its rule.
+    """
+    return f"-{gateway.name}-{hashlib.sha256(str(key).encode()).hexdigest()[:6]}"
+
+
+def _canary_rules(gateway: Gateway, split: TrafficSplit) -> Iterator[Object]:
     if split.candidate is None or not split.header:
         return
     header_match: Object = {"type": "Exact", "name": gateway.header.name, "value": gateway.header.value}
@@ -45,7 +54,7 @@ def _canary_rules(gateway: Gateway, split: TrafficSplit) -> Iterator[Json]:
         yield _rule(rule, _rule_name("canary", gateway, index), matches, backends)
 
 
-def _default_rules(gateway: Gateway, split: TrafficSplit) -> Iterator[Json]:
+def _default_rules(gateway: Gateway, split: TrafficSplit) -> Iterator[Object]:
     for index, rule in enumerate(gateway.rules):
         weighted = [] if is_redirect(rule) else split.weighted_pools
         name = _rule_name("redirect" if is_redirect(rule) else "default", gateway, index)
@@ -107,18 +116,20 @@ def render_pool(key: WorkloadKey, pool: Pool) -> Object:
     metadata = pool_metadata(key, pool)
     if pool.backend is Backend.SERVICE:
         return {"apiVersion": "v1", "kind": "Service", "metadata": metadata, "spec": _service_spec(pool)}
+    inherited = pool.picker_template.pool if pool.picker_template else {}
+    port: Json = {"number": pool.port}
     spec: Object = {
         "selector": {"matchLabels": dict(pool.selector)},
-        "targetPorts": [{"number": pool.port}],
-        "appProtocol": "http",
+        "targetPorts": inherited["targetPorts"] if port in sequence(inherited.get("targetPorts")) else [port],
+        "appProtocol": inherited.get("appProtocol", "http"),
     }
     if pool.picker is not None:
         spec["endpointPickerRef"] = {
             "group": "",
             "kind": "Service",
-            "name": pool.picker.name,
+            "name": pool.picker_name,
             "port": {"number": pool.picker.port},
-            "failureMode": "FailClose",
+            "failureMode": inherited.get("failureMode", "FailClose"),
         }
     api_version = f"{INFERENCE_GROUP}/v1"
     return {"apiVersion": api_version, "kind": "InferencePool", "metadata": metadata, "spec": spec}

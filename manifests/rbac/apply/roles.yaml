@@ -29,6 +29,13 @@ rules:
 - apiGroups: [""]
   resources: [services]
   verbs: [get, list, create, patch, delete]
+# The copies of an endpoint picker. Remove both rules if no policy has `endpointPicker.template`.
+- apiGroups: [apps]
+  resources: [deployments]
+  verbs: [get, list, create, patch, delete]
+- apiGroups: [networking.istio.io]
+  resources: [destinationrules]
+  verbs: [get, list, create, patch, delete]
 ---
 # For pass-through objects (`others: Publish`). List exactly the kinds that your source has.
 apiVersion: rbac.authorization.k8s.io/v1

@@ -250,6 +250,7 @@ class Stage:
         groups = {
             "ModelServing": "/apis/workload.serving.volcano.sh/v1alpha1",
             "DynamoGraphDeployment": "/apis/nvidia.com/v1beta1",
+            "Deployment": "/apis/apps/v1",
             "ControllerRevision": "/apis/apps/v1",
             "HorizontalPodAutoscaler": "/apis/autoscaling/v2",
             "ModelRoute": "/apis/networking.serving.volcano.sh/v1alpha1",

@@ -71,7 +71,7 @@ class RoutedStage(Stage):
         """Return (image, weight) for each backend of a rule, or nothing if the rule is absent."""
         images = {pool.name: self.image_of(pool.revision) for pool in self.pools()}
         rules = sequence(at(self.route, "spec", "rules"))
-        matching = [mapping(rule) for rule in rules if at(rule, "name") == name]
+        matching = [mapping(rule) for rule in rules if str(at(rule, "name")).partition("-")[0] == name]
         refs = [mapping(ref) for rule in matching for ref in sequence(rule.get("backendRefs"))]
         return [(images[str(ref["name"])], ref["weight"]) for ref in refs]
 

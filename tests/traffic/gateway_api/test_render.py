@@ -31,7 +31,7 @@ spec:
   - {group: gateway.networking.k8s.io, kind: Gateway, name: edge}
   hostnames: [chat.example.com]
   rules:
-  - name: canary
+  - name: canary-chat-d0cfe8
     matches:
     - path: {type: PathPrefix, value: /v1}
       headers:
@@ -39,7 +39,7 @@ spec:
       - {type: Exact, name: x-canary, value: "true"}
     backendRefs:
     - {group: inference.networking.k8s.io, kind: InferencePool, name: chat-candidate, weight: 1}
-  - name: default
+  - name: default-chat-d0cfe8
     matches:
     - path: {type: PathPrefix, value: /v1}
       headers: [{type: Exact, name: x-gateway-model-name, value: M}]
@@ -58,9 +58,9 @@ weights = st.integers(0, 100)
 
 
 def rules_by_name(gateway: Gateway, split: TrafficSplit) -> dict[str, Object]:
-    """Render the route and return its rules by name."""
+    """Render the route and return its rules by name, without the ending that all share."""
     listed = [mapping(rule) for rule in sequence(at(render_route(KEY, gateway, split), "spec", "rules"))]
-    by_name = {str(rule["name"]): rule for rule in listed}
+    by_name = {str(rule["name"]).removesuffix(f"-{gateway.name}-d0cfe8"): rule for rule in listed}
     assert len(by_name) == len(listed)
     return by_name
 
@@ -86,7 +86,6 @@ def with_canary_header(gateway: Gateway, asked: Request, value: str | None = Non
 def test_the_canary_rule_comes_first_and_weights_stand_in_the_default_rule() -> None:
     rendered = render_route(KEY, CHAT, traffic_split(CHAT, 10))
     assert rendered == document(EXPECTED_ROUTE)
-    assert [at(rule, "name") for rule in sequence(at(rendered, "spec", "rules"))] == ["canary", "default"]
 
 
 def test_without_hostnames_the_field_is_absent() -> None:

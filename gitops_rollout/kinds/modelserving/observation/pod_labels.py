@@ -6,8 +6,10 @@ pods for routing, and to tell whether another manifest's selector matches the wo
 
 import re
 
-from gitops_rollout.api.json_values import Object, at, mapping, sequence
+from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
+from gitops_rollout.api.metrics.engines import infer_engine
 from gitops_rollout.api.workload import WorkloadKey
+from gitops_rollout.kinds.modelserving.observation.metrics import uses_accelerator
 from gitops_rollout.kinds.modelserving.revision.canonical_form import plugins_of, role_name, roles_of
 from gitops_rollout.kinds.modelserving.schema import TEMPLATE_FIELDS
 from gitops_rollout.kinds.observation.endpoint import Endpoint
@@ -20,6 +22,8 @@ LABEL_DOMAIN = "modelserving.volcano.sh"
 GROUP_LABEL = f"{LABEL_DOMAIN}/group-name"
 REVISION_LABELS = frozenset({f"{LABEL_DOMAIN}/revision", f"{LABEL_DOMAIN}/role-template-hash"})
 """The labels in which Kthena stores the hashes of a pod's revision and role template."""
+_SIDECAR = re.compile(r"sidecar|exporter|proxy|(^| )runtime\b")
+"""Matches the usual names of a sidecar or its image. `runtime` is Kthena's."""
 
 
 def role_endpoint(source_text: Object, name: str, role: str) -> Endpoint | None:
@@ -39,14 +43,28 @@ def role_endpoint(source_text: Object, name: str, role: str) -> Endpoint | None:
 
 
 def _declared_ports(template: Object) -> dict[int, bool]:
-    """Map each declared port to whether the first container, which is the server, declares it."""
+    """Map each declared port to whether the model server's container declares it."""
+    containers = sequence(at(template, "spec", "containers"))
+    server = max(containers, key=_rank_as_server, default=None)
     ports: dict[int, bool] = {}
-    for index, container in enumerate(sequence(at(template, "spec", "containers"))):
+    for container in containers:
         for port in sequence(mapping(container).get("ports")):
             number = mapping(port).get("containerPort")
             if isinstance(number, int) and not isinstance(number, bool):
-                ports[number] = ports.get(number, False) or index == 0
+                ports[number] = ports.get(number, False) or container is server
     return ports
+
+
+def _rank_as_server(container: Json) -> tuple[bool, ...]:
+    """List the signs of a model server, strongest first. A sidecar may name the engine, or use its image."""
+    image = text(at(container, "image")).rpartition("/")[2]
+    return (
+        uses_accelerator(container),
+        not _SIDECAR.search(f"{text(at(container, 'name'))} {image}"),
+        infer_engine({"command": at(container, "command")}) is not None,
+        infer_engine({"image": at(container, "image")}) is not None,
+        infer_engine(container) is not None,
+    )
 
 
 _LWS_DOMAIN = "leaderworkerset.sigs.k8s.io"

@@ -105,7 +105,7 @@ def _deleted_files_were_edited(inputs: PlanInput, published: PublishedState, due
     routed = published.last_written.state.routed
     rows = (  # whether the gate deletes objects, and the path prefix of their files
         (due is not None and due.step in deleting_gates, ""),
-        (due is not None and routed is not None and bool(routed.retiring), "traffic/"),
+        (due is not None and routed is not None and bool(routed.retiring or routed.removed), "traffic/"),
     )
     return any(removes and _files_changed(published, prefix) for removes, prefix in rows)
 

@@ -3,7 +3,7 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 4-9fc42f855c
+fence: 4-57fdc7f24d
 approved: null
 state:
   format: 2

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 6-58de5c8912
+fence: 6-0ca15538c9
 approved:
   attempt: 1
-  base: 4-9fc42f855c
+  base: 4-57fdc7f24d
   revision: rcd8d612a14
   digest: cd8d612a14d82637b2361796eba0fe520faa47876834d1b3f934b4a97ee5a11c
   step: canary

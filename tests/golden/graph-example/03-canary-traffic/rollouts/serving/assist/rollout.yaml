@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 8-a0d0afa4f4
+fence: 8-7b13579e6c
 approved:
   attempt: 1
-  base: 6-58de5c8912
+  base: 6-0ca15538c9
   revision: rcd8d612a14
   digest: cd8d612a14d82637b2361796eba0fe520faa47876834d1b3f934b4a97ee5a11c
   step: canary-traffic

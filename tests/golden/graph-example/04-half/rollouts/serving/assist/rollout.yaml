@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 10-7e4f6422e8
+fence: 10-0f5801bf65
 approved:
   attempt: 1
-  base: 8-a0d0afa4f4
+  base: 8-7b13579e6c
   revision: rcd8d612a14
   digest: cd8d612a14d82637b2361796eba0fe520faa47876834d1b3f934b4a97ee5a11c
   step: half

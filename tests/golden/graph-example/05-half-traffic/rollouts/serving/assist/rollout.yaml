@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 12-2459538a40
+fence: 12-53f03a4de9
 approved:
   attempt: 1
-  base: 10-7e4f6422e8
+  base: 10-0f5801bf65
   revision: rcd8d612a14
   digest: cd8d612a14d82637b2361796eba0fe520faa47876834d1b3f934b4a97ee5a11c
   step: half-traffic

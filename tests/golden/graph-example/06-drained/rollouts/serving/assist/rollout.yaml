@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 14-1d02cac3de
+fence: 14-3b488173b6
 approved:
   attempt: 1
-  base: 12-2459538a40
+  base: 12-53f03a4de9
   revision: rcd8d612a14
   digest: cd8d612a14d82637b2361796eba0fe520faa47876834d1b3f934b4a97ee5a11c
   step: drained

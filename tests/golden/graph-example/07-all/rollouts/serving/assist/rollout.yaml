@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 16-e59f7a4e9b
+fence: 16-493d4ed38e
 approved:
   attempt: 1
-  base: 14-1d02cac3de
+  base: 14-3b488173b6
   revision: rcd8d612a14
   digest: cd8d612a14d82637b2361796eba0fe520faa47876834d1b3f934b4a97ee5a11c
   step: all

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 18-3d03bf2fd1
+fence: 18-91bd0d8ec8
 approved:
   attempt: 1
-  base: 16-e59f7a4e9b
+  base: 16-493d4ed38e
   revision: rcd8d612a14
   digest: cd8d612a14d82637b2361796eba0fe520faa47876834d1b3f934b4a97ee5a11c
   step: all-traffic

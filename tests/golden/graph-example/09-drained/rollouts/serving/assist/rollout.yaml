@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 20-fe6f7dfc23
+fence: 20-24ef131e1c
 approved:
   attempt: 1
-  base: 18-3d03bf2fd1
+  base: 18-91bd0d8ec8
   revision: rcd8d612a14
   digest: cd8d612a14d82637b2361796eba0fe520faa47876834d1b3f934b4a97ee5a11c
   step: drained

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 22-3208c5656c
+fence: 22-6457d50635
 approved:
   attempt: 1
-  base: 20-fe6f7dfc23
+  base: 20-24ef131e1c
   revision: rcd8d612a14
   digest: cd8d612a14d82637b2361796eba0fe520faa47876834d1b3f934b4a97ee5a11c
   step: drained

@@ -3,7 +3,7 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 24-a421dd0c9c
+fence: 24-0965adbedd
 approved: null
 state:
   format: 2

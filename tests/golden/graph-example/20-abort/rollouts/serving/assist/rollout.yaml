@@ -3,7 +3,7 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 15-c346f066f8
+fence: 15-c37da23047
 approved: null
 state:
   format: 2

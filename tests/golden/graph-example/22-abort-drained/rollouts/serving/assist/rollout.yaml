@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 19-b261b58488
+fence: 19-9fc767a4c8
 approved:
   attempt: 2
-  base: 17-ca0d9f92e3
+  base: 17-262f5e489f
   revision: rc0ba7a97c6
   digest: c0ba7a97c66a431191588fc0b27e5961954fdd66ed0c4b594294d94f9b4ceb9c
   step: drained

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 21-b83e4ed57b
+fence: 21-15bb5be54f
 approved:
   attempt: 2
-  base: 19-b261b58488
+  base: 19-9fc767a4c8
   revision: rc0ba7a97c6
   digest: c0ba7a97c66a431191588fc0b27e5961954fdd66ed0c4b594294d94f9b4ceb9c
   step: drained

@@ -3,7 +3,7 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 23-d2fca92293
+fence: 23-b31c3e9827
 approved: null
 state:
   format: 2

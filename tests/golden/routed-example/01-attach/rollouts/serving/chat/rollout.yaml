@@ -3,7 +3,7 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 3-eac69c3a00
+fence: 3-a227aeaee8
 approved:
   attempt: 0
   base: 1-a09704671d

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 5-c748371497
+fence: 5-72ad51e2ca
 approved:
   attempt: 0
-  base: 3-eac69c3a00
+  base: 3-a227aeaee8
   revision: rf7502c6207
   digest: f7502c6207aa43e9ff8eccde48b1c560737b1edfd8673e7ab0da75a2ee006657
   step: attach-traffic

@@ -3,7 +3,7 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 6-9a076bdb87
+fence: 6-b17196efac
 approved: null
 state:
   format: 2

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 8-b992357892
+fence: 8-7a4c97ab9a
 approved:
   attempt: 1
-  base: 6-9a076bdb87
+  base: 6-b17196efac
   revision: r964c4a20c3
   digest: 964c4a20c3cd347b4ceb9632d0fb5da74d18a92ae29d7c4ab178b8e0375735b9
   step: canary

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 10-e2bcc6aa14
+fence: 10-503c3008c5
 approved:
   attempt: 1
-  base: 8-b992357892
+  base: 8-7a4c97ab9a
   revision: r964c4a20c3
   digest: 964c4a20c3cd347b4ceb9632d0fb5da74d18a92ae29d7c4ab178b8e0375735b9
   step: canary-traffic

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 12-84a1ff85d1
+fence: 12-028572fed8
 approved:
   attempt: 1
-  base: 10-e2bcc6aa14
+  base: 10-503c3008c5
   revision: r964c4a20c3
   digest: 964c4a20c3cd347b4ceb9632d0fb5da74d18a92ae29d7c4ab178b8e0375735b9
   step: tenth-traffic

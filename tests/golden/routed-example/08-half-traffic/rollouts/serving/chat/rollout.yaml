@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 16-b974203634
+fence: 16-3716036284
 approved:
   attempt: 1
-  base: 14-c31b3dc41a
+  base: 14-1decd3f3cc
   revision: r964c4a20c3
   digest: 964c4a20c3cd347b4ceb9632d0fb5da74d18a92ae29d7c4ab178b8e0375735b9
   step: half-traffic

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 18-4054a7502e
+fence: 18-01044678c0
 approved:
   attempt: 1
-  base: 16-b974203634
+  base: 16-3716036284
   revision: r964c4a20c3
   digest: 964c4a20c3cd347b4ceb9632d0fb5da74d18a92ae29d7c4ab178b8e0375735b9
   step: all

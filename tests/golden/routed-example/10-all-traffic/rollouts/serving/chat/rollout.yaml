@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 20-57665c27f0
+fence: 20-3531bc491e
 approved:
   attempt: 1
-  base: 18-4054a7502e
+  base: 18-01044678c0
   revision: r964c4a20c3
   digest: 964c4a20c3cd347b4ceb9632d0fb5da74d18a92ae29d7c4ab178b8e0375735b9
   step: all-traffic

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 22-bb9569fcb0
+fence: 22-f7a3ea6ed8
 approved:
   attempt: 1
-  base: 20-57665c27f0
+  base: 20-3531bc491e
   revision: r964c4a20c3
   digest: 964c4a20c3cd347b4ceb9632d0fb5da74d18a92ae29d7c4ab178b8e0375735b9
   step: drained

@@ -3,7 +3,7 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 24-444c5530f0
+fence: 24-95127d5d62
 approved: null
 state:
   format: 2

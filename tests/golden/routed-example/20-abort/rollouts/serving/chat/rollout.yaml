@@ -3,7 +3,7 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 17-40f49d5433
+fence: 17-57d0a4ba52
 approved: null
 state:
   format: 2

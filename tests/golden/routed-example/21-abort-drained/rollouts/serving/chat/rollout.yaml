@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 19-0f1556d816
+fence: 19-9795b3d50b
 approved:
   attempt: 2
-  base: 17-40f49d5433
+  base: 17-57d0a4ba52
   revision: rf7502c6207
   digest: f7502c6207aa43e9ff8eccde48b1c560737b1edfd8673e7ab0da75a2ee006657
   step: drained

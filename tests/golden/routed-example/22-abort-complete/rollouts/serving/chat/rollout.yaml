@@ -3,7 +3,7 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 21-af693d6b52
+fence: 21-02b40dd547
 approved: null
 state:
   format: 2

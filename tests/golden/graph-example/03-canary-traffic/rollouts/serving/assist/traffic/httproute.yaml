@@ -3,7 +3,7 @@ kind: HTTPRoute
 metadata:
   annotations:
     argocd.argoproj.io/sync-options: Prune=false,Delete=false
-    gitops-rollout.io/digest: 634bd7507ca082e7e879b35c28f4f53ead1180ab6f6cf4a4b5bc75735ef97645
+    gitops-rollout.io/digest: d2ed5525086f5fe536adc0a398306d3a71ef5c2a0e6fc7f24e6dba04418ede81
     gitops-rollout.io/seq: "8"
     kustomize.toolkit.fluxcd.io/prune: disabled
   labels:
@@ -35,7 +35,7 @@ spec:
       path:
         type: PathPrefix
         value: /v1
-    name: canary
+    name: canary-assist-512354
   - backendRefs:
     - group: ""
       kind: Service
@@ -46,4 +46,4 @@ spec:
     - path:
         type: PathPrefix
         value: /v1
-    name: default
+    name: default-assist-512354

@@ -3,7 +3,7 @@ kind: HTTPRoute
 metadata:
   annotations:
     argocd.argoproj.io/sync-options: Prune=false,Delete=false
-    gitops-rollout.io/digest: c285f63dcff7a4cb3dd304c5da6e511449575f9561bf6d8e75f2cdf95eadd3e7
+    gitops-rollout.io/digest: 99259149c7727203cb831d3586a0c2da0a06c091eab6d242ccc1e1db30176b74
     gitops-rollout.io/seq: "12"
     kustomize.toolkit.fluxcd.io/prune: disabled
   labels:
@@ -36,4 +36,4 @@ spec:
     - path:
         type: PathPrefix
         value: /v1
-    name: default
+    name: default-assist-512354

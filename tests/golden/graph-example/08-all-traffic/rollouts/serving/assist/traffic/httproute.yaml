@@ -3,7 +3,7 @@ kind: HTTPRoute
 metadata:
   annotations:
     argocd.argoproj.io/sync-options: Prune=false,Delete=false
-    gitops-rollout.io/digest: 60ad4dd60bf3bbced8cad5ae84768370e97a1d0ffd7e6d8a98c21bef9d312050
+    gitops-rollout.io/digest: c93543e08c8eaa59de403264fe7e554b9b9d80c98fd0cbefab7d3c19d1981e5c
     gitops-rollout.io/seq: "18"
     kustomize.toolkit.fluxcd.io/prune: disabled
   labels:
@@ -31,4 +31,4 @@ spec:
     - path:
         type: PathPrefix
         value: /v1
-    name: default
+    name: default-assist-512354

@@ -3,7 +3,7 @@ kind: HTTPRoute
 metadata:
   annotations:
     argocd.argoproj.io/sync-options: Prune=false,Delete=false
-    gitops-rollout.io/digest: 85b90b1eca21c2ad9642dd70b6902b3f1b329afc46b3a5f4f5fe794ce23622c9
+    gitops-rollout.io/digest: fad21ac2114c87db366b1674a534eeb3c7f887154321db6c4247877f17059a42
     gitops-rollout.io/seq: "17"
     kustomize.toolkit.fluxcd.io/prune: disabled
   labels:
@@ -31,4 +31,4 @@ spec:
     - path:
         type: PathPrefix
         value: /v1
-    name: default
+    name: default-assist-512354

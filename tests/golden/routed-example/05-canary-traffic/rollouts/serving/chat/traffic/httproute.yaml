@@ -3,7 +3,7 @@ kind: HTTPRoute
 metadata:
   annotations:
     argocd.argoproj.io/sync-options: Prune=false,Delete=false
-    gitops-rollout.io/digest: 2bcc653b9fd474678dead883339380a000b1b24282b47f81a3b39b96e8608c2c
+    gitops-rollout.io/digest: 2fe7f5a15cea3e186a43a2f42b12ad02a6575258c6347c8c9641428d1367a5c2
     gitops-rollout.io/seq: "10"
     kustomize.toolkit.fluxcd.io/prune: disabled
   labels:
@@ -54,7 +54,7 @@ spec:
       path:
         type: PathPrefix
         value: /v2
-    name: canary
+    name: canary-chat-rollout-d0cfe8
     timeouts:
       request: 300s
   - backendRefs:
@@ -83,6 +83,6 @@ spec:
       path:
         type: PathPrefix
         value: /v2
-    name: default
+    name: default-chat-rollout-d0cfe8
     timeouts:
       request: 300s

@@ -3,7 +3,7 @@ kind: HTTPRoute
 metadata:
   annotations:
     argocd.argoproj.io/sync-options: Prune=false,Delete=false
-    gitops-rollout.io/digest: 1410d5a6a22cd632b8d61a908063f32aa1d0cf112fc26fdbc032b234ad2d5ee9
+    gitops-rollout.io/digest: 115fd494bfe7ab8f52e149a87bb2b99abc2cc1ca835a718a591574f85f232f1c
     gitops-rollout.io/seq: "12"
     kustomize.toolkit.fluxcd.io/prune: disabled
   labels:
@@ -54,7 +54,7 @@ spec:
       path:
         type: PathPrefix
         value: /v2
-    name: canary
+    name: canary-chat-rollout-d0cfe8
     timeouts:
       request: 300s
   - backendRefs:
@@ -87,6 +87,6 @@ spec:
       path:
         type: PathPrefix
         value: /v2
-    name: default
+    name: default-chat-rollout-d0cfe8
     timeouts:
       request: 300s

@@ -3,7 +3,7 @@ kind: HTTPRoute
 metadata:
   annotations:
     argocd.argoproj.io/sync-options: Prune=false,Delete=false
-    gitops-rollout.io/digest: e82ec9bb47ea8c253a2bc0b160e227a078957ed9a83fcf1463496f721d14e783
+    gitops-rollout.io/digest: 6992e3f6a6f4607e24980b35f63a6eb5fd253eae8894f29bab859c133da0fa02
     gitops-rollout.io/seq: "16"
     kustomize.toolkit.fluxcd.io/prune: disabled
   labels:
@@ -51,6 +51,6 @@ spec:
       path:
         type: PathPrefix
         value: /v2
-    name: default
+    name: default-chat-rollout-d0cfe8
     timeouts:
       request: 300s

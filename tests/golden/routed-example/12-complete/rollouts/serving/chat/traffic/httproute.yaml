@@ -3,7 +3,7 @@ kind: HTTPRoute
 metadata:
   annotations:
     argocd.argoproj.io/sync-options: Prune=false,Delete=false
-    gitops-rollout.io/digest: d02523edcb5ad25dd2af86689a5a0ba9676bc73db422ac1b984c82760b7bf549
+    gitops-rollout.io/digest: 29161c8d8d12e541de1df612bdb1c7e7aded96b75054be2be5f3c5f85b9ac276
     gitops-rollout.io/seq: "20"
     kustomize.toolkit.fluxcd.io/prune: disabled
   labels:
@@ -47,6 +47,6 @@ spec:
       path:
         type: PathPrefix
         value: /v2
-    name: default
+    name: default-chat-rollout-d0cfe8
     timeouts:
       request: 300s

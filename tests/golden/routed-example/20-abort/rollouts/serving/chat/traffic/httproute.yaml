@@ -3,7 +3,7 @@ kind: HTTPRoute
 metadata:
   annotations:
     argocd.argoproj.io/sync-options: Prune=false,Delete=false
-    gitops-rollout.io/digest: ca76b629031a176ae5847345be282e1c000ced28d0944881f6ca53045019964e
+    gitops-rollout.io/digest: f28b8ff6320d000f4328b0089e698abf4af86d579123d35ae108b2f76b45c21a
     gitops-rollout.io/seq: "17"
     kustomize.toolkit.fluxcd.io/prune: disabled
   labels:
@@ -47,6 +47,6 @@ spec:
       path:
         type: PathPrefix
         value: /v2
-    name: default
+    name: default-chat-rollout-d0cfe8
     timeouts:
       request: 300s

@@ -1,0 +1,68 @@
+"""Find the pod port to which the user's own HTTPRoute sends a workload's requests."""
+
+from collections.abc import Iterator
+
+from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
+from gitops_rollout.api.policy.gateway import Backend
+from gitops_rollout.kinds.observation.endpoint import Endpoint
+from gitops_rollout.traffic.gateway_api.schema.httproute import backend_refs
+from gitops_rollout.traffic.route_input import RouteInput
+
+
+def backend_port(route_input: RouteInput) -> int | None:
+    """Return the port of the user's backends; None if it is unknown, or is the engine's only port anyway."""
+    endpoint = route_input.endpoint
+    if endpoint is None or endpoint.pool:
+        return None
+    ports: set[int] = set()
+    for reference in backend_refs(route_input.route):
+        backend = route_input.neighbours.get(
+            text(reference.get("kind")) or "Service", text(reference.get("name"))
+        )
+        is_local = reference.get("namespace") in (None, route_input.key.namespace)
+        port = (
+            pod_port(backend, reference.get("port")) if is_local and _may_select(backend, endpoint) else None
+        )
+        if isinstance(port, str):
+            ports.update(
+                _ports_named(
+                    port, route_input.kind.components(route_input.source_text)[route_input.component]
+                )
+            )
+        elif isinstance(port, int):
+            ports.add(port)
+    engine_ports = {port for port, is_main in endpoint.ports.items() if is_main}
+    return ports.pop() if len(ports) == 1 and ports != engine_ports else None
+
+
+def backend_selector(backend: Object) -> Object:
+    """Return the labels by which a Service or an InferencePool selects pods."""
+    selector = mapping(at(backend, "spec", "selector"))
+    return mapping(selector.get("matchLabels", selector))
+
+
+def pod_port(backend: Object, service_port: Json = None) -> Json:
+    """Return the number or name of the pod port behind an InferencePool, or behind a port of a Service."""
+    if backend.get("kind") == Backend.POOL:
+        first = next(iter(sequence(at(backend, "spec", "targetPorts"))), None)
+        return at(first, "number") or at(backend, "spec", "targetPortNumber")
+    ports = [
+        port for port in sequence(at(backend, "spec", "ports")) if service_port in (None, at(port, "port"))
+    ]
+    return at(ports[0], "targetPort") or at(ports[0], "port") if len(ports) == 1 else None
+
+
+def _may_select(backend: Object, endpoint: Endpoint) -> bool:
+    labels, selector = {**endpoint.labels, **endpoint.template_labels}, backend_selector(backend)
+    # The controller sets more labels than the endpoint lists.
+    return bool(selector) and all(
+        labels[name] == value if name in labels else name.startswith(endpoint.label_prefix)
+        for name, value in selector.items()
+    )
+
+
+def _ports_named(name: str, value: Json) -> Iterator[int]:
+    if at(value, "name") == name and isinstance(number := at(value, "containerPort"), int):
+        yield number
+    for member in value.values() if isinstance(value, dict) else sequence(value):
+        yield from _ports_named(name, member)

@@ -1,0 +1,1 @@
+"""Tests of the endpoint pickers that are published with InferencePools."""
