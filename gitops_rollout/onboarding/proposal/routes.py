@@ -5,7 +5,7 @@ from dataclasses import dataclass, field
 from functools import cached_property
 
 from gitops_rollout.api.gateway_profiles import profile_name_of
-from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
+from gitops_rollout.api.json_values import Json, Object, at, sequence, text
 from gitops_rollout.api.policy.gateway import HTTP_ROUTE, MODEL_ROUTE, Backend
 from gitops_rollout.api.policy.strategy import Strategy
 from gitops_rollout.api.workload import Spec, WorkloadKey
@@ -19,8 +19,11 @@ from gitops_rollout.passthrough.references import Ref, read_links
 from gitops_rollout.revision.record import NO_INJECTION
 from gitops_rollout.source.parsed_source import ObjectKey, Source
 from gitops_rollout.traffic.gateway_api.defaults import GATEWAY_GROUP
+from gitops_rollout.traffic.gateway_api.target_port import backend_selector, pod_port
 from gitops_rollout.traffic.kthena import selection
 from gitops_rollout.traffic.kthena.objects import NamespacedName
+from gitops_rollout.traffic.pickers.lint import describe_lost_references
+from gitops_rollout.traffic.pickers.template import find_picker_deployment
 
 WORKLOAD_HEADER = "x-workload"
 """Tells the workloads apart that get new routes on one Gateway, unless each has a hostname."""
@@ -92,14 +95,14 @@ class RouteFinder:
                 gateway = ParentRef.read(next(iter(parents), {}), key.namespace).namespaced_name
                 fields = {**targets[0], **self._implementation(gateway)}
                 yield Route(
-                    {"route": f"{HTTP_ROUTE}/{key.name}", "gateway": fields}, f"{HTTP_ROUTE} {key.name}"
+                    {"route": f"{HTTP_ROUTE}/{key.name}", "gateway": fields},
+                    f"{HTTP_ROUTE} {key.name}",
+                    self._picker_notes(key.namespace, fields),
                 )
 
     def _target(self, spec: Spec, backend: Ref) -> Object:
         """Return the `gateway` fields that stand for a route's backend; empty if it is not the workload's."""
         generated = exposure_of(spec.text, spec.key, NO_INJECTION).generated
-        service = self._objects("Service").get(ObjectKey(backend.namespace, "", backend.kind, backend.name))
-        selector = mapping(at(service, "spec", "selector"))
         endpoints = self._entry_points(spec)
         for component, endpoint in endpoints.items():
             if backend.kind == Backend.POOL.value and backend.name == endpoint.pool:
@@ -107,12 +110,32 @@ class RouteFinder:
             own_service = f"{spec.key.name}-{component}".lower()
             if backend.name == own_service and (backend.kind, backend.name) in generated:
                 return _backend_fields(component, endpoint)
-        if selector and len(selected := selection.matching_roles(selector, endpoints)) == 1:
-            ports = [mapping(port) for port in sequence(at(service, "spec", "ports"))]
-            port = ports[0].get("targetPort", ports[0].get("port")) if len(ports) == 1 else None
-            fields = _backend_fields(selected[0], endpoints[selected[0]])
-            return {**fields, "targetPort": port} if isinstance(port, int) else fields
-        return {}
+        neighbours = self.source.passthrough.neighbours(backend.namespace)
+        written = neighbours.get(backend.kind, backend.name)
+        selector = backend_selector(written) if backend.namespace == spec.key.namespace else {}
+        if not selector or len(selected := selection.matching_roles(selector, endpoints)) != 1:
+            return {}
+        fields = _backend_fields(selected[0], endpoints[selected[0]])
+        if backend.kind == Backend.POOL.value:
+            fields["backend"] = backend.kind
+            # If the source lacks the picker's Deployment, validation asks for it.
+            if template := find_picker_deployment(written, neighbours):
+                fields["endpointPicker"] = {"template": template}
+        return {**fields, "targetPort": port} if isinstance(port := pod_port(written), int) else fields
+
+    def _picker_notes(self, namespace: str, fields: Object) -> tuple[str, ...]:
+        if not (name := text(at(fields, "endpointPicker", "template"))):
+            return ()
+        neighbours = self.source.passthrough.neighbours(namespace)
+        lost = describe_lost_references(neighbours.get("Deployment", name), neighbours)
+        copied = f"Each revision gets a copy of the endpoint picker {name}. Keep its Deployment in the source"
+        return tuple(f"{note}." for note in (copied, *lost))
+
+    def _own_pool(self, spec: Spec) -> Object:
+        """Return the `gateway` fields for the source's InferencePool of a workload; empty without one."""
+        namespace, kind = spec.key.namespace, Backend.POOL.value
+        pools = self.source.passthrough.neighbours(namespace).of_kind(kind)
+        return next(filter(None, (self._target(spec, Ref(kind, namespace, name)) for name, _ in pools)), {})
 
     def _entry_points(self, spec: Spec) -> dict[str, Endpoint]:
         """Return the components that could receive requests: a graph's routers, or else all."""
@@ -136,6 +159,8 @@ class RouteFinder:
         notes = [f"The new route takes {description}. Send your clients there before the first rollout."]
         if key.kind == DYNAMO_GRAPH.kind:
             notes[0] += " The operator's Services are renamed with each revision."
+        fields |= self._own_pool(spec)
+        notes += self._picker_notes(key.namespace, fields)
         gateway_fields = {**fields, **self._implementation((namespace, name))}
         yield Route({"gateway": gateway_fields}, f"a new {HTTP_ROUTE} on {namespace}/{name}", tuple(notes))
 
@@ -204,7 +229,7 @@ class RouteFinder:
         objects = self.source.passthrough
         return {
             kind: {key: objects[key].value for key in sorted(objects) if key.kind == kind}
-            for kind in (HTTP_ROUTE, "Service", "Gateway", "GatewayClass")
+            for kind in (HTTP_ROUTE, "Gateway", "GatewayClass")
         }
 
 
