@@ -1,9 +1,9 @@
-"""A stand-in for a Gateway controller that supports InferencePools. It only writes statuses.
+"""A stand-in for a Gateway controller that supports InferencePools. It carries no requests.
 
 Tests that need real traffic use Traefik, which supports only Service backends.
 """
 
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Any
 
 from tests.servers.api_server import ApiServer
@@ -53,6 +53,10 @@ class GatewayPlayer:
     server: ApiServer
     namespace: str
     refuses: str = ""
+    unresolved: set[str] = field(default_factory=set)
+    """The pools that it rejects."""
+    unready: set[str] = field(default_factory=set)
+    """The pools whose endpoint picker has no ready endpoint."""
 
     def tick(self) -> None:
         """Write the status of every route, and of every pool that a route refers to."""
@@ -68,9 +72,32 @@ class GatewayPlayer:
             for rule in route["spec"]["rules"]
             for ref in rule.get("backendRefs", [])
         }
+        for name, pool in pools.items():
+            self._run_picker(pool["spec"].get("endpointPickerRef"), is_ready=name not in self.unready)
+            if "status" in pool and name not in named:
+                self._say(
+                    f"{POOLS}/namespaces/{self.namespace}/inferencepools/{name}",
+                    pool,
+                    pool["status"]["parents"][0]["parentRef"],
+                )
         for name in named.keys() & pools.keys():
             parent = {key: value for key, value in named[name].items() if key != "sectionName"}
             self._say(f"{POOLS}/namespaces/{self.namespace}/inferencepools/{name}", pools[name], parent)
+
+    def _run_picker(self, reference: Any, *, is_ready: bool) -> None:
+        """Write the EndpointSlice of a picker's Service."""
+        if reference is None:
+            return
+        labels = {"kubernetes.io/service-name": reference["name"]}
+        endpoints = {
+            "apiVersion": "discovery.k8s.io/v1",
+            "kind": "EndpointSlice",
+            "metadata": {"name": reference["name"], "namespace": self.namespace, "labels": labels},
+            "addressType": "IPv4",
+            "endpoints": [{"addresses": ["192.0.2.1"], "conditions": {"ready": is_ready}}],
+        }
+        answer = self.server.apply(endpoints, "endpointslices")
+        assert answer.status in (200, 201), answer.message
 
     def _all(self, path: str) -> dict[str, Any]:
         answer = self.server.ask("GET", path)
@@ -79,11 +106,12 @@ class GatewayPlayer:
         )
 
     def _say(self, path: str, value: Any, parent: Any) -> None:
+        refuses = "InvalidExtensionRef" if value["metadata"]["name"] in self.unresolved else self.refuses
         conditions = [
             {
                 "type": name,
-                "status": "False" if self.refuses else "True",
-                "reason": self.refuses or name,
+                "status": "False" if refuses else "True",
+                "reason": refuses or name,
                 "message": "",
                 "lastTransitionTime": "2026-01-05T12:00:00Z",
                 "observedGeneration": value["metadata"]["generation"],

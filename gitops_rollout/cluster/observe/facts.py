@@ -13,7 +13,8 @@ Terms:
 - Probe: an HTTP request that asks a Ready pod whether it can really serve.
 
 Facts about one revision:
-- ROUTABLE: all of its published replicas are serving, and its pool selects some of them.
+- ROUTABLE: all of its published replicas are serving, and its pool selects some of them, resolves, and has
+  a ready endpoint picker.
 - UPDATED: it has exactly its full number of replicas, all serving, and no other revision runs in its object.
 - REGISTERED: all of its replicas exist and its workers are serving. Its routers, the pods that pass requests
   to the workers, may still be waiting for the policy that we send them.
@@ -127,6 +128,8 @@ class LiveObjects:
     They are only read while a partition protects pods.
     """
     kthena_router: RouterView = field(default_factory=RouterView)
+    backend_faults: Mapping[str, Finding] = field(default_factory=dict)
+    """By revision, why the gateway may be unable to send requests to its backend."""
 
 
 @dataclass(frozen=True)
@@ -204,6 +207,11 @@ class FactEvaluator:
             live_traffic=read_live_traffic(*route, routed) if route and routed else None,
             unapplied=frozenset(self._unapplied),
             is_replacing=self._is_replacing(observed_pods or ()),
+            unreachable=frozenset(
+                revision
+                for revision, fault in self.objects.backend_faults.items()
+                if fault.answer is Answer.NO
+            ),
         )
 
     @cached_property
@@ -423,7 +431,9 @@ class FactEvaluator:
         return self._stable_restorable
 
     def _check_pools(self, revision: str) -> Finding:
-        """Check that a revision's pools select its pods, if it has any that take requests."""
+        """Check that a revision's pools work, and select its pods if it has any that take requests."""
+        if revision in self.objects.backend_faults:
+            return self.objects.backend_faults[revision]
         replicas, routed = self._replicas, self.state.routed
         if routed is None or isinstance(replicas, Unreadable):
             return Finding(Answer.YES)

@@ -28,6 +28,7 @@ from gitops_rollout.cluster.observe.read_results import Listed, Live, Unreadable
 from gitops_rollout.cluster.observe.replicas.stable_history import CONTROLLER_REVISION, revision_needed_next
 from gitops_rollout.cluster.observe.replicas.startup_time import shortest_startup_seconds
 from gitops_rollout.cluster.observe.traffic import kthena_router
+from gitops_rollout.cluster.observe.traffic.backends import BackendChecker
 from gitops_rollout.cluster.observe.traffic.route_acceptance import (
     NamespacedName,
     is_kthena_router,
@@ -158,6 +159,15 @@ class ClusterObserver:
         unpruned = self._list_unpruned(location, object_pairs, traffic_kinds)
         if not isinstance(unpruned, Unreadable):
             unpruned = (*unpruned, *kthena_router.replaced_route(router, namespace, state))
+        backends = BackendChecker(
+            namespace,
+            state,
+            object_pairs,
+            self._get,
+            self._list,
+            self.list_if_allowed,
+            self.gateway_controller,
+        )
         live_objects = LiveObjects(
             object_pairs,
             unpruned,
@@ -169,6 +179,7 @@ class ClusterObserver:
             controllers,
             self._list_controller_revisions(kind, location, object_pairs, published),
             kthena_router=router,
+            backend_faults=backends.find_faults(),
         )
         observation = FactEvaluator(
             kind, location.key.namespace, state, published.history, live_objects, now

@@ -244,6 +244,8 @@ class Observation:
     """The revisions whose workload objects are seen to lack their published change."""
     is_replacing: bool = False
     """Whether a change of the workload objects is not applied yet, or a replica is missing or starting."""
+    unreachable: frozenset[str] = frozenset()
+    """The revisions whose backend is missing, does not resolve, or has no ready endpoint picker."""
 
     def answer_to(self, fact: Fact) -> Answer:
         """Return the answer to a fact."""
@@ -289,6 +291,7 @@ class Observation:
             live_traffic=self.live_traffic or other.live_traffic,
             unapplied=self.unapplied | other.unapplied,
             is_replacing=self.is_replacing or other.is_replacing,
+            unreachable=self.unreachable | other.unreachable,
         )
 
     def missing(self, facts: tuple[Fact, ...]) -> tuple[Fact, ...]:

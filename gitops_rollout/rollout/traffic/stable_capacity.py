@@ -98,6 +98,8 @@ def why_stable_cannot_serve(inputs: PlanInput, builder: PlanBuilder) -> str:
     state, observation = builder.state, inputs.observation
     if observation.answer_to(Fact(FactType.GONE, state.stable)) is Answer.YES:
         return "stable has no pods"
+    if state.stable in observation.unreachable:
+        return "the gateway cannot reach stable's backend"
     if state.published.emptied and state.stable in observation.unapplied:
         return "the cluster has not applied stable's scale-up, and may yet apply the removal of its last pods"
     return "stable has no ready pods" if _ready_share(inputs, builder, state.stable) == 0 else ""
@@ -131,6 +133,8 @@ def _ready_share(inputs: PlanInput, builder: PlanBuilder, revision: str) -> floa
 
     It is relative to the larger of the two revisions, so that their fractions can be compared.
     """
+    if revision in inputs.observation.unreachable:
+        return 0
     ready, desired = inputs.observation.serving_replicas.get(revision), inputs.observation.desired_replicas
     recorded, group = builder.history.get(revision), sizing.routed_group(inputs.kind, builder.state)
     if ready is None or recorded is None:

@@ -42,7 +42,30 @@ class ApiView:
         if kind == "CustomResourceDefinition":
             return self._render_crd()
         manifest = self.world.snapshot.live.get((kind, name))
-        return self._render(manifest) if manifest is not None else _INFRASTRUCTURE.get(kind)
+        if manifest is not None:
+            return self._render(manifest)
+        return self._external_pickers().get(name) if kind == "Service" else _INFRASTRUCTURE.get(kind)
+
+    def _external_pickers(self) -> dict[str, Object]:
+        """Return the Services of the pickers that users start themselves, as if they were on time."""
+        state = self.world.snapshot.state
+        return {
+            pool.picker_name: {
+                "metadata": {"name": pool.picker_name},
+                "spec": {"ports": [{"port": pool.picker.port}]},
+            }
+            for pool in (state.routed.pools if state and state.routed else ())
+            if pool.picker is not None and pool.picker.template is None
+        }
+
+    def _render_picker_slices(self) -> Iterator[Object]:
+        """Yield an EndpointSlice for each running picker. A published one runs once it is applied."""
+        deployments = [name for kind, name in self.world.snapshot.live if kind == "Deployment"]
+        for name in (*deployments, *self._external_pickers()):
+            yield {
+                "metadata": {"labels": {"kubernetes.io/service-name": name}},
+                "endpoints": [{"conditions": {"ready": True}}],
+            }
 
     def listed(
         self,
@@ -52,6 +75,8 @@ class ApiView:
         labels: Mapping[str, str],
     ) -> tuple[Object, ...]:
         world = self.world
+        if kind == "EndpointSlice":
+            return tuple(self._render_picker_slices())
         if kind == "Pod":
             pods = (pod for pod in world.snapshot.pods if _matches(world.controller.labels(pod), labels))
             return tuple(value for pod in pods for value in self._render_pods(pod))

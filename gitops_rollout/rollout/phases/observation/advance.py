@@ -46,7 +46,7 @@ from gitops_rollout.rollout.strategies import graphs
 from gitops_rollout.rollout.strategies.live_ordinals import count_renumbered
 from gitops_rollout.rollout.strategies.registry import strategy_of
 from gitops_rollout.rollout.strategies.traits import strategy_traits
-from gitops_rollout.rollout.traffic import model_servers, pool_lifecycle, routing
+from gitops_rollout.rollout.traffic import model_servers, pool_lifecycle, routing, stable_capacity
 from gitops_rollout.rollout.transitions import Transition
 
 
@@ -77,7 +77,8 @@ def _apply_observation(inputs: PlanInput, published: PublishedState, builder: Pl
     builder = soak.track_soak(inputs, health.record_health(inputs, builder), gate)
     # In order of urgency. Each but the last returns None if it has nothing to do.
     return (
-        _lower_weight(inputs, builder)
+        _take_traffic_back(inputs, builder)
+        or _lower_weight(inputs, builder)
         or health.reject_unhealthy(inputs, builder)
         or checks.reject_on_failed_check(inputs, builder)
         or checks.reject_on_timed_out_check(inputs, builder, _overdue_facts(inputs, builder, gate))
@@ -116,6 +117,25 @@ def _take_gate_if_ready(inputs: PlanInput, builder: PlanBuilder, gate: Gate | No
     )
 
 
+def _take_traffic_back(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder | None:
+    """Take all traffic from a candidate whose backend is broken, if stable can serve it; else None."""
+    state, observation = builder.state, inputs.observation
+    if (
+        not builder.rolling_out
+        or not state.published.has_traffic
+        or state.candidate not in observation.unreachable
+    ):
+        return None
+    if (
+        stable_capacity.is_published_empty(inputs, builder)
+        or stable_capacity.why_stable_cannot_serve(inputs, builder)
+        or router_policy.is_stable_unbound(state)
+    ):
+        return None
+    message = f"the gateway cannot reach the backend of {state.candidate}: its traffic returns to stable"
+    return builder.with_published(header=None, weight=None).note("SHARE_LOWERED", message)
+
+
 def _lower_weight(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder | None:
     """Lower the candidate's weight, without a gate, to what its ready replicas can carry; else None.
 
@@ -134,8 +154,10 @@ def _lower_weight(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder | None
     # as stable and how many as the candidate.
     one_object = strategy_of(inputs.kind).one_object
     splits = routing.component_splits(inputs.kind, builder.history, state) if one_object else {}
-    if unhealthy_stable.is_stable_down(inputs, builder) or any(
-        split.candidate and not split.stable for split in splits.values()
+    if (
+        state.stable in inputs.observation.unreachable
+        or unhealthy_stable.is_stable_down(inputs, builder)
+        or any(split.candidate and not split.stable for split in splits.values())
     ):
         return None  # stable could not serve the traffic either
     # A component with all of its replicas ready can carry the weight: that was checked when it was set.

@@ -42,6 +42,10 @@ SYNC_DELAY = timedelta(minutes=5)
 """An ordinary wait for Argo CD or Flux, which is not worth a commit."""
 SLOW_START = timedelta(minutes=2)
 """A start that is over sooner, without a crash, is not worth the commit that records a pod."""
+BACKEND_OUTAGE = timedelta(minutes=2)
+"""Enough for an endpoint picker to restart."""
+HIGH_WEIGHT = 50
+"""From this weight on, stable is too small to stand in for the candidate for a whole progress deadline."""
 PODS_PER_INTERRUPTION = 4
 """A large candidate loses pods to evictions more often, so its threshold grows with its size."""
 
@@ -107,7 +111,8 @@ def _record_not_serving(inputs: PlanInput, builder: PlanBuilder, health: Health)
     pods, now = inputs.observation.pods, format_timestamp(inputs.now)
     if health.notServingSince is None:
         # No pod is lost when an autoscaler adds replicas, or a component shared with stable fails.
-        if pods is not None and 0 < health.readyPods <= pods.ready:
+        is_reachable = builder.state.candidate not in inputs.observation.unreachable
+        if is_reachable and pods is not None and 0 < health.readyPods <= pods.ready:
             return health
         return replace(_add_interruption(inputs, health), notServingSince=now)
     if pods is not None and pods.ready > health.readyPods and _is_overdue(inputs, builder, health):
@@ -148,6 +153,7 @@ def reject_unhealthy(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder | N
         _describe_crash_loop(inputs, builder)
         or _describe_replacements(builder, health)
         or _describe_flapping(inputs, builder, health)
+        or _describe_outage(inputs, builder, health)
     )
     if cause:
         return _reject(builder, "CANDIDATE_UNHEALTHY", f"is unhealthy: {cause}")
@@ -194,6 +200,18 @@ def _describe_flapping(inputs: PlanInput, builder: PlanBuilder, health: Health) 
             within = format_duration(int(window.total_seconds()))
             return f"its pods lost readiness {plural(count, 'time')} within {within}"
     return ""
+
+
+def _describe_outage(inputs: PlanInput, builder: PlanBuilder, health: Health) -> str:
+    """Describe a lasting failure of the backend at a high weight, or return ""."""
+    state, since = builder.state, health.notServingSince
+    # A rollback would not help if stable's backend is broken too.
+    if inputs.observation.unreachable != {state.candidate} or since is None:
+        return ""
+    weight = max(state.published.weight or 0, health.loweredFrom)
+    if weight < HIGH_WEIGHT or inputs.now - parse_timestamp(since) < BACKEND_OUTAGE:
+        return ""
+    return f"the gateway cannot reach its backend, which had {weight} % of the traffic"
 
 
 def _is_overdue(inputs: PlanInput, builder: PlanBuilder, health: Health) -> bool:

@@ -39,6 +39,8 @@ def waived_fact(inputs: PlanInput, builder: PlanBuilder, gate: Gate, *, automati
     waited = inputs.now - timing.waiting_since(inputs, builder, gate)
     overdue = waited >= timedelta(seconds=builder.policy.timeouts.rollback)
     transition = classify_gate(state, gate)
+    if transition is Transition.ATTACH and state.stable in observation.unreachable:
+        return None  # it would move all traffic to the broken backend
     if transition in _REPLACING and state.offered is not None and (not automatic or down or overdue):
         return serving
     # A rollback cannot finish while stable is broken. End it, so that the corrected revision can start.
