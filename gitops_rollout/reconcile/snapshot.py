@@ -166,6 +166,7 @@ class Snapshot:
         return [
             policies.revision_rollouts[key],
             policies.sharing_route.get(key),
+            self.source.picker_inputs(key),
             [policies.revision_rollouts[owner].file for owner in owners],
             [others.digest(route) if route and route in others else "" for route in (replaced, generated)],
         ]
