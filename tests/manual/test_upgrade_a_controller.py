@@ -2,11 +2,17 @@
 
 import json
 
+import yaml
+
 from gitops_rollout.api.controllers import Kthena
+from tests import gitrepo
+from tests.cli.shell import run
 from tests.cluster.conftest import stage_example
 from tests.manual.clusters import connect
 from tests.manual.guide import follows
+from tests.manual.rollout_pages import approve, block, published
 from tests.servers.kthena import KthenaPlayer
+from tests.traffic.kthena.files import EXAMPLE, NEW, OLD
 
 
 @follows("operate/upgrade-a-controller.md")
@@ -25,3 +31,35 @@ def test_the_preview_passes_and_parking_replaces_no_pod(guide, server, tmp_path)
     guide.run()
 
     assert guide.shell(f"kubectl get pods -n {stage.namespace} -o jsonpath='{{..uid}}'") == pods
+
+
+def test_policy_that_init_writes_is_parked_with_its_route(team, tmp_path, monkeypatch):
+    team.commit({name: EXAMPLE[name] for name in ("chat.yaml", "route.yaml", "server.yaml")})
+    gitrepo.git(team.source, "clone", "-q", str(team.source), str(checkout := tmp_path / "checkout"))
+    monkeypatch.chdir(checkout)
+    assert run("init", "--kthena", "v1.0").code == 0
+    (file,) = (path for path in checkout.glob("specs/**/*.yaml") if "RevisionRollout" in path.read_text())
+    policy = yaml.safe_load(file.read_text())
+    assert (policy["spec"]["strategy"], "route" in policy["spec"]) == ("Parallel", True)
+    team.configure("")
+    team.settings.write_text(team.settings.read_text().replace("kthena: main", "kthena: v1.0"))
+    team.commit({file.name: json.dumps(policy)})
+    team.settle()
+    team.settle()
+    approve(team, "attach", "attach-traffic")
+    routes = published(team, "ModelRoute")
+    assert "parking: true" in team("doctor", "upgrade", "-o", "json", "--kthena", "main").out
+
+    policy["spec"] |= yaml.safe_load(block("operate/upgrade-a-controller.md", "parking"))["spec"]
+    team.commit({file.name: json.dumps(policy)})
+    team.settle()
+    assert team("doctor", "upgrade", "--kthena", "main").code == 0
+    assert (team.gates(), published(team, "ModelRoute")) == ([], routes)
+
+    team.configure("")
+    team.commit({"chat.yaml": EXAMPLE["chat.yaml"].replace(OLD, NEW)})
+    team.settle()
+    gitrepo.git(team.output, "update-ref", "refs/heads/main", *team.gates())
+    team.settle()
+    objects = published(team, "ModelServing")
+    assert (len(objects), [name for name in objects if "100%" in json.dumps(objects[name])]) == (2, ["chat"])

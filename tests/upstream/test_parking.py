@@ -3,8 +3,11 @@
 import pytest
 
 from gitops_rollout.report.workload_status import status_of
+from tests.servers.api_server import wait_until
+from tests.traffic.kthena.files import EXAMPLE, NEW, OLD, with_spec
 from tests.upstream.kthena import WORKLOADS, Release, serve_kthena
 from tests.upstream.scene import open_scene
+from tests.upstream.test_model_route import IMAGE, advance_to, constant_requests, sample
 
 STEPS = "steps: [50%, 100%]"
 PARKED = f"{STEPS}, parking: true"
@@ -117,3 +120,46 @@ def test_parked_upgrade_keeps_every_pod(upgradable, policy, image, has_gaps):
     stage.until("Stable")
     assert stage.images() == {"vllm:3.0.0": 4}
     assert scene.fewest_ready() >= 3
+
+
+@pytest.mark.timeout(900)
+def test_routed_parallel_canary_is_parked_upgraded_aborted_and_completed(upgradable):
+    scene, release = upgradable
+    stage = scene.stage
+    stage.pace = 300
+    files = with_spec(EXAMPLE, "rollout.yaml", steps=[{"replicas": "50%", "traffic": {"weight": 50}}, "100%"])
+    scene.commit(files)
+    stage.until("Stable")
+    before = set(scene.kubelet.pods)
+    scene.commit(with_spec(files, "rollout.yaml", parking=True))
+    stage.until("Stable")
+    assert stage.typed("doctor", "upgrade", "--kthena", release.version).code == 0
+
+    current, update = upgrade(scene, release)
+    assert (current != update, set(scene.kubelet.pods)) == (True, before)
+    wait_until(lambda: sample(scene, 1) == {OLD: 1})
+
+    with constant_requests(scene.kthena) as answers:
+        stage.change(OLD, NEW)
+        advance_to(scene, [[50, 50]])
+        assert before <= scene.kubelet.pods.keys()
+        for _ in range(20):
+            stage.turn()
+            if stage.images()[IMAGE + OLD] < len(before):
+                break
+            if stage.gates():
+                stage.merge()
+        remaining = before & scene.kubelet.pods.keys()
+        assert len(remaining) == len(before) // 2
+        stage.order("abort")
+        stage.change(NEW, OLD)
+        stage.until("Stable")
+        assert (stage.images(), remaining <= scene.kubelet.pods.keys()) == ({IMAGE + OLD: len(before)}, True)
+        scene.roll_out(OLD, NEW)
+    assert {answer for _, _, answer in answers} == {OLD, NEW}
+
+    after = set(scene.kubelet.pods)
+    stage.change("parking: true", "parking: false", "rollout.yaml")
+    stage.until("Stable")
+    scene.settle()
+    assert (stage.images(), set(scene.kubelet.pods)) == ({IMAGE + NEW: len(before)}, after)

@@ -366,18 +366,16 @@ class ParallelServingKind(ModelServingKind):
             else _controls.defer_role_scaling(old, deferred)
         )
 
-    def promises(self, controls: Object) -> ControllerGuarantees:  # noqa: ARG002
+    def promises(self, controls: Object) -> ControllerGuarantees:
         """Return the guarantees for objects that run one revision each, and only have to scale."""
         return ControllerGuarantees(
-            no_parking_reason=(
-                "parking does not apply to strategy Parallel, where each revision is a separate object; "
-                "remove it"
-            ),
+            no_parking_reason=ModelServingKind.promises(self, controls).no_parking_reason,
             growth_record=None if self.controller.role_replicas_recorded else RoleRecord(),
         )
 
     def parked(self, controls: Object) -> Object:
-        return controls
+        """Mark the controls for `render`, which writes no other partition."""
+        return controls if self.promises(controls).no_parking_reason else {**controls, "parked": True}
 
     def render(
         self,
@@ -387,6 +385,8 @@ class ParallelServingKind(ModelServingKind):
         partition: Thresholds | None,  # noqa: ARG002
     ) -> Object:
         controls = without_coordination(parallel.without_partition(controls))
+        if controls.get("parked"):
+            controls = ModelServingKind.parked(self, controls)
         return self._fit_limits(workload.render_model_serving(text, controls, injection, None))
 
     def read_partition(self, published: Object, controls: Object) -> Thresholds:

@@ -280,9 +280,11 @@ def _render_object(context: RenderContext, state: State, history: History, graph
     revision = history.get(graph.revision)
     if revision is None:
         return None
-    return graphs.render_graph(
-        kind, context.key.namespace, revision, graphs.graph_controls(kind, controls, graph), graph
-    )
+    controls = graphs.graph_controls(kind, controls, graph)
+    # Stable stays parked during a rollout: its groups may have the hash of an earlier controller.
+    if graph.revision == state.stable and state.accepted.parsed_policy.parking and not state.unparked:
+        controls = kind.parked(controls)
+    return graphs.render_graph(kind, context.key.namespace, revision, controls, graph)
 
 
 def _revision_to_render(kind: Kind, state: State) -> str:

@@ -11,6 +11,9 @@ wrong in two cases, during which `State.unparked` is set:
 On later versions, a rollout lowers the partition and restores it afterwards. An abort keeps the partition,
 because groups that never left stable may have the older hash. If a lost group returns as the candidate, the
 partition is lowered to that group.
+
+Under Parallel, stable's object keeps its partition until it is removed. It needs no record, because it never
+has another template.
 """
 
 from gitops_rollout.api.policy.policy import Proof
@@ -36,7 +39,7 @@ _FRAGILE = (
 def postpone_for_new_workload(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
     """Publish a workload that does not run yet without its parking partition, if the cluster is observed."""
     live = inputs.live_workload
-    if not builder.policy.parking or (live is not None and live.spec is not None):
+    if not builder.policy.parking or _is_parallel(builder) or (live is not None and live.spec is not None):
         return builder
     if live is None or builder.policy.proof is not Proof.CLUSTER:
         return builder.note("PARKED_UNRECORDED", _UNOBSERVED)
@@ -47,7 +50,7 @@ def update_parking(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
     """Set or clear `State.unparked`, and tell the user what the parking partition is waiting for or risks."""
     if not builder.policy.parking:
         return builder.with_state(unparked=False) if builder.state.unparked else builder
-    keeps_ordinals = inputs.kind.promises(builder.state.accepted.controls).can_raise_partition
+    keeps_ordinals = inputs.kind.under(None).promises(builder.state.accepted.controls).can_raise_partition
     if builder.state.candidate is not None:
         return builder.with_state(unparked=not keeps_ordinals)
     if not keeps_ordinals and _is_scaled_up(inputs, builder):
@@ -58,6 +61,10 @@ def update_parking(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
     if why:
         return builder.note("NOT_PARKED", why)
     return builder if keeps_ordinals else builder.note("PARTITION_RESTARTS", _FRAGILE)
+
+
+def _is_parallel(builder: PlanBuilder) -> bool:
+    return builder.policy.strategy is not None and builder.policy.strategy.parallel
 
 
 def _is_scaled_up(inputs: PlanInput, builder: PlanBuilder) -> bool:
@@ -71,7 +78,7 @@ def _is_scaled_up(inputs: PlanInput, builder: PlanBuilder) -> bool:
 def _why_still_unparked(inputs: PlanInput, builder: PlanBuilder, *, keeps_ordinals: bool) -> str:
     if not builder.state.unparked:
         return ""
-    if builder.policy.proof is not Proof.CLUSTER:
+    if builder.policy.proof is not Proof.CLUSTER or _is_parallel(builder):
         return "" if keeps_ordinals else _RENUMBERED
     observation = inputs.observation
     if not keeps_ordinals and any(numbering.gaps for numbering in observation.numberings):

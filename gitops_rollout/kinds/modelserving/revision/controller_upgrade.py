@@ -87,11 +87,6 @@ def _predict_restarts(old: Kthena, new: Kthena, kind: Kind, manifest: Object) ->
             f"parking is not known to prevent restarts under Kthena {new}: {_QUIET_HOUR_ADVICE}",
         ),
         (not unprotected.pods, unprotected, "it is parked: its partition protects every group"),
-        (
-            kind.parallel is not None,
-            unprotected,
-            f"parking is not available with strategy Parallel: {_QUIET_HOUR_ADVICE}",
-        ),
         (True, unprotected, _parking_advice(before)),
     )
     size, advice = next((size, advice) for applies, size, advice in outcomes if applies)
