@@ -6,7 +6,7 @@ without restarting anything.
 """
 
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import TypeAlias
 
 from gitops_rollout.api.config_maps import ConfigMapVersion
@@ -18,6 +18,8 @@ from gitops_rollout.api.problems import Problem
 # single component WHOLE; one that rolls by roles has one per role.
 Thresholds: TypeAlias = Mapping[str, int]
 WHOLE = "*"
+DeviceClaims: TypeAlias = Mapping[tuple[str, str], int]
+"""The accelerators of each ResourceClaim and ResourceClaimTemplate of one namespace, by kind and name."""
 
 
 @dataclass(frozen=True, slots=True, order=True)
@@ -53,3 +55,5 @@ class Spec:
     """The position of the YAML document in `file`, from 1."""
     config_maps: tuple[ConfigMapVersion, ...] = ()
     """The ConfigMap versions that `text` refers to. Empty until `bind_config_maps` has chosen them."""
+    claims: DeviceClaims = field(default_factory=dict, compare=False, repr=False)
+    """The claims that the source has in its namespace. They only serve to report its size."""

@@ -4,7 +4,7 @@ The rest of the program sees a kind only through the `Kind` protocol. Start with
 defines the terms "source text" (the fields that make a revision) and "controls" (replicas, partition and the
 like). `registry` looks kinds up, `guarantees` describes controller behaviour, `mixins` holds default methods
 and `values` reads manifests leniently. `chart_labels` keeps a Helm chart's version out of a revision, and
-`config_map_diff` adds the changed lines of ConfigMaps to a kind's diff.
+`config_map_diff` adds the changed lines of ConfigMaps to a kind's diff. `accelerators` counts GPUs.
 
 `modelserving` and `dynamograph` implement the protocol. Each has the same four sub-packages, and the packages
 of the same names here hold the code that both share: `validation`, `revision`, `rendering` and `observation`.

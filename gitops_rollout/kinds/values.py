@@ -6,9 +6,10 @@ errors are reported separately. No function mutates its argument.
 
 import unicodedata
 
-from gitops_rollout.api.json_values import Json, Object, at, mapping
+from gitops_rollout.api.json_values import Json, Object, mapping
 from gitops_rollout.api.problems import Problem
-from gitops_rollout.semantics.quantity import quantity_to_nano
+from gitops_rollout.api.workload import DeviceClaims
+from gitops_rollout.kinds.accelerators import count_accelerators
 
 
 def problem(path: str, code: str, message: str) -> Problem:
@@ -71,20 +72,6 @@ def pod_spec_list(template: Json, field: str) -> list[Json]:
     return entries if isinstance(entries, list) else []
 
 
-def count_pod_gpus(template: Json) -> int:
-    """Count a pod's GPUs: the sum over its containers, or its largest init container if that is more."""
-    regular, init = (
-        [_container_gpus(mapping(container)) for container in pod_spec_list(template, field)]
-        for field in ("containers", "initContainers")
-    )
-    return max(sum(regular), *init, 0)
-
-
-def _container_gpus(container: Object) -> int:
-    limits = mapping(at(container, "resources", "limits"))
-    amounts = [value for name, value in limits.items() if name.endswith("/gpu")]
-    return sum(
-        quantity_to_nano(value) // 10**9
-        for value in amounts
-        if isinstance(value, str | int | float) and not isinstance(value, bool)
-    )
+def count_pod_gpus(template: Json, claims: DeviceClaims | None = None) -> int:
+    """Count a pod's GPUs and other accelerators."""
+    return count_accelerators(template, claims or {})

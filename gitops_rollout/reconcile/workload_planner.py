@@ -62,6 +62,8 @@ class WorkloadPlanner:
             hold = queue_reason if isinstance(queue_reason, Hold) else Hold(HoldKind.QUEUE, queue_reason)
             inputs = inputs.with_holds(hold)
         if isinstance(published, PublishedState):
+            if desired.spec is not None and desired.spec.claims:
+                published = replace(published, history=replace(published.history, claims=desired.spec.claims))
             return decide(inputs, published, self._surroundings(snapshot, location, published))
         # From here on, the workload has no rollout file: it is new, or its deletion has completed.
         if command is not None:

@@ -15,7 +15,7 @@ from gitops_rollout.api.policy.checks import OnFailure
 from gitops_rollout.api.policy.policy import Step
 from gitops_rollout.api.text.masking import mask_text
 from gitops_rollout.api.text.wording import plural
-from gitops_rollout.api.workload import WHOLE, Spec, WorkloadKey
+from gitops_rollout.api.workload import WHOLE, DeviceClaims, Spec, WorkloadKey
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.revision.describe import list_images
 from gitops_rollout.revision.history import History
@@ -82,7 +82,9 @@ def build_outline(
     state, before = states
     previous = {
         revision.id: tuple(
-            _outline_components(kind.under(before.strategy), key, revision, before.accepted.controls)
+            _outline_components(
+                kind.under(before.strategy), key, revision, before.accepted.controls, history.claims
+            )
         )
         for revision in history
         if before is not None
@@ -105,7 +107,7 @@ def build_outline(
             _shared(tuple(dict.fromkeys(list_images(revision.text)))),
             revision.commit,
             "" if revision.id == state.stable else mask_text(subject_of(revision.commit))[:_MAX_SUBJECT],
-            _shared(tuple(_outline_components(kind, key, revision, state.accepted.controls))),
+            _shared(tuple(_outline_components(kind, key, revision, state.accepted.controls, history.claims))),
         )
         for revision in history
         if revision.id in in_use
@@ -122,12 +124,15 @@ def _shared(items: tuple[_Item, ...]) -> tuple[_Item, ...]:
 
 
 def _outline_components(
-    kind: Kind, key: WorkloadKey, revision: Revision, controls: Object
+    kind: Kind, key: WorkloadKey, revision: Revision, controls: Object, claims: DeviceClaims
 ) -> Iterator[ComponentOutline]:
     # Without controls every count is 1. Only a group keeps the counts of the roles within it.
     is_grouped = WHOLE in kind.counts(controls) and kind.always_written(controls)
     single = kind.with_counts(controls, {WHOLE: 1}) if is_grouped else {}
-    full, one = (kind.footprint(Spec(key, revision.text, size), Verdict.NEW) for size in (controls, single))
+    full, one = (
+        kind.footprint(Spec(key, revision.text, size, claims=claims), Verdict.NEW)
+        for size in (controls, single)
+    )
     for total, replica in zip(full, one, strict=True):
         yield ComponentOutline(total.name, total.pods // (replica.pods or 1), replica.pods, replica.gpus)
 

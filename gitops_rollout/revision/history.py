@@ -7,9 +7,10 @@ still in use. `stable` is the revision that the workload runs outside a rollout.
 """
 
 from collections.abc import Collection, Iterator, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 
 from gitops_rollout.api.json_values import Object
+from gitops_rollout.api.workload import DeviceClaims
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.kinds.rendering.injection import Injection
 from gitops_rollout.revision.identity import revision_digest, revision_id
@@ -32,6 +33,8 @@ class History:
 
     They are left in place, and nothing is pruned while there are any.
     """
+    claims: DeviceClaims = field(default_factory=dict, compare=False, repr=False)
+    """The source's claims, by which the accelerators of a revision are counted. They are not recorded."""
 
     def __iter__(self) -> Iterator[Revision]:
         return iter(self.revisions)

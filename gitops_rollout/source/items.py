@@ -12,6 +12,7 @@ from typing import Any
 
 from gitops_rollout.api.json_values import Json, Object
 from gitops_rollout.api.problems import Problem
+from gitops_rollout.api.workload import DeviceClaims
 from gitops_rollout.source.classify.scale_targets import ScaleTarget
 
 
@@ -65,6 +66,8 @@ class SourceItem:
     """The workloads that it scales, if it is an autoscaler."""
     config_maps: tuple[str, ...] = ()
     """For a spec: the names of the ConfigMaps that its pods use."""
+    claims: DeviceClaims | None = None
+    """For a spec: the claims of its namespace. They come from other documents, and so are not cached."""
 
     @property
     def location(self) -> str:

@@ -22,6 +22,7 @@ from gitops_rollout.kinds.registry import InstalledSchemas, kinds_of
 from gitops_rollout.ports import Trees
 from gitops_rollout.source.cached_parser import CachedParser, ContentLoader
 from gitops_rollout.source.classify.classification import ParseOptions, parse_options_of
+from gitops_rollout.source.device_claims import add_device_claims
 from gitops_rollout.source.duplicates import GroupedDocuments, group_documents
 from gitops_rollout.source.file_discovery import DiscoveredFiles, discover_files
 from gitops_rollout.source.helm.overlays import warn_of_unreached_objects
@@ -176,7 +177,7 @@ class SourceReader:
         }
         source = Source(
             commit=commit,
-            specs=Specs(specs, load_content),
+            specs=Specs(add_device_claims(specs, grouped.accepted_objects, load_content), load_content),
             refused=grouped.refused_workloads,
             passthrough=SourceObjects(grouped.accepted_objects, load_content),
             publishes_passthrough=self.publishes_passthrough,

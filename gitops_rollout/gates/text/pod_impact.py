@@ -53,7 +53,7 @@ def describe_deleted_pods(key: WorkloadKey, context: GateContext) -> str:
     is_autoscaled = state.accepted.parsed_policy.replicas_from is not ReplicasFrom.SOURCE
     if stable is None or state.candidate is not None or is_autoscaled:
         return "stops all of its pods"
-    spec = Spec(key, stable.text, state.accepted.controls)
+    spec = Spec(key, stable.text, state.accepted.controls, claims=context.history.claims)
     components = context.kind.footprint(spec, Verdict.NEW)
     amount = format_pods_and_gpus(
         sum(component.pods for component in components), sum(component.gpus for component in components)
@@ -87,7 +87,7 @@ def _pods_and_gpus(
     """Return the pods and GPUs that `replicas` of a revision use, where `counts` is its full size."""
     spec_text, pods, gpus = context.history[revision].text, 0, 0
     for component in context.kind.footprint(
-        Spec(key, spec_text, context.state.accepted.controls), Verdict.NEW
+        Spec(key, spec_text, context.state.accepted.controls, claims=context.history.claims), Verdict.NEW
     ):
         name = component.name if component.name in counts else WHOLE
         count, running = counts.get(name, 0), replicas.get(name, 0)

@@ -70,7 +70,9 @@ def describe_fallback_to_default(key: WorkloadKey, context: GateContext, gate: G
     """
     spec_text, controls = context.history[gate.revision].text, context.state.accepted.controls
     before, after = (
-        context.kind.footprint(Spec(key, spec_text, variant), Verdict.SCALE_ONLY)
+        context.kind.footprint(
+            Spec(key, spec_text, variant, claims=context.history.claims), Verdict.SCALE_ONLY
+        )
         for variant in (controls, context.kind.without_counts(controls, gate.counts.keys()))
     )
     pods = sum(component.pods for component in before) - sum(component.pods for component in after)

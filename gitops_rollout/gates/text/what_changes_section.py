@@ -37,7 +37,13 @@ def what_changes_section(key: WorkloadKey, context: GateContext, impact: Impact)
     if not interrupted or stable is None or new_revision is None:
         return ["", "What changes over the whole rollout:", "", *_inert_lines(impact)]
     specs = (
-        Spec(key, revision.text, state.accepted.controls, config_maps=revision.config_maps)
+        Spec(
+            key,
+            revision.text,
+            state.accepted.controls,
+            config_maps=revision.config_maps,
+            claims=history.claims,
+        )
         for revision in (stable, new_revision)
     )
     from_stable = compare_specs(context.kind, *specs)

@@ -8,6 +8,7 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
+from gitops_rollout.api.workload import DeviceClaims
 from gitops_rollout.kinds.dynamograph.constants import (
     DEFAULT_NODES,
     DEFAULT_REPLICAS,
@@ -107,7 +108,11 @@ class Component:
 
     @property
     def gpus_per_replica(self) -> int:
-        return sum(group.count * count_pod_gpus(group.template) for group in self.pod_groups)
+        return self.count_gpus({})
+
+    def count_gpus(self, claims: DeviceClaims) -> int:
+        """Count the accelerators of one replica."""
+        return sum(group.count * count_pod_gpus(group.template, claims) for group in self.pod_groups)
 
     @property
     def template(self) -> Object:

@@ -107,7 +107,9 @@ def _autoscaled_component_lines(context: GateContext, gate: Gate) -> list[str]:
     spec_text, controls = context.history[gate.revision].text, state.accepted.controls
     autoscaled = sizing.cluster_scaled_components(kind, spec_text, controls)
     graph = state.graph(gate.revision)
-    footprint = kind.footprint(Spec(WorkloadKey(kind.kind, "", ""), spec_text, controls), Verdict.NEW)
+    footprint = kind.footprint(
+        Spec(WorkloadKey(kind.kind, "", ""), spec_text, controls, claims=context.history.claims), Verdict.NEW
+    )
     # A router-only object (`workers` names the object whose workers it uses) starts only the components
     # listed in `holds`.
     components = [

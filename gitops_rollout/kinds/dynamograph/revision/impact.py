@@ -117,9 +117,9 @@ def restarted_components(
     workers_roll = workers_share_hash and any(name in changed for name in workers)
     for name, component in after.items():
         if name not in before:
-            yield _component_impact(component, new.controls, Verdict.TOPOLOGY)
+            yield _component_impact(component, new, Verdict.TOPOLOGY)
         elif name in changed or name in requested or (workers_roll and component.is_worker):
-            yield _component_impact(component, new.controls, Verdict.RESTART)
+            yield _component_impact(component, new, Verdict.RESTART)
     for name in sorted(before.keys() - after.keys()):
         yield ComponentImpact(name, Verdict.TOPOLOGY)
 
@@ -133,9 +133,9 @@ def _restart_requested_for(old: Spec, new: Spec) -> frozenset[str]:
     return frozenset(map(text, order)) or frozenset(GraphManifest(new.text).by_name())
 
 
-def _component_impact(component: Component, controls: Object, verdict: Verdict) -> ComponentImpact:
-    replicas = component_replicas(controls, component.name)
-    pods, gpus = replicas * component.pods_per_replica, replicas * component.gpus_per_replica
+def _component_impact(component: Component, spec: Spec, verdict: Verdict) -> ComponentImpact:
+    replicas = component_replicas(spec.controls, component.name)
+    pods, gpus = replicas * component.pods_per_replica, replicas * component.count_gpus(spec.claims)
     part = "leader and worker" if component.multinode and pods else ""
     return ComponentImpact(component.name, verdict, pods, gpus, part)
 
@@ -143,7 +143,7 @@ def _component_impact(component: Component, controls: Object, verdict: Verdict) 
 def footprint(spec: Spec, verdict: Verdict) -> Iterator[ComponentImpact]:
     """Yield the pods and GPUs that a spec requests, per component."""
     for component in GraphManifest(spec.text).by_name().values():
-        yield _component_impact(component, spec.controls, verdict)
+        yield _component_impact(component, spec, verdict)
 
 
 def scaled_components(old: Spec, new: Spec) -> Iterator[ComponentImpact]:
@@ -155,7 +155,7 @@ def scaled_components(old: Spec, new: Spec) -> Iterator[ComponentImpact]:
     for name, component in GraphManifest(new.text).by_name().items():
         added = component_replicas(new.controls, name) - component_replicas(old.controls, name)
         if name in existing and added:
-            pods, gpus = added * component.pods_per_replica, added * component.gpus_per_replica
+            pods, gpus = added * component.pods_per_replica, added * component.count_gpus(new.claims)
             yield ComponentImpact(name, Verdict.SCALE_ONLY, pods, gpus)
 
 

@@ -14,7 +14,7 @@ from dataclasses import replace
 
 from gitops_rollout.api.impact import ComponentImpact, Verdict
 from gitops_rollout.api.json_values import Json, Object, mapping, sequence
-from gitops_rollout.api.workload import WHOLE, Spec
+from gitops_rollout.api.workload import WHOLE, DeviceClaims, Spec
 from gitops_rollout.kinds.modelserving.revision.canonical_form import (
     projections,
     role_name,
@@ -60,7 +60,7 @@ def restarted_roles(old: Spec, new: Spec, changed: Collection[str]) -> Iterator[
             continue
         verdict = Verdict.RESTART if name in old_roles else Verdict.TOPOLOGY
         if role_replicas(new.controls, name) > 0:
-            yield _role_impact(role, verdict, _unprotected_instances(new.controls, name))
+            yield _role_impact(role, verdict, _unprotected_instances(new.controls, name), new.claims)
     for name in sorted(old_roles - role_names(new.text)):
         yield ComponentImpact(name, Verdict.TOPOLOGY)
 
@@ -73,16 +73,14 @@ def _unprotected_instances(controls: Object, role: str) -> int:
     return max(0, group_count(controls) - floor[WHOLE]) * replicas
 
 
-def _role_impact(role: Object, verdict: Verdict, instances: int) -> ComponentImpact:
+def _role_impact(role: Object, verdict: Verdict, instances: int, claims: DeviceClaims) -> ComponentImpact:
     workers = worker_count(role)
-    gpus_per_instance = count_pod_gpus(role.get("entryTemplate")) + workers * count_pod_gpus(
-        role.get("workerTemplate")
-    )
+    entry, worker = (count_pod_gpus(role.get(field), claims) for field in ("entryTemplate", "workerTemplate"))
     return ComponentImpact(
         role_name(role),
         verdict,
         pods=instances * (1 + workers),
-        gpus=instances * gpus_per_instance,
+        gpus=instances * (entry + workers * worker),
         part="entry and worker" if workers else "entry",
     )
 
@@ -90,7 +88,7 @@ def _role_impact(role: Object, verdict: Verdict, instances: int) -> ComponentImp
 def footprint(spec: Spec, verdict: Verdict) -> Iterator[ComponentImpact]:
     """Yield the pods and GPUs that a spec requests, per role."""
     for role in roles_of(spec.text):
-        yield _role_impact(role, verdict, _total_instances(spec.controls, role_name(role)))
+        yield _role_impact(role, verdict, _total_instances(spec.controls, role_name(role)), spec.claims)
 
 
 def _total_instances(controls: Object, role: str) -> int:
@@ -107,7 +105,7 @@ def scaled_roles(old: Spec, new: Spec) -> Iterator[ComponentImpact]:
         before, after = (role_replicas(side.controls, name) for side in (old, new))
         if name in old_roles and (before != after or (regrouped and after > 0)):
             added = _total_instances(new.controls, name) - _total_instances(old.controls, name)
-            yield replace(_role_impact(role, Verdict.SCALE_ONLY, added), part="")
+            yield replace(_role_impact(role, Verdict.SCALE_ONLY, added, new.claims), part="")
 
 
 _UNHASHED_ROLE_FIELDS = {"replicas", "maxUnavailable", "maxSurge", "partition"}

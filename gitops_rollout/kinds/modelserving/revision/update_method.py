@@ -14,7 +14,7 @@ from gitops_rollout.api.impact import ComponentImpact, Verdict
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.text.wording import plural
-from gitops_rollout.api.workload import WHOLE, Spec
+from gitops_rollout.api.workload import WHOLE, DeviceClaims, Spec
 from gitops_rollout.kinds.modelserving.controllers import KthenaBehavior
 from gitops_rollout.kinds.modelserving.int_or_percent import resolve_up
 from gitops_rollout.kinds.modelserving.revision.canonical_form import (
@@ -94,7 +94,7 @@ def plan_image_update(old_text: Object, new: Spec, controller: KthenaBehavior) -
     restarting = {role.name: role for role in restarted_roles(replace(new, text=old_text), new, changed)}
     return ImageUpdate(
         _with_roles(new.text, [patched[name] if name in kept else role for name, role in after.items()]),
-        {name: _patched_pods(before[name], patched[name], restarting.get(name)) for name in kept},
+        {name: _patched_pods(before[name], patched[name], restarting.get(name), new.claims) for name in kept},
         tuple(dict.fromkeys(filter(None, obstacles.values()))),
     )
 
@@ -122,12 +122,14 @@ def _containers(template: Json) -> list[Object]:
     return [mapping(container) for container in sequence(at(template, "spec", "containers"))]
 
 
-def _patched_pods(old: Object, new: Object, recreated: ComponentImpact | None) -> ComponentImpact:
+def _patched_pods(
+    old: Object, new: Object, recreated: ComponentImpact | None, claims: DeviceClaims
+) -> ComponentImpact:
     """Count the pods that get a new image. `recreated` is what a re-creation of the role would restart."""
     workers = worker_count(new)
     instances = recreated.pods // (1 + workers) if recreated is not None else 0
     templates = [
-        (label, instances * per_instance, count_pod_gpus(new.get(field)))
+        (label, instances * per_instance, count_pod_gpus(new.get(field), claims))
         for field, label, per_instance in zip(TEMPLATE_FIELDS, ("entry", "worker"), (1, workers), strict=True)
         if per_instance and old.get(field) != new.get(field)
     ]

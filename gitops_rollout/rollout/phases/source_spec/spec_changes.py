@@ -123,7 +123,10 @@ def _warn_of_restarts(inputs: PlanInput, builder: PlanBuilder, new: Object) -> P
     """Warn if the new controls restart pods, because controls are published without a gate."""
     state = builder.state
     running = builder.history[state.candidate or state.stable].text
-    before, after = (Spec(inputs.key, running, controls) for controls in (state.accepted.controls, new))
+    before, after = (
+        Spec(inputs.key, running, controls, claims=builder.history.claims)
+        for controls in (state.accepted.controls, new)
+    )
     restarting = [
         component
         for component in inputs.kind.impact(before, after).components

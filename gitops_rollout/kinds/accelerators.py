@@ -1,0 +1,74 @@
+"""Count the accelerators of a pod: GPUs, NPUs, TPUs and the like. Reports call all of them GPUs.
+
+Kubernetes does not mark a resource or a device class as an accelerator, so they are recognised by name.
+"""
+
+import re
+from collections.abc import Iterator
+from contextlib import suppress
+
+from gitops_rollout.api.json_values import Json, at, mapping, sequence, text
+from gitops_rollout.api.workload import DeviceClaims
+from gitops_rollout.semantics.quantity import quantity_to_nano
+
+CLAIM_FIELDS = {"ResourceClaim": "resourceClaimName", "ResourceClaimTemplate": "resourceClaimTemplateName"}
+"""The kinds of claims, each with the field by which a pod names one."""
+_ACCELERATOR = re.compile(
+    r"(?<![a-z])(?:(?:gp|[pqsv])?gpus?|v?[nx]pu|[hilpt]pu|v?(?:dcu|gcu|mlu)(?:num)?|mig|ascend|gaudi|"
+    r"neuron(?:core|device)?|spyre|qaic|furiosa|rebellions|tenstorrent|accelerators?)(?![a-z])",
+    re.IGNORECASE,
+)
+_SHARE = re.compile(r"mem|(?<!neuron)core|percent|ratio|tiles|monitoring", re.IGNORECASE)
+"""Resources that measure a part of a device, such as volcano.sh/vgpu-memory."""
+_INTERCONNECT = re.compile(r"compute-?domain|channel|imex|rdma|roce|dranet|\b(?:efa|ib|nics?|net|network)\b")
+
+
+def count_accelerators(template: Json, claims: DeviceClaims) -> int:
+    """Count the devices of a pod's resource limits, as the scheduler does, and those of its claims."""
+    running = peak = 0
+    for container in sequence(at(template, "spec", "initContainers")):
+        peak = max(peak, running + _count_limits(container))
+        if at(container, "restartPolicy") == "Always":  # a sidecar keeps its devices
+            running += _count_limits(container)
+    running += sum(map(_count_limits, sequence(at(template, "spec", "containers"))))
+    return max(running, peak) + sum(_count_claims(template, claims))
+
+
+def _count_limits(container: Json) -> int:
+    amounts = mapping(at(container, "resources", "requests")) | mapping(at(container, "resources", "limits"))
+    count = 0
+    for resource, amount in amounts.items():
+        if _ACCELERATOR.search(resource) and not _SHARE.search(resource.rpartition("/")[2]):
+            with suppress(ValueError):  # validation reports it
+                count += quantity_to_nano(str(amount)) // 10**9
+    return count
+
+
+def _count_claims(template: Json, claims: DeviceClaims) -> Iterator[int]:
+    """Yield each claim's devices. An unknown claim counts as one, unless it is named like an interconnect."""
+    for claim in sequence(at(template, "spec", "resourceClaims")):
+        for kind, field in CLAIM_FIELDS.items():
+            if name := text(at(claim, field)):
+                yield claims.get((kind, name), int(_may_be_accelerator(text(at(claim, "name")), name)))
+
+
+def _may_be_accelerator(*names: str) -> bool:
+    """Judge by the first name that is conclusive."""
+    for name in names:
+        if _ACCELERATOR.search(name):
+            return True
+        if _INTERCONNECT.search(name):
+            return False
+    return True
+
+
+def count_claimed_devices(manifest: Json) -> int:
+    """Count the accelerators of a ResourceClaim or its template: the first choice, and one for `All`."""
+    spec = at(manifest, "spec", "spec") or at(manifest, "spec")
+    count = 0
+    for request in sequence(at(spec, "devices", "requests")):
+        choice = next(iter(sequence(at(request, "firstAvailable"))), at(request, "exactly") or request)
+        if _may_be_accelerator(text(at(choice, "deviceClassName")), text(at(request, "name"))):
+            written = at(choice, "count")
+            count += written if isinstance(written, int) else 1
+    return count
