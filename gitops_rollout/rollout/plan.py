@@ -160,7 +160,7 @@ def plan_initial_state(inputs: PlanInput, spec: Spec, last_seq: int) -> Plan:
     """Plan the first publication of a new or already running workload. It needs no gate."""
     inputs, spec = config_maps.bind_first_publication(inputs, spec)
     publication = adoption.choose_first_publication(inputs, spec)
-    history = History((publication.revision,))
+    history = History((publication.revision,), claims=spec.claims)
     policy = inputs.desired.policy or BUILT_IN_POLICY
     controls = replica_ownership.controls_with_retained_counts(
         inputs.kind, policy, publication.controls, publication.controls

@@ -128,7 +128,7 @@ class Specs(_LazyDocuments[WorkloadKey, Spec]):
     def __getitem__(self, key: WorkloadKey) -> Spec:
         item = self._items[key]
         text, controls = json.loads(self._content(item))
-        return Spec(key, text, controls, item.warnings, item.file, item.document)
+        return Spec(key, text, controls, item.warnings, item.file, item.document, claims=item.claims or {})
 
     def config_maps(self, key: WorkloadKey) -> tuple[str, ...]:
         """Return the names of the ConfigMaps that a spec's pods use, without loading it."""
