@@ -87,15 +87,19 @@ def plain_config_maps(key: WorkloadKey, revision: Revision | Spec) -> Mapping[st
     }
 
 
-def plain_names_in(key: WorkloadKey, revisions: Iterable[Revision]) -> PlainNames:
+def plain_names_in(key: WorkloadKey, revisions: Iterable[Revision]) -> Mapping[str, ConfigMapContent | None]:
     """Return the ConfigMaps that any of these revisions uses under their plain names."""
-    pins: dict[str, ConfigMapContent | None] = {}
-    readers: dict[str, list[Json]] = {}
+    names: dict[str, ConfigMapContent | None] = {}
     for revision in revisions:
         for name, content in plain_config_maps(key, revision).items():
-            pins[name] = content or pins.get(name)
-            readers.setdefault(name, []).append(revision.text)
+            names[name] = content or names.get(name)
+    return names
+
+
+def plain_uses_in(key: WorkloadKey, revisions: Sequence[Revision]) -> PlainNames:
+    """Return `plain_names_in` with the keys that any of these revisions can read."""
+    texts: Json = [revision.text for revision in revisions]
     return {
-        name: PlainUse(pinned, find_readable_keys(readers[name], key.namespace, name))
-        for name, pinned in pins.items()
+        name: PlainUse(pinned, find_readable_keys(texts, key.namespace, name))
+        for name, pinned in plain_names_in(key, revisions).items()
     }

@@ -32,7 +32,7 @@ from gitops_rollout.reconcile.objects.passthrough import PassThrough, object_pat
 from gitops_rollout.reconcile.objects.plain_name_cache import PlainNameCache
 from gitops_rollout.reconcile.objects.ungated_config import warn_of_ungated_config
 from gitops_rollout.reconcile.pass_cache import fingerprint
-from gitops_rollout.revision.config_maps import PlainNames, PlainUse, plain_names_in
+from gitops_rollout.revision.config_maps import PlainNames, PlainUse, plain_uses_in
 from gitops_rollout.revision.record import CONFIG_MAPS_ANNOTATION
 from gitops_rollout.rollout.state.inputs import ConfigMapInputs, PublishedState
 from gitops_rollout.source.config_maps import classify_config_map, config_map_key, find_config_map
@@ -151,7 +151,7 @@ class PassConfigMaps:
         published = self.read_published_state(location, self.pipeline.name)
         if not isinstance(published, PublishedState):
             return dict.fromkeys(mentioned, PlainUse()) if isinstance(published, Problem) else {}
-        names = plain_names_in(key, published.history)
+        names = plain_uses_in(key, published.history.revisions)
         return {name: names.get(name, PlainUse()) for name in mentioned if name in names or published.damage}
 
     def hold_plain_names(self, needs_after_pass: Mapping[WorkloadKey, WorkloadNeeds | None]) -> PassThrough:

@@ -40,7 +40,7 @@ from gitops_rollout.passthrough.workload_needs import (
 )
 from gitops_rollout.reconcile.objects.passthrough import read_object
 from gitops_rollout.reconcile.snapshot import Snapshot
-from gitops_rollout.revision.config_maps import plain_names_in
+from gitops_rollout.revision.config_maps import plain_uses_in
 from gitops_rollout.revision.history import History
 from gitops_rollout.rollout.state.inputs import PublishedState
 from gitops_rollout.rollout.state.model import State
@@ -87,7 +87,7 @@ def needs_of(state: State, history: History, key: WorkloadKey | None = None) -> 
         needs,
         references_by_revision={name: names - copies for name, names in needs.references_by_revision.items()},
         uses=needs.uses.union(*called),
-        plain_names=plain_names_in(key, history),
+        plain_names=plain_uses_in(key, history.revisions),
         target_revision=target_revision if target_revision in revisions else None,
         keep_on_delete=keep_on_delete,
         is_being_deleted=withdrawing,
