@@ -17,6 +17,7 @@ from dataclasses import replace
 from gitops_rollout.api.json_values import Object, at
 from gitops_rollout.api.workload import Thresholds
 from gitops_rollout.kinds.autoscalers.counts import observed_counts
+from gitops_rollout.kinds.protocol import ParallelObjects
 from gitops_rollout.rollout.state.builder import PlanBuilder
 from gitops_rollout.rollout.state.inputs import PlanInput, PublishedState
 from gitops_rollout.rollout.state.model import Graph
@@ -62,7 +63,7 @@ def keep_edited_replicas(inputs: PlanInput, published: PublishedState, builder: 
     edited = published.head_version.objects.get(graph.name)
     if edited is None:
         return builder
-    recorded, on_branch = graph.replicas or {}, parallel.replicas(edited)
+    recorded, on_branch = graph.replicas or {}, _stoppable_replicas(parallel, edited)
     updated = replace(
         graph, replicas={name: max(count, on_branch.get(name, 0)) for name, count in recorded.items()}
     )
@@ -90,7 +91,7 @@ def restart_shutdown(inputs: PlanInput, published: PublishedState, builder: Plan
         return builder
     stopped_last, on_branch = (
         lifecycle.components_stopped_last(inputs, builder, graph),
-        parallel.replicas(objects[graph.name]),
+        _stoppable_replicas(parallel, objects[graph.name]),
     )
     # Ignore autoscaled components: the object does not show their counts.
     others = (graph.replicas or {}).keys() - stopped_last - observed_counts(state.accepted.controls).keys()
@@ -106,6 +107,12 @@ def restart_shutdown(inputs: PlanInput, published: PublishedState, builder: Plan
     revived = replace(graph, replicas=replicas, stage="serving")
     graphs = tuple(revived if other is graph else other for other in state.graphs)
     return draining.start_wait(inputs, builder.with_state(graphs=graphs))
+
+
+def _stoppable_replicas(parallel: ParallelObjects, manifest: Object) -> Thresholds:
+    """Read an object's replicas, without those that it keeps when it is shut down, such as a picker's."""
+    kept = parallel.replicas(parallel.emptied(manifest))
+    return {name: count for name, count in parallel.replicas(manifest).items() if count > kept.get(name, 0)}
 
 
 def _is_nearly_stopped(graph: Graph, stopped_last: Collection[str]) -> bool:
