@@ -19,6 +19,7 @@ from gitops_rollout.cli.selection import SelectedPipeline, SelectedWorkload
 from gitops_rollout.cli.workload_names import WorkloadName, similar_names
 from gitops_rollout.errors import BadSettings, Refused, RolloutError
 from gitops_rollout.kinds.registry import workload_ref
+from gitops_rollout.kinds.validation.names import may_be_revision_object
 from gitops_rollout.output.listing import Output, read_inventory, read_output, read_workload_kind
 from gitops_rollout.pipeline.runner import PipelineRunner
 
@@ -149,10 +150,13 @@ def _published(output: Output, name: WorkloadName, wanted: set[str]) -> Iterator
 
 def _owners(output: Output, name: WorkloadName) -> Iterator[WorkloadKey]:
     """Yield the workloads that have published an object with this name."""
-    # A generated name contains the name of its workload, so only a few rollout files are read.
-    for key in _published(
-        output, name, {folder for _, folder in output.workload_trees if folder in name.name}
-    ):
+    # A generated name contains the name of its workload, or its beginning, so few rollout files are read.
+    folders = {
+        folder
+        for _, folder in output.workload_trees
+        if folder in name.name or may_be_revision_object(name.name, folder)
+    }
+    for key in _published(output, name, folders):
         objects = read_inventory(output, key.namespace, key.name)
         if name.allows(key) and any(item.partition("/")[2] == name.name for item in objects):
             yield key

@@ -12,12 +12,11 @@ from dataclasses import dataclass
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.errors import BadSettings
 from gitops_rollout.kinds.registry import kind_named
+from gitops_rollout.kinds.validation.names import REVISION_OBJECT
 
 _REFERENCE = re.compile(
     r"\s*(?:(?P<kind>[^/\s]+)/)?(?P<name>[^/\s]+)(?:\s+(?:-n|--namespace)\s+(?P<ns>\S+))?\s*"
 )
-_REVISION_OBJECT = re.compile(r"r[0-9a-f]{10}-.+")
-"""The name of a revision's own object under the Parallel strategy."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -41,7 +40,7 @@ class WorkloadName:
     @property
     def is_complete(self) -> bool:
         """Return whether it identifies a workload within a pipeline without any lookup."""
-        return bool(self.kind and self.namespace) and not _REVISION_OBJECT.fullmatch(self.name)
+        return bool(self.kind and self.namespace) and not REVISION_OBJECT.fullmatch(self.name)
 
     def allows(self, key: WorkloadKey) -> bool:
         """Return whether a workload has the kind and the namespace that were given."""

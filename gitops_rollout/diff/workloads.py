@@ -33,6 +33,7 @@ from gitops_rollout.source.config_maps import bind_spec_pair, find_config_map
 from gitops_rollout.source.lint.graceful_stop import warn_of_abrupt_stop
 from gitops_rollout.source.lint.policy import field_of, find_field_origins, lint_document
 from gitops_rollout.source.lint.readiness import warn_of_missing_probe
+from gitops_rollout.source.lint.second_graph import warn_of_second_graph
 from gitops_rollout.source.parsed_source import ObjectKey, Source
 from gitops_rollout.source.unversioned_config import warn_of_unversioned_config
 
@@ -164,6 +165,7 @@ class Side:
         if not merged_policy.problems:
             kind, spec = self.source.kinds[key.kind], self.source.specs[key]
             yield from self.with_prefix(warn_of_abrupt_stop(kind, merged_policy.policy, spec))
+            yield from self.with_prefix(warn_of_second_graph(self.source, key, merged_policy.policy))
         yield from self.with_prefix(warn_of_missing_probe(self.source.specs[key]))
 
     def policy(self, key: WorkloadKey) -> MergedPolicy:

@@ -143,9 +143,10 @@ class GroupedComponents(Protocol):
 class ParallelObjects(GroupedComponents, Protocol):
     """Extra methods for strategies that deploy each revision as a separate object (blue/green)."""
 
-    def name(self, key: WorkloadKey, digest: str, others: Collection[str]) -> str:
+    def name(self, key: WorkloadKey, digest: str, others: Collection[str], text: Object | None = None) -> str:
         """Choose a name for a revision's object whose `scope` conflicts with none of the scopes in `others`.
 
+        Given the revision's `text`, a kind may shorten the name to fit those that its controller derives.
         Return an empty string if there is no such name.
         """
         ...

@@ -12,7 +12,6 @@ Terms:
   object stays in the cluster after its file is gone.
 """
 
-import re
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 
@@ -21,6 +20,7 @@ from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.documents.single_document import load_single_or_none
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.kinds.rendering.prune_protection import is_protected
+from gitops_rollout.kinds.validation.names import may_be_revision_object
 from gitops_rollout.output.path_conflicts import find_path_conflict
 from gitops_rollout.output.render.traffic import ROUTE_PATHS
 from gitops_rollout.output.render.workload import generated_paths, workload_path
@@ -136,7 +136,7 @@ class WorkloadLocation:
             for name, manifest in objects.items()
             if parallel
             and is_protected(manifest)
-            and re.fullmatch(rf"(r[0-9a-f]{{10}}-)?{re.escape(self.key.name)}", name)
+            and (name == self.key.name or may_be_revision_object(name, self.key.name))
             and workload_path(self.kind, self.key, name) in listed
         )
         # Whether this version's route has a backend that the service's last route does not.

@@ -10,6 +10,8 @@ from dataclasses import dataclass, replace
 from gitops_rollout.api.json_values import Object, sequence, text
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.workload import WorkloadKey
+from gitops_rollout.kinds.dynamograph.rendering.own_name import with_own_name
+from gitops_rollout.kinds.dynamograph.schema import KIND as GRAPH
 from gitops_rollout.kinds.observation.pod_labels import Exposure, PodLabels
 from gitops_rollout.kinds.registry import COMPONENT_LABELS, exposure_of, renamed_exposure
 from gitops_rollout.passthrough import selectors
@@ -87,7 +89,11 @@ def read_own_selectors(source: Source, key: WorkloadKey) -> Iterator[PodSelector
     """Yield the selectors of the affinities and spread constraints in a workload's own pod templates."""
     if (spec := source.specs.get(key)) is not None:
         object_key = ObjectKey(key.namespace, "", key.kind, key.name)
-        yield from read_selectors(object_key, spec.text, spec.file, spec.document)
+        # A graph's selectors on its own name follow a rename, so they never select the old pods.
+        text = (
+            with_own_name(spec.text, key.namespace, key.name, "renamed") if key.kind == GRAPH else spec.text
+        )
+        yield from read_selectors(object_key, text, spec.file, spec.document)
 
 
 def find_stale(

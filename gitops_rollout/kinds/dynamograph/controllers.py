@@ -5,8 +5,8 @@ through the Grove orchestrator. `diff`, gate descriptions, commands and the simu
 statements about pods from the table here.
 
 Behaviour that has not been verified is assumed absent. The managed and lws rows were observed with the
-operator of August 2026 on a real API server; Grove and DisaggregatedSets were not run. The `proposal` row
-describes Dynamo's proposal for revision-aware rollouts, which no release implements.
+operator of August 2026 on a real API server; updates by Grove and DisaggregatedSets were not run. The
+`proposal` row describes Dynamo's proposal for revision-aware rollouts, which no release implements.
 docs/reference/compatibility.md lists the evidence.
 """
 
@@ -15,6 +15,7 @@ from dataclasses import dataclass, replace
 
 from gitops_rollout.api.controllers import Dynamo
 from gitops_rollout.api.json_values import Object, at, mapping, text
+from gitops_rollout.api.settings.dynamo_version import DynamoVersions
 from gitops_rollout.kinds.dynamograph.constants import (
     DISAGGREGATED_SET,
     ENABLE_DISAGGREGATED_SET,
@@ -47,6 +48,8 @@ class OperatorBehavior:
     """Whether a new restart id is accepted during an update. Otherwise the whole object is rejected."""
     has_partitions: bool
     """Whether the CRD has `spec.rollout`, and so per-component partitions."""
+    is_one_gang: bool = False
+    """Whether all components are scheduled together, so that none can run while another has no replicas."""
 
 
 CONTROLLERS: Mapping[Dynamo, OperatorBehavior] = {
@@ -65,6 +68,7 @@ CONTROLLERS: Mapping[Dynamo, OperatorBehavior] = {
         deletes_old_workers=True,
         accepts_restart_during_update=False,
         has_partitions=False,
+        is_one_gang=True,
     ),
     Dynamo.LWS: OperatorBehavior(
         mode=Dynamo.LWS,
@@ -86,6 +90,23 @@ CONTROLLERS: Mapping[Dynamo, OperatorBehavior] = {
 
 _DISAGGREGATED_SET = replace(CONTROLLERS[Dynamo.MANAGED], rolls_back_gradually=True)
 """Unlike bare LeaderWorkerSets, those of a DisaggregatedSet are drained and deleted when outdated."""
+
+
+GRADUAL_ROLLBACK_SINCE = "v1.5"
+"""The first release whose managed mode drains the workers of an abandoned update (from its release notes)."""
+
+
+def in_release(behavior: OperatorBehavior, version: str | None) -> OperatorBehavior:
+    """Adjust a mode's behaviour to the operator's release. An unknown one is taken to lack every fix."""
+    is_fixed = version is not None and version in DynamoVersions(since=GRADUAL_ROLLBACK_SINCE)
+    if is_fixed and behavior.mode is Dynamo.MANAGED:
+        return replace(behavior, rolls_back_gradually=True)
+    return behavior
+
+
+def uses_disaggregated_set(configured: Dynamo | None, source_text: Object, controls: Object) -> bool:
+    """Return whether a graph's workers may run as one DisaggregatedSet."""
+    return any(mode is _DISAGGREGATED_SET for mode in possible_controllers(configured, source_text, controls))
 
 
 def possible_controllers(

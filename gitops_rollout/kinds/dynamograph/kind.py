@@ -12,19 +12,24 @@ from dataclasses import dataclass
 
 from gitops_rollout.api.controllers import Dynamo
 from gitops_rollout.api.impact import ComponentImpact, Impact, Verdict
-from gitops_rollout.api.json_values import Json, Object
+from gitops_rollout.api.json_values import Json, Object, at
 from gitops_rollout.api.policy.policy import Policy
 from gitops_rollout.api.policy.strategy import Contract, Strategy
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.workload import Spec, Thresholds, WorkloadKey
 from gitops_rollout.kinds.autoscalers.counts import observed_counts
 from gitops_rollout.kinds.dynamograph import manifest, schema
+from gitops_rollout.kinds.dynamograph.constants import WORKLOAD_PROVIDER
 from gitops_rollout.kinds.dynamograph.observation import live_object
 from gitops_rollout.kinds.dynamograph.observation.observer import GRAPH_OBSERVER
 from gitops_rollout.kinds.dynamograph.observation.pod_labels import component_endpoint, entry_component
 from gitops_rollout.kinds.dynamograph.rendering import in_place, workload
 from gitops_rollout.kinds.dynamograph.rendering import parallel as _parallel
-from gitops_rollout.kinds.dynamograph.rendering.strategies import COMPONENT_PARTITIONS, PARALLEL
+from gitops_rollout.kinds.dynamograph.rendering.strategies import (
+    COMPONENT_PARTITIONS,
+    PARALLEL,
+    ParallelGraphs,
+)
 from gitops_rollout.kinds.dynamograph.replica_limits import keep_endpoint_pickers, min_replicas
 from gitops_rollout.kinds.dynamograph.revision import canonical_form, impact, mid_update, spelling
 from gitops_rollout.kinds.dynamograph.revision import controls as _controls
@@ -62,7 +67,8 @@ class DynamoGraphKind(SingleControllerDefaults):
     def under(self, strategy: Strategy | None) -> Kind:
         """Return the variant of this kind that implements `strategy`. None selects the kind's default."""
         kind_class = _KIND_BY_STRATEGY.get(strategy, DynamoGraphKind)
-        return kind_class(self.operator_mode, self.known_fields, upstream=self.upstream)
+        parallel = ParallelGraphs(self.operator_mode) if kind_class is NewGraphKind else None
+        return kind_class(self.operator_mode, self.known_fields, parallel=parallel, upstream=self.upstream)
 
     @property
     def profile(self) -> str | None:
@@ -88,7 +94,7 @@ class DynamoGraphKind(SingleControllerDefaults):
         return policy_rules.contracts_excuse_groups(spec, contracts)
 
     def strategy_faults(self, spec: Spec, policy: Policy) -> Iterator[Problem]:
-        return policy_rules.check_policy(spec, policy, self.operator_mode)
+        return policy_rules.check_policy(spec, policy, self.operator_mode, self.upstream.version)
 
     def promises(self, controls: Object) -> ControllerGuarantees:
         """Report the pauses and partitions that block the graph, which they do only under strategy Whole."""
@@ -103,7 +109,9 @@ class DynamoGraphKind(SingleControllerDefaults):
         return (
             MidUpdateEffects()
             if self.splits
-            else mid_update.mid_update_effects(key, before, after, controls, self.operator_mode)
+            else mid_update.mid_update_effects(
+                key, before, after, controls, self.operator_mode, version=self.upstream.version
+            )
         )
 
     def canonical(self, text: Object) -> Json:
@@ -194,11 +202,13 @@ class NewGraphKind(DynamoGraphKind):
     parallel: ParallelObjects | None = PARALLEL
 
     def check_update(self, text: Object, controls: Object, new: Spec) -> tuple[Problem, ...]:
-        # A new graph has no immutable fields, but replicas and `minAvailable` apply to the existing one too.
+        # A new graph has no immutable fields, but the controls apply to the existing one too.
         return tuple(
             finding
             for finding in DynamoGraphKind.check_update(self, text, controls, new)
-            if finding.code == "SCALING_ADAPTER" or finding.path.endswith(".minAvailable")
+            if finding.code == "SCALING_ADAPTER"
+            or finding.path.endswith(".minAvailable")
+            or (WORKLOAD_PROVIDER in finding.path and _switches_provider(controls, new.controls))
         )
 
     def endpoint(self, text: Object, name: str, component: str) -> Endpoint | None:
@@ -263,6 +273,11 @@ class InPlaceKind(DynamoGraphKind):
         return impact.compute_impact(
             old, new, workers_share_hash=False, operator_mode=self.operator_mode, upstream=self.upstream
         )
+
+
+def _switches_provider(old: Object, new: Object) -> bool:
+    """Return whether both controls name a provider. Naming or omitting the one in use changes nothing."""
+    return all(at(controls, "metadata", "annotations", WORKLOAD_PROVIDER) for controls in (old, new))
 
 
 def _applies_only_to_whole(warning: Problem) -> bool:

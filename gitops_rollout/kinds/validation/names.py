@@ -16,8 +16,12 @@ from gitops_rollout.semantics.canonical import canonical_bytes
 LABEL_LENGTH = 63
 REVISION_PREFIX = "r0123456789-"
 """A placeholder as long as the prefix that `revision_object_name` adds, for length checks."""
+SHORTEST_REVISION_NAME = len(REVISION_PREFIX) - 1
+"""A name that is shortened to this length consists of its hash alone."""
 _MAX_NAME_ATTEMPTS = 16
 
+REVISION_OBJECT = re.compile(r"r[0-9a-f]{10}(?:-(.+))?")
+"""The name of a revision's own object under the Parallel strategy."""
 _DNS_1035 = re.compile(r"[a-z]([-a-z0-9]*[a-z0-9])?", re.ASCII)
 _DNS_1123 = re.compile(r"[a-z0-9]([-a-z0-9]*[a-z0-9])?", re.ASCII)
 _LABEL_VALUE = re.compile(r"([A-Za-z0-9]([-A-Za-z0-9_.]*[A-Za-z0-9])?)?", re.ASCII)
@@ -58,17 +62,28 @@ def label_error(key: str, value: Json) -> str:
     return ""
 
 
-def revision_object_name(key: WorkloadKey, digest: str, is_free: Callable[[str], bool]) -> str:
+def revision_object_name(
+    key: WorkloadKey, digest: str, is_free: Callable[[str], bool], limit: int | None = None
+) -> str:
     """Return `r<10 hex digits>-<workload>` as the name for a revision's own object.
 
-    The hash is salted until `is_free` accepts the name. Return "" if no attempt succeeds.
+    It is cut to `limit` characters, but keeps its hash, which covers the workload's full name. The hash is
+    salted until `is_free` accepts the name. Return "" if no attempt succeeds.
     """
     for collisions in range(_MAX_NAME_ATTEMPTS):
         salted: Json = [key.kind, key.namespace, key.name, digest, collisions]
         name = f"r{hashlib.sha256(canonical_bytes(salted)).hexdigest()[:10]}-{key.name}"
+        if limit is not None:
+            name = name[: max(limit, SHORTEST_REVISION_NAME)].rstrip("-.")
         if is_free(name):
             return name
     return ""
+
+
+def may_be_revision_object(name: str, workload: str) -> bool:
+    """Return whether `revision_object_name` could have chosen `name` for a workload."""
+    match = REVISION_OBJECT.fullmatch(name)
+    return match is not None and workload.startswith(match[1] or "")
 
 
 def check_object_identity(manifest: Object, noun: str, label: str) -> Iterator[Problem]:

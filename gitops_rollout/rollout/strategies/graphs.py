@@ -21,8 +21,10 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 
 from gitops_rollout.api.json_values import Object
-from gitops_rollout.api.workload import WHOLE, Thresholds
+from gitops_rollout.api.workload import WHOLE, Thresholds, WorkloadKey
 from gitops_rollout.kinds.autoscalers.counts import observed_counts
+from gitops_rollout.kinds.dynamograph.rendering.own_name import with_own_name
+from gitops_rollout.kinds.dynamograph.schema import KIND as GRAPH
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.kinds.registry import deletion_labels
 from gitops_rollout.kinds.rendering.metadata import without_pod_labels
@@ -169,8 +171,18 @@ def worker_graph_replicas(state: State, desired: Thresholds) -> dict[str, int]:
 
 
 def published_text(text: Object, graph: Graph | None) -> Object:
-    """Return a revision's text without the pod labels that its graph omits."""
-    return without_pod_labels(text, graph.omittedLabels) if graph is not None else text
+    """Return a revision's text without the pod labels that its graph omits, and with the graph's name."""
+    if graph is None:
+        return text
+    if graph.standsFor:
+        namespace, _, name = graph.standsFor.partition("/")
+        text = with_own_name(text, namespace, name, graph.workers or graph.name)
+    return without_pod_labels(text, graph.omittedLabels)
+
+
+def names_itself(key: WorkloadKey, text: Object) -> bool:
+    """Return whether a revision has references to its workload's name that must follow a rename."""
+    return key.kind == GRAPH and with_own_name(text, key.namespace, key.name, f"new-{key.name}") != text
 
 
 def shared_deletion_label(history: History, state: State) -> str:

@@ -112,20 +112,19 @@ INDIVISIBLE = [
 ]
 
 
-@pytest.mark.parametrize("policy", [NEW_GRAPH, IN_PLACE])
 @pytest.mark.parametrize(("value", "word"), INDIVISIBLE)
-def test_graph_that_cannot_run_two_revisions_requires_the_whole_strategy(
-    policy: Policy, value: Object, word: str
-) -> None:
-    first, *_ = policy_problems(policy, value)
+def test_graph_that_cannot_run_two_revisions_in_place_can_run_twice(value: Object, word: str) -> None:
+    first, *_ = policy_problems(IN_PLACE, value)
+    shares_workers = word == "workers of the other"
+    assert policy_problems(NEW_GRAPH, value) == ([first] if shares_workers else [])
     assert (first.path, first.code) == ("strategy", "POLICY_INVALID")
     assert word in first.message
     assert "write strategy: Whole" in first.message
 
 
-@pytest.mark.parametrize(("length", "refused"), [(37, []), (38, ["strategy"])])
+@pytest.mark.parametrize(("length", "refused"), [(42, []), (43, ["strategy"])])
 def test_names_of_one_revision_have_to_fit_into_a_label(length: int, refused: list[str]) -> None:
-    # The prefix `r0123456789-chat-` and the suffix `-01234567` take 26 of the 63 characters.
+    # The prefix `r0123456789-` and the suffix `-01234567` take 21 of the 63 characters.
     value = graph(frontend(), component("d" * length))
     assert [problem.path for problem in policy_problems(NEW_GRAPH, value)] == refused
 
@@ -168,11 +167,11 @@ GROUPS = [
 ]
 
 
-def test_new_graph_is_refused_when_the_settings_select_grove() -> None:
-    (problem,) = DynamoGraphKind(Dynamo.GROVE).strategy_faults(accepted(CHAT), NEW_GRAPH)
+def test_in_place_is_refused_when_the_settings_select_grove() -> None:
+    (problem,) = DynamoGraphKind(Dynamo.GROVE).strategy_faults(accepted(CHAT), IN_PLACE)
     assert (problem.path, problem.message.split(":")[:2]) == ("strategy", ["dynamo", " grove"])
     own = accepted(annotated(CHAT, workload_provider="component"))
-    assert not [*DynamoGraphKind(Dynamo.GROVE).strategy_faults(own, NEW_GRAPH)]
+    assert not [*DynamoGraphKind(Dynamo.GROVE).strategy_faults(own, IN_PLACE)]
 
 
 @pytest.mark.parametrize(("policy", "path"), GROUPS)

@@ -10,6 +10,7 @@ from gitops_rollout.api.json_values import Object
 from gitops_rollout.api.metrics.engines import Engine, infer_engine, parse_engine
 from gitops_rollout.api.metrics.pod_selectors import Exporter, name_pattern
 from gitops_rollout.kinds.dynamograph.constants import GROVE_NAME_LIMIT
+from gitops_rollout.kinds.dynamograph.grove import shortened_name_suffix
 from gitops_rollout.kinds.dynamograph.manifest import Component, GraphManifest
 
 _MAX_GENERATED_PREFIX = 58
@@ -59,7 +60,4 @@ def _clique_set_pattern(graph: GraphManifest, name: str) -> str:
     if len(name) + longest <= GROVE_NAME_LIMIT:
         return name_pattern(name)
     # `longest` is an estimate, so match the full name as well as a shortened one that ends in the hash.
-    digest = 0x811C9DC5
-    for byte in name.encode():
-        digest = (digest ^ byte) * 0x01000193 & 0xFFFF
-    return f"({name_pattern(name)}|{name_pattern(name[:3])}.*-{digest:04x})"
+    return f"({name_pattern(name)}|{name_pattern(name[:3])}.*{shortened_name_suffix(name)})"

@@ -14,6 +14,7 @@ from gitops_rollout.api.json_values import Object, at, mapping, sequence
 from gitops_rollout.api.json_values import text as as_string
 from gitops_rollout.api.workload import Spec, Thresholds
 from gitops_rollout.kinds.dynamograph.constants import LEADER_SUFFIX
+from gitops_rollout.kinds.dynamograph.grove import pods_per_node
 from gitops_rollout.kinds.dynamograph.manifest import Component, GraphManifest
 from gitops_rollout.kinds.dynamograph.observation.frontend_readiness import (
     FRONTEND_PORT,
@@ -91,7 +92,7 @@ class GraphObserver:
         if component.is_lpx:
             # The spec does not tell how its pods form replicas, so all of them count as a single one.
             return PodMembership(component.name, component.name)
-        if not component.multinode:
+        if not component.multinode and pods_per_node(component) == 1:
             return PodMembership(component.name, as_string(at(pod, "metadata", "name")))
         groups = (
             f"{labels[name]}/{labels[index]}"
@@ -119,7 +120,7 @@ class GraphObserver:
             part.name: part.replicas for part in GraphManifest(published).components() if part.is_lpx
         }
         return {
-            name: component.pods_per_replica * lpx_replicas.get(name, 1)
+            name: component.pods_per_replica * pods_per_node(component) * lpx_replicas.get(name, 1)
             for name, component in GraphManifest(text).by_name().items()
         }
 

@@ -8,7 +8,9 @@ graph.
 import re
 
 from gitops_rollout.api.json_values import Object, at, mapping, sequence, text
+from gitops_rollout.api.metrics.engines import Engine, infer_engine
 from gitops_rollout.api.workload import WorkloadKey
+from gitops_rollout.kinds.dynamograph.grove import clique_set_name
 from gitops_rollout.kinds.dynamograph.manifest import Component, GraphManifest
 from gitops_rollout.kinds.dynamograph.observation.frontend_readiness import FRONTEND_PORT
 from gitops_rollout.kinds.dynamograph.rendering.parallel import dynamo_namespace
@@ -24,17 +26,25 @@ _UNPREDICTABLE_LABELS = (
     "nvidia.com/dynamo-discovery-enabled",
     _WORKER_HASH,
     "nvidia.com/metrics-enabled",
+    "grove.io/pod-template-hash",
+    "grove.io/podclique-pod-index",
+    "grove.io/podcliquescalinggroup-replica-index",
     "grove.io/podcliqueset-replica-index",
+    "leaderworkerset.sigs.k8s.io/group-index",
     "leaderworkerset.sigs.k8s.io/worker-index",
 )
 _NAMED_AFTER_GRAPH = (
     "app.kubernetes.io/name",
     "app.kubernetes.io/part-of",
+    "grove.io/base-podgang",
     "grove.io/podclique",
+    "grove.io/podcliquescalinggroup",
     "grove.io/podgang",
     "leaderworkerset.sigs.k8s.io/name",
 )
-"""Labels from Grove and LeaderWorkerSet: the graph's name, alone or followed by an index and a component."""
+"""Labels from Grove and LeaderWorkerSet: the name of the graph or its PodCliqueSet, alone or followed by an
+index and a component.
+"""
 
 
 def graph_exposure(source_text: Object, key: WorkloadKey, injection: Injection) -> Exposure:
@@ -76,11 +86,16 @@ def _component_pod_labels(
         else dynamo_namespace(key.namespace, key.name),
     }
     graph_name, component_name = re.escape(key.name), re.escape(component.name.lower())
+    owner = f"({graph_name}|{re.escape(clique_set_name(graph, key.name))})"
     patterns = {
+        "app.kubernetes.io/managed-by": "grove-operator",
+        "app.kubernetes.io/component": "pcsg?-podclique",
         **dict.fromkeys(_UNPREDICTABLE_LABELS, ANY_VALUE),
-        **dict.fromkeys(_NAMED_AFTER_GRAPH, rf"{graph_name}(-\d+)?(-{component_name}(-.+)?)?"),
+        **dict.fromkeys(_NAMED_AFTER_GRAPH, rf"{owner}(-\d+)?(-{component_name}(-.+)?)?"),
         "nvidia.com/selector": rf"{graph_name}-{component_name}(-[0-9a-f]{{8}})?",
     }
+    if component.multinode:
+        patterns["role"] = "leader|worker"  # in a LeaderWorkerSet
     if component.is_worker:
         fixed["nvidia.com/dynamo-component-class"] = "worker"
         # Older operators label prefill and decode pods with the type `worker`.
@@ -103,11 +118,23 @@ OPERATOR_LABELS = frozenset(
 """The labels that tell the pods of two graphs apart. The operator sets them after those of the spec."""
 
 
-def entry_component(source_text: Object) -> str:
-    """Return the only frontend or endpoint picker, or the only component; "" if there is no single one."""
+def list_entry_components(source_text: Object) -> list[str]:
+    """Return the components that accept clients' requests.
+
+    Planners and standalone routers speak only Dynamo's own protocol.
+    """
     components = list(GraphManifest(source_text).components())
-    routers = [component.name for component in components if component.type in ("frontend", "epp")]
-    candidates = routers or [component.name for component in components]
+    typed = [component.name for component in components if component.type in ("frontend", "epp")]
+    return typed or [component.name for component in components if _runs_frontend(component)]
+
+
+def _runs_frontend(component: Component) -> bool:
+    return not component.type and infer_engine(component.main_container) is Engine.DYNAMO
+
+
+def entry_component(source_text: Object) -> str:
+    """Return the only component that accepts requests, or the only one of all; "" if there are several."""
+    candidates = list_entry_components(source_text) or list(GraphManifest(source_text).by_name())
     return candidates[0] if len(candidates) == 1 else ""
 
 

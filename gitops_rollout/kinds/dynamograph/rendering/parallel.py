@@ -33,12 +33,13 @@ def find_overlapping_namespace(namespace: str, others: Collection[str]) -> str:
     )
 
 
-def graph_name(key: WorkloadKey, digest: str, others: Collection[str]) -> str:
+def graph_name(key: WorkloadKey, digest: str, others: Collection[str], limit: int | None = None) -> str:
     """Choose a name for a revision's graph whose Dynamo namespace overlaps none of `others`, or return ""."""
     return revision_object_name(
         key,
         digest,
         lambda name: not find_overlapping_namespace(dynamo_namespace(key.namespace, name), others),
+        limit,
     )
 
 

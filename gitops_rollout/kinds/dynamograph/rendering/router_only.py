@@ -12,16 +12,18 @@ namespace is a prefix of another, so the prefix matches exactly one graph.
 
 The whole graph is rolled out instead if `gateway.component` is unchanged, or anything but a frontend changed,
 including an endpoint picker; if a router has a `scalingAdapter` or sets its own Dynamo namespace; if the
-graph has a planner, which scales by its own routers' measurements; or if another graph's name starts with
-that of the workers' graph. Later routers use the same workers, and a rollback scales its own routers up
-again.
+graph has a planner, which scales by its own routers' measurements; if Grove runs it; or if another graph's
+name starts with that of the workers' graph. Later routers use the same workers, and a rollback scales its own
+routers up again.
 """
 
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 
+from gitops_rollout.api.controllers import Dynamo
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
 from gitops_rollout.api.policy.strategy import Contract
 from gitops_rollout.kinds.dynamograph.constants import MAIN_CONTAINER
+from gitops_rollout.kinds.dynamograph.controllers import possible_controllers
 from gitops_rollout.kinds.dynamograph.manifest import Component, GraphManifest
 from gitops_rollout.kinds.dynamograph.rendering.parallel import autoscaled_components
 from gitops_rollout.kinds.dynamograph.revision import canonical_form
@@ -37,7 +39,11 @@ _PLANNERS = ("planner",)
 
 
 def detect_router_only_update(
-    old: TextWithContracts, new: TextWithContracts, controls: Object, entry_component: str
+    old: TextWithContracts,
+    new: TextWithContracts,
+    controls: Object,
+    entry_component: str,
+    operator_mode: Dynamo | None = None,
 ) -> RouterOnlyUpdate:
     """Check whether only routers changed and they can use the workers of `old`, whose graph then stays.
 
@@ -62,6 +68,8 @@ def detect_router_only_update(
     why = _describe_contract_mismatch(*contracts) or next(_binding_obstacles(after, routers, controls), "")
     if not why and entry_component not in changed:
         why = f"{entry_component}, which receives the requests, is unchanged"
+    if not why and any(mode.is_one_gang for mode in possible_controllers(operator_mode, old.text, controls)):
+        why = "under Grove, the scheduler may evict the old graph's workers once its routers have stopped"
     return RouterOnlyUpdate(why_not=why) if why else RouterOnlyUpdate(frozenset(changed))
 
 
@@ -173,7 +181,8 @@ def _binding_obstacles(
             yield f"{router.name} has a scaling adapter, which would keep scaling stable's"
 
 
-def _sets_own_namespace(graph: GraphManifest, router: Component) -> bool:
+def sets_own_namespace(graph: GraphManifest, router: Component) -> bool:
+    """Return whether a component overrides the Dynamo namespace that the operator gives it."""
     env = (*sequence(graph.spec.get(graph.env_field)), *sequence(router.main_container.get("env")))
     words = (*sequence(router.main_container.get("command")), *sequence(router.main_container.get("args")))
     return any(at(entry, "name") in _NAMESPACE_VARIABLES for entry in env) or any(
@@ -191,7 +200,7 @@ _ROUTER_OBSTACLES: tuple[tuple[Callable[[GraphManifest, Component], bool], str],
         "is not a frontend: it finds its workers by arguments, not by a variable",
     ),
     (
-        _sets_own_namespace,
+        sets_own_namespace,
         f"sets the location of its workers itself ({_NAMESPACE_FLAG}, {' or '.join(_NAMESPACE_VARIABLES)})",
     ),
 )

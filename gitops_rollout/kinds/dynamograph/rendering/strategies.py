@@ -10,11 +10,13 @@ release group is a set of components that roll out together.
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 
+from gitops_rollout.api.controllers import Dynamo
 from gitops_rollout.api.json_values import Json, Object
 from gitops_rollout.api.policy.policy import Policy
 from gitops_rollout.api.policy.strategy import Contract
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.workload import Spec, Thresholds, WorkloadKey
+from gitops_rollout.kinds.dynamograph.manifest import GraphManifest
 from gitops_rollout.kinds.dynamograph.rendering import in_place, parallel, router_only
 from gitops_rollout.kinds.dynamograph.replica_limits import keep_endpoint_pickers
 from gitops_rollout.kinds.dynamograph.revision import controls as _controls
@@ -43,8 +45,11 @@ class GroupedGraph:
 class ParallelGraphs(GroupedGraph):
     """The `ParallelObjects` implementation for strategy Parallel."""
 
-    def name(self, key: WorkloadKey, digest: str, others: Collection[str]) -> str:
-        return parallel.graph_name(key, digest, others)
+    operator_mode: Dynamo | None = None
+
+    def name(self, key: WorkloadKey, digest: str, others: Collection[str], text: Object | None = None) -> str:
+        limit = None if text is None else names.parallel_name_limit(GraphManifest(text), key.namespace)
+        return parallel.graph_name(key, digest, others, limit)
 
     def scope(self, namespace: str, name: str) -> str:
         return parallel.dynamo_namespace(namespace, name)
@@ -70,7 +75,7 @@ class ParallelGraphs(GroupedGraph):
     def routers_alone(
         self, old: TextWithContracts, new: TextWithContracts, controls: Object, answers: str
     ) -> RouterOnlyUpdate:
-        return router_only.detect_router_only_update(old, new, controls, answers)
+        return router_only.detect_router_only_update(old, new, controls, answers, self.operator_mode)
 
     def router_contracts(self, text: Object, declared: Sequence[Contract]) -> tuple[Contract, ...]:
         return router_only.router_contracts(text, declared)

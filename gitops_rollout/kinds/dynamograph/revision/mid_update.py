@@ -1,8 +1,8 @@
 """Describe what happens when a DynamoGraphDeployment is rolled back in the middle of the operator's update.
 
 This applies to strategy Whole, and the text appears in gates and command output. The operator runs old and
-new workers as separate generations. Depending on its mode, a rollback may delete the new generation at once,
-or leave both running. If no worker changed, components roll back like any Deployment.
+new workers as separate generations. Depending on its mode and release, a rollback may delete the new
+generation at once, or leave both running. If no worker changed, components roll back like any Deployment.
 
 Grove is the optional orchestrator that the operator can hand pods to, and `dcd` is short for
 DynamoComponentDeployment, the child object that holds one generation of a component.
@@ -11,7 +11,11 @@ DynamoComponentDeployment, the child object that holds one generation of a compo
 from gitops_rollout.api.controllers import Dynamo
 from gitops_rollout.api.json_values import Object
 from gitops_rollout.api.workload import WorkloadKey
-from gitops_rollout.kinds.dynamograph.controllers import possible_controllers
+from gitops_rollout.kinds.dynamograph.controllers import (
+    GRADUAL_ROLLBACK_SINCE,
+    in_release,
+    possible_controllers,
+)
 from gitops_rollout.kinds.dynamograph.manifest import GraphManifest
 from gitops_rollout.kinds.dynamograph.revision.impact import changed_components
 from gitops_rollout.kinds.guarantees import MidUpdateEffects
@@ -19,8 +23,14 @@ from gitops_rollout.kinds.guarantees import MidUpdateEffects
 GRAPH_LABEL, HASH_LABEL = "nvidia.com/dynamo-graph-deployment-name", "nvidia.com/dynamo-worker-hash"
 
 
-def mid_update_effects(
-    key: WorkloadKey, before: Object, after: Object, controls: Object, configured: Dynamo | None
+def mid_update_effects(  # noqa: PLR0913
+    key: WorkloadKey,
+    before: Object,
+    after: Object,
+    controls: Object,
+    configured: Dynamo | None,
+    *,
+    version: str | None = None,
 ) -> MidUpdateEffects:
     """Describe the effects for an update from `before` to `after`, in the worst possible mode."""
     changed = changed_components(before, after)
@@ -32,8 +42,10 @@ def mid_update_effects(
     if not any(component.is_worker and name in changed for name, component in components.items()):
         return MidUpdateEffects()
     controllers = possible_controllers(configured, after, controls)
-    controller = controllers[0]  # If two modes are possible, this is the one without Grove.
+    controller = in_release(controllers[0], version)  # Of two possible modes, the one without Grove.
     rollback_effect = "" if controller.rolls_back_gradually else _ABRUPT_ROLLBACK
+    if rollback_effect and version is None:
+        rollback_effect += _UNLESS_FIXED
     if controller.deletes_old_workers:
         return MidUpdateEffects(rollback_effect)
     unsure = "" if len(controllers) == 1 else f"{_UNLESS_GROVE}, "
@@ -54,6 +66,9 @@ _ABRUPT_ROLLBACK = (
     "the operator deletes the new workers at once and starts the old ones without surge. Only the remaining "
     "old workers serve until the model loads. If the new pods serve, merge `complete` first and then roll "
     "back. If they do not, roll back now"
+)
+_UNLESS_FIXED = (
+    f". From Dynamo {GRADUAL_ROLLBACK_SINCE} on, a rollback is gradual and need not wait; set `dynamoVersion`"
 )
 _GENERATIONS_REMAIN = (
     "the operator starts another generation of workers and deletes neither. Both hold their GPUs and serve "

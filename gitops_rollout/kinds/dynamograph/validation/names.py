@@ -20,6 +20,7 @@ from gitops_rollout.kinds.dynamograph.constants import (
     SHORTEST_GRAPH_NAME,
     WORKLOAD_PROVIDER,
 )
+from gitops_rollout.kinds.dynamograph.grove import clique_set_name_limit
 from gitops_rollout.kinds.dynamograph.manifest import Component, GraphManifest
 from gitops_rollout.kinds.validation.names import LABEL_LENGTH, check_object_identity
 from gitops_rollout.kinds.validation.upstream import schema_problem, webhook_problem
@@ -27,6 +28,8 @@ from gitops_rollout.kinds.values import describe_bad_character, problem
 
 _COMPONENT_NAME = re.compile(r"[A-Za-z0-9]([-A-Za-z0-9]*[A-Za-z0-9])?", re.ASCII)
 _MAX_COMPONENTS = 25
+_LEADER_WORKER_SET_SUFFIX = "-0-99-0123456789"
+"""The suffixes of a LeaderWorkerSet, of one replica's StatefulSet, and of the revision in its pods' label."""
 
 
 def check_graph_identity(graph: GraphManifest) -> Iterator[Problem]:
@@ -95,6 +98,30 @@ def _type_field(graph: GraphManifest) -> str:
 def generated_name(graph_name: str, component: Component) -> str:
     """Return the longest name that the operator derives from a component. Workers get a hash suffix."""
     return f"{graph_name}-{component.name.lower()}{HASH_SUFFIX if component.is_worker else ''}"
+
+
+def graph_name_room(component: Component) -> int:
+    """Return the longest name of a graph for which the names derived from a component fit in a label."""
+    suffix = _LEADER_WORKER_SET_SUFFIX if component.multinode else ""
+    return LABEL_LENGTH - len(generated_name("", component) + suffix)
+
+
+def namespace_name_room(namespace: str) -> int:
+    """Return the longest name of a graph whose Dynamo namespace, `<namespace>-<graph>`, fits in a label."""
+    return LABEL_LENGTH - len(f"{namespace}-")
+
+
+def parallel_name_limit(graph: GraphManifest, namespace: str) -> int:
+    """Return the length to which the name of a revision's own graph is cut, in every operator mode.
+
+    Grove's limit is not applied to single-node graphs: their open gates name them in full, and the operator
+    meets that limit itself.
+    """
+    components = list(graph.components())
+    limits = [namespace_name_room(namespace), *map(graph_name_room, components)]
+    if any(component.multinode for component in components):
+        limits.append(clique_set_name_limit(graph))
+    return min(limits)
 
 
 def child_object_names(source_text: Object, name: str) -> frozenset[str]:

@@ -3,7 +3,7 @@
 Each strategy has its own requirements, listed in `_RULES`:
 
 - Whole: the operator updates the graph in one step, so neither replicas nor traffic can be split.
-- Parallel (also spelt NewGraph): each revision is a separate graph, which needs a route and a longer name.
+- Parallel (also spelt NewGraph): each revision is a separate graph, which needs a route and a new name.
 - InPlace: one graph runs both revisions, which needs operator support for `spec.rollout`.
 
 Problem paths are relative to the RevisionRollout's `spec`, and each message suggests a fix.
@@ -24,17 +24,19 @@ from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence
 from gitops_rollout.api.policy.policy import Policy, Proof, ReplicasFrom
 from gitops_rollout.api.policy.strategy import Contract, Strategy
 from gitops_rollout.api.problems import Problem
+from gitops_rollout.api.settings.dynamo_version import DynamoVersions
 from gitops_rollout.api.workload import Spec
 from gitops_rollout.kinds.autoscalers.counts import NEEDS_CLUSTER
 from gitops_rollout.kinds.dynamograph import manifest
 from gitops_rollout.kinds.dynamograph.constants import ENABLE_GROVE, WORKLOAD_PROVIDER
+from gitops_rollout.kinds.dynamograph.controllers import possible_controllers, uses_disaggregated_set
 from gitops_rollout.kinds.dynamograph.manifest import Component, GraphManifest
 from gitops_rollout.kinds.dynamograph.rendering import parallel
 from gitops_rollout.kinds.dynamograph.revision.controls import release_groups
 from gitops_rollout.kinds.dynamograph.validation import rollout_block
-from gitops_rollout.kinds.dynamograph.validation.names import generated_name
+from gitops_rollout.kinds.dynamograph.validation.names import graph_name_room, namespace_name_room
 from gitops_rollout.kinds.protocol import ROUTER
-from gitops_rollout.kinds.validation.names import LABEL_LENGTH, REVISION_PREFIX
+from gitops_rollout.kinds.validation.names import SHORTEST_REVISION_NAME
 from gitops_rollout.kinds.values import problem
 
 
@@ -95,6 +97,11 @@ def _check_in_place_autoscaling(spec: Spec, policy: Policy) -> Iterator[Problem]
 
 
 _ROLLOUT_PREFIX = "spec.rollout."
+_IN_GLOBAL_NAMESPACE = (
+    "is in the global Dynamo namespace, where routers of one revision would see workers of the other"
+)
+_GROVE_SCALES_SINCE = "v1.3"
+"""Earlier operators write every count into the PodCliqueSet, whose webhook does not accept zero."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -104,6 +111,7 @@ class _PolicyInput:
     spec: Spec
     policy: Policy
     operator_mode: Dynamo | None = None
+    version: str | None = None
 
     @property
     def graph(self) -> GraphManifest:
@@ -127,9 +135,11 @@ class _PolicyInput:
 _Rule: TypeAlias = Callable[[_PolicyInput], Iterator[Problem]]
 
 
-def check_policy(spec: Spec, policy: Policy, operator_mode: Dynamo | None = None) -> Iterator[Problem]:
-    """Yield the policy settings that this graph cannot follow. `operator_mode` comes from the settings."""
-    inputs = _PolicyInput(spec, policy, operator_mode)
+def check_policy(
+    spec: Spec, policy: Policy, operator_mode: Dynamo | None = None, version: str | None = None
+) -> Iterator[Problem]:
+    """Yield the policy settings that this graph cannot follow. The settings give the mode and version."""
+    inputs = _PolicyInput(spec, policy, operator_mode, version)
     for rule in (
         *_RULES[inputs.strategy],
         _check_groups_and_contracts,
@@ -230,7 +240,7 @@ def _check_in_place(inputs: _PolicyInput) -> Iterator[Problem]:
 
 
 def _check_splittable(inputs: _PolicyInput) -> Iterator[Problem]:
-    """Check that the graph can run two revisions at once: single-node Deployments, without Grove."""
+    """Check that one graph can run two revisions at once: single-node Deployments, without Grove."""
     for component in inputs.graph.components():
         if why := next(
             (why for applies, why in _reasons_to_roll_whole(inputs.graph, component) if applies), ""
@@ -248,10 +258,7 @@ def _reasons_to_roll_whole(graph: GraphManifest, component: Component) -> Iterat
     yield component.multinode, "runs on several nodes, and cannot be updated in part"
     yield component.is_lpx, "is of type lpx, whose pods Grove replaces in its own order"
     yield graph.uses_recreate_strategy(component), "has the strategy Recreate, which stops all pods first"
-    yield (
-        component.as_v1beta1.get("globalDynamoNamespace") is True,
-        "is in the global Dynamo namespace, where routers of one revision would see workers of the other",
-    )
+    yield component.as_v1beta1.get("globalDynamoNamespace") is True, _IN_GLOBAL_NAMESPACE
 
 
 def _setting_that_selects_grove(annotations: Object, operator_mode: Dynamo | None) -> str:
@@ -265,14 +272,56 @@ def _setting_that_selects_grove(annotations: Object, operator_mode: Dynamo | Non
     return f"{ENABLE_GROVE}: {enabled}" if enabled != "false" else ""
 
 
-def _check_prefixed_name_length(inputs: _PolicyInput) -> Iterator[Problem]:
+def _check_runs_twice(inputs: _PolicyInput) -> Iterator[Problem]:
+    """Check that a second graph can start beside the first, and outlive it."""
     for component in inputs.graph.components():
-        name = generated_name(f"{REVISION_PREFIX}{inputs.spec.key.name}", component)
-        if len(name) > LABEL_LENGTH:
+        if component.as_v1beta1.get("globalDynamoNamespace") is True:
+            yield _invalid("strategy", f"{component.name} {_IN_GLOBAL_NAMESPACE}; write strategy: Whole")
+    for claim in map(mapping, sequence(inputs.graph.spec.get("pvcs"))):
+        if claim.get("create") is True:
             message = (
-                f"a parallel graph adds {len(REVISION_PREFIX)} characters to the name. The generated name "
-                f'"{name}" has {len(name)}, but at most {LABEL_LENGTH} fit into a label; shorten '
-                "metadata.name or the component's name, or write strategy: Whole"
+                f"the graph owns PersistentVolumeClaim {claim.get('name')}, which would be deleted with it "
+                "after the first rollout. Remove the live claim's ownerReferences, commit the claim and "
+                "write create: false, or write strategy: Whole"
+            )
+            yield _invalid("strategy", message)
+
+
+def _check_scales_in_steps(inputs: _PolicyInput) -> Iterator[Problem]:
+    """Check that each component can be counted, and scaled down to zero, on its own."""
+    spec, mode = inputs.spec, inputs.operator_mode
+    reasons = [
+        f"{component.name} is of type lpx, whose pods cannot be counted by replica"
+        for component in inputs.graph.components()
+        if component.is_lpx
+    ]
+    if uses_disaggregated_set(mode, spec.text, spec.controls):
+        reasons.append("the roles of a DisaggregatedSet are not known to scale to zero one by one")
+    is_old = inputs.version is not None and inputs.version in DynamoVersions(before=_GROVE_SCALES_SINCE)
+    if is_old and any(found.is_one_gang for found in possible_controllers(mode, spec.text, spec.controls)):
+        reasons.append(f"under Grove, scaling a graph to zero needs Dynamo {_GROVE_SCALES_SINCE} or newer")
+    yield from (_invalid("strategy", f"{reason}; write strategy: Whole") for reason in reasons)
+
+
+def _check_routed_component(inputs: _PolicyInput) -> Iterator[Problem]:
+    gateway = inputs.policy.gateway
+    target = inputs.graph.by_name().get(gateway.component) if gateway is not None else None
+    if target is not None and target.multinode:
+        message = f"{target.name} runs on several nodes, and only its leaders answer; name a frontend"
+        yield _invalid("gateway.component", message)
+
+
+def _check_room_for_name(inputs: _PolicyInput) -> Iterator[Problem]:
+    """Check that the derived names fit once the graph's name is cut down to its hash."""
+    namespace = inputs.spec.key.namespace
+    rooms = {f"component {part.name}": graph_name_room(part) for part in inputs.graph.components()}
+    rooms[f"namespace {namespace}"] = namespace_name_room(namespace)
+    for subject, room in rooms.items():
+        if room < SHORTEST_REVISION_NAME:
+            message = (
+                f"a parallel graph's name has at least {SHORTEST_REVISION_NAME} characters, which do not "
+                f"fit into a label with that of {subject}; shorten that by "
+                f"{SHORTEST_REVISION_NAME - room}, or write strategy: Whole"
             )
             yield _invalid("strategy", message)
 
@@ -315,8 +364,10 @@ _PARALLEL_RULES: tuple[_Rule, ...] = (
     _require_route,
     _require_rename_accepted,
     _check_replicas_from,
-    _check_splittable,
-    _check_prefixed_name_length,
+    _check_runs_twice,
+    _check_scales_in_steps,
+    _check_routed_component,
+    _check_room_for_name,
     _check_router_policy,
 )
 _RULES: Mapping[Strategy, tuple[_Rule, ...]] = {

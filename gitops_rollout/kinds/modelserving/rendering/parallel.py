@@ -35,7 +35,7 @@ class ParallelServings:
     def paused(self, controls: Object) -> frozenset[str]:  # noqa: ARG002
         return frozenset()
 
-    def name(self, key: WorkloadKey, digest: str, others: Collection[str]) -> str:
+    def name(self, key: WorkloadKey, digest: str, others: Collection[str], text: Object | None = None) -> str:  # noqa: ARG002
         return revision_object_name(key, digest, lambda name: self.scope(key.namespace, name) not in others)
 
     def scope(self, namespace: str, name: str) -> str:

@@ -63,7 +63,13 @@ def _existing_object(inputs: PlanInput, state: State) -> Graph:
     """Return the graph of a workload that used to be a single object. The running object keeps its name."""
     if len(state.graphs) == 1:
         (graph,) = state.graphs
-        return Graph(graph.name, state.stable, released=graph.released, omittedLabels=graph.omittedLabels)
+        return Graph(
+            graph.name,
+            state.stable,
+            released=graph.released,
+            omittedLabels=graph.omittedLabels,
+            standsFor=graph.standsFor,
+        )
     return Graph(inputs.key.name, state.stable, released=state.released)
 
 
@@ -99,7 +105,7 @@ def add_offered_graph(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
     taken_scopes = {
         parallel.scope(key.namespace, graph.name) for graph in state.graphs
     } | inputs.desired.other_dynamo_namespaces
-    name = parallel.name(key, offered.digest, taken_scopes)
+    name = parallel.name(key, offered.digest, taken_scopes, offered.text)
     if not name:
         message = (
             "no usable name is left for the new graph: its Dynamo namespace would always share a prefix "
@@ -117,6 +123,7 @@ def add_offered_graph(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
         contracts=_declared_contracts(inputs, builder, offered),
         released=tuple(sorted(autoscaled)),
         omittedLabels=tuple(sorted({label for label, _ in deletion_labels(offered.text)})),
+        standsFor=f"{key.namespace}/{key.name}" if graphs.names_itself(key, offered.text) else "",
     )
     builder, graph = _share_workers_if_possible(inputs, builder, offered, graph)
     return builder.with_state(graphs=(*state.graphs, graph))
