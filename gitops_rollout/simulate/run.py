@@ -11,7 +11,7 @@ from gitops_rollout.api.policy.strategy import Strategy
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.errors import BadSettings
 from gitops_rollout.kinds.dynamograph.controllers import CONTROLLERS as DYNAMO_MODES
-from gitops_rollout.kinds.dynamograph.controllers import possible_controllers
+from gitops_rollout.kinds.dynamograph.controllers import in_release, possible_controllers
 from gitops_rollout.kinds.dynamograph.kind import DYNAMO_GRAPH
 from gitops_rollout.kinds.modelserving.controllers import CONTROLLERS as KTHENA_VERSIONS
 from gitops_rollout.kinds.modelserving.kind import MODEL_SERVING
@@ -65,11 +65,7 @@ def _unsupported_feature(source: SimulatedSource, name: str) -> str:
     desired, kind = source.state(name).desired, source.kind
     if desired.spec is None:
         return ""
-    gateway = desired.policy.gateway if desired.policy is not None else None
     strategy_kind = kind.under(desired.policy.strategy if desired.policy is not None else None)
-    endpoint = (
-        strategy_kind.endpoint(desired.spec.text, source.key.name, gateway.component) if gateway else None
-    )
     unsupported = (
         (kind.kind not in _CONTROLLERS, f"a {kind.kind}"),
         (
@@ -79,17 +75,16 @@ def _unsupported_feature(source: SimulatedSource, name: str) -> str:
             "a parallel rollout with replicasFrom: Cluster",
         ),
         (
-            # No autoscaler is simulated, and the invariants take every count for one that the service sets.
+            # Neither the adapter nor the autoscaler through which a rollout sizes it is simulated.
             strategy_kind.parallel is not None
-            and bool(strategy_kind.parallel.foreign(desired.spec.text, desired.spec.controls))
+            and bool(strategy_kind.adapted(desired.spec.controls))
             and len(_file_names_by_revision(source)) > 1,
-            "a parallel rollout of a graph with a scalingAdapter or a planner",
+            "a parallel rollout of a graph with a scalingAdapter",
         ),
         (
             _rolls_by_component(source, name) != _rolls_by_component(source, BEFORE),
             "a change of rolloutStrategy.type",
         ),
-        (bool(endpoint and endpoint.pool), "a route to an endpoint picker whose pool the operator creates"),
     )
     return next((why for applies, why in unsupported if applies), "")
 
@@ -153,7 +148,9 @@ def _parse_controller(parse: Callable[[str], Version], value: str) -> Version:
 
 
 def _make_dynamo(source: SimulatedSource) -> SimulatedController:
-    return DynamoOperator(version=DYNAMO_MODES[_dynamo_mode(source)])
+    return DynamoOperator(
+        version=in_release(DYNAMO_MODES[_dynamo_mode(source)], source.upstream.dynamo_version)
+    )
 
 
 def _dynamo_mode(source: SimulatedSource) -> DynamoMode:

@@ -7,7 +7,7 @@ The candidate is the revision being rolled out, a gate is the pull request of a 
 one workload object.
 """
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field
 from datetime import datetime
 from functools import cached_property
@@ -41,6 +41,10 @@ class PublishedCommit:
     folder: FolderAtCommit
     capacity: Mapping[KindAndName, Manifest]
     traffic: Mapping[KindAndName, Manifest]
+    operator_pools: Callable[[Manifest], Mapping[KindAndName, Manifest]] = field(
+        default=lambda _graph: {}, compare=False, repr=False
+    )
+    """Returns the pools that the controller creates for a workload object."""
 
     @cached_property
     def state(self) -> State | None:
@@ -87,7 +91,10 @@ class PublishedCommit:
 
     @cached_property
     def pools(self) -> Mapping[KindAndName, Manifest]:
-        return {key: manifest for key, manifest in self.traffic.items() if manifest.kind in POOLS}
+        pools = {key: manifest for key, manifest in self.traffic.items() if manifest.kind in POOLS}
+        for manifest in self.capacity.values():
+            pools |= self.operator_pools(manifest)
+        return pools
 
     @cached_property
     def policy(self) -> Policy | None:

@@ -8,6 +8,7 @@ is validated as it would be in a real pass.
 
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field, replace
+from functools import cached_property
 
 from gitops_rollout.api.controllers import Dynamo, Kthena
 from gitops_rollout.api.json_values import Json, Object, mapping, sequence, text
@@ -21,6 +22,7 @@ from gitops_rollout.kinds.dynamograph import schema as dynamograph
 from gitops_rollout.kinds.modelserving import schema as modelserving
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.kinds.registry import UpstreamSettings, kind_of, known_kinds
+from gitops_rollout.kinds.values import read_count
 from gitops_rollout.ports import NewCommit
 from gitops_rollout.rollout.state.inputs import Desired, Presence
 from gitops_rollout.simulate.repository import MemoryRepository
@@ -105,6 +107,18 @@ class SimulatedSource:
             self.states[name, replicas] = SourceState(name, source.commit, desired, replicas, source)
         return self.states[name, replicas]
 
+    @cached_property
+    def routed_picker(self) -> str:
+        """The graph's own endpoint picker if the route leads to its pool, or else an empty string."""
+        desired = self.state(AFTER).desired
+        if desired.spec is None or desired.policy is None or desired.policy.gateway is None:
+            return ""
+        component = desired.policy.gateway.component
+        endpoint = self.kind.under(desired.policy.strategy).endpoint(
+            desired.spec.text, self.key.name, component
+        )
+        return component if endpoint is not None and endpoint.pool else ""
+
     def _desired(self, source: Source) -> Desired:
         problems = (*source.problems, *source.refused.get(self.key, ()))
         if problems or self.key not in source.specs:
@@ -187,14 +201,18 @@ def _scale_groups(spec: Object, replicas: int) -> Object:
 
 
 def _scale_components(spec: Object, replicas: int) -> Object:
-    """Set the replicas of every component of a graph spec, in either API version."""
-    listed: list[Json] = [
-        {**mapping(component), "replicas": replicas} for component in sequence(spec.get("components"))
-    ]
-    named: Object = {
-        name: {**mapping(component), "replicas": replicas}
-        for name, component in mapping(spec.get("services")).items()
-    }
+    """Set the replicas of every component of a graph spec, as far as the operator accepts that."""
+
+    def scale(component: Object) -> Object:
+        if "epp" in (component.get("type"), component.get("componentType")):
+            return component
+        return {
+            **component,
+            "replicas": replicas and max(replicas, read_count(component.get("minAvailable"), 1)),
+        }
+
+    listed: list[Json] = [scale(mapping(component)) for component in sequence(spec.get("components"))]
+    named: Object = {name: scale(mapping(service)) for name, service in mapping(spec.get("services")).items()}
     return {**spec, **({"components": listed} if listed else {}), **({"services": named} if named else {})}
 
 

@@ -24,6 +24,7 @@ from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.state.partition_math import lowest_partition
 from gitops_rollout.rollout.strategies.graphs import published_text
 from gitops_rollout.rollout.traffic import routing
+from gitops_rollout.semantics.canonical import canonical_bytes
 from gitops_rollout.simulate.actors.service import ROOT, SimulatedService
 from gitops_rollout.simulate.actors.users import Users
 from gitops_rollout.simulate.cluster.api_server import LastWrite, SimulatedApiServer, record_writes
@@ -38,6 +39,7 @@ from gitops_rollout.simulate.cluster.manifests import (
 from gitops_rollout.simulate.cluster.pod_status import PodStatus, update_statuses
 from gitops_rollout.simulate.cluster.routers import SimulatedRouters
 from gitops_rollout.simulate.cluster.sync_agent import SyncAgent
+from gitops_rollout.simulate.controllers.dynamo_pool import render_operator_pool
 from gitops_rollout.simulate.controllers.protocol import Pod, SimulatedController, admission_check_for
 from gitops_rollout.simulate.faults import Faults
 from gitops_rollout.simulate.invariants.catalog import NO_FORCE, check_commit, check_step
@@ -114,6 +116,7 @@ class World:
 
     def __post_init__(self) -> None:
         self.cluster.admission_check = admission_check_for(self.controller)
+        self.cluster.owned_by = self._operator_pools
         self.rng = Random(self.seed)  # noqa: S311  # runs are reproducible
         self.source_state = self.source.state(BEFORE)
         policy = self.source_state.desired.policy
@@ -187,10 +190,20 @@ class World:
         """Return the parsed contents of a commit, cached."""
         if commit not in self._commit_cache:
             files = self.branch.files_at(commit)
-            self._commit_cache[commit] = read_published_commit(
+            published = read_published_commit(
                 self.location.version(commit), self.manifest_cache, files, self.location.folder
             )
+            self._commit_cache[commit] = replace(published, operator_pools=self._operator_pools)
         return self._commit_cache[commit]
+
+    def _operator_pools(self, manifest: Manifest) -> Mapping[KindAndName, Manifest]:
+        """Return the pool that the operator creates for a graph, if the route leads to such pools."""
+        picker = self.source.routed_picker
+        if not picker or manifest.kind != self.controller.kind:
+            return {}
+        value = render_operator_pool(manifest.value, picker, self.revision_of(manifest))
+        pool = self.manifest_cache.read(canonical_bytes(value))
+        return {pool.key: pool} if pool is not None else {}
 
     def revision_of(self, manifest: Manifest) -> str:
         """Return the revision of a workload object."""
@@ -277,17 +290,17 @@ class World:
             # Render the graph as the service does: only its routers (`holds`), pointed at the Dynamo
             # namespace of the borrowed workers. That changes their templates.
             worker_namespace = kind.parallel.scope(self.location.key.namespace, graph.workers)
-            rendered = kind.render(revision.text, {}, revision.injection, None)
+            rendered = kind.render(published_text(revision.text, graph), {}, revision.injection, None)
             self._register_templates(
                 kind.parallel.bound(rendered, graph.holds, worker_namespace), revision.id
             )
 
     def _register_omitted_labels(self, after: PublishedCommit) -> None:
-        """Learn the pod templates of the graphs that are published without some of their labels."""
+        """Learn the pod templates of the graphs that are published with fewer labels or their own name."""
         for graph in after.state.graphs if after.state else ():
             history = (
                 getattr(self.location.published_state(after.commit), "history", {})
-                if graph.omittedLabels
+                if graph.omittedLabels or graph.standsFor
                 else {}
             )
             if (revision := history.get(graph.revision)) is not None:

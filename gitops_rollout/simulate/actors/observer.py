@@ -82,7 +82,7 @@ def first_out_of_sync(head: PublishedCommit, live: Mapping[KindAndName, Manifest
     """Return an object that differs between the head and the cluster, or None if they are in sync."""
     published = {**head.capacity, **head.traffic}
     outdated = next((key for key, manifest in published.items() if live.get(key) is not manifest), None)
-    return outdated or next((key for key in live if key not in published), None)
+    return outdated or next((key for key in live if key not in published and key not in head.pools), None)
 
 
 _FLAPPING_ANSWERS = (Answer.NO, Answer.UNKNOWN)

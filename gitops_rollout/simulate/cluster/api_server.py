@@ -22,6 +22,8 @@ class SimulatedApiServer:
     """Takes the live object and its replacement; returns why the update is refused, or an empty string."""
     refused: Mapping[Manifest, str] = field(default_factory=dict)
     """The objects whose last apply was refused, with the reason."""
+    owned_by: Callable[[Manifest], Mapping[KindAndName, Manifest]] = lambda _owner: {}
+    """Returns the objects that a controller creates for an object, and that are deleted with it."""
 
     def apply(self, manifest: Manifest) -> bool:
         """Create or update an object; return whether anything changed."""
@@ -35,7 +37,7 @@ class SimulatedApiServer:
         if why:
             self.refused = {**self.refused, manifest: why}
             return False
-        self.live = {**self.live, manifest.key: manifest}
+        self.live = {**self.live, manifest.key: manifest, **self.owned_by(manifest)}
         return True
 
     def is_refused(self, manifest: Manifest) -> bool:
@@ -46,7 +48,8 @@ class SimulatedApiServer:
         """Delete an object; return whether it existed."""
         if key not in self.live:
             return False
-        self.live = {other: manifest for other, manifest in self.live.items() if other != key}
+        deleted = {key, *self.owned_by(self.live[key])}
+        self.live = {other: manifest for other, manifest in self.live.items() if other not in deleted}
         return True
 
     def of_kind(self, *kinds: str) -> dict[KindAndName, Manifest]:

@@ -158,10 +158,6 @@ class DynamoOperator:
     def members(self, pod: Pod) -> list[PodMember]:
         component_spec = self._templates[(pod.graph, pod.component), pod.made_from]
         name = f"{pod.graph}-{pod.component}".lower()
-        group_labels = {
-            f"{_LEADER_WORKER_SET}/name": name,
-            f"{_LEADER_WORKER_SET}/group-index": str(pod.uid),
-        }
         pods = (
             component_spec.role_pods
             or [(component_spec.labels, component_spec.pod_spec)] * component_spec.nodes
@@ -169,11 +165,27 @@ class DynamoOperator:
         return [
             PodMember(
                 f"{name}-{pod.uid}-{node}",
-                {**labels, **group_labels, f"{_LEADER_WORKER_SET}/worker-index": str(node)},
+                {**labels, **self._group_labels(pod, node)},
                 spec,
             )
             for node, (labels, spec) in enumerate(pods)
         ]
+
+    def _group_labels(self, pod: Pod, node: int) -> dict[str, str]:
+        """Return the labels by which Grove or a LeaderWorkerSet marks one pod of a replica."""
+        component = pod.component.lower()
+        if self.version.mode is not DynamoMode.GROVE:
+            return {
+                f"{_LEADER_WORKER_SET}/name": f"{pod.graph}-{component}",
+                f"{_LEADER_WORKER_SET}/group-index": str(pod.uid),
+                f"{_LEADER_WORKER_SET}/worker-index": str(node),
+            }
+        group = f"{pod.graph}-0-{component}"
+        return {
+            "grove.io/podcliquescalinggroup": group,
+            "grove.io/podcliquescalinggroup-replica-index": str(pod.uid),
+            "grove.io/podclique": f"{group}-{pod.uid}-{component}-{'wkr' if node else 'ldr'}",
+        }
 
     def live_object(self, manifest: Manifest) -> Object:
         graph = GraphManifest(manifest.value)

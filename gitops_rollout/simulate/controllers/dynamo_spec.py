@@ -17,8 +17,9 @@ from gitops_rollout.kinds.dynamograph.constants import (
     REVISIONED_ANNOTATIONS,
     SPEC_CONTROLS,
 )
+from gitops_rollout.kinds.dynamograph.grove import pods_per_node
 from gitops_rollout.kinds.dynamograph.manifest import Component, GraphManifest
-from gitops_rollout.kinds.dynamograph.rendering.parallel import dynamo_namespace
+from gitops_rollout.kinds.dynamograph.rendering.parallel import autoscaled_components, dynamo_namespace
 from gitops_rollout.kinds.dynamograph.rendering.router_only import NAMESPACE_PREFIX_VARIABLE
 from gitops_rollout.kinds.dynamograph.roles import normalize_roles
 from gitops_rollout.kinds.modelserving.int_or_percent import resolve_down, resolve_up
@@ -96,13 +97,14 @@ def read_components(graph: GraphManifest, autoscaler_replicas: int | None) -> It
             "dynamo-component": name,
             "dynamo-component-type": component.type,
             "dynamo-namespace": prefix,
+            **({"dynamo-component-class": "worker"} if component.is_worker else {}),
         }
         added_labels = {f"{_LABELS}/{label}": value for label, value in operator_labels.items()}
         labels, spec = _pod_of(component.template, added_labels)
         role_pods = tuple(
             _pod_of(group.template, added_labels)
             for group in component.pod_groups
-            for _ in range(group.count if group.role else 0)
+            for _ in range(group.count * pods_per_node(component) if group.role else 0)
         )
         deployment = DeploymentSpec(
             replicas,
@@ -126,9 +128,18 @@ def read_components(graph: GraphManifest, autoscaler_replicas: int | None) -> It
             partition,
             paused,
             spec,
-            component.nodes,
+            component.nodes * pods_per_node(component),
             role_pods,
         )
+
+
+def components_stopped_by_deletion(manifest: Object) -> frozenset[str]:
+    """Return the components that a rollout cannot scale to zero, and that run until their graph is deleted.
+
+    The operator refuses that for an endpoint picker, and a planner owns the counts of its workers.
+    """
+    pickers = {part.name for part in GraphManifest(manifest).components() if part.type == "epp"}
+    return autoscaled_components(manifest, {}) | pickers
 
 
 def _pod_of(template: Object, added_labels: Mapping[str, str]) -> tuple[Mapping[str, Json], Object]:

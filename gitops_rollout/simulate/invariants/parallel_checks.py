@@ -16,10 +16,12 @@ from itertools import combinations
 from gitops_rollout.api.workload import WHOLE, Thresholds
 from gitops_rollout.cluster.observe.replicas.published import replicas_serving
 from gitops_rollout.kinds.dynamograph.manifest import GraphManifest
+from gitops_rollout.kinds.dynamograph.rendering.parallel import autoscaled_components
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.rollout.state.gate import current_step
 from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.strategies.parallel import sizing
+from gitops_rollout.simulate.controllers.dynamo_spec import components_stopped_by_deletion
 from gitops_rollout.simulate.controllers.protocol import DeathCause
 from gitops_rollout.simulate.invariants.commit_checks import CommitChange, furthest_allowed_step, routed_share
 from gitops_rollout.simulate.invariants.step_checks import format_share
@@ -60,6 +62,15 @@ def _own_replicas(change: CommitChange, commit: PublishedCommit) -> Mapping[str,
     return {
         change.revision_of(manifest): change.desired_replicas_of(manifest) for manifest in commit.workloads
     }
+
+
+def _stoppable_replicas(change: CommitChange, commit: PublishedCommit) -> Mapping[str, Thresholds]:
+    """Return `_own_replicas` without those that only the deletion of their graph can stop."""
+    stoppable = {}
+    for revision, replicas in _own_replicas(change, commit).items():
+        exempt = components_stopped_by_deletion(change.revision_specs.get(revision, {}))
+        stoppable[revision] = {name: count for name, count in replicas.items() if name not in exempt}
+    return stoppable
 
 
 def _serving_replicas(change: CommitChange, commit: PublishedCommit) -> Mapping[str, Thresholds]:
@@ -120,11 +131,15 @@ def candidate_grows_by_merge(change: CommitChange) -> str:
     # Under Cluster proof the service grows the graph itself, up to the furthest step that is allowed.
     if grown and (step := furthest_allowed_step(change)) is not None:
         counts = change.kind.counts(new.accepted.controls)
-        grown = [
-            name
-            for name in grown
-            if after[revision][name] > step.replicas.count_out_of(counts.get(name, counts.get(WHOLE, 0)))
-        ]
+        allowed = {
+            name: step.replicas.count_out_of(count) for name, count in _by_component(counts, grown).items()
+        }
+        # A gang cannot be smaller than its minimum.
+        for name, minimum in change.kind.promises(new.accepted.controls).min_replicas.items():
+            allowed[name] = max(allowed.get(name, 0), minimum)
+        # A planner's workers start at full size.
+        allowed |= _by_component(counts, autoscaled_components(change.revision_specs.get(revision, {}), {}))
+        grown = [name for name in grown if after[revision][name] > allowed[name]]
     # Scaling excuses growth only while the source still wants the candidate (it is `offered`).
     follows_scaling = scaled and new.offered == new.candidate
     return f"{grown[0]} of {revision} is scaled up" if grown and not follows_scaling else ""
@@ -134,7 +149,7 @@ def prefill_is_removed_last(change: CommitChange) -> str:
     """Check that prefill is scaled to zero last: decode reads its KV cache until decode is gone."""
     if change.states is None or change.kind.parallel is None:
         return ""
-    before, after = _own_replicas(change, change.before), _own_replicas(change, change.after)
+    before, after = _stoppable_replicas(change, change.before), _stoppable_replicas(change, change.after)
     _, new = change.states
     desired = change.kind.counts(new.accepted.controls)
     for revision in sorted(before.keys() - _idle_orphans(change)):
@@ -175,7 +190,7 @@ def removed_graph_is_empty(change: CommitChange) -> str:
     """Check that a graph is scaled to zero before it is removed."""
     if change.states is None or not change.before.intact or change.ledger.rewound:
         return ""
-    before, after = _own_replicas(change, change.before), _own_replicas(change, change.after)
+    before, after = _stoppable_replicas(change, change.before), _stoppable_replicas(change, change.after)
     non_empty = [
         revision
         for revision in sorted(before.keys() - after.keys() - _idle_orphans(change))
@@ -201,7 +216,9 @@ def components_grow_in_proportion(change: CommitChange) -> str:
     ]
     # A pause or a partition in the source (its "floor") holds a component back on purpose.
     proportional = [name for name in workers if not floors.get(name) and name not in paused]
-    actual = graph.replicas
+    actual, minimums = graph.replicas, kind.promises(state.accepted.controls).min_replicas
+    # A gang at its minimum may be ahead of its step.
+    proportional = [name for name in proportional if not 1 < minimums.get(name, 0) == actual.get(name)]
     for a, b in combinations(sorted(proportional), 2):
         # Compare actual[a] / desired[a] with actual[b] / desired[b], cross-multiplied.
         tolerance = max(desired[a], desired[b])

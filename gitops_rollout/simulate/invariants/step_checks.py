@@ -15,6 +15,7 @@ from gitops_rollout.api.workload import WHOLE, Thresholds
 from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.traffic import routing
 from gitops_rollout.simulate.cluster.gateway import NOWHERE, Shares
+from gitops_rollout.simulate.controllers.dynamo_spec import components_stopped_by_deletion
 from gitops_rollout.simulate.controllers.protocol import DeathCause, Pod
 from gitops_rollout.simulate.snapshots import WorldSnapshot
 
@@ -225,7 +226,16 @@ def stable_is_all_that_runs(before: WorldSnapshot, after: WorldSnapshot) -> str:
     if old is None or new is None or old.stable == new.stable:
         return ""
     others = [pod for pod in after.pods if new.stable not in after.revisions_served_by(pod)]
+    others = [pod for pod in others if not _goes_with_its_graph(after, pod)]
     return f"{new.stable} becomes stable while {after.revision_of(others[0])} still runs" if others else ""
+
+
+def _goes_with_its_graph(snapshot: WorldSnapshot, pod: Pod) -> bool:
+    """Return whether only the deletion of its graph can stop a pod, and that deletion is published."""
+    graph = snapshot.live.get((snapshot.kind.kind, pod.graph))
+    if graph is None or snapshot.head is None or graph.key in snapshot.head.capacity:
+        return False
+    return pod.component in components_stopped_by_deletion(graph.value)
 
 
 def nothing_in_flight_is_cut(before: WorldSnapshot, after: WorldSnapshot) -> str:

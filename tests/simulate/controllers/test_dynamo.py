@@ -15,7 +15,7 @@ from gitops_rollout.simulate.faults import Faults
 from gitops_rollout.simulate.run import prepare_simulation, run_simulation
 from gitops_rollout.simulate.source import NotPlayable
 from tests.rollout.support.graphs import ALL_GATES
-from tests.simulate.support.graph_runs import NEW_GRAPH, SIZES, alpha, beta, graph_source
+from tests.simulate.support.graph_runs import CLUSTER, NEW_GRAPH, SIZES, alpha, beta, graph_source
 
 GATES = {"whole": ["all", "complete"], "new-graph": ["attach", *ALL_GATES]}
 PLANNER = b"""\
@@ -45,24 +45,32 @@ def graph_with_picker(image: str, sizes: Mapping[str, int]) -> bytes:
     return beta(image, {**sizes, "Frontend": 1}).replace(b"type: frontend", config)
 
 
-def test_route_to_an_endpoint_picker_cannot_be_simulated() -> None:
-    pools = NEW_GRAPH.replace("backend: Service", "implementation: istio")
-    with pytest.raises(NotPlayable, match="picker"):
-        prepare_simulation(graph_source(pools, graph_with_picker), Faults())
+@pytest.mark.parametrize("proof", ["", CLUSTER], ids=["manual", "cluster"])
+def test_traffic_moves_between_the_pools_that_the_operator_creates(proof) -> None:
+    pools = NEW_GRAPH.replace("backend: Service", "implementation: istio") + proof
+    simulation = prepare_simulation(graph_source(pools, graph_with_picker), Faults())
+    snapshots = list(simulation.snapshots())
+    assert simulation.world.violations == []
+    assert any(list(snapshot.traffic_split.plain.values()) == [0.5, 0.5] for snapshot in snapshots)
+    (graph,) = snapshots[-1].state.graphs
+    assert [name for kind, name in snapshots[-1].live if kind == "InferencePool"] == [f"{graph.name}-pool"]
 
 
-@pytest.mark.parametrize(
-    ("old", "new"),
-    [(b"type: decode", b"type: decode\n    scalingAdapter: {}"), (b"  components:\n", PLANNER)],
-    ids=["adapter", "planner"],
-)
-def test_parallel_rollout_of_an_autoscaled_graph_cannot_be_simulated(old, new):
+def test_parallel_rollout_with_a_scaling_adapter_cannot_be_simulated():
     def autoscaled(image, sizes):
-        return beta(image, sizes).replace(old, new)
+        return beta(image, sizes).replace(b"type: decode", b"type: decode\n    scalingAdapter: {}")
 
-    with pytest.raises(NotPlayable, match="a scalingAdapter or a planner cannot be simulated"):
+    with pytest.raises(NotPlayable, match="a scalingAdapter cannot be simulated"):
         prepare_simulation(graph_source("new-graph", autoscaled), Faults())
     assert run_simulation(graph_source("whole", autoscaled), Faults()).violations == ()
+
+
+@pytest.mark.parametrize("policy", ["new-graph", "new-graph-observed", "whole"])
+def test_rollout_of_a_graph_with_a_planner_completes(policy):
+    def planned(image, sizes):
+        return beta(image, sizes).replace(b"  components:\n", PLANNER)
+
+    assert run_simulation(graph_source(policy, planned), Faults()).violations == ()
 
 
 def test_command_reports_components_and_draws_an_svg(tmp_path: Path) -> None:
