@@ -84,6 +84,9 @@ class _Planner:
         ]
         if self.request.gateway != GatewayChoice() and not any("gateway" in route.fields for route in routes):
             self.notes.found.append("No workload gets an HTTPRoute, so the gateway options have no effect.")
+        for name in self.request.frontends:
+            if not any(at(route.fields, "gateway", "component") == name for route in routes):
+                self.notes.found.append(f"No route leads to {name}, so --frontend {name} has no effect.")
         settings: Object = {"interval": "30s", "pipelines": pipelines}
         read_settings(settings)
         found, assumed, to_do = (
@@ -215,7 +218,10 @@ class _Planner:
             return fields
         finder = RouteFinder(source, cluster, self.request.gateway, len(self.workloads_of_all) > 1)
         capabilities = canary.Capabilities(
-            pipeline.observes, pipeline.metrics is not None, self._is_automatic(pipeline)
+            pipeline.observes,
+            pipeline.metrics is not None,
+            self._is_automatic(pipeline),
+            self.request.frontends,
         )
         options = {
             key: canary.list_options(finder, key, capabilities)
@@ -232,7 +238,7 @@ class _Planner:
                 continue
             best, objections = chosen[key]
             self.probed_ports[pipeline.name] |= {(key.namespace, port) for port in best.probed_ports}
-            reasons = canary.explain_limits(finder, best, objections)
+            reasons = canary.explain_limits(finder, best, objections, self.request.frontends)
             file = placement.paths[key] if best.needs_policy else ""
             self.workloads.append(WorkloadProposal(pipeline.name, key, best, file, reasons, live))
         added = placement.render([best for best, _ in chosen.values()])

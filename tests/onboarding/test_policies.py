@@ -121,8 +121,7 @@ def test_each_graph_gets_its_hostname(desk):
     ("options", "reason"),
     [
         ([], "--gateway"),
-        (["--dynamo", "grove"], "Grove"),
-        (["--dynamo", "grove", "--gateway", "edge"], "Grove"),
+        (["--dynamo", "grove"], "--gateway"),
     ],
 )
 def test_graph_without_a_canary_says_why_and_keeps_its_checks(desk, options, reason):

@@ -99,6 +99,10 @@ Implementation = Annotated[
 Hostname = Annotated[
     str, _option("--hostname", "HOST", _POLICY, "Hostname of new routes, such as {name}.example.com")
 ]
+Frontends = Annotated[
+    list[str] | None,
+    _option("--frontend", "NAME", _POLICY, "Component of a graph that its new route leads to"),
+]
 Automatic = Annotated[
     bool, _option("--automatic", None, _POLICY, "Advance without approvals while the checks pass")
 ]
@@ -196,6 +200,8 @@ def check_combination(request: Request, *, commits: bool, is_dry_run: bool) -> N
             raise BadSettings(f"{flag} needs a cluster; add --context")
     if not request.proposes_policies and (request.automatic or request.gateway != GatewayChoice()):
         raise BadSettings("--no-policy cannot be combined with --automatic, --gateway or --hostname")
+    if not request.proposes_policies and request.frontends:
+        raise BadSettings("--no-policy cannot be combined with --frontend")
 
 
 _OPTION_BY_SETTING = {

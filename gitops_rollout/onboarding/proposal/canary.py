@@ -17,7 +17,7 @@ from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.api.workload import Spec, WorkloadKey
 from gitops_rollout.kinds.autoscalers import targets
 from gitops_rollout.kinds.registry import deletion_labels, exposure_of, renamed_exposure
-from gitops_rollout.onboarding.proposal import probe, steps
+from gitops_rollout.onboarding.proposal import frontend, probe, steps
 from gitops_rollout.onboarding.proposal.checks import Checks, choose_checks
 from gitops_rollout.onboarding.proposal.cluster_facts import ClusterFacts, name_of, namespace_of
 from gitops_rollout.onboarding.proposal.routes import Route, RouteFinder
@@ -26,6 +26,7 @@ from gitops_rollout.passthrough import selectors
 from gitops_rollout.revision.record import NO_INJECTION, Revision
 from gitops_rollout.source.lint.graceful_stop import describe_abrupt_stop
 from gitops_rollout.source.lint.readiness import describe_missing_probe
+from gitops_rollout.source.lint.second_graph import describe_conflicts, describe_dependent_planners
 from gitops_rollout.source.parsed_source import ObjectKey, Source
 from gitops_rollout.traffic.pools import NoPool, build_pool
 
@@ -41,6 +42,8 @@ class Capabilities:
     has_metrics: bool = False
     automatic: bool = False
     """Whether the user wants gates that need no approval."""
+    frontends: tuple[str, ...] = ()
+    """The components that the user wants new routes to lead to."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -89,7 +92,8 @@ def list_options(finder: RouteFinder, key: WorkloadKey, capabilities: Capabiliti
         surge = steps.surge_size(parallel_kind, spec, chosen)
         return replace(single, steps=chosen, is_parallel=True, route=route, surge=surge)
 
-    routes = finder.find(spec)
+    found = (frontend.with_frontend(route, spec, capabilities.frontends) for route in finder.find(spec))
+    routes = [route for route in found if route is not None]
     options = [parallel(steps.weighted_steps(count), route) for route in routes]
     options += [parallel(steps.header_steps(count), route) for route in routes]
     if options and capabilities.observes and probe.can_answer_probe(finder, spec):
@@ -175,17 +179,21 @@ def find_objections(source: Source, cluster: ClusterFacts, canary: Canary) -> It
             build_pool(source.kinds[key.kind].under(Strategy.PARALLEL), key, revision, merged.policy.gateway)
         except NoPool as error:
             yield str(error).replace(f" of {revision.id}", "")
+    yield from describe_dependent_planners(source, key)
     yield from _rename_objections(source, cluster, key)
 
 
 def with_stop_advice(source: Source, canary: Canary) -> Canary:
-    """Add notes if the pods would lose requests as they stop or start. `source` includes its policy."""
+    """Add notes if the pods would lose requests, or conflict with stable's. `source` includes its policy."""
     key, spec = canary.key, source.specs[canary.key]
     advice = (
         describe_abrupt_stop(source.kinds[key.kind], source.policy(key).policy, spec),
         describe_missing_probe(spec),
     )
-    return replace(canary, notes=(*canary.notes, *(f"Its {text}." for text in advice if text)))
+    notes = [f"Its {text}." for text in advice if text]
+    if canary.is_parallel:
+        notes += [f"In a rollout, {conflict}." for conflict in describe_conflicts(source, key)]
+    return replace(canary, notes=(*canary.notes, *notes))
 
 
 def with_probed_ports(source: Source, canary: Canary) -> Canary:
@@ -226,7 +234,9 @@ def _is_generated(live: Object) -> bool:
     return bool(at(live, "metadata", "ownerReferences"))
 
 
-def explain_limits(finder: RouteFinder, chosen: Canary, objections: Sequence[str]) -> tuple[str, ...]:
+def explain_limits(
+    finder: RouteFinder, chosen: Canary, objections: Sequence[str], frontends: Sequence[str] = ()
+) -> tuple[str, ...]:
     """Explain why a workload does not get a better rollout than the chosen one."""
     key = chosen.key
     # The remedy that these messages offer is the rollout that was chosen instead.
@@ -237,9 +247,13 @@ def explain_limits(finder: RouteFinder, chosen: Canary, objections: Sequence[str
         and "implementation" not in mapping(chosen.route.fields.get("gateway"))
     ):
         return ("only some gateways can weight two InferencePools. Name yours with --gateway-implementation",)
-    if chosen.steps or reasons:
+    if chosen.steps:
         return reasons
     kind, spec = finder.source.kinds[key.kind], finder.source.specs[key]
+    if any(frontend.with_frontend(route, spec, frontends) is None for route in finder.find(spec)):
+        return (frontend.explain_missing_frontend(spec), *reasons)
+    if reasons:
+        return reasons
     parallel = replace(BUILT_IN_POLICY, strategy=Strategy.PARALLEL, renames_graph=True)
     # A Gateway would not help a graph that cannot run twice. The first fault is always the missing route.
     if faults := list(kind.strategy_faults(spec, parallel))[1:]:

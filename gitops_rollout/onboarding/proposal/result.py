@@ -30,6 +30,8 @@ class Request:
     """Whether new files go straight into a working tree of the source."""
     names_output: bool = False
     """Whether both repositories were named, as in a script that goes on to run a plain `once`."""
+    frontends: tuple[str, ...] = ()
+    """The components of graphs that new routes lead to."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -1,0 +1,49 @@
+"""Choose the component of a graph to which a new route sends the requests."""
+
+from collections.abc import Collection
+from dataclasses import replace
+
+from gitops_rollout.api.json_values import mapping
+from gitops_rollout.api.policy.gateway import Backend
+from gitops_rollout.api.workload import Spec
+from gitops_rollout.kinds.dynamograph.manifest import GraphManifest
+from gitops_rollout.kinds.dynamograph.observation.frontend_readiness import FRONTEND_PORT
+from gitops_rollout.kinds.dynamograph.observation.pod_labels import list_entry_components
+from gitops_rollout.kinds.dynamograph.schema import KIND as GRAPH
+from gitops_rollout.kinds.values import without
+from gitops_rollout.onboarding.proposal.routes import Route
+
+
+def with_frontend(route: Route, spec: Spec, preferred: Collection[str]) -> Route | None:
+    """Point a graph's new route at the component in `preferred`, or else at its only frontend.
+
+    Return None if there is no single one.
+    """
+    if spec.key.kind != GRAPH or "route" in route.fields:
+        return route
+    components, gateway = GraphManifest(spec.text).by_name(), mapping(route.fields.get("gateway"))
+    named = [name for name in components if name in preferred]
+    frontends = named or list_entry_components(spec.text)
+    if not named and frontends and "component" in gateway:
+        frontends = [str(gateway["component"])]
+    if len(frontends) != 1:
+        return None
+    component = components[frontends[0]]
+    fields = dict(gateway)
+    if component.name != gateway.get("component"):
+        backend = Backend.POOL if component.type == "epp" else Backend.SERVICE
+        fields = without(gateway, ("endpointPicker", "targetPort"))
+        fields |= {"component": component.name, "backend": backend.value}
+    if not component.type and not component.main_container.get("ports"):
+        fields.setdefault("targetPort", FRONTEND_PORT)
+    return replace(route, fields={**route.fields, "gateway": fields})
+
+
+def explain_missing_frontend(spec: Spec) -> str:
+    """Explain why `with_frontend` has found none."""
+    if frontends := list_entry_components(spec.text):
+        return f"{' and '.join(frontends)} accept requests. Choose one with --frontend NAME"
+    return (
+        "it has no frontend, so a gateway has no requests to split. If one of its components does serve "
+        "HTTP, name it with --frontend NAME"
+    )

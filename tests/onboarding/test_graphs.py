@@ -1,0 +1,136 @@
+"""From a graph that a user wrote to its canary: the frontend, shared objects and the new graph's name."""
+
+import json
+
+import pytest
+import yaml
+
+from gitops_rollout.api.controllers import Dynamo
+from gitops_rollout.kinds.dynamograph.observation.pod_labels import GRAPH_LABEL
+from tests import gitrepo
+from tests.onboarding.test_real_graphs import finish_and_abort, with_new_variable
+
+GATEWAY = ("--gateway", "gateways/edge", "--gateway-implementation", "istio")
+LONG_NAME = "chat-with-a-name-that-leaves-no-room-at-all"
+
+
+def part(name, kind, *args, pod=None, **fields):
+    template = {
+        "spec": {"containers": [{"name": "main", "image": "vllm:1.5.0", "args": [*args]}], **(pod or {})}
+    }
+    return {"name": name, **({"type": kind} if kind else {}), "podTemplate": template, **fields}
+
+
+def manifest(api_version, kind, name, **spec):
+    return {
+        "apiVersion": api_version,
+        "kind": kind,
+        "metadata": {"name": name, "namespace": "serving"},
+        "spec": spec,
+    }
+
+
+def graph(*components, name="chat"):
+    return manifest("nvidia.com/v1beta1", "DynamoGraphDeployment", name, components=[*components])
+
+
+def files(*values):
+    return {f"specs/{value['metadata']['name']}.yaml": json.dumps(value) for value in values}
+
+
+FRONTEND, WORKER = part("Frontend", "frontend"), part("Decode", "decode", replicas=4)
+
+
+def test_frontend_without_a_type_is_found_among_routers_and_a_planner(desk):
+    routers = part("Router", "", "-m", "dynamo.router"), part("Api", "", "-m", "dynamo.frontend")
+    desk.has(files(graph(*routers, part("Planner", "planner"), WORKER)))
+    gateway = desk.policy(*desk.init(*GATEWAY)["workloads"])["gateway"]
+    assert (gateway["component"], gateway["backend"], gateway["targetPort"]) == ("Api", "Service", 8000)
+
+
+def test_shared_objects_are_named_with_their_remedy(desk):
+    pod = {
+        "resourceClaims": [
+            {"name": "a", "resourceClaimTemplateName": "link"},
+            {"name": "b", "resourceClaimName": "gpus"},
+        ],
+        "volumes": [
+            {"name": name, "persistentVolumeClaim": {"claimName": name}} for name in ("cache", "models")
+        ],
+    }
+    channel = {"resourceClaimTemplate": {"name": "link"}}
+    desk.has(
+        files(
+            graph(FRONTEND, part("Decode", "decode", "--namespace", "all", pod=pod)),
+            manifest("resource.nvidia.com/v1beta1", "ComputeDomain", "rack", numNodes=4, channel=channel),
+            manifest("v1", "PersistentVolumeClaim", "cache", accessModes=["ReadWriteOnce"]),
+            manifest("v1", "PersistentVolumeClaim", "models", accessModes=["ReadWriteMany"]),
+        )
+    )
+    for report in (str(desk.init(*GATEWAY)["workloads"]), desk("validate", "specs", "-o", "json").out):
+        for words in ("ComputeDomain rack", "ResourceClaim gpus", "Claim cache", "fixed Dynamo namespace"):
+            assert words in report
+        assert "Claim models" not in report
+
+
+def test_graph_that_other_planners_address_keeps_its_name(desk):
+    local = part("Planner", "planner", '{"global_planner_namespace": "serving-chat"}')
+    desk.has(files(graph(FRONTEND, part("Global", "planner"), WORKER), graph(local, WORKER, name="pool")))
+    chat, pool = desk.init(*GATEWAY)["workloads"]
+    assert (chat["canary"], pool["canary"]) == (False, False)
+    assert "addresses it by its Dynamo namespace" in str(chat)
+    assert "it has no frontend" in str(pool)
+
+
+def gangs(**fields):
+    term = {"labelSelector": {"matchLabels": {GRAPH_LABEL: LONG_NAME}}, "topologyKey": "zone"}
+    pod = {"affinity": {"podAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [term]}}}
+    decode = part("Decode", "decode", pod=pod, replicas=4, multinode={"nodeCount": 2}, **fields)
+    return graph(FRONTEND, part("Prefill", "prefill", replicas=4), decode, name=LONG_NAME)
+
+
+def test_first_gate_starts_a_whole_gang_under_a_shorter_name(desk):
+    value = gangs(minAvailable=3)
+    desk.has(files(value))
+    desk.init("--commit", "--dynamo", "grove", *GATEWAY)
+    assert "podAffinity" not in desk("validate", "specs", "-o", "json").out
+    desk("once")
+    desk.has(files(with_new_variable(value)))
+    desk("once")
+    for step in ("attach", "canary"):
+        desk("gate", "approve", LONG_NAME, "--step", step)
+    desk("once")
+    paths = gitrepo.git(desk.origin, "ls-tree", "-r", "--name-only", "rollouts").split()
+    published = [
+        yaml.safe_load(gitrepo.read(desk.origin, "rollouts", path))
+        for path in paths
+        if "capacity/dgd" in path
+    ]
+    decode = {found["metadata"]["name"]: found["spec"]["components"][2] for found in published}
+    assert {len(name): found["replicas"] for name, found in decode.items()} == {len(LONG_NAME): 4, 28: 3}
+    for name, found in decode.items():
+        assert json.dumps({GRAPH_LABEL: name}) in json.dumps(found)
+        assert LONG_NAME in desk("status", name).out
+
+
+PICKER = part(
+    "Epp", "epp", eppConfig={"configMapRef": {"name": "epp", "key": "config"}}, runtimeVersionOverride="1.4.0"
+)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("value", "mode", "settings"),
+    [
+        (gangs(minAvailable=3), Dynamo.GROVE, {"proof": "Cluster", "gate": "Automatic"}),
+        (gangs(), Dynamo.LWS, {"proof": "Cluster"}),
+        (graph(PICKER, part("Prefill", "prefill"), WORKER), Dynamo.MANAGED, {}),
+    ],
+    ids=["grove", "lws", "picker"],
+)
+def test_proposed_canary_finishes_and_aborts(desk, value, mode, settings):
+    desk.has(files(value))
+    (workload,) = desk.init("--dynamo", mode.value, *GATEWAY)["workloads"]
+    policy = yaml.safe_load((desk.checkout / workload["file"]).read_bytes())
+    policy["spec"] |= settings
+    assert finish_and_abort(value, policy, mode) == {}
