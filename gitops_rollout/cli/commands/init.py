@@ -74,6 +74,7 @@ def init(
     gateway: options.Gateway = "",
     gateway_implementation: options.Implementation = "",
     hostname: options.Hostname = "",
+    frontend: options.Frontends = None,
     automatic: options.Automatic = False,
     policy: options.Policy = None,
     commit: options.Commit = False,
@@ -141,7 +142,8 @@ def init(
     gateway_choice = options.parse_gateway(gateway, gateway_implementation, hostname)
     # Scripts name both repositories and expect only the settings: a policy would change their rollouts.
     writes_files = bool(
-        output is None or policy or commit or automatic or target or gateway_choice != GatewayChoice()
+        output is None
+        or any((policy, commit, automatic, frontend, target, gateway_choice != GatewayChoice()))
     )
     request = Request(
         pipeline,
@@ -154,6 +156,7 @@ def init(
         writes_files=writes_files,
         has_checkout=checkout is not None,
         names_output=output is not None,
+        frontends=tuple(frontend or ()),
     )
     options.check_combination(request, commits=commit, is_dry_run=dry_run)
     timeout = _REMOTE_TIMEOUT if writes_files else _SETTINGS_ONLY_TIMEOUT
