@@ -13,6 +13,7 @@ from typing import TypeAlias
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
 from gitops_rollout.kinds.dynamograph.constants import (
     COMPONENT_CONTROLS,
+    COMPONENT_TYPES,
     LPX,
     REVISIONED_ANNOTATIONS,
     SPEC_CONTROLS,
@@ -56,6 +57,8 @@ class DesiredComponent:
     nodes: int = 1
     role_pods: tuple[tuple[Mapping[str, Json], Object], ...] = ()
     """The labels and spec of each pod of a replica, if its roles have templates of their own."""
+    is_untyped_engine: bool = False
+    """Whether it has no known type, and answers the frontend of a graph that declares no workers."""
 
     @property
     def graph_name(self) -> str:
@@ -74,7 +77,7 @@ class DesiredComponent:
 
     @property
     def runs_model(self) -> bool:
-        return self.is_worker or self.type == LPX
+        return self.is_worker or self.type == LPX or self.is_untyped_engine
 
     def namespace(self, made_from: str) -> str:
         """Return the Dynamo namespace in which pods of this template register."""
@@ -85,6 +88,7 @@ def read_components(graph: GraphManifest, autoscaler_replicas: int | None) -> It
     """Yield the desired state of each component."""
     namespace = text(at(graph.value, "metadata", "namespace"))
     prefix = dynamo_namespace(namespace, graph.name)
+    has_workers = any(component.runs_model for component in graph.components())
     for name, (component, made_from) in component_templates(graph).items():
         has_scaling_adapter = component.as_v1beta1.get("scalingAdapter") is not None
         replicas = (
@@ -130,6 +134,7 @@ def read_components(graph: GraphManifest, autoscaler_replicas: int | None) -> It
             spec,
             component.nodes * pods_per_node(component),
             role_pods,
+            is_untyped_engine=not has_workers and type_ not in COMPONENT_TYPES,
         )
 
 
