@@ -48,6 +48,21 @@ def test_frontend_without_a_type_is_found_among_routers_and_a_planner(desk):
     assert (gateway["component"], gateway["backend"], gateway["targetPort"]) == ("Api", "Service", 8000)
 
 
+def test_several_frontends_need_one_option(desk):
+    desk.has(files(graph(FRONTEND, part("Internal", "frontend"), WORKER)))
+    (workload,) = desk.init("--dry-run", *GATEWAY)["workloads"]
+    assert workload["notes"][0] == "Frontend and Internal accept requests. Choose one with --frontend NAME"
+    proposal = desk.init("--frontend", "Internal", "--frontend", "Typo", *GATEWAY)
+    assert desk.policy(*proposal["workloads"])["gateway"]["component"] == "Internal"
+    assert "--frontend Typo has no effect" in str(proposal)
+
+
+@pytest.mark.parametrize("mode", ["grove", "managed"])
+def test_component_without_replicas_matters_only_in_a_gang(desk, mode):
+    desk.has(files(graph(FRONTEND, WORKER, part("Spare", "worker", replicas=0))))
+    assert ("Spare has no replicas" in str(desk.init("--dynamo", mode, *GATEWAY))) == (mode == "grove")
+
+
 def test_shared_objects_are_named_with_their_remedy(desk):
     pod = {
         "resourceClaims": [
@@ -123,10 +138,11 @@ PICKER = part(
     ("value", "mode", "settings"),
     [
         (gangs(minAvailable=3), Dynamo.GROVE, {"proof": "Cluster", "gate": "Automatic"}),
-        (gangs(), Dynamo.LWS, {"proof": "Cluster"}),
+        (gangs(), Dynamo.LWS, {"proof": "Cluster", "capacity": {"maxSurge": 1, "maxUnavailable": "100%"}}),
         (graph(PICKER, part("Prefill", "prefill"), WORKER), Dynamo.MANAGED, {}),
+        (graph(FRONTEND, part("Engine", "", "-m", "dynamo.vllm")), Dynamo.MANAGED, {}),
     ],
-    ids=["grove", "lws", "picker"],
+    ids=["grove", "lws", "picker", "untyped"],
 )
 def test_proposed_canary_finishes_and_aborts(desk, value, mode, settings):
     desk.has(files(value))

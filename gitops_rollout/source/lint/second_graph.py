@@ -5,6 +5,7 @@ from collections.abc import Iterator
 from gitops_rollout.api.policy.policy import Policy
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.workload import WorkloadKey
+from gitops_rollout.kinds.dynamograph.kind import DynamoGraphKind
 from gitops_rollout.kinds.dynamograph.manifest import GraphManifest
 from gitops_rollout.kinds.dynamograph.schema import KIND as GRAPH
 from gitops_rollout.kinds.dynamograph.validation import second_graph
@@ -24,7 +25,8 @@ def warn_of_second_graph(source: Source, key: WorkloadKey, policy: Policy) -> It
 
 def describe_conflicts(source: Source, key: WorkloadKey) -> tuple[str, ...]:
     """Describe what two revisions of a graph would share, each with the edit that separates them."""
-    if key.kind != GRAPH:
+    kind = source.kinds[key.kind]
+    if not isinstance(kind, DynamoGraphKind):
         return ()
     kinds = (second_graph.COMPUTE_DOMAIN, second_graph.VOLUME_CLAIM)
     neighbours = {
@@ -32,7 +34,9 @@ def describe_conflicts(source: Source, key: WorkloadKey) -> tuple[str, ...]:
         for found in source.passthrough
         if found.kind in kinds and found.namespace == key.namespace
     }
-    return tuple(dict.fromkeys(second_graph.describe_conflicts(source.specs[key], neighbours)))
+    return tuple(
+        dict.fromkeys(second_graph.describe_conflicts(source.specs[key], neighbours, kind.operator_mode))
+    )
 
 
 def describe_dependent_planners(source: Source, key: WorkloadKey) -> Iterator[str]:

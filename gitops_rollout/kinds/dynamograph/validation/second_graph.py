@@ -8,21 +8,30 @@ here ends with the edit that solves the problem.
 import re
 from collections.abc import Iterator, Mapping
 
+from gitops_rollout.api.controllers import Dynamo
 from gitops_rollout.api.json_values import Object, at, mapping, sequence, text
 from gitops_rollout.api.workload import Spec, WorkloadKey
+from gitops_rollout.kinds.dynamograph.controllers import possible_controllers
 from gitops_rollout.kinds.dynamograph.manifest import Component, GraphManifest
 from gitops_rollout.kinds.dynamograph.rendering.own_name import dynamo_namespace_pattern
 from gitops_rollout.kinds.dynamograph.rendering.router_only import sets_own_namespace
+from gitops_rollout.kinds.dynamograph.revision.controls import component_replicas
 
 COMPUTE_DOMAIN, VOLUME_CLAIM = "ComputeDomain", "PersistentVolumeClaim"
 Neighbours = Mapping[tuple[str, str], Object]
 """The objects of those two kinds in the graph's namespace, by kind and name."""
 
 
-def describe_conflicts(spec: Spec, neighbours: Neighbours) -> Iterator[str]:
-    """Yield a sentence for each thing that two graphs would share."""
+def describe_conflicts(spec: Spec, neighbours: Neighbours, operator_mode: Dynamo | None) -> Iterator[str]:
+    """Yield a sentence for each thing that two graphs would share, or that keeps a new one from starting."""
     graph = GraphManifest(spec.text)
+    is_gang = any(mode.is_one_gang for mode in possible_controllers(operator_mode, spec.text, spec.controls))
     for component in graph.components():
+        if is_gang and component_replicas(spec.controls, component.name) == 0:
+            yield (
+                f"{component.name} has no replicas, so Grove may not start a new graph, whose components "
+                "form one gang. With your next change, give it a replica or remove it"
+            )
         # A frontend registers nothing, so it may well be pointed at the workers of another workload.
         if component.type != "frontend" and _has_fixed_namespace(spec.key, graph, component):
             yield (
