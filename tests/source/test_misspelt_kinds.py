@@ -66,7 +66,8 @@ def test_a_near_miss_is_refused_with_the_right_spelling(written, hint):
     ],
 )
 def test_a_real_neighbour_passes_through(written):
-    item = classify(manifest(*written.split()))
+    spec = "spec: {modelName: chat, rules: []}\n" if written.endswith("ModelRoute") else ""
+    item = classify(manifest(*written.split()) + spec)
     assert (item.category, item.problems) == (ItemCategory.OTHER, ())
 
 
