@@ -33,10 +33,10 @@ spec:
       apiVersions: [v1]
       operations: [UPDATE]
       resources: [services]
-    - apiGroups: [apps]
-      apiVersions: [v1]
+    - apiGroups: [apps, networking.istio.io]
+      apiVersions: ["*"]
       operations: [UPDATE]
-      resources: [deployments]
+      resources: [deployments, destinationrules]
   matchConditions:
   - name: published
     expression: >-

@@ -35,6 +35,10 @@ spec:
       apiVersions: [v1]
       operations: [UPDATE, DELETE]
       resources: [services]
+    - apiGroups: [apps, networking.istio.io]
+      apiVersions: ["*"]
+      operations: [UPDATE, DELETE]
+      resources: [deployments, destinationrules]
     # A deleted revision cannot be rolled back to. Updates need no guard, because its data is immutable.
     - apiGroups: [apps]
       apiVersions: [v1]
