@@ -5,6 +5,7 @@ Specs and objects are loaded from the cache on access, so a large source does no
 `unreachable_source` provides an empty substitute, so that rollbacks and merged gates still proceed.
 """
 
+import hashlib
 import json
 import re
 from collections.abc import Callable, Hashable, Iterator, Mapping, Sequence
@@ -177,6 +178,15 @@ class SourceObjects(_LazyDocuments[ObjectKey, SourceObject]):
         return {namespace: Neighbours(by_kind) for namespace, by_kind in loaders.items()}
 
     @cached_property
+    def picker_companion_digests(self) -> Mapping[str, str]:
+        """By namespace, one digest of all objects that may belong to an endpoint picker's Deployment."""
+        digests: dict[str, str] = {}
+        for key in sorted(key for key in self if key.kind in COMPANION_KINDS):
+            chained = digests.get(key.namespace, "") + self.digest(key)
+            digests[key.namespace] = hashlib.sha256(chained.encode()).hexdigest()
+        return digests
+
+    @cached_property
     def router_keys(self) -> tuple[ObjectKey, ...]:
         """The keys of the objects that configure Kthena's router."""
         return tuple(sorted(key for key in self if key.group == MODEL_ROUTE_GROUP))
@@ -339,15 +349,10 @@ class Source:
         picker = rollout.routing.gateway.endpoint_picker if rollout and rollout.routing else None
         if picker is None or picker.template is None:
             return []
-        objects, deployment = (
-            self.passthrough,
-            ObjectKey(key.namespace, "apps", "Deployment", picker.template),
-        )
-        return sorted(
-            objects.digest(other)
-            for other in objects
-            if other.namespace == key.namespace and (other.kind in COMPANION_KINDS or other == deployment)
-        )
+        objects = self.passthrough
+        deployment = ObjectKey(key.namespace, "apps", "Deployment", picker.template)
+        own = objects.digest(deployment) if deployment in objects else ""
+        return [own, objects.picker_companion_digests.get(key.namespace, "")]
 
     def template_server_key(self, key: WorkloadKey) -> ObjectKey | None:
         """Return the ModelServer whose only use is as the template of this workload's own, if any."""

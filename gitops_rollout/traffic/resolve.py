@@ -5,7 +5,6 @@ becomes a `Gateway` value with every default filled in, which is stored in the w
 of each value is recorded for `plan --explain-policy`.
 """
 
-import hashlib
 from collections.abc import Iterable, Iterator
 from dataclasses import replace
 
@@ -22,11 +21,11 @@ from gitops_rollout.api.policy.gateway import MODEL_ROUTE, Gateway, Picker
 from gitops_rollout.api.policy.merge import FieldOrigin, MergedPolicy
 from gitops_rollout.api.policy.policy import Policy
 from gitops_rollout.api.problems import Problem
-from gitops_rollout.semantics.canonical import canonical_bytes
 from gitops_rollout.traffic.gateway_api import defaults
 from gitops_rollout.traffic.gateway_api.target_port import backend_port
 from gitops_rollout.traffic.kthena.pool_support import pool_support_problems, pool_support_warnings
 from gitops_rollout.traffic.kthena.resolve import bypass_warnings, model_route_origins, resolve_model_route
+from gitops_rollout.traffic.pickers.identity import picker_digest
 from gitops_rollout.traffic.pickers.lint import lint_pools
 from gitops_rollout.traffic.pickers.template import BadTemplate, read_picker
 from gitops_rollout.traffic.route_input import RouteInput
@@ -149,7 +148,11 @@ def _resolve_picker(route_input: RouteInput) -> Picker | None:
         return None
     if settings.template is None:
         return documents.picker_from_model(settings)
-    return read_picker(settings, route_input) if route_input.generates_pools else None
+    if not route_input.generates_pools:
+        return None
+    return read_picker(
+        settings, route_input.neighbours, route_input.key.namespace, route_input.unreadable_files
+    )
 
 
 def _rule_without_backends(rule: Object) -> Object:
@@ -210,7 +213,7 @@ def _step_origins(policy: Policy) -> Iterator[FieldOrigin]:
 def format_picker(gateway: Gateway) -> str:
     if gateway.picker is not None and gateway.picker.template is not None:
         # The digest lets `diff` show that an edit of the Deployment changes the route.
-        digest = hashlib.sha256(canonical_bytes(gateway.picker.to_json())).hexdigest()[:6]
+        digest = picker_digest(gateway.picker)[:6]
         return f"a copy of Deployment {gateway.picker.name} ({digest}), port {gateway.picker.port}"
     return f"{gateway.picker.name}:{gateway.picker.port}" if gateway.picker is not None else "none"
 

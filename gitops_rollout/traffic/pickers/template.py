@@ -13,7 +13,6 @@ from gitops_rollout.api.text.wording import describe_absence
 from gitops_rollout.kinds.values import without
 from gitops_rollout.traffic.neighbours import Neighbours
 from gitops_rollout.traffic.pickers.pool_argument import read_pool_name
-from gitops_rollout.traffic.route_input import RouteInput
 
 DEFAULT_PORT = 9002
 """The port on which the pickers of the Inference Extension and of llm-d listen."""
@@ -27,15 +26,18 @@ class BadTemplate(Exception):
     """The Deployment cannot serve as a template. The message explains why, and how to fix it."""
 
 
-def read_picker(settings: PickerModel, route_input: RouteInput) -> Picker:
+def read_picker(
+    settings: PickerModel, neighbours: Neighbours, namespace: str, unreadable_files: tuple[str, ...] = ()
+) -> Picker:
     """Read the picker that `endpointPicker.template` names, or raise `BadTemplate`."""
-    name, neighbours, namespace = settings.template or "", route_input.neighbours, route_input.key.namespace
+    name = settings.template or ""
     deployment = neighbours.get("Deployment", name)
     if not deployment:
         raise BadTemplate(
             f"a valid Deployment {name} in namespace {namespace} "
-            f"{describe_absence(route_input.unreadable_files)}; "
-            "commit your endpoint picker, and name its Deployment"
+            f"{describe_absence(unreadable_files)}; "
+            "commit your endpoint picker's Deployment and Service or its chart, and name that Deployment. "
+            "`init --context` can copy them from the cluster"
         )
     if not (pool_name := read_pool_name(deployment)):
         raise BadTemplate(

@@ -25,9 +25,11 @@ spec:
   template:
     metadata: {labels: {app: chat-epp, team: ml}}
     spec:
+      serviceAccountName: epp
       volumes: [{name: plugins, configMap: {name: plugins}}]
       containers:
-      - {name: epp, image: "epp:1", args: [--pool-name, chat, --pool-namespace, serving]}
+      - {name: epp, image: "epp:1", args: [--pool-name, chat, --pool-namespace, serving],
+         resources: {requests: {cpu: 1}}}
 ---
 apiVersion: v1
 kind: Service
@@ -59,7 +61,19 @@ spec:
   parentRefs: [{name: edge}]
   rules: [{backendRefs: [{group: inference.networking.k8s.io, kind: InferencePool, name: chat}]}]
 """
-PLUGINS = "{apiVersion: v1, kind: ConfigMap, metadata: {name: plugins, namespace: serving}}\n"
+PLUGINS = """\
+{apiVersion: v1, kind: ConfigMap, metadata: {name: plugins, namespace: serving}}
+---
+{apiVersion: v1, kind: ServiceAccount, metadata: {name: epp, namespace: serving}}
+---
+{apiVersion: rbac.authorization.k8s.io/v1, kind: Role, metadata: {name: epp, namespace: serving}}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata: {name: epp, namespace: serving}
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: epp}
+subjects: [{kind: ServiceAccount, name: epp}]
+"""
 
 
 def rollout(gateway="implementation: istio, endpointPicker: {template: chat-epp}"):

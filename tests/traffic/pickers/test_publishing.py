@@ -83,6 +83,26 @@ def test_a_template_that_the_cluster_refuses_can_be_corrected(world):
     assert "Prune=false" in str(before)
 
 
+def test_a_respelled_template_changes_nothing(world):
+    before = world.head()
+    respelled = PICKER.replace("cpu: 1", "cpu: 1000m").replace("team: ml", "team: ml, helm.sh/chart: v2")
+    world.commit(
+        {"specs/picker.yaml": respelled.replace("name: epp,", "name: epp, imagePullPolicy: IfNotPresent,")}
+    )
+    world.settle()
+    assert ([path for path in world.changed(before) if "_others" not in path], world.gates()) == ([], [])
+
+
+@pytest.mark.parametrize("renamed", ["name: plugins", "ame: epp"], ids=["ConfigMap", "account and role"])
+def test_renamed_objects_stay_while_a_picker_with_traffic_uses_them(world, renamed):
+    before = set(world.tree())
+    world.commit({path: text.replace(renamed, f"{renamed}-2") for path, text in files().items()})
+    world.settle()
+    assert before <= set(world.tree())
+    merge_all(world)
+    assert before - set(world.tree())
+
+
 def test_the_copies_and_their_config_map_outlast_a_deleted_template(world):
     before = published(world, "Deployment")
     world.commit({"specs/picker.yaml": PICKER.partition("---\n")[2], "specs/plugins.yaml": None})

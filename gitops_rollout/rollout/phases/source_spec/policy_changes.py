@@ -18,6 +18,7 @@ from gitops_rollout.rollout.state.inputs import PlanInput
 from gitops_rollout.rollout.strategies import graphs
 from gitops_rollout.rollout.traffic import model_servers, routing
 from gitops_rollout.semantics.memoize import shared_copy
+from gitops_rollout.traffic.pickers.identity import keep_recorded_picker
 
 
 def accept_policy(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
@@ -25,6 +26,9 @@ def accept_policy(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
     new, old = inputs.desired.policy, builder.policy
     if new is None or new == old:
         return builder
+    new = replace(
+        new, gateway=keep_recorded_picker(new.gateway, routing.published_route(builder.state), old.gateway)
+    )
     if why := model_servers.why_unchangeable(routing.published_route(builder.state), new.gateway):
         new = replace(new, gateway=old.gateway, steps=old.steps)
         builder = builder.note("POLICY_FROZEN", why)
