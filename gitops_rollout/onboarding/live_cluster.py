@@ -24,6 +24,7 @@ _LISTED = {
     **dict.fromkeys(("Gateway", "GatewayClass", "HTTPRoute"), (f"{GATEWAY_GROUP}/v1",)),
     **dict.fromkeys(("ModelRoute", "ModelServer"), (router.API_VERSION,)),
     "InferencePool": (f"{INFERENCE_GROUP}/v1",),
+    "DestinationRule": ("networking.istio.io/v1", "networking.istio.io/v1beta1"),
     "Service": ("v1",),
     "Deployment": ("apps/v1",),
 }

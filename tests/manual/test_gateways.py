@@ -71,6 +71,9 @@ def test_documented_steps_are_accepted(gateway, steps, pools, tmp_path):
     ]
     spec |= {"gateway": gateway, "route": "chat"}
     files = {name: example(f"05/{name}") for name in ("chat.yaml", "route.yaml")}
+    files["picker.yaml"] = example("05/picker.yaml")
+    if "endpointPicker" in gateway:
+        spec["gateway"] = {**gateway, "endpointPicker": {"template": "chat-picker"}}
     codes = problem_codes(tmp_path, {**files, "rollout.yaml": revision_rollout(**spec)}, "--kthena", "v1.1")
     assert codes == (["MODEL_SERVER_MISSING"] if pools.startswith("required") else [])
 

@@ -1,7 +1,9 @@
 """`init` keeps a team on InferencePools, with its own endpoint picker as the template."""
 
 import pytest
+import yaml
 
+from tests.onboarding.test_cluster import create, namespace  # noqa: F401
 from tests.onboarding.test_policies import propose
 from tests.traffic.pickers.specs import PICKER, PLUGINS, POOL, ROUTE, SERVING
 
@@ -21,3 +23,18 @@ def test_a_picker_outside_the_source_is_asked_for(desk):
     workload = propose(desk, SERVING, POOL, ROUTE, options=ISTIO)
     assert "gateway" not in desk.policy(workload)
     assert "Deployment chat-epp in namespace serving is not in the source" in str(workload["notes"])
+
+
+def test_a_picker_in_the_cluster_is_copied_without_pods(server, desk, namespace):  # noqa: F811
+    deployment, service, _ = PICKER.replace(", nodePort: 30001", "").split("---\n")
+    for manifest in (deployment, service, POOL):
+        create(server, namespace, manifest)
+    source = (text.replace("namespace: serving", f"namespace: {namespace}") for text in (SERVING, ROUTE))
+    workload = propose(desk, *source, options=("--kubeconfig", "../kubeconfig", *ISTIO))
+    policy, *objects = yaml.safe_load_all((desk.checkout / workload["file"]).read_bytes())
+    assert policy["spec"]["gateway"]["endpointPicker"] == {"template": "chat-template-epp", "replicas": 1}
+    copy, _, pool = (value["spec"] for value in objects)
+    assert (copy["replicas"], pool["endpointPickerRef"]["failureMode"]) == (0, "FailOpen")
+    assert "app" not in copy["template"]["metadata"]["labels"]
+    for value in objects:
+        create(server, namespace, yaml.safe_dump(value))

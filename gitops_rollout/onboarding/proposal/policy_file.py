@@ -26,7 +26,8 @@ def render_policy(canary: Canary) -> str:
         "spec:",
         *(f"  {line}" for line in _spec_lines(canary)),
     ]
-    return "\n".join(lines) + "\n"
+    objects = canary.route.objects if canary.route is not None else ()
+    return "---\n".join(["\n".join(lines) + "\n", *map(emit, objects)])
 
 
 def _spec_lines(canary: Canary) -> Iterator[str]:

@@ -1,8 +1,8 @@
 """Find a route that can split a workload's traffic: an existing route, or a new one on a Gateway."""
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, field
-from functools import cached_property
+from functools import cache, cached_property
 
 from gitops_rollout.api.gateway_profiles import profile_name_of
 from gitops_rollout.api.json_values import Json, Object, at, sequence, text
@@ -15,6 +15,7 @@ from gitops_rollout.kinds.observation.endpoint import Endpoint
 from gitops_rollout.kinds.protocol import ROUTER
 from gitops_rollout.kinds.registry import exposure_of
 from gitops_rollout.onboarding.proposal.cluster_facts import ClusterFacts, name_of, namespace_of
+from gitops_rollout.onboarding.proposal.pickers import PickerProposal, propose_picker, with_live_objects
 from gitops_rollout.passthrough.references import Ref, read_links
 from gitops_rollout.revision.record import NO_INJECTION
 from gitops_rollout.source.parsed_source import ObjectKey, Source
@@ -22,8 +23,8 @@ from gitops_rollout.traffic.gateway_api.defaults import GATEWAY_GROUP
 from gitops_rollout.traffic.gateway_api.target_port import backend_selector, pod_port
 from gitops_rollout.traffic.kthena import selection
 from gitops_rollout.traffic.kthena.objects import NamespacedName
-from gitops_rollout.traffic.pickers.lint import describe_lost_references
-from gitops_rollout.traffic.pickers.template import find_picker_deployment
+from gitops_rollout.traffic.neighbours import Neighbours
+from gitops_rollout.traffic.objects import route_backends
 
 WORKLOAD_HEADER = "x-workload"
 """Tells the workloads apart that get new routes on one Gateway, unless each has a hostname."""
@@ -48,6 +49,8 @@ class Route:
     fields: Object
     title: str
     notes: tuple[str, ...] = ()
+    objects: tuple[Object, ...] = ()
+    """Objects that the fields refer to and the source lacks."""
 
 
 @dataclass(frozen=True)
@@ -93,11 +96,13 @@ class RouteFinder:
             if targets and all(targets) and all(target == targets[0] for target in targets):
                 parents = sequence(at(route, "spec", "parentRefs"))
                 gateway = ParentRef.read(next(iter(parents), {}), key.namespace).namespaced_name
-                fields = {**targets[0], **self._implementation(gateway)}
+                picker = self._picker(spec, min(backends))
+                fields = {**targets[0], **picker.fields, **self._implementation(gateway)}
                 yield Route(
                     {"route": f"{HTTP_ROUTE}/{key.name}", "gateway": fields},
                     f"{HTTP_ROUTE} {key.name}",
-                    self._picker_notes(key.namespace, fields),
+                    picker.notes,
+                    picker.objects,
                 )
 
     def _target(self, spec: Spec, backend: Ref) -> Object:
@@ -110,32 +115,49 @@ class RouteFinder:
             own_service = f"{spec.key.name}-{component}".lower()
             if backend.name == own_service and (backend.kind, backend.name) in generated:
                 return _backend_fields(component, endpoint)
-        neighbours = self.source.passthrough.neighbours(backend.namespace)
-        written = neighbours.get(backend.kind, backend.name)
-        selector = backend_selector(written) if backend.namespace == spec.key.namespace else {}
+        is_pool = backend.kind == Backend.POOL.value
+        neighbours = (
+            self._known(backend.namespace)
+            if is_pool
+            else self.source.passthrough.neighbours(backend.namespace)
+        )
+        value = neighbours.get(backend.kind, backend.name)
+        selector = backend_selector(value) if backend.namespace == spec.key.namespace else {}
         if not selector or len(selected := selection.matching_roles(selector, endpoints)) != 1:
             return {}
         fields = _backend_fields(selected[0], endpoints[selected[0]])
-        if backend.kind == Backend.POOL.value:
+        if is_pool:
             fields["backend"] = backend.kind
-            # If the source lacks the picker's Deployment, validation asks for it.
-            if template := find_picker_deployment(written, neighbours):
-                fields["endpointPicker"] = {"template": template}
-        return {**fields, "targetPort": port} if isinstance(port := pod_port(written), int) else fields
+        return {**fields, "targetPort": port} if isinstance(port := pod_port(value), int) else fields
 
-    def _picker_notes(self, namespace: str, fields: Object) -> tuple[str, ...]:
-        if not (name := text(at(fields, "endpointPicker", "template"))):
-            return ()
-        neighbours = self.source.passthrough.neighbours(namespace)
-        lost = describe_lost_references(neighbours.get("Deployment", name), neighbours)
-        copied = f"Each revision gets a copy of the endpoint picker {name}. Keep its Deployment in the source"
-        return tuple(f"{note}." for note in (copied, *lost))
+    def _picker(self, spec: Spec, backend: Ref | None) -> PickerProposal:
+        if backend is None or backend.kind != Backend.POOL.value:
+            return PickerProposal()
+        written, known = self.source.passthrough.neighbours(backend.namespace), self._known(backend.namespace)
+        return propose_picker(spec.key, known.get(backend.kind, backend.name), written, known)
 
-    def _own_pool(self, spec: Spec) -> Object:
-        """Return the `gateway` fields for the source's InferencePool of a workload; empty without one."""
+    def _own_pool(self, spec: Spec) -> Ref | None:
+        """Find the user's InferencePool for a workload, in the source or the cluster."""
         namespace, kind = spec.key.namespace, Backend.POOL.value
-        pools = self.source.passthrough.neighbours(namespace).of_kind(kind)
-        return next(filter(None, (self._target(spec, Ref(kind, namespace, name)) for name, _ in pools)), {})
+        pools = (Ref(kind, namespace, name) for name, _ in self._known(namespace).of_kind(kind))
+        return next((pool for pool in pools if self._target(spec, pool)), None)
+
+    @cached_property
+    def _known(self) -> Callable[[str], Neighbours]:
+        """Returns a namespace's objects, with the cluster's pools and pickers."""
+        written = self.source.passthrough.neighbours
+        return cache(lambda namespace: with_live_objects(written(namespace), self.cluster, namespace))
+
+    def advise_on_unknown_pools(self, spec: Spec) -> Iterator[str]:
+        """Yield a note for each route to an InferencePool that may be a workload's, but cannot be read."""
+        namespace = spec.key.namespace
+        for name, route in self.source.passthrough.neighbours(namespace).of_kind(HTTP_ROUTE):
+            for kind, pool in sorted(route_backends(route)):
+                if kind == Backend.POOL.value and not self._known(namespace).get(kind, pool):
+                    yield (
+                        f"If {HTTP_ROUTE} {name} leads to it, commit {kind} {pool} with its picker's "
+                        "Deployment and Service, or run init with --context."
+                    )
 
     def _entry_points(self, spec: Spec) -> dict[str, Endpoint]:
         """Return the components that could receive requests: a graph's routers, or else all."""
@@ -159,10 +181,17 @@ class RouteFinder:
         notes = [f"The new route takes {description}. Send your clients there before the first rollout."]
         if key.kind == DYNAMO_GRAPH.kind:
             notes[0] += " The operator's Services are renamed with each revision."
-        fields |= self._own_pool(spec)
-        notes += self._picker_notes(key.namespace, fields)
+        pool = self._own_pool(spec)
+        picker = self._picker(spec, pool)
+        if pool is not None:
+            fields |= self._target(spec, pool) | picker.fields
         gateway_fields = {**fields, **self._implementation((namespace, name))}
-        yield Route({"gateway": gateway_fields}, f"a new {HTTP_ROUTE} on {namespace}/{name}", tuple(notes))
+        yield Route(
+            {"gateway": gateway_fields},
+            f"a new {HTTP_ROUTE} on {namespace}/{name}",
+            (*notes, *picker.notes),
+            picker.objects,
+        )
 
     def _requests(self, key: WorkloadKey, gateway: NamespacedName) -> tuple[Object, str]:
         """Return the hostnames and matches of a new route, which must not capture another's requests."""
