@@ -2,7 +2,10 @@
 
 from datetime import timedelta
 
+import pytest
+
 from gitops_rollout.report.workload_status import status_of
+from tests.drawn import LONG
 
 
 def turn(stage, count=3):
@@ -56,6 +59,7 @@ def test_traffic_waits_for_the_picker_and_leaves_a_broken_backend(canary):
     assert names(canary, "Deployment") == {"chat-picker", f"{stable}-epp"}
 
 
+@pytest.mark.skipif(not LONG, reason="runs in the long suite")
 def test_an_abort_waits_for_the_picker_of_stable(canary):
     gateway, (stable, candidate) = canary.players[-1], offer(canary)
     canary.until("WaitingForGate", merges=3)
@@ -72,16 +76,6 @@ def test_an_abort_waits_for_the_picker_of_stable(canary):
     gateway.unready = set()
     turn(canary, 4)
     assert routed_pools(canary) == {stable}
-
-
-def test_a_lasting_outage_at_half_of_the_traffic_rolls_back(canary):
-    gateway, (stable, candidate) = canary.players[-1], offer(canary)
-    canary.until("WaitingForGate", merges=3)
-    gateway.unready = {candidate}
-    assert turn(canary, 2).state.rejected is None
-    assert routed_pools(canary) == {stable}
-    canary.now += timedelta(minutes=2)
-    assert "cannot reach its backend" in canary.turn().state.rejected.unhealthy
 
 
 def test_a_pending_revision_does_not_attach_a_pool_without_a_picker(canary):

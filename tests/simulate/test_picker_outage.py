@@ -1,0 +1,49 @@
+"""Example 05 in the simulator, with an endpoint picker that fails for good while its pool has traffic."""
+
+import pytest
+
+from gitops_rollout.api.controllers import Kthena
+from gitops_rollout.simulate.cluster.api_view import ApiView
+from gitops_rollout.simulate.faults import Faults
+from gitops_rollout.simulate.run import prepare_simulation
+from gitops_rollout.simulate.source import AFTER, BEFORE, SimulatedSource
+from tests.project.checkout import ROOT
+
+
+@pytest.mark.parametrize(
+    "strategy", ["InPlace", "Parallel\n  renames: Accepted"], ids=["in place", "parallel"]
+)
+@pytest.mark.parametrize("weight", [10, 50, 100])
+def test_the_rollout_returns_to_stable(monkeypatch, strategy, weight):
+    files = {
+        path.name: path.read_bytes() for path in (ROOT / "examples/05-canary-by-requests/specs").iterdir()
+    }
+    files["rollout.yaml"] += f"  proof: Cluster\n  soak: 10m\n  strategy: {strategy}\n".encode()
+    if "Parallel" in strategy:
+        before, _, after = files["rollout.yaml"].partition(b"  adopt:")
+        files["rollout.yaml"] = before + after[after.index(b"  proof:") :]
+    chat = files.pop("chat.yaml")
+    manifests = {BEFORE: chat, AFTER: chat.replace(b"0.10.1", b"0.10.2")}
+    source = SimulatedSource(manifests, {BEFORE: "a.yaml", AFTER: "b.yaml"}, files, Kthena.MAIN)
+    simulation = prepare_simulation(source, Faults.parse("none"))
+    failed, running = {}, ApiView._render_picker_slices
+
+    def without_failed(view):
+        return (found for found in running(view) if not any(revision in str(found) for revision in failed))
+
+    monkeypatch.setattr(ApiView, "_render_picker_slices", without_failed)
+    seconds_with_traffic = 0
+    for snapshot in simulation.snapshots():
+        state = snapshot.state
+        if state is not None and state.published.weight == weight:
+            failed.setdefault(state.candidate, snapshot.now)
+        for revision in failed.keys() & snapshot.traffic_split.revisions:
+            seconds_with_traffic = (snapshot.now - failed[revision]).total_seconds()
+        if failed and state.candidate is None:
+            break
+    assert [state.rejected.revision] == [*failed]
+    assert snapshot.traffic_split.revisions == {state.stable}
+    # Stable has shrunk by then. Overloading it is better than failing every request.
+    overload = ["components-cover-traffic-share"] if "Parallel" in strategy and weight == 100 else []
+    assert [violation.invariant.id for violation in simulation.world.violations] == overload
+    assert seconds_with_traffic < 180
