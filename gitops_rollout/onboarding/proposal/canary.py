@@ -128,6 +128,8 @@ def _single_step(finder: RouteFinder, spec: Spec, capabilities: Capabilities) ->
         notes.append("No checks: an autoscaler needs Cluster proof, and checks then need --prometheus.")
     elif checks.remedy:
         notes.append(f"The checks have no data until you {checks.remedy}. Do that with your next change.")
+    if not any("route" in route.fields for route in finder.find(spec)):
+        notes += finder.advise_on_unknown_pools(spec)
     if is_autoscaled and not capabilities.observes:
         notes.append("It is autoscaled, so name its cluster with --context.")
     if capabilities.automatic and checks is None:
