@@ -152,10 +152,10 @@ OTHERS = f"rollouts/{DEFAULT_NAMESPACE}/_others"
 
 @pytest.fixture
 def upgraded(tmp_path):
-    """A world in which an earlier release published the Service `old` without a namespace."""
+    """A world in which an earlier release published the ConfigMap `old` without a namespace."""
     world = World(tmp_path)
-    publish(world, {"old.yaml": manifest("Service", "old")})
-    world.edit({f"{OTHERS}/kustomization.yaml": render_kustomization(["service-old.yaml"])})
+    publish(world, {"old.yaml": manifest("ConfigMap", "old")})
+    world.edit({f"{OTHERS}/kustomization.yaml": render_kustomization(["configmap-old.yaml"])})
     return world
 
 
@@ -168,8 +168,8 @@ def test_an_object_that_is_published_without_a_namespace_moves_only_when_the_sou
     head = upgraded.head()
     assert "NAMESPACE_NOT_ADDED" in codes(upgraded.poll())
     assert upgraded.head() == head
-    old = manifest("Service", "old", spec={"type": "LoadBalancer"})
-    upgraded.commit({"specs/old.yaml": dump(old), "specs/new.yaml": dump(manifest("Service", "o.d"))})
+    old = manifest("ConfigMap", "old", data={"a": "b"})
+    upgraded.commit({"specs/old.yaml": dump(old), "specs/new.yaml": dump(manifest("ConfigMap", "o.d"))})
     upgraded.settle()
     assert built_namespaces(upgraded, "held") == {"old": None, "o.d": DEFAULT_NAMESPACE}
     old["metadata"]["namespace"] = DEFAULT_NAMESPACE
