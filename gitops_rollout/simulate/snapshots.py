@@ -105,10 +105,10 @@ def read_published_commit(
     contents: FolderAtCommit, manifest_cache: ManifestCache, files: Files, path: str
 ) -> PublishedCommit:
     """Parse the objects that a sync would apply from the workload's folder."""
-    capacity_and_traffic = (
+    capacity, traffic = (
         manifest_cache.read_folder(files, f"{path}/{subfolder}") for subfolder in ("capacity", "traffic")
     )
-    return PublishedCommit(contents.commit, contents, *capacity_and_traffic)
+    return PublishedCommit(contents.commit, contents, capacity, traffic)
 
 
 @dataclass(frozen=True, slots=True)
