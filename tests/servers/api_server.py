@@ -83,6 +83,8 @@ class ApiServer:
             "--secure-port=0",
             "--kube-api-qps=500",
         ]
+        if "serviceaccount-token" in controllers:
+            flags.append(f"--service-account-private-key-file={folder / 'sa.key'}")
         command = [program("kube-controller-manager"), f"--kubeconfig={kubeconfig}", *flags]
         process = Process(command, folder / "collector.log")
         process.start()

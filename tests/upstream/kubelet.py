@@ -85,6 +85,8 @@ class Kubelet:
         for uid in self.pods.keys() - listed.keys():
             self.pods.pop(uid).containers.close()
         for uid, manifest in listed.items():
+            if manifest["spec"].get("schedulingGates"):
+                continue
             pod = self.pods.get(uid) or self._start(manifest)
             pod.manifest = manifest
             if "deletionTimestamp" in manifest["metadata"]:
@@ -137,7 +139,10 @@ class Kubelet:
             "startTime": metadata["creationTimestamp"],
             "podIP": pod.address,
             "podIPs": [{"ip": pod.address}],
-            "conditions": [{"type": "Ready", "status": str(ready), "lastTransitionTime": now}],
+            "conditions": [
+                {"type": "Ready", "status": str(ready), "lastTransitionTime": now},
+                {"type": "PodScheduled", "status": "True"},
+            ],
             "containerStatuses": [
                 {"name": container["name"], "image": container["image"], **common}
                 for container in pod.manifest["spec"]["containers"]

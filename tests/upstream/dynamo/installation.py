@@ -8,6 +8,7 @@ import base64
 import subprocess
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -22,39 +23,37 @@ from tests.servers.ports import reserve_port
 from tests.upstream.pod_process import is_listening, path_from, pod_process, require_isolation
 
 NAMESPACE = "dynamo-system"
+_DYNAMO_VALUES = "discoveryBackend=kubernetes,webhook.certificateSecret.external=true"
+_GROVE_VALUES = (
+    "config.server.webhooks.certProvisionMode=manual,config.server.webhooks.serverCertDir=/etc/tls,"
+    "config.scheduler.profiles[0].name=default-scheduler,config.leaderElection.enabled=false"
+)
 _CRDS = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions"
 
 
 @contextmanager
-def serve_dynamo(folder: Path, *controllers: str) -> Iterator[ApiServer]:
+def serve_dynamo(folder: Path, *controllers: str, with_grove: bool = False) -> Iterator[ApiServer]:
     """Run an API server with the operator, and with these further controllers of Kubernetes.
 
     The operator logs to `folder`/operator/log. Skip the test unless the environment names its files.
     """
     binary, chart, crd_folder = (path_from(f"DYNAMO_{part}") for part in ("OPERATOR", "CHART", "CRDS"))
     require_isolation()
-    authority, objects = trustme.CA(), _render_chart(chart)
+    authority, objects = trustme.CA(), _render_chart(chart, _DYNAMO_VALUES)
     crds = [yaml.load(file.read_bytes(), yaml.CSafeLoader) for file in sorted(crd_folder.glob("*.yaml"))]
     with ExitStack() as stack:
         server = stack.enter_context(serve(folder))
         ports = {name: stack.enter_context(reserve_port()) for name in ("webhook", "metrics", "healthProbe")}
 
-        def on_loopback(client_config: Any) -> Any:
-            return {
-                "service": None,
-                "url": f"https://127.0.0.1:{ports['webhook']}{client_config['service']['path']}",
-                "caBundle": base64.b64encode(authority.cert_pem.bytes()).decode(),
-            }
-
+        on_loopback = partial(_on_loopback, authority, ports["webhook"])
         install_crds(server, *ROUTES, *GATEWAYS)
         for crd in crds:
             server.define(crd)
         server.ask("POST", "/api/v1/namespaces", {"metadata": {"name": NAMESPACE}})
-        for value in objects:
-            for webhook in value.get("webhooks", ()):
-                webhook["clientConfig"] = on_loopback(webhook["clientConfig"])
-            if value["kind"] not in ("Deployment", "Service"):
-                _create(server, value)
+        if with_grove:  # first, because the operator looks for Grove's API only when it starts
+            stack.enter_context(_serve_grove(server, folder / "grove", authority))
+            controllers += ("serviceaccount-token",)  # Grove creates no pod until its Secret is filled
+        _install(server, objects, on_loopback)
         operator = _prepare_operator(
             server, folder / "operator", binary, objects, authority=authority, ports=ports
         )
@@ -69,6 +68,61 @@ def serve_dynamo(folder: Path, *controllers: str) -> Iterator[ApiServer]:
                 assert answer.status == 200, answer.message
         stack.enter_context(server.collecting(folder, "deployment", "replicaset", *controllers))
         yield server
+
+
+@contextmanager
+def _serve_grove(server: ApiServer, folder: Path, authority: trustme.CA) -> Iterator[None]:
+    """Run Grove's operator with its webhooks. No gang scheduler runs."""
+    binary, source = path_from("GROVE_OPERATOR"), path_from("GROVE_SOURCE")
+    for file in sorted(source.glob("*/api/core/v1alpha1/crds/*.yaml")):
+        server.define(yaml.load(file.read_bytes(), yaml.CSafeLoader))
+    with ExitStack() as stack:
+        ports = {
+            name: stack.enter_context(reserve_port()) for name in ("webhooks", "metrics", "healthProbes")
+        }
+        values = [_GROVE_VALUES, *(f"config.server.{name}.port={port}" for name, port in ports.items())]
+        objects = _render_chart(source / "operator/charts", ",".join(values))
+        _install(server, objects, partial(_on_loopback, authority, ports["webhooks"]))
+        (config,) = (value["data"]["config.yaml"] for value in objects if value["kind"] == "ConfigMap")
+        operator = pod_process(
+            server,
+            folder,
+            [binary, "--config=/etc/config.yaml"],
+            (NAMESPACE, "grove-operator"),
+            files={"/etc/config.yaml": config.encode(), **_certificate_files(authority)},
+            env={
+                "GROVE_OPERATOR_SERVICE_ACCOUNT_NAME": "grove-operator",
+                "GROVE_INIT_CONTAINER_IMAGE": "initc",
+            },
+        )
+        operator.start()
+        stack.callback(operator.end)
+        wait_until(lambda: is_listening(ports["webhooks"]))
+        yield
+
+
+def _on_loopback(authority: trustme.CA, port: int, client_config: Any) -> Any:
+    return {
+        "service": None,
+        "url": f"https://127.0.0.1:{port}{client_config['service']['path']}",
+        "caBundle": base64.b64encode(authority.cert_pem.bytes()).decode(),
+    }
+
+
+def _install(server: ApiServer, objects: list[Any], on_loopback: Any) -> None:
+    for value in objects:
+        for webhook in value.get("webhooks", ()):
+            webhook["clientConfig"] = on_loopback(webhook["clientConfig"])
+        if value["kind"] not in ("Deployment", "Service", "PriorityClass"):
+            _create(server, value)
+
+
+def _certificate_files(authority: trustme.CA) -> dict[str, bytes]:
+    certificate = authority.issue_cert("127.0.0.1")
+    return {
+        "/etc/tls/tls.crt": certificate.cert_chain_pems[0].bytes(),
+        "/etc/tls/tls.key": certificate.private_key_pem.bytes(),
+    }
 
 
 def _prepare_operator(
@@ -94,11 +148,10 @@ def _prepare_operator(
         "stringData": {"ca.crt": authority.cert_pem.bytes().decode()},
     }
     _create(server, secret)
-    certificate, account = authority.issue_cert("127.0.0.1"), pod["serviceAccountName"]
+    account = pod["serviceAccountName"]
     files = {
         "/etc/dynamo-operator/config.yaml": yaml.safe_dump(config).encode(),
-        "/etc/tls/tls.crt": certificate.cert_chain_pems[0].bytes(),
-        "/etc/tls/tls.key": certificate.private_key_pem.bytes(),
+        **_certificate_files(authority),
     }
     command = [binary, *pod["containers"][0]["args"]]
     return pod_process(
@@ -115,8 +168,14 @@ def _create(server: ApiServer, value: Any) -> None:
     assert answer.status == 201, answer.message
 
 
-def _render_chart(chart: Path) -> list[Any]:
-    values = "--set=discoveryBackend=kubernetes,webhook.certificateSecret.external=true"
-    command = [program("helm"), "template", "dynamo", str(chart), f"--namespace={NAMESPACE}", values]
+def _render_chart(chart: Path, values: str) -> list[Any]:
+    command = [
+        program("helm"),
+        "template",
+        "dynamo",
+        str(chart),
+        f"--namespace={NAMESPACE}",
+        f"--set={values}",
+    ]
     text = subprocess.run(command, check=True, capture_output=True).stdout
     return list(filter(None, yaml.load_all(text, yaml.CSafeLoader)))
