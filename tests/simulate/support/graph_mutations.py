@@ -15,7 +15,7 @@ from tests.simulate.support.mutations import Mutation
 
 
 def _named_after_the_workload(_real: Any) -> Any:
-    return lambda key, digest, _others: f"{key.name}-{digest[:10]}"
+    return lambda key, digest, _others, _limit: f"{key.name}-{digest[:10]}"
 
 
 def _needs_no_replicas(real: Any) -> Any:
