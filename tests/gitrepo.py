@@ -9,6 +9,7 @@ import os
 import subprocess
 import tempfile
 from collections.abc import Mapping
+from contextlib import suppress
 from functools import cache
 from pathlib import Path
 
@@ -67,14 +68,16 @@ def _empty() -> dict[str, bytes | None]:
 
 def head(bare: Path, branch: str = "main") -> str | None:
     """Return the branch's commit, or None if the branch does not exist."""
-    return git(bare, "for-each-ref", "--format=%(objectname)", f"refs/heads/{branch}") or None
+    with suppress(OSError):
+        return (bare / "refs/heads" / branch).read_text(encoding="ascii").strip()
+    return branches(bare).get(branch)
 
 
 def commit_files(
     bare: Path, branch: str, files: Mapping[str, str | bytes | None], message: str = "change"
 ) -> str:
     """Commit `files` (path → content, None: removed) on top of the branch, which may be new."""
-    parent = _loose(bare, branch) or head(bare, branch)
+    parent = head(bare, branch)
     identities = [f"{who} Ada <ada@example.test> {_DATE}\n".encode() for who in ("author", "committer")]
     start = [
         f"commit refs/heads/{branch}\nmark :1\n".encode(),
@@ -87,10 +90,17 @@ def commit_files(
     return git(bare, "fast-import", "--quiet", "--done", stdin=stream)
 
 
-def _loose(bare: Path, branch: str) -> str | None:
-    """Read the branch's loose ref file if it exists, which saves a git process."""
-    file = bare / "refs/heads" / branch
-    return file.read_text(encoding="ascii").strip() if file.is_file() else None
+def _read_loose_branches(bare: Path) -> dict[str, str] | None:
+    """Read the branches from their files, which saves a git process. Return None if some may be packed."""
+    root, found = bare / "refs/heads", {}
+    for folder, _, names in os.walk(root):
+        for file in (Path(folder, name) for name in names if not name.endswith(".lock")):
+            with suppress(FileNotFoundError):  # deleted meanwhile
+                found[file.relative_to(root).as_posix()] = file.read_text(encoding="ascii").strip()
+    packed = bare / "packed-refs"
+    if not root.is_dir() or (packed.exists() and b" refs/heads/" in packed.read_bytes()):
+        return None
+    return dict(sorted(found.items()))
 
 
 def _change(path: str, content: str | bytes | None) -> bytes:
@@ -152,6 +162,8 @@ def commits(bare: Path, branch: str = "main") -> list[str]:
 
 def branches(bare: Path) -> dict[str, str]:
     """Map each branch's short name to its commit."""
+    if (loose := _read_loose_branches(bare)) is not None:
+        return loose
     listed = git(bare, "for-each-ref", "--format=%(refname) %(objectname)", "refs/heads")
     return {
         name.removeprefix("refs/heads/"): oid for name, oid in (line.split() for line in listed.splitlines())

@@ -10,6 +10,8 @@ from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from threading import RLock
 
+from tests import gitrepo
+
 _EPOCH = datetime(2026, 1, 1, tzinfo=UTC)
 _COMMITTER = "Somebody <somebody@example.test> 1767225600 +0000"
 
@@ -127,7 +129,7 @@ class FakeRepository:
 
     def head(self, branch: str) -> str:
         """Return the head commit of a branch, or "" if it does not exist."""
-        return self.git("for-each-ref", "--format=%(objectname)", f"refs/heads/{branch}")
+        return gitrepo.head(self.git_dir, branch) or ""
 
     def push(self, branch: str, text: str, on: str | None, who: str = "somebody") -> str:
         """Point a branch to a new commit on top of `on`."""
@@ -177,8 +179,7 @@ class FakeRepository:
 
     def refresh(self, who: str = "") -> None:
         """Move open pull requests to the heads of their branches, and close those whose branch is gone."""
-        listing = self.git("for-each-ref", "--format=%(refname:lstrip=2) %(objectname)", "refs/heads")
-        heads = dict(line.split() for line in listing.splitlines())
+        heads = gitrepo.branches(self.git_dir)
         for request in [
             request for request in self.requests.values() if request.state == "open" and not request.home
         ]:
@@ -194,8 +195,8 @@ class FakeRepository:
     def touch(self, request: FakePullRequest) -> None:
         """Mark a pull request as updated, and point its Git refs to its head."""
         request.touched = self.next()
-        for place in ("pull", "merge-requests"):
-            self.git("update-ref", f"refs/{place}/{request.number}/head", request.commit)
+        refs = [f"refs/{place}/{request.number}/head" for place in ("pull", "merge-requests")]
+        self.git("update-ref", "--stdin", stdin="".join(f"update {ref} {request.commit}\n" for ref in refs))
 
     def moment(self, request: FakePullRequest) -> str:
         """Return the time of the last update as a timestamp."""
