@@ -32,6 +32,8 @@ class Requests:
     mark: dict[str, str]
     answers: list[tuple[bool, str]] = field(default_factory=list)
     failed: list[str] = field(default_factory=list)
+    body: object = None
+    """JSON to POST. Without it, the requests are GETs."""
     _news: threading.Condition = field(default_factory=threading.Condition)
     _awaited: int = 0
     """The number of answers at which `next` returns."""
@@ -65,13 +67,13 @@ class Requests:
             await asyncio.gather(*(self._ask(session) for _ in range(_AT_ONCE)))
 
     async def _ask(self, session: aiohttp.ClientSession) -> None:
-        number = 0
+        number, method = 0, "GET" if self.body is None else "POST"
         while True:
             number += 1
             marked = number % _EVERY == 0
             headers = {"Host": self.host, **(self.mark if marked else {})}
             try:
-                async with session.get(self.url, headers=headers) as answer:
+                async with session.request(method, self.url, headers=headers, json=self.body) as answer:
                     body = await answer.text()
                     if answer.status != 200:
                         self.failed.append(f"{answer.status} {body}")

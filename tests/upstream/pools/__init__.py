@@ -1,0 +1,1 @@
+"""Rollouts through InferencePools, with the real agentgateway and the real endpoint picker."""
