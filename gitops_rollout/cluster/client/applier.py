@@ -6,7 +6,8 @@ Kubernetes 1.36).
 """
 
 import json
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
@@ -36,11 +37,12 @@ from gitops_rollout.cluster.apply.inventory_config_maps import (
 from gitops_rollout.cluster.apply.ownership import OWNER, Owner
 from gitops_rollout.cluster.apply.results import Refusal
 from gitops_rollout.cluster.client.connection import APPLY_PATCH, Connection, api_errors, path_segment
-from gitops_rollout.errors import NotReadable
+from gitops_rollout.errors import ClusterUnavailable, NotReadable
 from gitops_rollout.output.object_names import ObjectName, name_of
 from gitops_rollout.semantics.canonical import canonical_bytes
 
 _METADATA_ONLY = "application/json;as=PartialObjectMetadataList;g=meta.k8s.io;v=v1"
+_MAX_PATCH_ATTEMPTS = 5
 _STRICT = ("fieldValidation", "Strict")
 _SERVER_STATUSES = frozenset({401, 429, 503, 504})
 """HTTP statuses that indicate a problem with the server or the credentials, not with the object."""
@@ -103,19 +105,13 @@ class KubernetesApplier:
         return self._send_apply(value, force_conflicts="true")
 
     def annotate(self, version: str, live: Object, annotations: Object) -> Object:
-        return self._patch_metadata(version, live, {"annotations": annotations})
+        return self._patch_metadata(version, live, lambda _: {"annotations": annotations})
 
     def take(self, value: Object) -> Object | Refusal:
         taken = self.force(value)
         if isinstance(taken, Refusal):
             return taken
-        # A manager that set the same value would stay a co-owner, and the next change would conflict.
-        ours = [
-            entry
-            for entry in sequence(at(taken, "metadata", "managedFields"))
-            if not is_foreign_manager(entry)
-        ]
-        return self._patch_metadata(text(taken.get("apiVersion")), taken, {"managedFields": ours})
+        return self._patch_metadata(text(taken.get("apiVersion")), taken, _drop_foreign_managers)
 
     def delete(self, version: str, live: Object) -> bool | Refusal:
         metadata = mapping(live.get("metadata"))
@@ -188,18 +184,26 @@ class KubernetesApplier:
                     "create it, or name another under cluster.namespace"
                 ) from None
 
-    def _patch_metadata(self, version: str, live: Object, change: Object) -> Object:
+    def _patch_metadata(self, version: str, live: Object, change: Callable[[Object], Object]) -> Object:
+        """Patch an object unless it was edited since it was read. A new status is no edit."""
         name = name_of(live, "")
-        with api_errors(f"{name} (to adopt it)"):
-            response = self._server.resource(version, name.kind).patch(
-                name=path_segment(name.name),
-                namespace=name.namespace,
-                body={"metadata": {"resourceVersion": at(live, "metadata", "resourceVersion"), **change}},
-                content_type="application/merge-patch+json",
-                field_manager=MANAGER,
-                serialize=False,
-            )
-            return _parse_body(response)
+        for _ in range(_MAX_PATCH_ATTEMPTS):
+            metadata = {"resourceVersion": at(live, "metadata", "resourceVersion"), **change(live)}
+            with api_errors(f"{name} (to adopt it)"), suppress(ConflictError):
+                response = self._server.resource(version, name.kind).patch(
+                    name=path_segment(name.name),
+                    namespace=name.namespace,
+                    body={"metadata": metadata},
+                    content_type="application/merge-patch+json",
+                    field_manager=MANAGER,
+                    serialize=False,
+                )
+                return _parse_body(response)
+            current = self.live(version, name)
+            if current is None or _without_status(current) != _without_status(live):
+                break
+            live = current
+        raise ClusterUnavailable(f"{name} changed while it was adopted: run the command again")
 
     def _send_apply(self, value: Object, **options: str) -> Object | Refusal:
         """Send a server-side apply. `options` selects a dry run or forces conflicts."""
@@ -224,6 +228,17 @@ class KubernetesApplier:
                     raise
                 return _parse_refusal(error)
             return _parse_body(response)
+
+
+def _drop_foreign_managers(live: Object) -> Object:
+    """Keep only our managers. One that set the same value would make the next change conflict."""
+    entries = sequence(at(live, "metadata", "managedFields"))
+    return {"managedFields": [entry for entry in entries if not is_foreign_manager(entry)]}
+
+
+def _without_status(live: Object) -> Object:
+    metadata = {**mapping(live.get("metadata")), "resourceVersion": None, "managedFields": None}
+    return {**live, "metadata": metadata, "status": None}
 
 
 def _parse_body(response: Any) -> Object:

@@ -5,13 +5,15 @@ from pathlib import Path
 import pytest
 import yaml
 
+from gitops_rollout.errors import ClusterUnavailable
 from tests.cli.commands.test_rollback_and_history import LEGACY_HISTORY
 from tests.cli.documentation.test_examples import build_every_commit
-from tests.cluster.support.applying import ApplyingPipeline, create_applying_pipeline
+from tests.cluster.support.applying import ApplyingPipeline, create_applying_pipeline, open_applier
 from tests.reconcile.support.specs import config, serving
 from tests.reconcile.test_role_limits import spec as role_spec
 from tests.servers.api_server import ApiServer
 from tests.servers.crds import PLURALS, without_default_role_limit
+from tests.servers.kthena import MERGE
 
 
 @pytest.fixture
@@ -103,3 +105,15 @@ def test_a_running_workload_is_unchanged_though_its_service_is_new(team: Applyin
     assert [row["CLUSTER"] for row in team("adopt", "-o", "json").json["workloads"]] == ["unchanged"]
     assert team.server.ask("DELETE", f"{team.path('ModelServing')}/chat").status == 200
     assert [row["CLUSTER"] for row in team("adopt", "-o", "json").json["workloads"]] == ["is made"]
+
+
+def test_adoption_survives_a_status_update_but_not_an_edit(team: ApplyingPipeline) -> None:
+    path = f"{team.path('ModelServing')}/chat"
+    with open_applier(team) as applier:
+        read = team.server.ask("GET", path).body
+        assert team.server.ask("PATCH", f"{path}/status", {"status": {"replicas": 1}}, MERGE).status == 200
+        read = applier.annotate(read["apiVersion"], read, {"owner": "new"})
+        assert read["metadata"]["annotations"]["owner"] == "new"
+        team.server.ask("PATCH", path, {"metadata": {"annotations": {"owner": "other"}}}, MERGE)
+        with pytest.raises(ClusterUnavailable, match="changed while it was adopted"):
+            applier.annotate(read["apiVersion"], read, {"owner": "newer"})
