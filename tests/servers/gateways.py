@@ -119,5 +119,7 @@ class GatewayPlayer:
             for name in ("Accepted", "ResolvedRefs")
         ]
         parent_status = {"parentRef": parent, "controllerName": CONTROLLER, "conditions": conditions}
-        answer = self.server.ask("PATCH", f"{path}/status", {"status": {"parents": [parent_status]}}, MERGE)
+        # Like agentgateway, it sends no annotations. They stay, but lose their field manager.
+        body = {"metadata": {"annotations": None}, "status": {"parents": [parent_status]}}
+        answer = self.server.ask("PATCH", f"{path}/status", body, MERGE)
         assert answer.status in (200, 404), answer.message

@@ -11,9 +11,10 @@ from gitops_rollout.api.json_values import Json, Object, at, mapping, text
 from gitops_rollout.kinds.values import without
 
 _ARGO_SYNC_OPTIONS = "argocd.argoproj.io/sync-options"
+_FLUX_PRUNE = "kustomize.toolkit.fluxcd.io/prune"
 PRUNE_PROTECTION: Mapping[str, str] = {
     _ARGO_SYNC_OPTIONS: "Prune=false,Delete=false",
-    "kustomize.toolkit.fluxcd.io/prune": "disabled",
+    _FLUX_PRUNE: "disabled",
 }
 APP_DELETION_PROTECTION: Mapping[str, str] = {_ARGO_SYNC_OPTIONS: "Delete=false"}
 """The annotation that keeps an object when its Argo CD Application is deleted."""
@@ -49,6 +50,12 @@ def remove_prune_protection(manifest: Object) -> Object:
     }
 
 
+def overwrite_prune_protection(manifest: Object) -> Object:
+    """Return the object with values that end its protection even if the applier does not own the old ones."""
+    options = ",".join(_other_sync_options(manifest))
+    return with_annotations(manifest, {_ARGO_SYNC_OPTIONS: options, _FLUX_PRUNE: "enabled"})
+
+
 def _other_sync_options(manifest: Object) -> list[str]:
     written = text(at(manifest, "metadata", "annotations", _ARGO_SYNC_OPTIONS))
     options = [option.strip() for option in written.split(",") if option.strip()]
@@ -59,8 +66,7 @@ def is_protected(manifest: Object) -> bool:
     """Return whether the object is protected from pruning by Argo CD or by Flux."""
     annotations = mapping(at(manifest, "metadata", "annotations"))
     options = [option.strip() for option in text(annotations.get(_ARGO_SYNC_OPTIONS)).split(",")]
-    flux_key = next(name for name in PRUNE_PROTECTION if name != _ARGO_SYNC_OPTIONS)
-    return "Prune=false" in options or annotations.get(flux_key) == PRUNE_PROTECTION[flux_key]
+    return "Prune=false" in options or annotations.get(_FLUX_PRUNE) == PRUNE_PROTECTION[_FLUX_PRUNE]
 
 
 def with_annotations(manifest: Object, annotations: Mapping[str, Json]) -> Object:

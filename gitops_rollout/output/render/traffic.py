@@ -15,6 +15,7 @@ from gitops_rollout.api.json_values import Json, Object, at, mapping, text
 from gitops_rollout.api.policy.gateway import HTTP_ROUTE, MODEL_ROUTE, Backend, Gateway
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.documents.single_document import load_single_or_none
+from gitops_rollout.kinds.rendering.prune_protection import overwrite_prune_protection
 from gitops_rollout.output.render.context import RenderContext
 from gitops_rollout.output.render.kustomization import render_kustomization
 from gitops_rollout.output.render.object_files import render_live_object
@@ -67,11 +68,23 @@ def render_traffic(context: RenderContext, state: State, history: History, seq: 
             # known.
             return {path: raw for path, raw in context.published_files.items() if path.startswith("traffic/")}
     files = {
-        path: render_live_object(value, context.reusable_file(path), seq, protect=protect)
+        path: _render_file(value, context.reusable_file(path), seq, protect=protect)
         for path, (value, protect) in objects.items()
     }
     resources = sorted(path.removeprefix("traffic/") for path in files)
     return {**files, KUSTOMIZATION: render_kustomization(resources)} if files else {}
+
+
+def _render_file(value: Object, before: bytes | None, seq: int, *, protect: bool) -> bytes:
+    """Render one object. A route or a pool loses its protection by new values, and not by omission.
+
+    A gateway may write their status without their annotations, as agentgateway does. The API server then
+    forgets who owns the annotations, and no server-side apply removes them any more.
+    """
+    raw = render_live_object(value, before, seq, protect=protect)
+    if protect or raw == before or value["kind"] not in (HTTP_ROUTE, Backend.POOL):
+        return raw
+    return render_live_object(overwrite_prune_protection(value), before, seq, protect=False)
 
 
 def _render_route(context: RenderContext, gateway: Gateway, split: TrafficSplit) -> Object:
