@@ -129,7 +129,7 @@ def read_selectors(
             purpose=purpose,
             is_subject=is_subject,
             controls_access=is_network_policy or key.kind in _MESH_ACCESS_KINDS,
-            allows=has_rules if is_network_policy else spec.get("action") != "DENY",
+            allows=has_rules if is_network_policy else text(spec.get("action")).lower() != "deny",
         )
 
 

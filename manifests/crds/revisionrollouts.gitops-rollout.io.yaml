@@ -222,7 +222,7 @@ spec:
                 pattern: ^([Rr][Ee][Pp][Ll][Aa][Cc][Ee]|[Ww][Aa][Ii][Tt])$
                 type: string
               parking:
-                description: Write partition 100% between rollouts, so that an upgrade of Kthena restarts nothing. Needs a Kthena whose replaced groups keep their ordinals (not v0.4 or v1.0), and is refused under RoleRollingUpdate.
+                description: Write partition 100% between rollouts, so that an upgrade of Kthena restarts nothing. It is refused on Kthena v0.4 and under RoleRollingUpdate.
                 type: boolean
               policyRef:
                 description: Name of the RolloutPolicy for everything that is not written here.

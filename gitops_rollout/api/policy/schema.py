@@ -316,9 +316,8 @@ class PolicyModel(DocumentModel):
     parking: bool | None = Field(
         None,
         description=(
-            "Write partition 100% between rollouts, so that an upgrade of Kthena restarts nothing. Needs a "
-            "Kthena whose replaced groups keep their ordinals (not v0.4 or v1.0), and is refused under "
-            "RoleRollingUpdate."
+            "Write partition 100% between rollouts, so that an upgrade of Kthena restarts nothing. It is "
+            "refused on Kthena v0.4 and under RoleRollingUpdate."
         ),
     )
     suspend: bool | None = Field(None, description="Pause rollouts: no gate is opened and no step is taken.")

@@ -131,12 +131,15 @@ class PickersAndEngines:
 
 
 async def _forward(address: str, port: int, target: int) -> asyncio.Server:
+    connections = set()  # the event loop's own references to tasks are weak
+
     async def copy(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         with closing(writer), suppress(OSError):
             while chunk := await reader.read(65536):
                 writer.write(chunk)
 
     async def connect(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        connections.add(asyncio.current_task())
         with closing(writer), suppress(OSError):
             answers, requests = await asyncio.open_connection("127.0.0.1", target)
             await asyncio.gather(copy(reader, requests), copy(answers, writer))
