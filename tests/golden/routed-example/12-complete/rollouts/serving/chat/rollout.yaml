@@ -3,7 +3,7 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 24-95127d5d62
+fence: 24-a44da4c640
 approved: null
 state:
   format: 2

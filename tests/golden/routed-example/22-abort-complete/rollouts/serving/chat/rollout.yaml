@@ -3,7 +3,7 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 21-02b40dd547
+fence: 21-fabafb5214
 approved: null
 state:
   format: 2

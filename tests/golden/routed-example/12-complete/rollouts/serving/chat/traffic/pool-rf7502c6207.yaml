@@ -2,8 +2,10 @@ apiVersion: inference.networking.k8s.io/v1
 kind: InferencePool
 metadata:
   annotations:
-    gitops-rollout.io/digest: d906164c137be8658b62da545c0537994aa55fe04abef19aac94c5afdfde689e
+    argocd.argoproj.io/sync-options: ""
+    gitops-rollout.io/digest: f65292d5272aa664dc5826c9e820bf6927595615d4a2c1cf50db728616c9f441
     gitops-rollout.io/seq: "24"
+    kustomize.toolkit.fluxcd.io/prune: enabled
   labels:
     app.kubernetes.io/managed-by: gitops-rollout
     gitops-rollout.io/kind: ModelServing

@@ -2,8 +2,10 @@ apiVersion: inference.networking.k8s.io/v1
 kind: InferencePool
 metadata:
   annotations:
-    gitops-rollout.io/digest: e8df7a76df89c4326d3b8e7b2c2864b8ff0a6ba8fdd54a2dd7075c16c6b8cfa9
+    argocd.argoproj.io/sync-options: ""
+    gitops-rollout.io/digest: 49e51a6bae7d49b0e11a9c8ebe6161885d19525a80754a6adad25242a5164ce1
     gitops-rollout.io/seq: "21"
+    kustomize.toolkit.fluxcd.io/prune: enabled
   labels:
     app.kubernetes.io/managed-by: gitops-rollout
     gitops-rollout.io/kind: ModelServing
