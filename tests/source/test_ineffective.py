@@ -86,13 +86,15 @@ CASES = [
     (
         "gateway.endpointPicker",
         CHAT,
-        gateway("endpointPicker: {name: picker, port: 9002}, backend: Service"),
         gateway("endpointPicker: {name: picker, port: 9002}"),
+        gateway("endpointPicker: {name: 'picker-{revision}', port: 9002}").replace(
+            "Service", "InferencePool"
+        ),
     ),
     (
         "gateway.endpointPicker",
         PICKING_GRAPH,
-        f"{NEW_GRAPH[:-1]}, endpointPicker: {{name: p, port: 1}}}}",
+        f"{NEW_GRAPH[:-1]}, endpointPicker: {{name: p, port: 1}}}}".replace("Service", "InferencePool"),
         NEW_GRAPH,
     ),
     ("adopt", GRAPH, f"{NEW_GRAPH}, {ADOPT}", NEW_GRAPH),

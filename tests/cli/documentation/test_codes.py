@@ -23,7 +23,7 @@ NOT_CODES = {
     *("HTTP_PROXY", "HTTPS_PROXY", "ALL_PROXY", "GOMAXPROCS", "TZ", "UTC", "GMT"),
     *("GROUP_SIZE", "ENTRY_ADDRESS", "WORKER_INDEX"),
     *("DYN_NAMESPACE", "DYN_NAMESPACE_PREFIX"),
-    *("WORKER", "POLICY", "URI", "DNS"),
+    *("WORKER", "POLICY", "URI", "DNS", "HTTP"),
     *("GET", "POST", "PUT", "DELETE", "PATCH", "OPTIONS", "CONNECT", "TRACE", "CORS", "TCP", "UDP", "SCTP"),
     *("VLLM", "SGLANG", "TRTLLM", "DYNAMO"),
 }  # fmt: skip
