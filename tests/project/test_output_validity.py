@@ -205,7 +205,7 @@ def test_referenced_or_prune_protected_objects_are_never_deleted(line: list[Comm
     assert [key[0] for _, _, key in gone] == ["HTTPRoute", "InferencePool", "InferencePool"]
     for before, after, (kind, namespace, name) in gone:
         annotations = before.everything[kind, namespace, name]["metadata"].get("annotations", {})
-        assert PRUNE not in annotations
+        assert annotations.get(PRUNE) == ("enabled" if kind == "InferencePool" else None)
         assert (kind, name) not in backend_refs(before.traffic) | backend_refs(after.traffic)
 
 

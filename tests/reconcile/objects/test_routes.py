@@ -137,7 +137,7 @@ def test_removing_the_policy_restores_the_team_route_and_detaches_by_gates(attac
     attached.settle()
     assert attached.read(TEAM_ROUTE) == route()
     merge_steps(attached, "detach")
-    assert "prune" not in attached.read(ROUTE)
+    assert "kustomize.toolkit.fluxcd.io/prune: enabled\n" in attached.read(ROUTE)
     merge_steps(attached, "unprotected")
     assert (open_step(attached), ROUTE in attached.tree()) == ("", False)
 

@@ -51,7 +51,9 @@ def protected_pools_are_not_removed(before: Moment, after: Moment) -> bool:
         at(before.pools[name], "metadata", "annotations", "kustomize.toolkit.fluxcd.io/prune")
         for name in gone
     ]
-    return not any(notes)
+    return notes == [
+        "enabled" if at(before.pools[name], "kind") == "InferencePool" else None for name in gone
+    ]
 
 
 def commit_moves_pods_or_traffic_but_not_both(before: Moment, after: Moment) -> bool:
@@ -88,7 +90,8 @@ def canary_header_selects_one_revision(_before: Moment, after: Moment) -> bool:
 
 
 def all_traffic_is_routed_until_detach(before: Moment, after: Moment) -> bool:
-    kept = at(before.route, "metadata", "annotations", "kustomize.toolkit.fluxcd.io/prune") is not None
+    prune = at(before.route, "metadata", "annotations", "kustomize.toolkit.fluxcd.io/prune")
+    kept = prune != ("enabled" if at(before.route, "kind") == "HTTPRoute" else None)
     return sum(after.sent(PLAIN).values()) == 100 or (not kept and not after.route)
 
 
