@@ -1,4 +1,4 @@
-"""Tell each spec how many accelerators the ResourceClaims and templates of its namespace ask for."""
+"""Count the accelerators of ResourceClaims and their templates, and attach the counts to the specs."""
 
 from collections.abc import Mapping
 from dataclasses import replace
@@ -15,7 +15,7 @@ def add_device_claims(
     objects: Mapping[ObjectKey, SourceItem],
     load_content: LoadContent,
 ) -> Mapping[WorkloadKey, SourceItem]:
-    """Return the specs with their `claims`. Those that a spec does not name may serve its older revisions."""
+    """Add all claims of its namespace to each spec, because its older revisions may use other ones."""
     by_namespace: dict[str, dict[tuple[str, str], int]] = {}
     for key, item in objects.items():
         if key.group == "resource.k8s.io" and key.kind in CLAIM_FIELDS:

@@ -104,6 +104,11 @@ def in_release(behavior: OperatorBehavior, version: str | None) -> OperatorBehav
     return behavior
 
 
+def may_be_one_gang(configured: Dynamo | None, source_text: Object, controls: Object) -> bool:
+    """Return whether all components of a graph may be scheduled together, as under Grove."""
+    return any(mode.is_one_gang for mode in possible_controllers(configured, source_text, controls))
+
+
 def uses_disaggregated_set(configured: Dynamo | None, source_text: Object, controls: Object) -> bool:
     """Return whether a graph's workers may run as one DisaggregatedSet."""
     return any(mode is _DISAGGREGATED_SET for mode in possible_controllers(configured, source_text, controls))

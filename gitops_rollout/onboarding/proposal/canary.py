@@ -84,7 +84,8 @@ def has_policy(source: Source, key: WorkloadKey) -> bool:
 def list_options(finder: RouteFinder, key: WorkloadKey, capabilities: Capabilities) -> list[Canary]:
     """Return the rollouts to try. The last one is the built-in policy, which always applies."""
     spec, kind = finder.source.specs[key], finder.source.kinds[key.kind]
-    single = _single_step(finder, spec, capabilities)
+    possible_routes = finder.find(spec)
+    single = _single_step(finder, spec, capabilities, possible_routes)
     parallel_kind = kind.under(Strategy.PARALLEL)
     count = None if single.is_autoscaled else max(parallel_kind.counts(spec.controls).values(), default=0)
 
@@ -92,7 +93,7 @@ def list_options(finder: RouteFinder, key: WorkloadKey, capabilities: Capabiliti
         surge = steps.surge_size(parallel_kind, spec, chosen)
         return replace(single, steps=chosen, is_parallel=True, route=route, surge=surge)
 
-    found = (frontend.with_frontend(route, spec, capabilities.frontends) for route in finder.find(spec))
+    found = (frontend.with_frontend(route, spec, capabilities.frontends) for route in possible_routes)
     routes = [route for route in found if route is not None]
     options = [parallel(steps.weighted_steps(count), route) for route in routes]
     options += [parallel(steps.header_steps(count), route) for route in routes]
@@ -108,7 +109,9 @@ def list_options(finder: RouteFinder, key: WorkloadKey, capabilities: Capabiliti
     return [*options, single, Canary(key)]
 
 
-def _single_step(finder: RouteFinder, spec: Spec, capabilities: Capabilities) -> Canary:
+def _single_step(
+    finder: RouteFinder, spec: Spec, capabilities: Capabilities, routes: Sequence[Route]
+) -> Canary:
     """Return the rollout in one step, which has the settings that all options share."""
     source, key = finder.source, spec.key
     kind, servers = source.kinds[key.kind], source.passthrough.router_objects.servers
@@ -128,7 +131,7 @@ def _single_step(finder: RouteFinder, spec: Spec, capabilities: Capabilities) ->
         notes.append("No checks: an autoscaler needs Cluster proof, and checks then need --prometheus.")
     elif checks.remedy:
         notes.append(f"The checks have no data until you {checks.remedy}. Do that with your next change.")
-    if not any("route" in route.fields for route in finder.find(spec)):
+    if not any("route" in route.fields for route in routes):
         notes += finder.advise_on_unknown_pools(spec)
     if is_autoscaled and not capabilities.observes:
         notes.append("It is autoscaled, so name its cluster with --context.")

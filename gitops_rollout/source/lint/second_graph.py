@@ -29,11 +29,8 @@ def describe_conflicts(source: Source, key: WorkloadKey) -> tuple[str, ...]:
     if not isinstance(kind, DynamoGraphKind):
         return ()
     kinds = (second_graph.COMPUTE_DOMAIN, second_graph.VOLUME_CLAIM)
-    neighbours = {
-        (found.kind, found.name): source.passthrough[found].value
-        for found in source.passthrough
-        if found.kind in kinds and found.namespace == key.namespace
-    }
+    objects = source.passthrough.neighbours(key.namespace)
+    neighbours = {(shared, name): value for shared in kinds for name, value in objects.of_kind(shared)}
     return tuple(
         dict.fromkeys(second_graph.describe_conflicts(source.specs[key], neighbours, kind.operator_mode))
     )

@@ -23,7 +23,8 @@ def render_route(key: WorkloadKey, gateway: Gateway, split: TrafficSplit) -> Obj
     if gateway.hostnames:
         spec["hostnames"] = [*gateway.hostnames]
     rules = [*_canary_rules(gateway, split), *_default_rules(gateway, split)]
-    spec["rules"] = [{**rule, "name": f"{rule['name']}{rule_name_suffix(key, gateway)}"} for rule in rules]
+    suffix = rule_name_suffix(key, gateway)
+    spec["rules"] = [{**rule, "name": f"{rule['name']}{suffix}"} for rule in rules]
     return {
         "apiVersion": f"{GATEWAY_GROUP}/v1",
         "kind": "HTTPRoute",

@@ -1,4 +1,4 @@
-"""Tell a real change of a picker's template from another spelling, which must start no new picker."""
+"""Compare endpoint picker templates in canonical form, so that an equivalent edit starts no new picker."""
 
 import hashlib
 from dataclasses import replace

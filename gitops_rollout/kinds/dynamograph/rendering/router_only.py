@@ -23,7 +23,7 @@ from gitops_rollout.api.controllers import Dynamo
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
 from gitops_rollout.api.policy.strategy import Contract
 from gitops_rollout.kinds.dynamograph.constants import MAIN_CONTAINER
-from gitops_rollout.kinds.dynamograph.controllers import possible_controllers
+from gitops_rollout.kinds.dynamograph.controllers import may_be_one_gang
 from gitops_rollout.kinds.dynamograph.manifest import Component, GraphManifest
 from gitops_rollout.kinds.dynamograph.rendering.parallel import autoscaled_components
 from gitops_rollout.kinds.dynamograph.revision import canonical_form
@@ -68,7 +68,7 @@ def detect_router_only_update(
     why = _describe_contract_mismatch(*contracts) or next(_binding_obstacles(after, routers, controls), "")
     if not why and entry_component not in changed:
         why = f"{entry_component}, which receives the requests, is unchanged"
-    if not why and any(mode.is_one_gang for mode in possible_controllers(operator_mode, old.text, controls)):
+    if not why and may_be_one_gang(operator_mode, old.text, controls):
         why = "under Grove, the scheduler may evict the old graph's workers once its routers have stopped"
     return RouterOnlyUpdate(why_not=why) if why else RouterOnlyUpdate(frozenset(changed))
 

@@ -29,7 +29,7 @@ from gitops_rollout.api.workload import Spec
 from gitops_rollout.kinds.autoscalers.counts import NEEDS_CLUSTER
 from gitops_rollout.kinds.dynamograph import manifest
 from gitops_rollout.kinds.dynamograph.constants import ENABLE_GROVE, WORKLOAD_PROVIDER
-from gitops_rollout.kinds.dynamograph.controllers import possible_controllers, uses_disaggregated_set
+from gitops_rollout.kinds.dynamograph.controllers import may_be_one_gang, uses_disaggregated_set
 from gitops_rollout.kinds.dynamograph.manifest import Component, GraphManifest
 from gitops_rollout.kinds.dynamograph.rendering import parallel
 from gitops_rollout.kinds.dynamograph.revision.controls import release_groups
@@ -298,7 +298,7 @@ def _check_scales_in_steps(inputs: _PolicyInput) -> Iterator[Problem]:
     if uses_disaggregated_set(mode, spec.text, spec.controls):
         reasons.append("the roles of a DisaggregatedSet are not known to scale to zero one by one")
     is_old = inputs.version is not None and inputs.version in DynamoVersions(before=_GROVE_SCALES_SINCE)
-    if is_old and any(found.is_one_gang for found in possible_controllers(mode, spec.text, spec.controls)):
+    if is_old and may_be_one_gang(mode, spec.text, spec.controls):
         reasons.append(f"under Grove, scaling a graph to zero needs Dynamo {_GROVE_SCALES_SINCE} or newer")
     yield from (_invalid("strategy", f"{reason}; write strategy: Whole") for reason in reasons)
 

@@ -11,7 +11,7 @@ from collections.abc import Iterator, Mapping
 from gitops_rollout.api.controllers import Dynamo
 from gitops_rollout.api.json_values import Object, at, mapping, sequence, text
 from gitops_rollout.api.workload import Spec, WorkloadKey
-from gitops_rollout.kinds.dynamograph.controllers import possible_controllers
+from gitops_rollout.kinds.dynamograph.controllers import may_be_one_gang
 from gitops_rollout.kinds.dynamograph.manifest import Component, GraphManifest
 from gitops_rollout.kinds.dynamograph.rendering.own_name import dynamo_namespace_pattern
 from gitops_rollout.kinds.dynamograph.rendering.router_only import sets_own_namespace
@@ -25,7 +25,7 @@ Neighbours = Mapping[tuple[str, str], Object]
 def describe_conflicts(spec: Spec, neighbours: Neighbours, operator_mode: Dynamo | None) -> Iterator[str]:
     """Yield a sentence for each thing that two graphs would share, or that keeps a new one from starting."""
     graph = GraphManifest(spec.text)
-    is_gang = any(mode.is_one_gang for mode in possible_controllers(operator_mode, spec.text, spec.controls))
+    is_gang = may_be_one_gang(operator_mode, spec.text, spec.controls)
     for component in graph.components():
         if is_gang and component_replicas(spec.controls, component.name) == 0:
             yield (
