@@ -42,6 +42,8 @@ class GatewayProfile:
     """Lets a pool's endpoint picker choose the pod."""
     pools_removed: str = ""
     """Says which version dropped InferencePools, if one did."""
+    drains_at_zero_weight: bool = False
+    """Fails the requests that wait for a pool's endpoint picker when that pool leaves the route."""
 
     @property
     def feature_list(self) -> str:
@@ -65,6 +67,7 @@ PROFILES: Mapping[str, GatewayProfile] = {
     "agentgateway": GatewayProfile(
         needs_picker=True,
         weighted_pools=True,
+        drains_at_zero_weight=True,
         evidence="agentgateway 1.6.0 passes the Inference Extension 1.6.2 conformance tests",
     ),
     "envoy-gateway": GatewayProfile(

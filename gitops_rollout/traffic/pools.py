@@ -96,14 +96,16 @@ class TrafficSplit:
     """Whether requests with the canary header go to the candidate."""
     weight: int = 0
     """The candidate's percentage of all other requests."""
+    draining: Pool | None = None
+    """A pool that the route names although its weight is 0."""
 
     @property
     def weighted_pools(self) -> list[tuple[Pool, int]]:
-        """Return the pools that get traffic, stable first. Their weights add up to 100."""
+        """Return the pools that get traffic or drain, stable first. Their weights add up to 100."""
         if self.candidate is None:
             return [(self.stable, 100)]
         both = ((self.stable, 100 - self.weight), (self.candidate, self.weight))
-        return [(pool, weight) for pool, weight in both if weight > 0]
+        return [(pool, weight) for pool, weight in both if weight > 0 or pool is self.draining]
 
 
 class NoPool(Exception):

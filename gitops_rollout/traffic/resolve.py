@@ -67,6 +67,9 @@ def _resolve_http_route(merged: MergedPolicy, route_input: RouteInput) -> Merged
         return _without_route(
             merged, (*problems, invalid_policy("gateway.endpointPicker.template", str(error)))
         )
+    # Routes without a picker template may come from an earlier release, and an upgrade must not change them.
+    if profile.drains_at_zero_weight and gateway.picker is not None and gateway.picker.template is not None:
+        gateway = replace(gateway, drains_at_zero_weight=True)
     problems = problems or tuple(resolved_route_problems(route_input, gateway, profile, steps))
     if profile_name == KTHENA_ROUTER:
         problems = (*problems, *pool_support_problems(route_input, gateway))

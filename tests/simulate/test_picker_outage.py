@@ -9,23 +9,31 @@ from gitops_rollout.simulate.run import prepare_simulation
 from gitops_rollout.simulate.source import AFTER, BEFORE, SimulatedSource
 from tests.project.checkout import ROOT
 
-
-@pytest.mark.parametrize(
+STRATEGIES = pytest.mark.parametrize(
     "strategy", ["InPlace", "Parallel\n  renames: Accepted"], ids=["in place", "parallel"]
 )
-@pytest.mark.parametrize("weight", [10, 50, 100])
-def test_the_rollout_returns_to_stable(monkeypatch, strategy, weight):
+
+
+def example(strategy, gateway, proof="Cluster\n  soak: 10m"):
     files = {
         path.name: path.read_bytes() for path in (ROOT / "examples/05-canary-by-requests/specs").iterdir()
     }
-    files["rollout.yaml"] += f"  proof: Cluster\n  soak: 10m\n  strategy: {strategy}\n".encode()
+    files["rollout.yaml"] = files["rollout.yaml"].replace(b": istio", f": {gateway}".encode())
+    files["rollout.yaml"] += f"  proof: {proof}\n  strategy: {strategy}\n".encode()
     if "Parallel" in strategy:
         before, _, after = files["rollout.yaml"].partition(b"  adopt:")
         files["rollout.yaml"] = before + after[after.index(b"  proof:") :]
     chat = files.pop("chat.yaml")
     manifests = {BEFORE: chat, AFTER: chat.replace(b"0.10.1", b"0.10.2")}
-    source = SimulatedSource(manifests, {BEFORE: "a.yaml", AFTER: "b.yaml"}, files, Kthena.MAIN)
-    simulation = prepare_simulation(source, Faults.parse("none"))
+    return SimulatedSource(manifests, {BEFORE: "a.yaml", AFTER: "b.yaml"}, files, Kthena.MAIN)
+
+
+@STRATEGIES
+@pytest.mark.parametrize(
+    ("weight", "gateway"), [(10, "istio"), (50, "agentgateway"), (100, "istio"), (100, "agentgateway")]
+)
+def test_the_rollout_returns_to_stable(monkeypatch, strategy, weight, gateway):
+    simulation = prepare_simulation(example(strategy, gateway), Faults.parse("none"))
     failed, running = {}, ApiView._render_picker_slices
 
     def without_failed(view):

@@ -175,6 +175,8 @@ class Gateway:
     """The (key, value) of a label that selects the pods that ran before the workload was adopted."""
     model_routing: ModelRouting | None = None
     """Set if the route is a ModelRoute."""
+    drains_at_zero_weight: bool = False
+    """Whether a pool that has lost its traffic stays in the route, with weight 0, until it has drained."""
 
     @property
     def route_kind(self) -> str:
@@ -208,6 +210,8 @@ class Gateway:
             value["adopt"] = {"key": label_key, "value": label_value}
         if self.model_routing is not None:
             value["modelRouting"] = self.model_routing.to_json()
+        if self.drains_at_zero_weight:
+            value["drainsAtZeroWeight"] = True
         return value
 
     @classmethod
@@ -235,6 +239,7 @@ class Gateway:
             replaces=text(fields.get("replaces")),
             adopt=(text(adopt.get("key")), text(adopt.get("value"))) if adopt else None,
             model_routing=ModelRouting.from_json(model_routing) if model_routing else None,
+            drains_at_zero_weight=fields.get("drainsAtZeroWeight") is True,
         )
 
 

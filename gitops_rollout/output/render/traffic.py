@@ -24,7 +24,7 @@ from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.traffic import routing
 from gitops_rollout.traffic.gateway_api.render import render_reference_grants, rule_name_suffix
 from gitops_rollout.traffic.kthena.objects import rules_of
-from gitops_rollout.traffic.objects import render_pool, render_route
+from gitops_rollout.traffic.objects import render_pool, render_route, route_backends
 from gitops_rollout.traffic.pickers.render import picker_files, render_picker_object
 from gitops_rollout.traffic.pools import Pool, TrafficSplit
 
@@ -116,7 +116,22 @@ def _traffic_split(context: RenderContext, state: State, history: History) -> Tr
     published = state.published
     if candidate is None:
         return TrafficSplit(stable)
-    return TrafficSplit(stable, candidate, bool(published.header), published.weight or 0)
+    draining = _draining_pool(context, state, stable, candidate)
+    return TrafficSplit(stable, candidate, bool(published.header), published.weight or 0, draining)
+
+
+def _draining_pool(context: RenderContext, state: State, stable: Pool, candidate: Pool) -> Pool | None:
+    """Return the pool that has lost its traffic, if the gateway needs it in the route while it drains."""
+    gateway = routing.published_route(state)
+    if gateway is None or not gateway.drains_at_zero_weight:
+        return None
+    if state.published.weight == 100:
+        return stable
+    if state.published.has_traffic or state.since.drain is None:
+        return None
+    # A candidate that is already out of the route stays out: its pool may be broken.
+    route = mapping(load_single_or_none(context.published_files.get(ROUTE, b"")))
+    return candidate if (candidate.backend.value, candidate.name) in route_backends(route) else None
 
 
 def traffic_items(key: WorkloadKey, state: State) -> list[str]:

@@ -13,7 +13,7 @@ from gitops_rollout.api.json_values import Json, Object, at, mapping, parse_natu
 from gitops_rollout.documents.single_document import load_single_or_none
 from gitops_rollout.kinds.rendering.prune_protection import PRUNE_PROTECTION
 from gitops_rollout.revision.record import LABEL_DOMAIN
-from gitops_rollout.traffic.kthena.objects import MODEL_SERVER, match_labels
+from gitops_rollout.traffic.kthena.objects import MODEL_SERVER, match_labels, rules_of
 from gitops_rollout.traffic.objects import route_backends
 
 KindAndName: TypeAlias = tuple[str, str]
@@ -77,6 +77,20 @@ class Manifest:
             for kind, name in route_backends(self.value)
             if kind != MODEL_SERVER or _POOL_NAME.fullmatch(name)
         )
+
+    @cached_property
+    def serving_spec(self) -> Object:
+        """Return a route's spec without the backends of weight 0, which get no request."""
+        rules: list[Json] = []
+        for rule in rules_of(self.value):
+            refs = sequence(rule.get("backendRefs"))
+            rules.append({**rule, "backendRefs": [ref for ref in refs if at(ref, "weight") != 0]})
+        return {**mapping(self.value.get("spec")), "rules": rules}
+
+    @cached_property
+    def serving_backends(self) -> frozenset[KindAndName]:
+        """Return the backends of a route, without those that have weight 0 in every rule."""
+        return self.backends & route_backends({**self.value, "spec": self.serving_spec})
 
     def is_protected(self, annotation: str) -> bool:
         """Return whether the given annotation forbids pruning the object."""

@@ -122,9 +122,9 @@ def workload_and_route_change_separately(change: CommitChange) -> str:
 
 
 def _route_changed(before: PublishedCommit, after: PublishedCommit) -> bool:
-    """Return whether the route's spec changes. Adding or removing the route counts as a change."""
-    old = at(before.route.value, "spec") if before.route is not None else None
-    new = at(after.route.value, "spec") if after.route is not None else None
+    """Return whether the route changes for any request. Adding or removing the route counts as a change."""
+    old = before.route.serving_spec if before.route is not None else None
+    new = after.route.serving_spec if after.route is not None else None
     return old != new
 
 

@@ -90,12 +90,9 @@ def _serving_replicas(change: CommitChange, commit: PublishedCommit) -> Mapping[
 
 
 def _traffic_share(commit: PublishedCommit, revision: str) -> Fraction:
-    """Return a revision's traffic share, or a small nonzero one if the route only references its pool.
-
-    That is the case when it receives only requests with the canary header.
-    """
+    """Return a revision's traffic share, or a small nonzero one if it gets only the canary header."""
     pools = {name for name, pool in commit.pools.items() if pool.revision == revision}
-    referenced = commit.route is not None and bool(commit.route.backends & pools)
+    referenced = commit.route is not None and bool(commit.route.serving_backends & pools)
     return routed_share(commit, revision) or (Fraction(1, 1000) if referenced else Fraction(0))
 
 

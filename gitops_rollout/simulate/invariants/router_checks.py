@@ -11,7 +11,7 @@ import json
 from collections.abc import Iterator
 from itertools import combinations
 
-from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
+from gitops_rollout.api.json_values import Json, Object, mapping, sequence, text
 from gitops_rollout.rollout.routers.delivery import ROUTER_POLICY_PATH
 from gitops_rollout.rollout.state.model import State
 from gitops_rollout.simulate.cluster.routers import HeldPolicy
@@ -33,7 +33,7 @@ def policy_changes_alone(change: CommitChange) -> str:
     if change.before.specs != change.after.specs:
         return "one commit changes the workload and the router policy"
     old_route, new_route = [
-        at(commit.route.value, "spec") if commit.route else None for commit in (change.before, change.after)
+        commit.route.serving_spec if commit.route else None for commit in (change.before, change.after)
     ]
     return "one commit changes the route and the router policy" if old_route != new_route else ""
 
