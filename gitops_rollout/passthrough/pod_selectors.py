@@ -139,13 +139,20 @@ def _find_selectors(value: Json, path: str) -> Iterator[tuple[str, str, Object, 
         yield from _find_selectors(element, f"{path}[{index}]")
     parent = mapping(value)
     for field, member in parent.items():
-        if field not in _SELECTOR_FIELDS:
+        if field not in _SELECTOR_FIELDS and not _is_custom_selector(field, member):
             yield from _find_selectors(member, f"{path}.{field}")
         elif isinstance(member, dict):
             yield f"{path}.{field}", field, parent, member
         else:
             for index, element in enumerate(sequence(member)):
                 yield f"{path}.{field}[{index}]", field, parent, mapping(element)
+
+
+def _is_custom_selector(field: str, value: Json) -> bool:
+    """Return whether a field such as `targetSelector` holds a LabelSelector that may be meant for pods."""
+    if not field.endswith("Selector") or field.lower().endswith(("namespaceselector", "nodeselector")):
+        return False
+    return bool(at(value, "matchLabels") or at(value, "matchExpressions"))
 
 
 def _read_requirements(selector: Object) -> Iterator[Object]:

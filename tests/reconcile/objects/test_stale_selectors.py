@@ -99,6 +99,8 @@ CILIUM_PEER = {"matchLabels": {f"k8s:{NAME}": "chat", "k8s:io.kubernetes.pod.nam
         ),
         (manifest("AuthorizationPolicy", selector=BY_NAME, rules=[{}]), [HELD]),
         (manifest("Sidecar", workloadSelector={"labels": {NAME: "chat"}}), [WARNED]),
+        (manifest("Profiler", targetSelector=BY_NAME), [WARNED]),
+        (manifest("Profiler", nodeSelector=BY_NAME), []),
         (manifest("PodDisruptionBudget", selector=BY_NAME), [WARNED]),
         (manifest("PodMonitor", "ops", selector=BY_NAME), []),
         (manifest("PodMonitor", "ops", selector=BY_NAME, namespaceSelector={}), []),
