@@ -21,6 +21,7 @@ def without_dropped_folders(
     """Return the reader for a source commit that follows `output`."""
     if output.head is None:
         return reader
+    reader = reader.with_listing(commit)
     layout = reader.read_layout(commit)
     if not layout.unnamed_roots:
         return reader

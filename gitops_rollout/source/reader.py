@@ -6,7 +6,7 @@ cached by content, so the cost depends on the size of the change. A bad document
 does not stop the others from being read.
 """
 
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cache as memoize
 from functools import partial
@@ -89,6 +89,12 @@ class SourceReader:
     """The configured folders inside `paths`."""
     dropped: frozenset[str] = frozenset()
     """The folders that are not built because they have lost their last reference."""
+    listed: Mapping[tuple[str, tuple[str, ...]], DiscoveredFiles] = field(default_factory=dict)
+    """The files that were found already, by commit and `paths`."""
+
+    def with_listing(self, commit: str) -> "SourceReader":
+        """Return a reader that lists the files of `commit` only once."""
+        return replace(self, listed={(commit, self.paths): self._list_files(commit)})
 
     def read_layout(self, commit: str) -> Layout:
         """Read the kustomizations of a commit, without building any."""
@@ -213,11 +219,15 @@ class SourceReader:
             releases.add_named(self.named_chart, self.paths)
         return releases
 
+    def _list_files(self, commit: str) -> DiscoveredFiles:
+        repository, max_bytes = self.parser.repository, self.parser.limits.file_bytes
+        return self.listed.get((commit, self.paths)) or discover_files(
+            repository, commit, self.paths, max_bytes, any_extension=self.any_extension
+        )
+
     def _discover(self, commit: str) -> tuple[DiscoveredFiles, Kustomizations]:
         repository, limits, cache = self.parser.repository, self.parser.limits, self.parser.cache
-        found = discover_files(
-            repository, commit, self.paths, limits.file_bytes, any_extension=self.any_extension
-        )
+        found = self._list_files(commit)
         named = {*self.paths, *self.inner_paths}
         return found, Kustomizations(
             repository, commit, found.kustomizations, limits, found.covered_files, cache, named, self.dropped
