@@ -12,7 +12,7 @@ from tests.reconcile.support.world import World, codes, image, partition
 from tests.servers.crds import KTHENA, install_crds
 from tests.upgrade.cluster import empty_namespace
 from tests.upgrade.recordings import published_specs, restore
-from tests.upgrade.test_upgrade import SNAPSHOTS
+from tests.upgrade.test_upgrade import SNAPSHOTS, with_short_rule_names
 
 BY_NAME = {str(snapshot): snapshot for snapshot in SNAPSHOTS}
 under_former_default = pytest.mark.parametrize(
@@ -37,7 +37,7 @@ def test_a_rollout_under_the_former_default_waits_for_the_setting(name, tmp_path
     stage.merge()
     assert "GATE_STALE" not in codes(stage.once())
     (workload,) = stage.once().workloads
-    assert published_specs(stage) == published_specs(stage, snapshot.merged)
+    assert with_short_rule_names(published_specs(stage)) == published_specs(stage, snapshot.merged)
     assert stage.gates() == []
     assert "`kthena:`" in status_of(workload).message
 
