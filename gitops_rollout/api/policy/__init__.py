@@ -4,7 +4,7 @@ produce.
 Start with `Policy` in `policy`, the effective policy of one workload. Its parts are in `steps`, `amounts`,
 `checks`, `calendar`, `gateway`, `strategy` and `router_settings`. A document is validated by the pydantic
 models in `schema` and `*_schema`, converted by `parsing`, and combined with the other applicable documents by
-`merge`. A new policy field touches `schema`, `parsing`, `merge` and `policy`. `chart_release_schema` is the
-model of a ChartRelease. `crds` generates the CRDs from the models, and `weakening` reports where a new policy
-protects less than the old one. No I/O.
+`merge`. A field is declared on `Policy`, with the tools of `fields`. `chart_release_schema` is the model of a
+ChartRelease. `crds` generates the CRDs from the models, and `weakening` reports where a new policy protects
+less than the old one. No I/O.
 """

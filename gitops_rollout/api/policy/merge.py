@@ -9,32 +9,24 @@ their gate mode, `deletion` and `routerPolicy` then fall back to safe values, an
 """
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from pathlib import PurePosixPath
-from typing import TypeAlias, TypeVar
+from typing import Any, TypeAlias
 
-from gitops_rollout.api.duration import format_duration
-from gitops_rollout.api.policy.parsing import (
-    NO_AUTOMATIC,
-    POLICY_ANNOTATION,
-    PolicyFields,
-    RevisionRollout,
-    RolloutPolicy,
-    StepFields,
-)
+from gitops_rollout.api.policy.fields import reorder
+from gitops_rollout.api.policy.parsing import NO_AUTOMATIC, POLICY_ANNOTATION, RevisionRollout, RolloutPolicy
 from gitops_rollout.api.policy.policy import (
-    BUILT_IN_POLICY,
     COUNTS_NEED_REPLICAS,
-    RENAMES_GRAPH,
-    STEP_ALL,
+    DOCUMENT_FIELDS,
     Deletion,
     GateMode,
     Policy,
+    PolicyFields,
     Proof,
     ReplicasFrom,
     Step,
 )
-from gitops_rollout.api.policy.router_settings import ISOLATION, RouterSettings
+from gitops_rollout.api.policy.router_settings import RouterSettings
 from gitops_rollout.api.policy.strategy import Strategy
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.text.wording import describe_absence
@@ -42,9 +34,13 @@ from gitops_rollout.api.text.wording import describe_absence
 Level: TypeAlias = tuple[str, PolicyFields]
 """One level of precedence: a description of the document, and the fields that it sets."""
 PolicyDocument: TypeAlias = RolloutPolicy | RevisionRollout
-_Value = TypeVar("_Value")
 LAST_POLICY_STAYS = "the last accepted policy stays in effect. If there is none, no rollout advances"
 _FALLBACK = "built-in, because the documents conflict"
+_EXPLAINED_FIELDS = reorder(
+    DOCUMENT_FIELDS,
+    first="steps soak gate checks proof strategy renames_graph capacity release_groups contracts retire_delay"
+    " parking router_policy suspend deletion revision_history_limit rollback_window failure_threshold",
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -174,46 +170,23 @@ def _merge_levels(levels: Sequence[Level], problems: tuple[Problem, ...]) -> Mer
     """Take each field from the first level that sets it, and fall back to safe values if the result
     conflicts.
     """
-    steps, steps_from = _first_set([(origin, level.steps) for origin, level in levels], _BUILT_IN_STEPS)
-    soak, soak_from = _first_set([(origin, level.soak) for origin, level in levels], BUILT_IN_POLICY.soak)
-    gate, gate_from = _first_set([(origin, level.gate) for origin, level in levels], GateMode.MERGE)
-    checks, checks_from = _first_set([(origin, level.checks) for origin, level in levels], ())
-    # Only the soak, gate and checks of `defaults` are used.
-    defaults = Step("", STEP_ALL.replicas, soak, gate, checks=checks)
-    simple = {
-        name: _first_set(
-            [(origin, getattr(level, name)) for origin, level in levels], getattr(BUILT_IN_POLICY, name)
-        )
-        for name in _SIMPLE_FIELDS
-    }
-    values = {name: value for name, (value, _) in simple.items()}
-    if faults := tuple(_contradictions([_with_defaults(step, defaults) for step in steps], values)):
-        # Fall back to the built-in steps, each merged by a person, no automatic deletion and no managed
-        # routers.
-        problems = (*problems, *faults)
-        steps, steps_from = _fall_back((steps, steps_from), _BUILT_IN_STEPS)
-        gate, gate_from = _fall_back((gate, gate_from), GateMode.MERGE)
-        deletion = Deletion.KEEP if values["deletion"] is Deletion.KEEP else Deletion.GATE
-        simple["deletion"] = _fall_back(simple["deletion"], deletion)
-        simple["router_policy"] = _fall_back(simple["router_policy"], ISOLATION)
-        defaults, values = replace(defaults, gate=gate), {name: value for name, (value, _) in simple.items()}
-    origins = (
-        FieldOrigin("steps", ", ".join(f"{step.name}: {step.replicas}" for step in steps), steps_from),
-        FieldOrigin("soak", format_duration(soak), soak_from),
-        FieldOrigin("gate", gate.value, gate_from),
-        FieldOrigin("checks", ", ".join(check.name for check in checks) or "none", checks_from),
-        *(
-            FieldOrigin(_SIMPLE_FIELDS[name], _format_value(name, value), origin)
-            for name, (value, origin) in simple.items()
-        ),
+    values: dict[str, Any] = {}
+    origins: dict[str, str] = {}
+    for attribute, field in DOCUMENT_FIELDS.items():
+        values[attribute], origins[attribute] = _first_set(levels, attribute, field.default)
+    faults = tuple(_contradictions(_build_steps(values), values))
+    if faults:
+        for attribute in ("steps", "gate", "deletion", "router_policy"):
+            default = DOCUMENT_FIELDS[attribute].default
+            if values[attribute] not in (default, Deletion.KEEP):  # Keep is safer than the default
+                values[attribute], origins[attribute] = default, _FALLBACK
+    explained = tuple(
+        FieldOrigin(field.name, field.codec.show(values[attribute]), origins[attribute])
+        for attribute, field in _EXPLAINED_FIELDS.items()
     )
-    policy = Policy(tuple(_with_defaults(step, defaults) for step in steps), soak, **values)
-    return MergedPolicy(policy, origins, problems)
-
-
-def _fall_back(merged: tuple[_Value, str], safe: _Value) -> tuple[_Value, str]:
-    """Replace a merged value and its origin, unless it is the safe value already."""
-    return merged if merged[0] == safe else (safe, _FALLBACK)
+    values["steps"] = _build_steps(values)
+    del values["gate"], values["checks"]
+    return MergedPolicy(Policy(**values), explained, (*problems, *faults))
 
 
 def _contradictions(steps: Sequence[Step], values: Mapping[str, object]) -> Iterator[Problem]:
@@ -244,64 +217,26 @@ def _contradictions(steps: Sequence[Step], values: Mapping[str, object]) -> Iter
 _ROUTERS_NEED_CLUSTER = (
     "Manual proof cannot see whether routers acknowledge a policy; write proof: Cluster, or mode: Isolation"
 )
-_SIMPLE_FIELDS = {
-    "proof": "proof",
-    "strategy": "strategy",
-    "renames_graph": "renamesGraph",
-    "capacity": "capacity",
-    "release_groups": "releaseGroups",
-    "contracts": "compatibility",
-    "retire_delay": "retireDelay",
-    "parking": "parking",
-    "router_policy": "routerPolicy",
-    "suspend": "suspend",
-    "deletion": "deletion",
-    "revision_history_limit": "revisionHistoryLimit",
-    "rollback_window": "rollbackWindow",
-    "failure_threshold": "failureThreshold",
-    "on_new_revision": "onNewRevision",
-    "replicas_from": "replicasFrom",
-    "timeouts": "timeouts",
-    "windows": "windows",
-}
-"""Fields that are merged without conversion: attribute name to YAML name."""
-_DISPLAY_VALUES: Mapping[tuple[str, object], str] = {
-    ("strategy", None): "the kind's default",
-    ("renames_graph", False): "not accepted",
-    ("renames_graph", True): RENAMES_GRAPH,
-    ("release_groups", ()): "none",
-    ("contracts", ()): "none",
-    ("windows", ()): "always",
-}
-"""How to display values that have a different spelling in YAML, or none."""
 
 
-def _format_value(name: str, value: object) -> str:
-    """Format a field's value for display."""
-    if isinstance(value, tuple) and value:
-        return ", ".join(map(str, value))
-    if name == "retire_delay" and isinstance(value, int):
-        return format_duration(value)
-    return _DISPLAY_VALUES.get((name, value)) or (
-        str(value).lower() if isinstance(value, bool) else str(value)
-    )
-
-
-_BUILT_IN_STEPS = tuple(StepFields(step.name, step.replicas) for step in BUILT_IN_POLICY.steps)
-
-
-def _first_set(levels: Sequence[tuple[str, _Value | None]], default: _Value) -> tuple[_Value, str]:
+def _first_set(levels: Sequence[Level], attribute: str, default: object) -> tuple[object, str]:
     """Return the first value that is set, and its origin."""
-    return next(((value, origin) for origin, value in levels if value is not None), (default, "built-in"))
+    for origin, level in levels:
+        if (value := getattr(level, attribute)) is not None:
+            return value, origin
+    return default, "built-in"
 
 
-def _with_defaults(step: StepFields, defaults: Step) -> Step:
-    """Build a step, taking an omitted soak, gate or checks from `defaults`."""
-    return Step(
-        step.name,
-        step.replicas,
-        defaults.soak if step.soak is None else step.soak,
-        defaults.gate if step.gate is None else step.gate,
-        step.traffic,
-        defaults.checks if step.checks is None else step.checks,
+def _build_steps(values: Mapping[str, Any]) -> tuple[Step, ...]:
+    """Build the steps, taking an omitted soak, gate or checks from the policy's `values`."""
+    return tuple(
+        Step(
+            step.name,
+            step.replicas,
+            values["soak"] if step.soak is None else step.soak,
+            values["gate"] if step.gate is None else step.gate,
+            step.traffic,
+            values["checks"] if step.checks is None else step.checks,
+        )
+        for step in values["steps"]
     )

@@ -5,29 +5,22 @@ pydantic model, checked for invalid combinations of fields, and converted to `Po
 fields stay None for `merge_policy` to fill in. Problems have the code UNKNOWN_FIELD or POLICY_INVALID.
 """
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, field, replace
-from typing import TypeVar
+from typing import Any, TypeVar
 
 from pydantic import ValidationError
+from pydantic.alias_generators import to_camel
 
 from gitops_rollout.api.json_values import Json, Object, at, mapping, text
-from gitops_rollout.api.policy.calendar import Window
 from gitops_rollout.api.policy.calendar_schema import window_from_model
 from gitops_rollout.api.policy.checks import Check
 from gitops_rollout.api.policy.checks_schema import CheckModel, check_faults, check_from_model
-from gitops_rollout.api.policy.gateway import Traffic, parse_route_reference
+from gitops_rollout.api.policy.gateway import parse_route_reference
 from gitops_rollout.api.policy.gateway_schema import GatewayModel, LabelModel, traffic_from_model
-from gitops_rollout.api.policy.policy import (
-    COUNTS_NEED_REPLICAS,
-    Deletion,
-    GateMode,
-    OnNewRevision,
-    Proof,
-    ReplicasFrom,
-    Timeouts,
-)
-from gitops_rollout.api.policy.router_settings import RouterSettings
+from gitops_rollout.api.policy.policy import COUNTS_NEED_REPLICAS, DOCUMENT_FIELDS, GateMode, Timeouts
+from gitops_rollout.api.policy.policy import PolicyFields as PolicyFields  # noqa: PLC0414
+from gitops_rollout.api.policy.policy import StepFields as StepFields  # noqa: PLC0414
 from gitops_rollout.api.policy.schema import (
     PolicyModel,
     RolloutModel,
@@ -39,8 +32,8 @@ from gitops_rollout.api.policy.schema import (
     router_policy_faults,
     router_settings_from_model,
 )
-from gitops_rollout.api.policy.steps import Share, step_faults
-from gitops_rollout.api.policy.strategy import NO_HEADROOM_MESSAGE, Capacity, Contract, ReleaseGroup, Strategy
+from gitops_rollout.api.policy.steps import step_faults
+from gitops_rollout.api.policy.strategy import NO_HEADROOM_MESSAGE, Strategy
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.spelling.choices import parse_flag
 from gitops_rollout.api.validation import validation_problems
@@ -51,16 +44,8 @@ API_VERSION = f"{GROUP}/v1alpha1"
 POLICY_ANNOTATION = f"{GROUP}/policy"
 FOLDER_ANNOTATION = f"{GROUP}/folder"
 
-WORKLOAD_ONLY_FIELDS = (
-    "adopt",
-    "compatibility",
-    "gateway",
-    "policyRef",
-    "releaseGroups",
-    "route",
-    "routerPolicy",
-    "workload",
-)
+_MODEL_ATTRIBUTES = {to_camel(attribute): attribute for attribute in RolloutModel.model_fields}
+WORKLOAD_ONLY_FIELDS = tuple(sorted(_MODEL_ATTRIBUTES.keys() - map(to_camel, PolicyModel.model_fields)))
 """Fields that a RevisionRollout may have and a RolloutPolicy may not."""
 NO_AUTOMATIC = (
     "Automatic needs proof: Cluster, but the proof is Manual. Write proof: Cluster (with `cluster:` in the "
@@ -68,18 +53,6 @@ NO_AUTOMATIC = (
 )
 
 _Model = TypeVar("_Model", bound=PolicyModel)
-
-
-@dataclass(frozen=True, slots=True)
-class StepFields:
-    """A step as the user wrote it. If `soak`, `gate` or `checks` is None, the policy's value applies."""
-
-    name: str
-    replicas: Share
-    soak: int | None = None
-    gate: GateMode | None = None
-    traffic: Traffic | None = None
-    checks: tuple[Check, ...] | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -92,34 +65,6 @@ class RouteFields:
     """The label that selects the pods that ran before the service managed the workload."""
     route_kind: str = ""
     """The kind of `route`, if the reference names one."""
-
-
-@dataclass(frozen=True, slots=True)
-class PolicyFields:
-    """The policy fields that one document sets. None means that it omits the field."""
-
-    steps: tuple[StepFields, ...] | None = None
-    soak: int | None = None
-    gate: GateMode | None = None
-    proof: Proof | None = None
-    suspend: bool | None = None
-    deletion: Deletion | None = None
-    revision_history_limit: int | None = None
-    rollback_window: int | None = None
-    on_new_revision: OnNewRevision | None = None
-    replicas_from: ReplicasFrom | None = None
-    timeouts: Timeouts | None = None
-    windows: tuple[Window, ...] | None = None
-    checks: tuple[Check, ...] | None = None
-    strategy: Strategy | None = None
-    renames_graph: bool | None = None
-    capacity: Capacity | None = None
-    release_groups: tuple[ReleaseGroup, ...] | None = None
-    contracts: tuple[Contract, ...] | None = None
-    retire_delay: int | None = None
-    parking: bool | None = None
-    router_policy: RouterSettings | None = None
-    failure_threshold: int | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -198,31 +143,18 @@ def _workload_fault(kinds: Mapping[str, str]) -> tuple[str, str]:
 
 
 def _policy_fields(model: PolicyModel) -> PolicyFields:
-    rollout = model if isinstance(model, RolloutModel) else None
-    return PolicyFields(
-        steps=None if model.steps is None else tuple(map(_step_fields, model.steps)),
-        soak=model.soak,
-        gate=GateMode(model.gate) if model.gate else None,
-        proof=Proof(model.proof) if model.proof else None,
-        suspend=model.suspend,
-        deletion=Deletion(model.deletion) if model.deletion else None,
-        revision_history_limit=model.revision_history_limit,
-        rollback_window=model.rollback_window,
-        failure_threshold=model.failure_threshold,
-        on_new_revision=OnNewRevision(model.on_new_revision) if model.on_new_revision else None,
-        replicas_from=ReplicasFrom(model.replicas_from) if model.replicas_from else None,
-        timeouts=Timeouts(**model.timeouts.model_dump(exclude_none=True)) if model.timeouts else None,
-        windows=tuple(map(window_from_model, model.windows)) if model.windows else None,
-        checks=_convert_checks(model.checks),
-        strategy=Strategy(model.strategy) if model.strategy else None,
-        renames_graph=True if model.renames or model.renames_graph else None,
-        capacity=capacity_from_model(model.capacity),
-        release_groups=release_groups_from_model(rollout.release_groups) if rollout else None,
-        contracts=contracts_from_model(rollout.compatibility) if rollout else None,
-        retire_delay=model.retire_delay,
-        parking=model.parking,
-        router_policy=router_settings_from_model(rollout.router_policy) if rollout else None,
-    )
+    written = vars(model) | {"renames_graph": model.renames or model.renames_graph}
+    values = {}
+    for attribute, declared in DOCUMENT_FIELDS.items():
+        value = written.get(_MODEL_ATTRIBUTES[declared.name])
+        if value is None:
+            continue
+        if attribute in _NESTED_MODELS:
+            value = _NESTED_MODELS[attribute](value)
+        elif isinstance(value, str | list):
+            value = declared.codec.load(value)  # the model has put choices in their stored spelling
+        values[attribute] = value
+    return PolicyFields(**values)
 
 
 def _route_fields(model: RolloutModel) -> RouteFields | None:
@@ -243,6 +175,19 @@ def _step_fields(step: StepModel) -> StepFields:
 
 def _convert_checks(models: list[CheckModel] | None) -> tuple[Check, ...] | None:
     return None if models is None else tuple(map(check_from_model, models))
+
+
+_NESTED_MODELS: Mapping[str, Callable[[Any], Any]] = {
+    "steps": lambda steps: tuple(map(_step_fields, steps)),
+    "checks": _convert_checks,
+    "timeouts": lambda timeouts: Timeouts(**timeouts.model_dump(exclude_none=True)),
+    "windows": lambda windows: tuple(map(window_from_model, windows)),
+    "capacity": capacity_from_model,
+    "release_groups": release_groups_from_model,
+    "contracts": contracts_from_model,
+    "router_policy": router_settings_from_model,
+}
+"""The conversion of each field that has a pydantic model of its own."""
 
 
 def _validate_spec(model: type[_Model], document: Object) -> tuple[_Model | None, tuple[Problem, ...]]:

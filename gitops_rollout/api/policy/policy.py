@@ -1,17 +1,15 @@
 """The effective rollout policy of one workload: its steps, gates, soak times and timeouts.
 
-A rollout moves from the stable revision to the candidate in steps. Each step is approved through a gate (a
-pull request), and may be followed by a soak (a minimum wait). The built-in policy has a single step, `all`,
-which rolls out everything through one gate.
-
 A `Policy` has every default applied; `merge_policy` builds it from the documents that users write. It is also
 stored in the rollout file, the workload's state on the output branch, so the last valid policy stays in force
-if those documents become invalid.
+if those documents become invalid. The built-in policy has a single step, `all`.
 """
+
+# ruff: noqa: RUF009  # `declare` returns a dataclass field
 
 import json
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from enum import StrEnum
 from functools import lru_cache
 
@@ -19,6 +17,23 @@ from gitops_rollout.api.duration import format_duration, parse_duration
 from gitops_rollout.api.json_values import Json, Object, mapping, sequence, text
 from gitops_rollout.api.policy.calendar import Window
 from gitops_rollout.api.policy.checks import Check
+from gitops_rollout.api.policy.fields import (
+    DURATION,
+    FLAG,
+    NUMBER,
+    Codec,
+    Field,
+    Fields,
+    Weaker,
+    choice_of,
+    declare,
+    declared_fields,
+    dump_fields,
+    list_of,
+    load_fields,
+    object_of,
+    reorder,
+)
 from gitops_rollout.api.policy.gateway import Gateway, Traffic
 from gitops_rollout.api.policy.router_settings import ISOLATION, RouterSettings
 from gitops_rollout.api.policy.steps import Share, step_faults
@@ -76,6 +91,29 @@ class Step:
     checks: tuple[Check, ...] = ()
 
 
+def _step_to_json(step: Step) -> Json:
+    return {
+        "name": step.name,
+        "replicas": step.replicas.yaml_value,
+        "soak": format_duration(step.soak),
+        "gate": step.gate.value,
+        **({"traffic": step.traffic.to_json()} if step.traffic is not None else {}),
+        **({"checks": [check.to_json() for check in step.checks]} if step.checks else {}),
+    }
+
+
+def _step_from_json(value: Json) -> Step:
+    fields = mapping(value)
+    return Step(
+        name=text(fields.get("name")),
+        replicas=Share.parse(fields.get("replicas")),
+        soak=parse_duration(text(fields.get("soak"))),
+        gate=GateMode(text(fields.get("gate"))),
+        traffic=Traffic.from_json(fields["traffic"]) if "traffic" in fields else None,
+        checks=tuple(map(Check.from_json, sequence(fields.get("checks")))),
+    )
+
+
 @dataclass(frozen=True, slots=True)
 class Timeouts:
     """Waiting times, in seconds.
@@ -83,13 +121,13 @@ class Timeouts:
     A rollback continues unconfirmed after its timeout, because a broken cluster may never confirm it.
     """
 
-    drain: int = 600
+    drain: int = declare("drain", 600, DURATION, Weaker.LOWER, required=True)
     """Longest wait between the commit that removes a revision's traffic and the removal of its pods."""
-    rollback: int = 600
+    rollback: int = declare("rollback", 600, DURATION, Weaker.NEVER, required=True)
     """Longest wait between the commit that restores stable's pods and the return of its traffic."""
-    progress: int = 3600
+    progress: int = declare("progress", 3600, DURATION, Weaker.HIGHER)
     """How long a rollout may make no progress before it is reported as blocked."""
-    settle: int = 10
+    settle: int = declare("settle", 10, DURATION, Weaker.LOWER)
     """The minimum time between the rollout's last commit and its next automatic advance or start of a soak.
 
     This limits the rate of commits when observations flap. While a revision drains, its metrics of requests
@@ -98,34 +136,19 @@ class Timeouts:
 
     def to_json(self) -> Object:
         """Return the form that is stored in the rollout file."""
-        optional: Object = {
-            "progress": format_duration(self.progress),
-            "settle": format_duration(self.settle),
-        }
-        return {
-            "drain": format_duration(self.drain),
-            "rollback": format_duration(self.rollback),
-            **{name: value for name, value in optional.items() if value != _OMITTED_TIMEOUTS[name]},
-        }
+        return dump_fields(TIMEOUT_FIELDS, self)
 
     @classmethod
     def from_json(cls, value: Json) -> "Timeouts":
         """Parse the output of `to_json`. Raises ValueError for a missing or invalid duration."""
-        fields = {**_OMITTED_TIMEOUTS, **mapping(value)}
-        drain, rollback, *optional = (
-            parse_duration(text(fields.get(name))) for name in ("drain", "rollback", *_OMITTED_TIMEOUTS)
-        )
-        return cls(drain, rollback, *optional)
+        return cls(**load_fields(TIMEOUT_FIELDS, mapping(value)))
 
     def __str__(self) -> str:
-        named = (("drain", self.drain), ("rollback", self.rollback))
-        optional = (("progress", self.progress), ("settle", self.settle))
-        return ", ".join(f"{name} {format_duration(value)}" for name, value in (*named, *optional))
+        named = ((field.name, getattr(self, attribute)) for attribute, field in TIMEOUT_FIELDS.items())
+        return ", ".join(f"{name} {format_duration(value)}" for name, value in named)
 
 
-_OMITTED_TIMEOUTS: Object = {"progress": "1h", "settle": "10s"}
-"""Timeouts that the rollout file omits at these defaults, in the order of the fields of `Timeouts`."""
-
+TIMEOUT_FIELDS = declared_fields(Timeouts)
 FAILURE_THRESHOLD = 3
 MAX_FORMER_STABLES = 10
 """How many former stable revisions a rollout file lists, which bounds `rollbackWindow`."""
@@ -134,44 +157,64 @@ RENAMES_GRAPH = "Accepted"
 COUNTS_NEED_REPLICAS = "steps cannot be counts when the cluster owns the replicas; write percentages"
 STEP_ALL = Step("all", Share(100, percent=True))
 
+_PROOFS = (Proof.MANUAL, Proof.CLUSTER)
+_DELETIONS = (Deletion.AUTOMATIC, Deletion.GATE, Deletion.KEEP)
+_STEPS = list_of(Codec(_step_to_json, _step_from_json, lambda step: f"{step.name}: {step.replicas}"))
+_CHECKS = list_of(Codec(Check.to_json, Check.from_json, lambda check: check.name))
+_WINDOWS = list_of(object_of(Window), shown_empty="always")
+_STRATEGY = replace(choice_of(Strategy), show=lambda strategy: str(strategy or "the kind's default"))
+_RENAMES = Codec(
+    dump=lambda accepted: RENAMES_GRAPH if accepted else None,
+    load=lambda stored: stored == RENAMES_GRAPH,
+    show=lambda accepted: RENAMES_GRAPH if accepted else "not accepted",
+)
+
 
 @dataclass(frozen=True, slots=True)
 class Policy:
     """The policy of one workload, with every default applied."""
 
-    steps: tuple[Step, ...] = (STEP_ALL,)
-    soak: int = 0
-    """The soak, in seconds, of steps that set none."""
-    proof: Proof = Proof.MANUAL
-    suspend: bool = False
+    steps: tuple[Step, ...] = declare("steps", (STEP_ALL,), _STEPS, Weaker.CUSTOM, required=True)
+    soak: int = declare("soak", 0, DURATION, Weaker.NEVER, required=True)
+    """The soak, in seconds, of steps that set none. A shorter one is reported as a weakening of the steps."""
+    proof: Proof = declare("proof", Proof.MANUAL, choice_of(Proof), _PROOFS, required=True)
+    suspend: bool = declare("suspend", False, FLAG, Weaker.NEVER, required=True)
     """Whether the rollout is paused: no gate is opened and no step is taken."""
-    deletion: Deletion = Deletion.GATE
-    revision_history_limit: int = 10
-    rollback_window: int = 3
+    deletion: Deletion = declare("deletion", Deletion.GATE, choice_of(Deletion), _DELETIONS, required=True)
+    revision_history_limit: int = declare("revisionHistoryLimit", 10, NUMBER, Weaker.NEVER, required=True)
+    rollback_window: int = declare("rollbackWindow", 3, NUMBER, Weaker.HIGHER)
     """How many former stable revisions can be restored through one gate. Older ones need two.
 
     Neither kind of rollback soaks.
     """
-    on_new_revision: OnNewRevision = OnNewRevision.REPLACE
-    replicas_from: ReplicasFrom = ReplicasFrom.SOURCE
-    gateway: Gateway | None = None
+    on_new_revision: OnNewRevision = declare(
+        "onNewRevision", OnNewRevision.REPLACE, choice_of(OnNewRevision, if_empty="Replace"), Weaker.NEVER
+    )
+    replicas_from: ReplicasFrom = declare(
+        "replicasFrom", ReplicasFrom.SOURCE, choice_of(ReplicasFrom, if_empty="Source"), Weaker.NEVER
+    )
+    gateway: Gateway | None = declare("gateway", None, object_of(Gateway), Weaker.CUSTOM)
     """The settings of the workload's route. If set, steps move traffic as well as replicas."""
-    timeouts: Timeouts = Timeouts()
-    windows: tuple[Window, ...] = ()
+    timeouts: Timeouts = declare("timeouts", Timeouts(), object_of(Timeouts), Weaker.CUSTOM)
+    windows: tuple[Window, ...] = declare("windows", (), _WINDOWS, Weaker.CUSTOM)
     """When the rollout may advance; at any time if empty."""
-    strategy: Strategy | None = None
+    strategy: Strategy | None = declare("strategy", None, _STRATEGY, Weaker.NEVER)
     """None selects the default strategy of the workload's kind."""
-    renames_graph: bool = False
+    renames_graph: bool = declare("renamesGraph", False, _RENAMES, Weaker.NEVER)
     """The user has accepted that under the Parallel strategy no object keeps the workload's name."""
-    capacity: Capacity = UNLIMITED
-    release_groups: tuple[ReleaseGroup, ...] = ()
-    contracts: tuple[Contract, ...] = ()
-    retire_delay: int = 0
+    capacity: Capacity = declare("capacity", UNLIMITED, object_of(Capacity), Weaker.CUSTOM)
+    release_groups: tuple[ReleaseGroup, ...] = declare(
+        "releaseGroups", (), list_of(object_of(ReleaseGroup)), Weaker.NEVER
+    )
+    contracts: tuple[Contract, ...] = declare("compatibility", (), list_of(object_of(Contract)), Weaker.NEVER)
+    retire_delay: int = declare("retireDelay", 0, DURATION, Weaker.LOWER)
     """Seconds to keep a drained object running before it is removed."""
-    parking: bool = False
+    parking: bool = declare("parking", False, FLAG, Weaker.REMOVED)
     """Publish partition 100% between rollouts, so that upgrading the Kthena controller restarts no pod."""
-    router_policy: RouterSettings = ISOLATION
-    failure_threshold: int = FAILURE_THRESHOLD
+    router_policy: RouterSettings = declare(
+        "routerPolicy", ISOLATION, object_of(RouterSettings), Weaker.NEVER
+    )
+    failure_threshold: int = declare("failureThreshold", FAILURE_THRESHOLD, NUMBER, Weaker.HIGHER)
     """The number of container restarts, or losses of readiness, that roll a candidate back."""
 
     def __post_init__(self) -> None:
@@ -222,33 +265,7 @@ class Policy:
 
     def to_json(self) -> Object:
         """Return the form that is stored in the rollout file."""
-        # Omit these fields at their defaults, so that an older release without them reads the same policy.
-        optional: Object = {
-            "onNewRevision": self.on_new_revision.value,
-            "replicasFrom": self.replicas_from.value,
-            "rollbackWindow": self.rollback_window,
-            "gateway": self.gateway.to_json() if self.gateway else None,
-            "timeouts": self.timeouts.to_json(),
-            "windows": [window.to_json() for window in self.windows],
-            "strategy": self.strategy.value if self.strategy else None,
-            "renamesGraph": RENAMES_GRAPH if self.renames_graph else None,
-            "capacity": self.capacity.to_json(),
-            "releaseGroups": [group.to_json() for group in self.release_groups],
-            "compatibility": [contract.to_json() for contract in self.contracts],
-            "retireDelay": format_duration(self.retire_delay),
-            "parking": self.parking,
-            "routerPolicy": self.router_policy.to_json(),
-            "failureThreshold": self.failure_threshold,
-        }
-        return {
-            "steps": [_step_to_json(step) for step in self.steps],
-            "soak": format_duration(self.soak),
-            "proof": self.proof.value,
-            "suspend": self.suspend,
-            "deletion": self.deletion.value,
-            "revisionHistoryLimit": self.revision_history_limit,
-            **{name: value for name, value in optional.items() if value != _OMITTED_DEFAULTS[name]},
-        }
+        return dump_fields(POLICY_FIELDS, self)
 
     @classmethod
     def from_json(cls, value: Json) -> "Policy":
@@ -262,84 +279,65 @@ class Policy:
         """
         return _parse_cached(json.dumps(value))
 
-    @classmethod
-    def _from_fields(cls, fields: Object) -> "Policy":
-        limit, suspend = fields.get("revisionHistoryLimit"), fields.get("suspend")
-        window = fields.get("rollbackWindow", 3)
-        threshold = fields.get("failureThreshold")
-        if isinstance(limit, bool) or not isinstance(limit, int) or not isinstance(suspend, bool):
-            raise ValueError(
-                "a recorded policy must have a revisionHistoryLimit (number) and suspend (boolean)"
-            )
-        return cls(
-            steps=tuple(_step_from_json(step) for step in sequence(fields.get("steps"))),
-            soak=parse_duration(text(fields.get("soak"))),
-            proof=Proof(text(fields.get("proof"))),
-            suspend=suspend,
-            deletion=Deletion(text(fields.get("deletion"))),
-            revision_history_limit=limit,
-            rollback_window=window if isinstance(window, int) else 3,
-            on_new_revision=OnNewRevision(text(fields.get("onNewRevision")) or "Replace"),
-            replicas_from=ReplicasFrom(text(fields.get("replicasFrom")) or "Source"),
-            gateway=Gateway.from_json(fields["gateway"]) if "gateway" in fields else None,
-            timeouts=Timeouts.from_json(fields["timeouts"]) if "timeouts" in fields else Timeouts(),
-            windows=tuple(map(Window.from_json, sequence(fields.get("windows")))),
-            strategy=Strategy(text(fields["strategy"])) if "strategy" in fields else None,
-            renames_graph=fields.get("renamesGraph") == RENAMES_GRAPH,
-            capacity=Capacity.from_json(fields.get("capacity")),
-            release_groups=tuple(map(ReleaseGroup.from_json, sequence(fields.get("releaseGroups")))),
-            contracts=tuple(map(Contract.from_json, sequence(fields.get("compatibility")))),
-            retire_delay=parse_duration(text(fields.get("retireDelay", "0s"))),
-            parking=fields.get("parking") is True,
-            router_policy=RouterSettings.from_json(fields.get("routerPolicy", ISOLATION.to_json())),
-            failure_threshold=threshold if isinstance(threshold, int) else FAILURE_THRESHOLD,
-        )
-
 
 @lru_cache(maxsize=256)
 def _parse_cached(serialized: str) -> Policy:
-    return Policy._from_fields(mapping(json.loads(serialized)))
+    stored = mapping(json.loads(serialized))
+    if type(stored.get("revisionHistoryLimit")) is not int or type(stored.get("suspend")) is not bool:
+        raise ValueError("a recorded policy must have a revisionHistoryLimit (number) and suspend (boolean)")
+    return Policy(**load_fields(POLICY_FIELDS, stored))
 
 
-def _step_to_json(step: Step) -> Json:
-    return {
-        "name": step.name,
-        "replicas": step.replicas.yaml_value,
-        "soak": format_duration(step.soak),
-        "gate": step.gate.value,
-        **({"traffic": step.traffic.to_json()} if step.traffic is not None else {}),
-        **({"checks": [check.to_json() for check in step.checks]} if step.checks else {}),
-    }
+@dataclass(frozen=True, slots=True)
+class StepFields:
+    """A step as the user wrote it. If `soak`, `gate` or `checks` is None, the policy's value applies."""
+
+    name: str
+    replicas: Share
+    soak: int | None = None
+    gate: GateMode | None = None
+    traffic: Traffic | None = None
+    checks: tuple[Check, ...] | None = None
 
 
-def _step_from_json(value: Json) -> Step:
-    fields = mapping(value)
-    return Step(
-        name=text(fields.get("name")),
-        replicas=Share.parse(fields.get("replicas")),
-        soak=parse_duration(text(fields.get("soak"))),
-        gate=GateMode(text(fields.get("gate"))),
-        traffic=Traffic.from_json(fields["traffic"]) if "traffic" in fields else None,
-        checks=tuple(map(Check.from_json, sequence(fields.get("checks")))),
-    )
+@dataclass(frozen=True, slots=True)
+class PolicyFields:
+    """The policy fields that one document sets. None means that it omits the field."""
+
+    steps: tuple[StepFields, ...] | None = None
+    soak: int | None = None
+    gate: GateMode | None = None
+    proof: Proof | None = None
+    suspend: bool | None = None
+    deletion: Deletion | None = None
+    revision_history_limit: int | None = None
+    rollback_window: int | None = None
+    on_new_revision: OnNewRevision | None = None
+    replicas_from: ReplicasFrom | None = None
+    timeouts: Timeouts | None = None
+    windows: tuple[Window, ...] | None = None
+    checks: tuple[Check, ...] | None = None
+    strategy: Strategy | None = None
+    renames_graph: bool | None = None
+    capacity: Capacity | None = None
+    release_groups: tuple[ReleaseGroup, ...] | None = None
+    contracts: tuple[Contract, ...] | None = None
+    retire_delay: int | None = None
+    parking: bool | None = None
+    router_policy: RouterSettings | None = None
+    failure_threshold: int | None = None
 
 
 BUILT_IN_POLICY = Policy()
-_OMITTED_DEFAULTS: Object = {
-    "onNewRevision": "Replace",
-    "replicasFrom": "Source",
-    "rollbackWindow": 3,
-    "failureThreshold": FAILURE_THRESHOLD,
-    "gateway": None,
-    "timeouts": Timeouts().to_json(),
-    "windows": [],
-    "strategy": None,
-    "renamesGraph": None,
-    "capacity": {},
-    "releaseGroups": [],
-    "compatibility": [],
-    "retireDelay": "0s",
-    "parking": False,
-    "routerPolicy": ISOLATION.to_json(),
+POLICY_FIELDS = reorder(
+    declared_fields(Policy),
+    first="steps soak proof suspend deletion revision_history_limit on_new_revision replicas_from",
+)
+"""The fields of `Policy`, in the order of the rollout file."""
+DOCUMENT_FIELDS: Fields = {
+    **{attribute: field for attribute, field in POLICY_FIELDS.items() if attribute != "gateway"},
+    "steps": replace(POLICY_FIELDS["steps"], default=(StepFields(STEP_ALL.name, STEP_ALL.replicas),)),
+    "gate": Field("gate", GateMode.MERGE, choice_of(GateMode), Weaker.NEVER),
+    "checks": Field("checks", (), _CHECKS, Weaker.NEVER),
 }
-"""Fields that the rollout file omits at these defaults."""
+"""The fields of `PolicyFields`. `gate` and `checks` end up in the steps; the route is resolved separately."""

@@ -4,10 +4,7 @@ Start at `PolicyModel`, which has the fields of both kinds; `RolloutModel` adds 
 workload. An omitted field is None, so that `merge_policy` can take it from another policy. The `*_from_model`
 functions convert nested models to frozen value types.
 
-Class docstrings and field descriptions are user documentation: they are copied into the CRDs. In them,
-"stable" is the running revision and "candidate" the one being rolled out. A "gate" is the pull request that
-approves a step, a "soak" is the wait after it, and "proof" is how a step is confirmed to have taken effect. A
-"graph" is a DynamoGraphDeployment.
+Class docstrings and field descriptions are user documentation: they are copied into the CRDs.
 """
 
 from collections.abc import Iterator

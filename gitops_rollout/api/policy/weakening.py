@@ -8,26 +8,31 @@ These changes count:
 - Steps: fewer of them, more replicas or traffic, a shorter soak, `gate: Automatic`, or no traffic steps.
 - Checks: a removed check, a looser limit, another query, a longer `warmup`, a lower `minRequests`,
   `onFailure: Hold`, or no `beforeTraffic`.
-- `proof: Manual`, an easier `deletion`, wider or no `windows`, or no `parking`.
-- A higher `failureThreshold`, `rollbackWindow`, `capacity.maxUnavailable` or `timeouts.progress`.
-- A shorter `timeouts.settle`, `timeouts.drain` or `retireDelay`.
+- Wider or no `windows`, or a higher `capacity.maxUnavailable`.
+- For every other field, the change that its declaration in `policy` names.
 """
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from datetime import UTC, datetime, timedelta
+from typing import Any
 
 from gitops_rollout.api.duration import format_duration
 from gitops_rollout.api.policy.calendar import Window
 from gitops_rollout.api.policy.checks import Check, OnFailure
-from gitops_rollout.api.policy.policy import Deletion, GateMode, Policy, Proof, Step
+from gitops_rollout.api.policy.fields import Fields, Weaker, reorder
+from gitops_rollout.api.policy.policy import POLICY_FIELDS, TIMEOUT_FIELDS, GateMode, Policy, Step
 from gitops_rollout.api.policy.probe import Probe
 from gitops_rollout.api.policy.steps import Share
+from gitops_rollout.api.policy.strategy import Capacity
 from gitops_rollout.api.text.wording import plural
 from gitops_rollout.api.workload import Thresholds
 
-_DELETIONS = (Deletion.AUTOMATIC, Deletion.GATE, Deletion.KEEP)
-"""From the weakest to the safest."""
+_REPORTED_FIELDS = reorder(
+    {attribute: field for attribute, field in POLICY_FIELDS.items() if attribute != "steps"},
+    first="proof deletion windows gateway parking capacity failure_threshold",
+)
+_REPORTED_TIMEOUTS = reorder(TIMEOUT_FIELDS, first="progress settle")
 _SAMPLED_FROM, _SAMPLED_OPENINGS = datetime(2025, 1, 1, tzinfo=UTC), 100
 """Two cron schedules are compared on a sample: this many openings from this date on."""
 _DEFAULT_WARMUP, _DEFAULT_REQUESTS = 60, 20
@@ -44,11 +49,7 @@ def find_weakenings(earlier: Iterable[Policy], new: Policy, counts: Thresholds) 
         phrase
         for old in earlier
         if old != new
-        for phrase in (
-            *_compare_steps(old, new, replicas),
-            *_compare_safeguards(old, new),
-            *_compare_limits(old, new),
-        )
+        for phrase in (*_compare_steps(old, new, replicas), *_compare_fields(_REPORTED_FIELDS, old, new))
     )
     return tuple(dict.fromkeys(phrases))
 
@@ -162,20 +163,30 @@ def _min_requests(check: Check) -> int:
     return (_DEFAULT_REQUESTS if check.preset else 0) if check.min_requests is None else check.min_requests
 
 
-def _compare_safeguards(old: Policy, new: Policy) -> Iterator[str]:
-    if old.proof is Proof.CLUSTER and new.proof is Proof.MANUAL:
-        yield "proof Cluster → Manual"
-    if _DELETIONS.index(new.deletion) < _DELETIONS.index(old.deletion):
-        yield f"deletion {old.deletion} → {new.deletion}"
-    if old.windows and not new.windows:
+def _compare_fields(fields: Fields, old: object, new: object, prefix: str = "") -> Iterator[str]:
+    for attribute, field in fields.items():
+        before, after, weaker = getattr(old, attribute), getattr(new, attribute), field.weaker
+        if weaker is Weaker.CUSTOM:
+            yield from _CUSTOM[attribute](before, after)
+        elif weaker is Weaker.REMOVED and before and not after:
+            yield f"{prefix}{field.name} removed"
+        elif (
+            (weaker is Weaker.HIGHER and after > before)
+            or (weaker is Weaker.LOWER and after < before)
+            or (isinstance(weaker, tuple) and weaker.index(after) < weaker.index(before))
+        ):
+            yield f"{prefix}{field.name} {field.codec.show(before)} → {field.codec.show(after)}"
+
+
+def _compare_windows(old: Sequence[Window], new: Sequence[Window]) -> Iterator[str]:
+    if old and not new:
         yield "windows removed"
-    elif old.windows and not all(_is_within(window, old.windows) for window in new.windows):
+    elif old and not all(_is_within(window, old) for window in new):
         yield "windows open at other times"
-    if old.gateway is not None and new.gateway is None:
-        yield "traffic steps removed"
-    if old.parking and not new.parking:
-        yield "parking removed"
-    before, after = old.capacity.max_unavailable, new.capacity.max_unavailable
+
+
+def _compare_capacity(old: Capacity, new: Capacity) -> Iterator[str]:
+    before, after = old.max_unavailable, new.max_unavailable
     if after.number > before.number or (after.number and after.percent != before.percent):
         yield f"capacity.maxUnavailable {before} → {after}"
 
@@ -195,19 +206,9 @@ def _is_within(window: Window, others: Sequence[Window]) -> bool:
     return True
 
 
-def _compare_limits(old: Policy, new: Policy) -> Iterator[str]:
-    raised = (
-        ("failureThreshold", old.failure_threshold, new.failure_threshold),
-        ("rollbackWindow", old.rollback_window, new.rollback_window),
-    )
-    yield from (f"{name} {before} → {after}" for name, before, after in raised if after > before)
-    # The last item is 1 if a longer duration protects less, and -1 if a shorter one does.
-    durations = (
-        ("timeouts.progress", old.timeouts.progress, new.timeouts.progress, 1),
-        ("timeouts.settle", old.timeouts.settle, new.timeouts.settle, -1),
-        ("timeouts.drain", old.timeouts.drain, new.timeouts.drain, -1),
-        ("retireDelay", old.retire_delay, new.retire_delay, -1),
-    )
-    for name, before, after, looser_sign in durations:
-        if (after - before) * looser_sign > 0:
-            yield f"{name} {format_duration(before)} → {format_duration(after)}"
+_CUSTOM: Mapping[str, Callable[[Any, Any], Iterable[str]]] = {
+    "windows": _compare_windows,
+    "gateway": lambda old, new: ["traffic steps removed"] if old and not new else [],
+    "capacity": _compare_capacity,
+    "timeouts": lambda old, new: _compare_fields(_REPORTED_TIMEOUTS, old, new, "timeouts."),
+}

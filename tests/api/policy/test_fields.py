@@ -1,0 +1,124 @@
+"""Every field that a user can write reaches the policy and the rollout file.
+
+The values come from the CRD's schema, so a new number, duration, flag or choice is tested without an edit.
+"""
+
+import dataclasses
+import json
+
+import pytest
+
+from gitops_rollout.api.duration import DURATION_PATTERN
+from gitops_rollout.api.policy.fields import Weaker
+from gitops_rollout.api.policy.merge import merge_documents
+from gitops_rollout.api.policy.parsing import read_rollout
+from gitops_rollout.api.policy.policy import (
+    DOCUMENT_FIELDS,
+    POLICY_FIELDS,
+    TIMEOUT_FIELDS,
+    Policy,
+    PolicyFields,
+)
+from gitops_rollout.api.policy.schema import RolloutModel, TimeoutsModel
+from gitops_rollout.api.policy.weakening import find_weakenings
+
+PROPERTIES = RolloutModel.model_json_schema()["properties"]
+NOT_MERGED = {"workload", "policyRef", "route", "gateway", "adopt"}
+EXAMPLES = {
+    "steps": [["50%", "100%"]],
+    "checks": [["errors"]],
+    "capacity": [{"maxSurge": 1}, {"maxUnavailable": 1}],
+    "timeouts": [{name: "7m"} for name in TimeoutsModel.model_json_schema()["properties"]],
+    "windows": [[{"cron": "0 9 * * *", "duration": "8h", "tz": "UTC"}]],
+    "releaseGroups": [[{"name": "workers", "components": ["prefill", "decode"]}]],
+    "compatibility": [[{"edge": ["prefill", "decode"], "contract": "nixl"}]],
+    "routerPolicy": [{"mode": "ManagementAPI", "port": 9000, "auth": {"tokenFile": "token"}}],
+}
+
+
+def values_of(name):
+    match PROPERTIES[name]["anyOf"][0]:
+        case {"enum": choices}:
+            return choices
+        case {"const": choice}:
+            return [choice]
+        case {"type": "boolean"}:
+            return [False, True]
+        case {"type": "integer", "minimum": least}:
+            return [least, least + 1]
+        case {"pattern": pattern} if pattern == DURATION_PATTERN:
+            return ["0s", "7m"]
+    return EXAMPLES[name]
+
+
+def merged(**spec):
+    document = {"metadata": {"name": "own"}, "spec": {"workload": "ms/chat", "proof": "Cluster", **spec}}
+    rollout, problems = read_rollout(document, "serving", {"ms": "ModelServing"})
+    assert problems == ()
+    return merge_documents([rollout], observed=False).policy
+
+
+def test_the_schema_and_the_declarations_have_the_same_fields():
+    assert {field.name for field in DOCUMENT_FIELDS.values()} == PROPERTIES.keys() - NOT_MERGED - {"renames"}
+    assert DOCUMENT_FIELDS.keys() == {field.name for field in dataclasses.fields(PolicyFields)}
+    assert TIMEOUT_FIELDS.keys() == TimeoutsModel.model_fields.keys()
+
+
+@pytest.mark.parametrize("name", sorted(PROPERTIES.keys() - NOT_MERGED))
+def test_each_written_value_gives_its_own_policy_and_survives_storing(name):
+    values = values_of(name)
+    policies = {merged(**{name: value}) for value in values}
+    assert len(policies) == len(values)
+    assert policies != {merged()}
+    for policy in policies:
+        assert Policy.from_json(json.loads(json.dumps(policy.to_json()))) == policy
+
+
+@pytest.mark.parametrize("name", [f.name for f in POLICY_FIELDS.values() if f.name not in NOT_MERGED])
+def test_a_field_weakens_the_policy_only_if_it_is_declared_to(name):
+    (field,) = (field for field in POLICY_FIELDS.values() if field.name == name)
+    policies = [merged(), *(merged(**{name: value}) for value in values_of(name))]
+    found = [find_weakenings(policies, policy, {}) for policy in policies]
+    assert any(found) == (field.weaker is not Weaker.NEVER or name == "soak")  # the steps inherit the soak
+
+
+def test_a_ranking_has_every_choice():
+    for field in POLICY_FIELDS.values():
+        if isinstance(field.weaker, tuple):
+            assert sorted(field.weaker) == sorted(values_of(field.name))
+
+
+def test_stored_keys_keep_their_order():
+    order = (
+        "steps soak proof suspend deletion revisionHistoryLimit onNewRevision replicasFrom rollbackWindow "
+        "timeouts windows strategy renamesGraph capacity releaseGroups compatibility retireDelay parking "
+        "routerPolicy failureThreshold"
+    )
+    policy = merged(**{name: values_of(name)[-1] for name in sorted(order.split())})
+    assert " ".join(policy.to_json()) == order
+
+
+def test_weakenings_keep_their_order():
+    old = merged(deletion="Keep", windows=EXAMPLES["windows"][0], parking=True, retireDelay="5m", soak="1h")
+    new = merged(
+        proof="Manual",
+        capacity={"maxUnavailable": 1},
+        failureThreshold=4,
+        rollbackWindow=5,
+        timeouts={"drain": "1m", "rollback": "1m", "progress": "2h", "settle": "1s"},
+    )
+    assert find_weakenings([new], old, {}) == ()
+    assert find_weakenings([old], new, {}) == (
+        "soak 1h → 0s",
+        "proof Cluster → Manual",
+        "deletion Keep → Gate",
+        "windows removed",
+        "parking removed",
+        "capacity.maxUnavailable 0 → 1",
+        "failureThreshold 3 → 4",
+        "rollbackWindow 3 → 5",
+        "timeouts.progress 1h → 2h",
+        "timeouts.settle 10s → 1s",
+        "timeouts.drain 10m → 1m",
+        "retireDelay 5m → 0s",
+    )
