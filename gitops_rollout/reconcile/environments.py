@@ -21,6 +21,7 @@ from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.errors import RolloutError
 from gitops_rollout.kinds.registry import workload_ref
 from gitops_rollout.report.pass_report import Report, WorkloadReport
+from gitops_rollout.report.reasons import Reason
 from gitops_rollout.report.workload_status import Tense, status_of
 from gitops_rollout.rollout.plan import Plan, plan
 from gitops_rollout.rollout.state.gate import REPLICAS, targets_former_stable
@@ -182,7 +183,9 @@ class EarlierEnvironments:
             yield f"whose source does not hold commit {commit[:10]} yet"
             return
         statuses = {other: _rollout_status(environment.workloads[other]) for other in counterparts.keys}
-        unfinished = [f"{workload_ref(other)} is {why}" for other, why in statuses.items() if why != "Stable"]
+        unfinished = [
+            f"{workload_ref(other)} is {why}" for other, why in statuses.items() if why != Reason.STABLE
+        ]
         if unfinished:
             yield f"where {first_few(unfinished)}"
 

@@ -8,7 +8,6 @@ import re
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from datetime import datetime, timedelta
-from enum import StrEnum
 from typing import NamedTuple
 
 from gitops_rollout.api.failures import Component, Failure
@@ -18,32 +17,16 @@ from gitops_rollout.api.text.wording import plural
 from gitops_rollout.report.check_rows import CheckResult, CheckRow
 from gitops_rollout.report.conditions import AWAITED_FACTS
 from gitops_rollout.report.pass_report import WorkloadReport
+from gitops_rollout.report.reasons import (
+    DISPLAYS,
+    Health,
+    Reason,
+)
 from gitops_rollout.report.revision_rows import RevisionRow
 from gitops_rollout.rollout.state.facts import LIVE, Answer, FactType, PodState
 from gitops_rollout.rollout.state.gate import COMPLETE, DRAINED
 from gitops_rollout.rollout.state.model import Rejected
 from gitops_rollout.rollout.state.timestamps import format_timestamp, parse_timestamp
-
-
-class Health(StrEnum):
-    """The health of a workload, the most urgent first."""
-
-    FAILED = "failed"
-    WARNING = "warning"
-    NEEDS_APPROVAL = "needs-approval"
-    PROGRESSING = "progressing"
-    PAUSED = "paused"
-    HEALTHY = "healthy"
-
-    @property
-    def label(self) -> str:
-        """Return its name for people, such as `Needs approval`."""
-        return self.value.replace("-", " ").capitalize()
-
-    @property
-    def rank(self) -> int:
-        """Return the sort key that puts failures first."""
-        return list(Health).index(self)
 
 
 class Diagnosis(NamedTuple):
@@ -55,24 +38,6 @@ class Diagnosis(NamedTuple):
     until: str = ""
 
 
-_BY_REASON: dict[str, Diagnosis] = {
-    "Aborted": Diagnosis(Health.WARNING, "aborted; the source still has this revision"),
-    "Declined": Diagnosis(Health.WARNING, "declined; retry or abort it"),
-    "RollingBack": Diagnosis(Health.WARNING, "returning to stable"),
-    "Held": Diagnosis(Health.WARNING, "rolled back; the source is overridden"),
-    "TrafficRefused": Diagnosis(Health.WARNING, "traffic cannot be split"),
-    "DeletionHeld": Diagnosis(Health.WARNING, "missing from the source; deletion is held"),
-    "Suspended": Diagnosis(Health.PAUSED, "suspended by its policy"),
-    "PausedByPartition": Diagnosis(Health.PAUSED, "paused by its spec"),
-    "NothingRuns": Diagnosis(Health.PAUSED, "scaled to zero; the rollout waits"),
-    "Withdrawing": Diagnosis(Health.PROGRESSING, "being deleted"),
-    "Draining": Diagnosis(Health.PROGRESSING, "draining requests"),
-    "Attaching": Diagnosis(Health.PROGRESSING, "changing its route"),
-    "Following": Diagnosis(Health.PROGRESSING, "continues in the next pass"),
-    "Kept": Diagnosis(Health.HEALTHY, "removed from the source, and kept"),
-    "Gone": Diagnosis(Health.HEALTHY, "deleted"),
-    "Stable": Diagnosis(Health.HEALTHY, "stable"),
-}
 _GATE_EFFECTS = {
     STEP_ALL.name: "update all pods",
     COMPLETE: "finish the rollout",
@@ -147,7 +112,7 @@ def _rollout_faults(evidence: Evidence) -> Iterator[Diagnosis]:
             "rolling back" if any(row.role == "candidate" for row in evidence.revisions) else "rolled back"
         )
         yield Diagnosis(Health.FAILED, f"{outcome}: {describe_rejection(state.rejected)}")
-    if report.problems or evidence.reason == "Refused":
+    if report.problems or evidence.reason == Reason.REFUSED:
         yield Diagnosis(
             Health.FAILED, ": ".join(["spec refused", *(problem.code for problem in report.problems[:1])])
         )
@@ -187,28 +152,27 @@ def _cluster_faults(evidence: Evidence) -> Iterator[Diagnosis]:
 def _phase(evidence: Evidence) -> Iterator[Diagnosis]:
     """Yield the health that the rollout's phase implies. It yields at least one."""
     report, reason = evidence.report, evidence.reason
-    if report.gate is not None and report.gate_branch and reason != "PassDue":
+    if report.gate is not None and report.gate_branch and reason != Reason.PASS_DUE:
         number = re.search(r"\d+$", report.pull_request_url)
         effect = _GATE_EFFECTS.get(report.gate.step, f"gate {report.gate.step}")
         gate = f"pull request {number[0]}" if number else effect
-        if reason == "RollingBack":
+        if reason == Reason.ROLLING_BACK:
             yield Diagnosis(Health.WARNING, f"returning to stable; approve {gate if number else 'its gate'}")
-        yield Diagnosis(
-            Health.NEEDS_APPROVAL, f"{'deletion ' * (reason == 'Withdrawing')}needs approval: {gate}"
-        )
-    if reason == "PassDue":
+        need = "deletion needs approval" if reason == Reason.WITHDRAWING else "needs approval"
+        yield Diagnosis(Health.NEEDS_APPROVAL, f"{need}: {gate}")
+    if reason == Reason.PASS_DUE:
         yield _due_pass(report)
-    elif reason == "Closed":
+    elif reason == Reason.CLOSED:
         ends = report.gate_from if report.hold is None or report.hold.until else None
         until = format_timestamp(ends) if ends is not None else ""
         verb = "queued:" if report.hold and report.hold.kind is HoldKind.QUEUE else "waiting for"
         yield Diagnosis(Health.PAUSED, f"{verb} {report.closed}", until=until)
-    elif reason == "WaitingForCheck":
+    elif reason == Reason.WAITING_FOR_CHECK:
         yield _awaited_check(report)
-    elif reason == "Soaking" and report.gate_from is not None:
+    elif reason == Reason.SOAKING and report.gate_from is not None:
         yield Diagnosis(Health.PROGRESSING, "soaking", until=format_timestamp(report.gate_from))
-    elif reason in _BY_REASON:
-        yield _BY_REASON[reason]
+    elif reason in DISPLAYS and (health := DISPLAYS[reason].health):
+        yield Diagnosis(*health)
     else:
         waits = _describe_awaited(evidence) if report.unproven else "the next pass opens its gate"
         yield Diagnosis(Health.PROGRESSING, waits)

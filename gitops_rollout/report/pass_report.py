@@ -63,6 +63,10 @@ class WorkloadReport(Progress):
         return self.change_summary and (self.change_wording or plain_summary(self.change_summary))
 
     @property
+    def can_abort(self) -> bool:
+        return self.state is not None and self.state.offered is not None and self.state.withdraw is None
+
+    @property
     def checks(self) -> Mapping[str, Finding]:
         """Return the results of the current step's metric checks and of the external checks, by name."""
         results = dict(self.metric_checks)

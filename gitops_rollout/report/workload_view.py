@@ -13,9 +13,13 @@ from gitops_rollout.api.failures import Failure
 from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.report.check_rows import CheckRow, build_check_rows
-from gitops_rollout.report.health import Evidence, Health, diagnose, format_span
+from gitops_rollout.report.health import Evidence, diagnose, format_span
 from gitops_rollout.report.outline import RevisionOutline
 from gitops_rollout.report.pass_report import WorkloadReport
+from gitops_rollout.report.reasons import (
+    Health,
+    Reason,
+)
 from gitops_rollout.report.revision_rows import RevisionRow, build_revision_rows
 from gitops_rollout.report.workload_status import Tense, WorkloadStatus, status_of
 from gitops_rollout.rollout.state.gate import TRAFFIC_SUFFIX
@@ -107,7 +111,7 @@ def view_of(
     """Build a workload's view. `failures` are those of its pipeline; `options` are as for `status_of`."""
     status = status_of(report, tense, options)
     # Until a due pass has run, the state before it is the one in effect.
-    state = report.previous_state if status.reason == "PassDue" else report.state
+    state = report.previous_state if status.reason == Reason.PASS_DUE else report.state
     revisions = build_revision_rows(report, state) if state is not None else ()
     checks = build_check_rows(report)
     own_failures = [failure for failure in failures if failure.affects(report.key.namespace, report.key.name)]

@@ -16,6 +16,7 @@ from gitops_rollout.api.hold import HoldKind
 from gitops_rollout.api.workload import WHOLE
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.report.pass_report import WorkloadReport
+from gitops_rollout.report.reasons import Reason
 from gitops_rollout.report.workload_status import status_of
 from gitops_rollout.rollout.state.model import State
 from gitops_rollout.simulate.actors.actions import Actors
@@ -40,10 +41,10 @@ def describe_deliberate_hold(kind: Kind, report: WorkloadReport | None) -> str:
         return ""
     status = status_of(report)
     remedy = status.waiting.how if status.waiting is not None else ""
-    is_deliberate = {
-        "Suspended": True,
-        "Closed": report.hold is not None and report.hold.kind in _CALENDAR_HOLDS,
-        "PausedByPartition": _is_held_by_source(kind, state),
+    is_deliberate: dict[str, bool] = {
+        Reason.SUSPENDED: True,
+        Reason.CLOSED: report.hold is not None and report.hold.kind in _CALENDAR_HOLDS,
+        Reason.PAUSED_BY_PARTITION: _is_held_by_source(kind, state),
     }
     if not is_deliberate.get(status.reason):
         return ""

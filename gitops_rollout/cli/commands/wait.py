@@ -14,6 +14,7 @@ from gitops_rollout.cli.printing.overview import Line, describe_briefly, show_li
 from gitops_rollout.cli.selection import SelectedWorkload, timeout_seconds, with_workload
 from gitops_rollout.cli.workload_lookup import find_workload
 from gitops_rollout.report.pass_report import WorkloadReport
+from gitops_rollout.report.reasons import Reason, Trait, reasons_with
 from gitops_rollout.report.workload_status import Tense
 from gitops_rollout.rollout.state.external_checks import CheckState
 
@@ -28,20 +29,11 @@ class WaitGoal(StrEnum):
 
 
 _FINAL_REASONS = {
-    WaitGoal.STABLE: frozenset({"Stable", "Held"}),
-    WaitGoal.GATE: frozenset[str](),
-    WaitGoal.CHECK: frozenset[str](),
-    WaitGoal.ROLLED_BACK: frozenset({"Aborted", "Failed", "Stable", "Held"}),
+    WaitGoal.STABLE: (Reason.STABLE, Reason.HELD),
+    WaitGoal.ROLLED_BACK: (Reason.ABORTED, Reason.FAILED, Reason.STABLE, Reason.HELD),
 }
-"""The status reasons that satisfy each goal. Gates and checks are detected separately.
-
-"Held" means that a `rollback` command keeps the workload on an earlier revision than the source wants.
-"""
-
-
-_STUCK_REASONS = frozenset({"Declined", "Aborted", "Failed", "Refused", "Blocked"})
-"""Status reasons from which a rollout does not continue until a user acts."""
-
+"""The status reasons that satisfy each goal. Gates and checks are detected separately."""
+_STUCK_REASONS = reasons_with(Trait.ENDS_WAIT)
 
 GoalOption = Annotated[
     WaitGoal,
@@ -90,8 +82,8 @@ def _is_reached(goal: WaitGoal, workload: WorkloadReport, reason: str) -> bool:
         # No evaluation is needed for a probe.
         is_due = any(not check.is_probe for check in (*ready, *workload.awaited_checks))
         # The report comes from a preview. With "PassDue", its changes are not published yet.
-        return reason != "PassDue" and is_due
-    return reason in _FINAL_REASONS[goal] or (goal is WaitGoal.GATE and bool(workload.gate_branch))
+        return reason != Reason.PASS_DUE and is_due
+    return reason in _FINAL_REASONS.get(goal, ()) or (goal is WaitGoal.GATE and bool(workload.gate_branch))
 
 
 def _needs_no_verdict(workload: WorkloadReport) -> bool:

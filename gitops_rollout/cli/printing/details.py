@@ -21,8 +21,12 @@ from gitops_rollout.kinds.registry import workload_ref
 from gitops_rollout.output.render.diff_text import change_lines
 from gitops_rollout.report.check_rows import CheckResult
 from gitops_rollout.report.conditions import inspection_command
-from gitops_rollout.report.health import Health, format_span
+from gitops_rollout.report.health import format_span
 from gitops_rollout.report.pass_report import WorkloadReport
+from gitops_rollout.report.reasons import (
+    Health,
+    Reason,
+)
 from gitops_rollout.report.revision_rows import RevisionRow
 from gitops_rollout.report.status_formatter import StatusFormatter
 from gitops_rollout.report.workload_view import StepState, WorkloadView, split_image
@@ -77,7 +81,7 @@ class Details:
         headline = f"Failed: {cause}" if view.health is Health.FAILED else f"{cause[0].upper()}{cause[1:]}"
         reason = "" if view.status.reason.lower() in cause else f" ({view.status.reason})"
         show_field("Status", f"{mark} {headline}{reason}", colour)
-        is_unclear = self.report.unproven or view.status.reason in ("Refused", "Blocked")
+        is_unclear = self.report.unproven or view.status.reason in (Reason.REFUSED, Reason.BLOCKED)
         if explain or (is_unclear and view.health is not Health.NEEDS_APPROVAL):
             show_field("Detail", view.status.message)
         if view.position is not None:
@@ -176,12 +180,12 @@ class Details:
     def _describe_next(self) -> str:
         waiting, report = self.view.status.waiting, self.report
         assert waiting is not None  # noqa: S101  # the caller checks
-        if self.view.status.reason == "Soaking":
+        if self.view.status.reason == Reason.SOAKING:
             outcome = "it continues automatically" if report.follows else "the next gate opens"
             return f"After the soak, {outcome}."
         age = self.formatter.now - parse_timestamp(waiting.since) if waiting.since else timedelta()
         what = waiting.what
-        if report.hold is not None and self.view.status.reason == "Closed":
+        if report.hold is not None and self.view.status.reason == Reason.CLOSED:
             what = "a free slot (maxConcurrent)" if report.hold.kind is HoldKind.QUEUE else what
         elif report.gate is not None:  # The status line already describes the gate.
             what = what.replace(f"gate {report.gate.step}", "approval" if report.gate_branch else "a gate", 1)
@@ -203,7 +207,7 @@ class Details:
         for check in self.report.awaited_checks:
             for result in () if check.is_running else ("pass", "fail"):
                 yield f"To {result} {check.name}", report_command(check, target, result)
-        if state is not None and state.offered is not None and state.withdraw is None:
+        if self.report.can_abort:
             yield "To abort", f"gitops-rollout abort {target}"
         elif state is not None and state.candidate is None and state.stables and self._pods_fail:
             yield "To return to the previous revision", f"gitops-rollout rollback {target} --now"

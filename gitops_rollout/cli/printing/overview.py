@@ -11,7 +11,7 @@ from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.cli.printing.console import out
 from gitops_rollout.cli.printing.layout import HEALTH_MARKS, cut, cut_middle, plain, width, wrap
 from gitops_rollout.kinds.registry import workload_ref
-from gitops_rollout.report.health import Health
+from gitops_rollout.report.reasons import Health
 from gitops_rollout.report.workload_view import WorkloadView, split_image
 
 _GAP = "  "

@@ -19,8 +19,8 @@ from gitops_rollout.cli.printing.layout import plain, show_command, show_field, 
 from gitops_rollout.cli.printing.overview import Line, show_lines, sort_lines
 from gitops_rollout.kinds.registry import workload_ref
 from gitops_rollout.report.failures import FAILURE_WARNINGS, failures_of
-from gitops_rollout.report.health import Health
 from gitops_rollout.report.pass_report import ROUTINE_NOTES, Report, WorkloadReport, shared_notes
+from gitops_rollout.report.reasons import Health
 from gitops_rollout.report.status_formatter import StatusFormatter
 from gitops_rollout.report.workload_status import Tense
 

@@ -6,8 +6,8 @@ from dataclasses import dataclass
 from gitops_rollout.cli.printing.layout import cut, show_line, width
 from gitops_rollout.cli.printing.overview import Line, describe_briefly, show_lines, show_totals, sort_lines
 from gitops_rollout.cli.printing.rollouts import show_all_problems, show_workload
-from gitops_rollout.report.health import Health
 from gitops_rollout.report.pass_report import Report
+from gitops_rollout.report.reasons import Health
 from gitops_rollout.report.status_formatter import StatusFormatter
 
 

@@ -9,13 +9,14 @@ from datetime import datetime
 
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
 from gitops_rollout.report.pass_report import WorkloadReport
+from gitops_rollout.report.reasons import Trait, reasons_with
 from gitops_rollout.report.replica_counts import count_revision_replicas
 from gitops_rollout.report.workload_status import describe_candidate_extent, status_of
 from gitops_rollout.rollout.state.timestamps import format_timestamp
 
 _TRANSITION_FIELDS = ("phase", "stable", "candidate", "step", "gate")
 """The status fields whose change causes an Event."""
-_WARNING_PHASES = frozenset({"RollingBack", "Aborted", "Failed", "TrafficRefused"})
+_WARNING_PHASES = reasons_with(Trait.WARNING_EVENT)
 _MAX_MESSAGE_BYTES = 1024
 """The size limit in bytes for an Event's message."""
 

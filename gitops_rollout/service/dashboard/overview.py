@@ -6,7 +6,7 @@ from dataclasses import asdict, dataclass, replace
 from urllib.parse import urlencode
 
 from gitops_rollout.api.json_values import parse_natural
-from gitops_rollout.report.health import Health
+from gitops_rollout.report.reasons import Health
 from gitops_rollout.service.dashboard.rows import Row
 
 PAGE_SIZE = 100

@@ -20,6 +20,7 @@ from gitops_rollout.api.json_values import Object, parse_natural
 from gitops_rollout.errors import Refused, RolloutError
 from gitops_rollout.history.output_history import OutputHistory
 from gitops_rollout.report.json_output import impact_json
+from gitops_rollout.report.reasons import Reason
 from gitops_rollout.service.dashboard.event_stream import stream_changes
 from gitops_rollout.service.dashboard.live_data import CheckSeries, LiveData
 from gitops_rollout.service.dashboard.openapi import openapi_document
@@ -81,7 +82,7 @@ class Dashboard:
         except HTTPException as failure:
             # The row's health and commands are needed most when the output branch is broken.
             # A blocked workload exists, although its record is refused.
-            error, status = failure.detail, 200 if row.state == "Blocked" else failure.status_code
+            error, status = failure.detail, 200 if row.state == Reason.BLOCKED else failure.status_code
         shared = [failure for failure in self.board.failures.get(row.pipeline, ()) if not failure.workload]
         page = RolloutPage(
             row, detail, self._series(row, detail), self.board.cli_options.get(row.pipeline, "")

@@ -22,8 +22,14 @@ from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.kinds.registry import kind_named, workload_ref
 from gitops_rollout.report.check_rows import CheckRow
 from gitops_rollout.report.conditions import AWAITED_FACTS
-from gitops_rollout.report.health import Evidence, Health, diagnose
+from gitops_rollout.report.health import Evidence, diagnose
 from gitops_rollout.report.pass_report import WorkloadReport
+from gitops_rollout.report.reasons import (
+    DISPLAYS,
+    Health,
+    Reason,
+    Trait,
+)
 from gitops_rollout.report.revision_rows import RevisionRow
 from gitops_rollout.report.workload_status import (
     Tense,
@@ -40,19 +46,8 @@ from gitops_rollout.rollout.strategies.candidate_size import component_sizes
 BLOCKED, NEEDS_USER, MOVING, AT_REST = "blocked", "asked", "moving", "rests"
 _PageOnlyProblems = Annotated[SkipJsonSchema[tuple[Problem, ...]], Field(exclude=True)]
 """Problems as data, for the pages. The API returns their texts."""
-PASS_DUE = "PassDue"  # noqa: S105
+PASS_DUE = Reason.PASS_DUE.value
 """The state of a workload for which a dry run found a change that is not pushed yet."""
-_WAITING_FOR_USER = {
-    "WaitingForGate",
-    "WaitingForCheck",
-    "Attaching",
-    "ReplicasKept",
-    "Declined",
-    "Withdrawing",
-    "RollingBack",
-    "Draining",
-}
-"""Status reasons that count as waiting for a user, even if the report names no open gate."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -219,7 +214,7 @@ def with_failures(row: Row, failures: Sequence[Failure]) -> Row:
         row = replace(row, urgency=BLOCKED, problems=texts, problem_details=details)
     # An otherwise healthy workload shows what the failures alone mean for the health.
     healthy = WorkloadReport(row.key)
-    diagnosis = diagnose(Evidence(healthy, "Stable", (), (), failures, datetime.now(UTC)))
+    diagnosis = diagnose(Evidence(healthy, Reason.STABLE, (), (), failures, datetime.now(UTC)))
     return replace(row, **diagnosis._asdict()) if diagnosis.health.rank < row.health.rank else row
 
 
@@ -252,18 +247,12 @@ def _external_verdict(check: ExternalCheck) -> ExternalVerdict:
 
 
 def _urgency(report: WorkloadReport, status: WorkloadStatus) -> str:
-    stalled = any(
-        condition.type == "Stalled" and condition.status == "True" for condition in status.conditions
-    )
-    progressing = any(
-        condition.type == "Progressing" and condition.status == "True" for condition in status.conditions
-    )
-    rules = (
-        (stalled, BLOCKED),
-        (bool(report.gate_branch) or status.reason in _WAITING_FOR_USER, NEEDS_USER),
-        (progressing, MOVING),
-    )
-    return next((urgency for holds, urgency in rules if holds), AT_REST)
+    traits = DISPLAYS[status.reason].traits
+    if any(condition.type == "Stalled" and condition.status == "True" for condition in status.conditions):
+        return BLOCKED
+    if report.gate_branch or Trait.NEEDS_USER in traits:
+        return NEEDS_USER
+    return AT_REST if Trait.AT_REST in traits else MOVING
 
 
 def _revision_label(report: WorkloadReport, revision: str | None) -> str:

@@ -14,7 +14,11 @@ from urllib.parse import quote
 from gitops_rollout.api.failures import Component, Failure
 from gitops_rollout.api.json_values import Object
 from gitops_rollout.api.settings.settings import NotificationFormat
-from gitops_rollout.report.health import Health
+from gitops_rollout.report.reasons import (
+    Health,
+    Trait,
+    reasons_with,
+)
 from gitops_rollout.rollout.state.timestamps import format_timestamp
 from gitops_rollout.service.dashboard.rows import AT_REST, PASS_DUE, Row
 from gitops_rollout.service.dashboard.wording import describe_failing, describe_next_action, list_commands
@@ -22,10 +26,8 @@ from gitops_rollout.service.dashboard.wording import describe_failing, describe_
 SentStamps = Mapping[str, str]
 """The last stamp sent to a receiver, by `Row.place` or `failure_key`."""
 
-SILENT_STATES = frozenset({"Soaking", "Closed", "Following", "WaitingForProof", "Draining"})
-"""States that a rollout leaves by itself. They cause no notification, unless its pods or checks fail."""
-_ANNOUNCED_FAILURES = frozenset({"Failed", "Blocked", "Refused", "ProgressDeadlineExceeded", "RollingBack"})
-"""States whose own notification already reports a failure."""
+SILENT_STATES = reasons_with(Trait.SILENT)
+_ANNOUNCED_FAILURES = reasons_with(Trait.REPORTS_FAILURE)
 _FAILED_SUFFIX = " failed"
 _MAX_LISTED_FAILURES = 3
 """The maximum number of failures that one chat message lists."""

@@ -12,6 +12,7 @@ from dataclasses import dataclass, field
 from datetime import datetime, timedelta
 
 from gitops_rollout.api.policy.policy import BUILT_IN_POLICY
+from gitops_rollout.report.reasons import Reason
 from gitops_rollout.report.workload_status import status_of
 from gitops_rollout.rollout.state.gate import rollout_steps
 from gitops_rollout.rollout.state.metric_window import soak_seconds
@@ -106,6 +107,6 @@ class Liveness:
             return ""
         status = status_of(service.report)
         # `Closed` is a freeze or a closed rollout window, which may last any time.
-        if status.waiting is None or status.reason == "Closed":
+        if status.waiting is None or status.reason == Reason.CLOSED:
             return ""
         return f"{status.reason}: {status.message}" if status.waiting.who.startswith(_UNATTENDED) else ""

@@ -1,6 +1,5 @@
 """Test `explain`, and check that it knows every state and alert."""
 
-import ast
 import re
 
 import pytest
@@ -8,6 +7,7 @@ import yaml
 
 from docs.generators.codes import ALERTS_DATA, render_alerts
 from gitops_rollout.api.codes import load_explanations, load_topics
+from gitops_rollout.report.reasons import Reason
 from tests.cli.shell import Team, run
 from tests.project.checkout import ROOT
 
@@ -92,11 +92,8 @@ def test_unknown_name_exits_2_with_a_hint(words, hint):
 
 
 def test_every_state_is_explained_with_one_command():
-    tree = ast.parse((ROOT / "gitops_rollout/report/workload_status.py").read_text(encoding="utf-8"))
-    words = {node.value for node in ast.walk(tree) if isinstance(node, ast.Constant)}
-    states = {word for word in words if isinstance(word, str) and re.fullmatch(r"([A-Z][a-z]+)+", word)}
     entries = load_topics()[0].entries
-    assert entries.keys() == states - {"Ready", "Progressing", "Stalled", "True", "False"}
+    assert entries.keys() == set(Reason)
     assert {name for name, entry in entries.items() if entry["do"].count("`gitops-rollout ") != 1} == set()
 
 
