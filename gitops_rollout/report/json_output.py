@@ -19,7 +19,6 @@ from gitops_rollout.report.pass_report import Report, WorkloadReport
 from gitops_rollout.report.replica_counts import count_revision_replicas
 from gitops_rollout.report.status_formatter import StatusFormatter
 from gitops_rollout.report.workload_status import Tense, Waiting
-from gitops_rollout.report.workload_view import WorkloadView
 from gitops_rollout.rollout.state.external_checks import ExternalCheck
 from gitops_rollout.rollout.state.inputs import PublishedState
 from gitops_rollout.rollout.state.model import State
@@ -107,24 +106,14 @@ def workload_json(report: WorkloadReport, formatter: StatusFormatter) -> Object:
     external = {check.name: external_check_json(check) for check in formatter.external_checks(report)}
     return {
         **key_json(report.key),
-        "reason": status.reason,
-        "message": status.message,
-        **_view_json(view),
+        **view.to_json(),
         **_state_json(report.state),
         "revisions": [revision.to_json() for revision in count_revision_replicas(report)],
         "change": report.change_summary,
         "gate": _gate_json(report),
         "waiting": _waiting_json(status.waiting),
         "impact": impact_json(report.impact) if report.impact else None,
-        "conditions": [
-            {
-                "type": condition.type,
-                "status": condition.status,
-                "reason": condition.reason,
-                "message": condition.message,
-            }
-            for condition in status.conditions
-        ],
+        "conditions": [asdict(condition) for condition in status.conditions],
         "checks": [
             {
                 "name": name,
@@ -137,34 +126,6 @@ def workload_json(report: WorkloadReport, formatter: StatusFormatter) -> Object:
         ],
         "notes": problems_json(report.notes),
         "errors": problems_json((*report.problems, *report.blocked)),
-    }
-
-
-def _view_json(view: WorkloadView) -> Object:
-    position, change = view.position, view.change
-    steps: list[Json] = [
-        {"name": step.name, "label": step.label, "state": step.state.value}
-        for step in (position.steps if position else ())
-    ]
-    return {
-        "health": view.health.value,
-        "cause": view.cause,
-        "position": {"number": position.number, "steps": steps} if position else None,
-        "update": asdict(change) if change else None,
-        "capacity": [
-            {
-                "role": row.role,
-                "revision": row.id,
-                "object": row.object,
-                "images": [*row.images],
-                "pods": row.pods,
-                "readyPods": row.ready_pods,
-                "gpus": row.gpus,
-                "weight": row.traffic,
-                "liveWeight": row.live_traffic,
-            }
-            for row in view.revisions
-        ],
     }
 
 

@@ -73,19 +73,21 @@ def _build_row(report: WorkloadReport, state: State, role: str, revision: str) -
     has_route = routing.published_route(state) is not None
     live = report.seen.live_traffic if has_route else None
     return RevisionRow(
-        role,
-        revision,
-        graph.name if graph is not None else report.key.name,
-        outline.images,
-        tuple(
+        role=role,
+        id=revision,
+        object=graph.name if graph is not None else report.key.name,
+        images=outline.images,
+        components=tuple(
             ComponentReplicas(name, count, None if ready is None else ready.get(name, 0))
             for name, count in sorted(desired.items())
         ),
-        sum(desired[part.name] * part.pods_per_replica for part in sized) if sized else None,
-        None if ready is None else sum(ready.get(part.name, 0) * part.pods_per_replica for part in sized),
-        sum(desired[part.name] * part.gpus_per_replica for part in own) if sized else None,
-        (100 - weight if role == "stable" else weight) if has_route else None,
-        role == "candidate" and bool(state.published.header),
+        pods=sum(desired[part.name] * part.pods_per_replica for part in sized) if sized else None,
+        ready_pods=None
+        if ready is None
+        else sum(ready.get(part.name, 0) * part.pods_per_replica for part in sized),
+        gpus=sum(desired[part.name] * part.gpus_per_replica for part in own) if sized else None,
+        traffic=(100 - weight if role == "stable" else weight) if has_route else None,
+        header=role == "candidate" and bool(state.published.header),
         live_traffic=live.weights.get(revision, 0) if live else None,
         live_header=live is not None and live.header_revision == revision,
     )

@@ -118,12 +118,11 @@ def _reason_and_message(report: WorkloadReport, tense: Tense) -> tuple[Reason, s
     if report.blocked:
         return Reason.BLOCKED, DISPLAYS[Reason.BLOCKED].message
     if tense is Tense.IS and (report.change_summary or report.removed):
-        return Reason.PASS_DUE, DISPLAYS[Reason.PASS_DUE].message.format(
-            change=report.shown_change or "remove it"
-        )
+        change = report.shown_change or "remove it"
+        return Reason.PASS_DUE, DISPLAYS[Reason.PASS_DUE].message.format(change=change)
+    if state is None and report.removed and not report.problems:
+        return Reason.GONE, DISPLAYS[Reason.GONE].message
     if state is None:
-        if report.removed and not report.problems:
-            return Reason.GONE, DISPLAYS[Reason.GONE].message
         why = "its spec is refused, so it is not published" if report.problems else "it was never accepted"
         return Reason.REFUSED, why
     reason = _published_reason(report, state)

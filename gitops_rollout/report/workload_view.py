@@ -1,17 +1,20 @@
-"""The view model of one workload, which the terminal and the dashboard share. No I/O.
+"""The view of one workload, which terminal, JSON, dashboard, metrics and cluster status share. No I/O.
 
 `view_of` adds to a workload's status what an operator asks first: is it healthy, which step is it at, what is
 changing, and what runs. All texts are plain, and may contain users' text: escape them for the display.
 """
 
 from collections.abc import Iterable
-from dataclasses import dataclass
-from datetime import datetime
+from dataclasses import asdict, dataclass, field
+from datetime import UTC, datetime
 from enum import StrEnum
 
 from gitops_rollout.api.failures import Failure
+from gitops_rollout.api.json_values import Json, Object
+from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.api.workload import WorkloadKey
+from gitops_rollout.kinds.registry import kind_named
 from gitops_rollout.report.check_rows import CheckRow, build_check_rows
 from gitops_rollout.report.health import Evidence, diagnose, format_span
 from gitops_rollout.report.outline import RevisionOutline
@@ -21,10 +24,11 @@ from gitops_rollout.report.reasons import (
     Reason,
 )
 from gitops_rollout.report.revision_rows import RevisionRow, build_revision_rows
-from gitops_rollout.report.workload_status import Tense, WorkloadStatus, status_of
+from gitops_rollout.report.workload_status import Tense, WorkloadStatus, describe_candidate_extent, status_of
 from gitops_rollout.rollout.state.gate import TRAFFIC_SUFFIX
 from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.state.timestamps import parse_timestamp
+from gitops_rollout.rollout.strategies.candidate_size import component_sizes
 
 
 class StepState(StrEnum):
@@ -91,6 +95,34 @@ class WorkloadView:
     """When the cause began, in RFC 3339; empty if unknown."""
     until: str = ""
     """When the cause will end, such as a soak."""
+    state: State | None = field(default=None, compare=False, repr=False)
+    """The state in effect. Until a due pass has run, that is the one before it."""
+    open_gate: str = ""
+    """The step of the gate that can be merged now; empty if there is none."""
+    problems: tuple[Problem, ...] = ()
+    """The problems that block the workload or refuse its spec."""
+
+    @property
+    def extent(self) -> str:
+        """Describe how much is published as the candidate, such as `2 of 4 groups`; empty if nothing."""
+        return describe_candidate_extent(self.key, self.state) if self.state is not None else ""
+
+    @property
+    def replica_percent(self) -> int | None:
+        """Return the candidate's share of the published replicas; None without a candidate."""
+        kind, state = kind_named(self.key.kind), self.state
+        if state is None or state.candidate is None or kind is None:
+            return None
+        components = component_sizes(kind.under(state.strategy), state).values()
+        total = sum(component.candidate + component.stable for component in components)
+        return 100 * sum(component.candidate for component in components) // total if total else 0
+
+    @property
+    def weight(self) -> int | None:
+        """Return the candidate's weight in percent; None without a candidate or a route."""
+        if self.state is None or self.state.candidate is None or self.state.routed is None:
+            return None
+        return self.state.published.weight or 0
 
     def cause_at(self, now: datetime) -> str:
         """Return the cause with its age or its remaining time."""
@@ -100,34 +132,63 @@ class WorkloadView:
             f"{self.cause} for {format_span(now - parse_timestamp(self.since))}" if self.since else self.cause
         )
 
+    def to_json(self) -> Object:
+        """Serialize its part of a workload's entry in `-o json`."""
+        position, change = self.position, self.change
+        steps: list[Json] = [
+            {"name": step.name, "label": step.label, "state": step.state.value}
+            for step in (position.steps if position else ())
+        ]
+        return {
+            "reason": self.status.reason,
+            "message": self.status.message,
+            "health": self.health.value,
+            "cause": self.cause,
+            "position": {"number": position.number, "steps": steps} if position else None,
+            "update": asdict(change) if change else None,
+            "capacity": [
+                {
+                    "role": row.role,
+                    "revision": row.id,
+                    "object": row.object,
+                    "images": [*row.images],
+                    "pods": row.pods,
+                    "readyPods": row.ready_pods,
+                    "gpus": row.gpus,
+                    "weight": row.traffic,
+                    "liveWeight": row.live_traffic,
+                }
+                for row in self.revisions
+            ],
+        }
+
 
 def view_of(
     report: WorkloadReport,
-    now: datetime,
+    now: datetime | None = None,
     tense: Tense = Tense.DID,
     options: str = "",
     failures: Iterable[Failure] = (),
 ) -> WorkloadView:
     """Build a workload's view. `failures` are those of its pipeline; `options` are as for `status_of`."""
     status = status_of(report, tense, options)
-    # Until a due pass has run, the state before it is the one in effect.
     state = report.previous_state if status.reason == Reason.PASS_DUE else report.state
     revisions = build_revision_rows(report, state) if state is not None else ()
     checks = build_check_rows(report)
     own_failures = [failure for failure in failures if failure.affects(report.key.namespace, report.key.name)]
-    diagnosis = diagnose(Evidence(report, status.reason, revisions, checks, own_failures, now))
+    evidence = Evidence(report, status.reason, revisions, checks, own_failures, now or datetime.now(UTC))
     return WorkloadView(
-        report.key,
-        diagnosis.health,
-        diagnosis.cause,
-        status,
-        _position(report, state) if state is not None else None,
-        _change(report),
-        revisions,
-        checks,
-        report.pull_request_url,
-        diagnosis.since,
-        diagnosis.until,
+        **diagnose(evidence)._asdict(),
+        key=report.key,
+        status=status,
+        position=_position(report, state) if state is not None else None,
+        change=_change(report),
+        revisions=revisions,
+        checks=checks,
+        pull_request=report.pull_request_url,
+        state=state,
+        open_gate=report.gate.step if report.gate is not None and report.gate_branch else "",
+        problems=(*report.blocked, *report.problems),
     )
 
 

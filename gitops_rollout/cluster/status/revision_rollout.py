@@ -11,7 +11,7 @@ from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, 
 from gitops_rollout.report.pass_report import WorkloadReport
 from gitops_rollout.report.reasons import Trait, reasons_with
 from gitops_rollout.report.replica_counts import count_revision_replicas
-from gitops_rollout.report.workload_status import describe_candidate_extent, status_of
+from gitops_rollout.report.workload_view import view_of
 from gitops_rollout.rollout.state.timestamps import format_timestamp
 
 _TRANSITION_FIELDS = ("phase", "stable", "candidate", "step", "gate")
@@ -23,13 +23,13 @@ _MAX_MESSAGE_BYTES = 1024
 
 def build_rollout_status(report: WorkloadReport) -> Object:
     """Build a workload's status without timestamps. Empty fields are omitted."""
-    current, state = status_of(report), report.state
-    problems = (str(problem) for problem in (*report.blocked, *report.problems)[:3])
+    view = view_of(report)
+    current, state = view.status, view.state
     fields: Object = {
         "phase": current.reason,
-        "message": "; ".join([current.message, *problems]),
-        "gate": report.gate.step if report.gate is not None and report.gate_branch else "",
-        "pullRequest": report.pull_request_url,
+        "message": "; ".join([current.message, *map(str, view.problems[:3])]),
+        "gate": view.open_gate,
+        "pullRequest": view.pull_request,
         "next": current.waiting.with_abort_hint if current.waiting is not None else "",
         "conditions": [asdict(condition) for condition in current.conditions],
     }
@@ -41,7 +41,7 @@ def build_rollout_status(report: WorkloadReport) -> Object:
             "stable": state.stable,
             "candidate": state.candidate or state.offered,
             "step": state.published.step,
-            "published": describe_candidate_extent(report.key, state),
+            "published": view.extent,
             "weight": state.published.weight,
         }
     return {name: value for name, value in fields.items() if value}

@@ -91,17 +91,17 @@ def read_rollout_detail(
     states = (version.file.state for version in location.versions(output_history.head) if version.file)
     attempt = find_latest_attempt(profile, published, states)
     return RolloutDetail(
-        _stages(kind, state),
-        render_page("timeline.html", {"chart": chart, "names": names}) if chart else "",
-        tuple(history_json(published)),
-        names,
-        old,
-        new,
-        compare_revisions(location.kind, published, old, new) if old != new else None,
-        tuple(read_events(output_history, key, _MAX_EVENTS)),
-        attempt.steps if attempt is not None and state.offered is None else rollout_steps(kind, state),
-        attempt,
-        state.candidate is None and any(map(published.history.get, state.stables)),
+        stages=_stages(kind, state),
+        picture=render_page("timeline.html", {"chart": chart, "names": names}) if chart else "",
+        revisions=tuple(history_json(published)),
+        names=names,
+        old=old,
+        new=new,
+        impact=compare_revisions(location.kind, published, old, new) if old != new else None,
+        events=tuple(read_events(output_history, key, _MAX_EVENTS)),
+        steps=attempt.steps if attempt is not None and state.offered is None else rollout_steps(kind, state),
+        attempt=attempt,
+        can_roll_back=state.candidate is None and any(map(published.history.get, state.stables)),
     )
 
 

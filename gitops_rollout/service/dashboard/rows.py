@@ -31,17 +31,10 @@ from gitops_rollout.report.reasons import (
     Trait,
 )
 from gitops_rollout.report.revision_rows import RevisionRow
-from gitops_rollout.report.workload_status import (
-    Tense,
-    Waiting,
-    WorkloadStatus,
-    describe_candidate_extent,
-)
+from gitops_rollout.report.workload_status import Tense, Waiting, WorkloadStatus
 from gitops_rollout.report.workload_view import Change, Position, view_of
 from gitops_rollout.rollout.state.external_checks import CheckState, ExternalCheck
 from gitops_rollout.rollout.state.facts import FactType, ObservedPod
-from gitops_rollout.rollout.state.model import State
-from gitops_rollout.rollout.strategies.candidate_size import component_sizes
 
 BLOCKED, NEEDS_USER, MOVING, AT_REST = "blocked", "asked", "moving", "rests"
 _PageOnlyProblems = Annotated[SkipJsonSchema[tuple[Problem, ...]], Field(exclude=True)]
@@ -168,41 +161,40 @@ def build_row(
     tense: Tense = Tense.DID,
 ) -> Row:
     """Build the row of a workload. `options` is appended to the commands that the row suggests."""
-    view = view_of(report, now or datetime.now(UTC), tense, options)
-    key, status = report.key, view.status
-    state = report.previous_state if status.reason == PASS_DUE else report.state
+    view = view_of(report, now, tense, options)
+    key, status, state = view.key, view.status, view.state
     kind = kind_named(key.kind)
     return Row(
-        pipeline,
-        kind.short if kind is not None else key.kind,
-        key.namespace,
-        key.name,
-        workload_ref(key),
-        _urgency(report, status),
-        status.reason,
-        status.message,
-        _revision_label(report, state.stable if state is not None else None),
-        _revision_label(report, (state.candidate or state.offered) if state is not None else None),
-        _candidate_replica_percent(key, state),
-        _candidate_traffic_percent(state),
-        describe_candidate_extent(key, state) if state is not None else "",
-        status.waiting,
-        report.gate_branch,
-        tuple(str(problem) for problem in (*report.blocked, *report.problems)),
-        _web_url(report.pull_request_url),
-        _proofs(report),
-        view.health,
-        view.cause,
-        view.since,
-        view.until,
-        view.position,
-        view.change,
-        view.revisions,
-        view.checks,
-        tuple(map(_external_verdict, report.external_checks)),
-        tuple(map(str, report.notes)),
-        report.seen.observed_pods,
-        problem_details=(*report.blocked, *report.problems),
+        pipeline=pipeline,
+        kind=kind.short if kind is not None else key.kind,
+        namespace=key.namespace,
+        name=key.name,
+        typed=workload_ref(key),
+        urgency=_urgency(report, status),
+        state=status.reason,
+        message=status.message,
+        stable=_revision_label(report, state.stable if state is not None else None),
+        candidate=_revision_label(report, (state.candidate or state.offered) if state is not None else None),
+        replicas=view.replica_percent,
+        requests=view.weight,
+        extent=view.extent,
+        waiting=status.waiting,
+        branch=report.gate_branch,
+        problems=tuple(map(str, view.problems)),
+        link=_web_url(view.pull_request),
+        proofs=_proofs(report),
+        health=view.health,
+        cause=view.cause,
+        since=view.since,
+        until=view.until,
+        position=view.position,
+        change=view.change,
+        published=view.revisions,
+        checks=view.checks,
+        external_checks=tuple(map(_external_verdict, report.external_checks)),
+        warnings=tuple(map(str, report.notes)),
+        pods=report.seen.observed_pods,
+        problem_details=view.problems,
         warning_details=report.notes,
     )
 
@@ -258,18 +250,3 @@ def _urgency(report: WorkloadReport, status: WorkloadStatus) -> str:
 def _revision_label(report: WorkloadReport, revision: str | None) -> str:
     """Return a revision's id with its description, if the report has one."""
     return report.revision_names.get(revision or "", revision or "")
-
-
-def _candidate_replica_percent(key: WorkloadKey, state: State | None) -> int | None:
-    kind = kind_named(key.kind)
-    if state is None or state.candidate is None or kind is None:
-        return None
-    components = component_sizes(kind.under(state.strategy), state).values()
-    total = sum(component.candidate + component.stable for component in components)
-    return 100 * sum(component.candidate for component in components) // total if total else 0
-
-
-def _candidate_traffic_percent(state: State | None) -> int | None:
-    if state is None or state.candidate is None or state.routed is None:
-        return None
-    return state.published.weight or 0

@@ -4,10 +4,11 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from datetime import datetime
 
+from gitops_rollout.report.check_rows import CheckResult
 from gitops_rollout.report.pass_report import WorkloadReport
-from gitops_rollout.report.workload_status import status_of
+from gitops_rollout.report.workload_view import view_of
 from gitops_rollout.rollout.phases.source_spec.respelling import Respelling
-from gitops_rollout.rollout.state.facts import Answer, Observation
+from gitops_rollout.rollout.state.facts import Observation
 from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.state.timestamps import parse_timestamp
 
@@ -99,36 +100,36 @@ class WorkloadMetrics:
 
 def workload_metrics_of(pipeline: str, report: WorkloadReport) -> WorkloadMetrics:
     """Extract the metric values from a workload's report."""
-    key, state, status = report.key, report.state, status_of(report)
+    view = view_of(report)
+    key, state, status = view.key, view.state, view.status
     labels = (pipeline, key.namespace, key.kind, key.name)
-    blocked = tuple(dict.fromkeys(problem.code for problem in (*report.blocked, *report.problems)))
+    blocked = tuple(dict.fromkeys(problem.code for problem in view.problems))
     if state is None:
         return WorkloadMetrics(labels, reason=status.reason, blocked=blocked)
-    booleans = {"True": True, "False": False}
     return WorkloadMetrics(
-        labels,
-        state.stable,
-        state.candidate or "",
-        _candidate_share(state),
-        status.reason,
-        blocked,
-        state.routerPolicy.version if state.routerPolicy is not None else None,
-        tuple(
-            (name, finding.answer is Answer.YES)
-            for name, finding in report.checks.items()
-            if finding.answer is not Answer.UNKNOWN
+        labels=labels,
+        stable=state.stable,
+        candidate=state.candidate or "",
+        candidate_traffic_percent=None if view.weight is None else state.published.traffic_percent,
+        reason=status.reason,
+        blocked=blocked,
+        router_policy_version=state.routerPolicy.version if state.routerPolicy is not None else None,
+        checks=tuple(
+            (check.name, check.result is CheckResult.PASSED)
+            for check in view.checks
+            if check.result in (CheckResult.PASSED, CheckResult.FAILED)
         ),
-        tuple(
-            (condition.type, booleans[condition.status])
+        conditions=tuple(
+            (condition.type, condition.status == "True")
             for condition in status.conditions
-            if condition.type.startswith("Route") and condition.status in booleans
+            if condition.type.startswith("Route") and condition.status != "Unknown"
         ),
-        report.gate.step if report.gate is not None and report.gate_branch else "",
-        status.waiting.since if status.waiting is not None else "",
-        state.rejected.why if state.rejected is not None else "",
-        (*_observed_samples(report.seen),),
-        _wanted_revision(state),
-        report.spelling,
+        gate_step=view.open_gate,
+        waiting_since=status.waiting.since if status.waiting is not None else "",
+        rejection_reason=state.rejected.why if state.rejected is not None else "",
+        observed_samples=(*_observed_samples(report.seen),),
+        wanted_revision=_wanted_revision(state),
+        respelling=report.spelling,
     )
 
 
@@ -148,9 +149,3 @@ def _wanted_revision(state: State) -> str:
     # A rejected revision comes first, because the source still asks for it although no gate offers it.
     rejected = state.rejected.revision if state.rejected is not None else None
     return rejected or state.offered or state.stable
-
-
-def _candidate_share(state: State) -> int | None:
-    return (
-        state.published.traffic_percent if state.candidate is not None and state.routed is not None else None
-    )
