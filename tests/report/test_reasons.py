@@ -1,0 +1,115 @@
+"""Test that every state can be displayed, and that the displays agree on it."""
+
+from dataclasses import asdict, replace
+from datetime import UTC, datetime
+
+import pytest
+import yaml
+
+from gitops_rollout.api.policy.checks import Check
+from gitops_rollout.api.policy.policy import BUILT_IN_POLICY, STEP_ALL
+from gitops_rollout.api.problems import Problem
+from gitops_rollout.api.workload import WorkloadKey
+from gitops_rollout.cluster.status.revision_rollout import build_rollout_status
+from gitops_rollout.report.json_output import workload_json
+from gitops_rollout.report.pass_report import WorkloadReport
+from gitops_rollout.report.reasons import Reason
+from gitops_rollout.report.status_formatter import StatusFormatter
+from gitops_rollout.report.workload_status import Tense, status_of
+from gitops_rollout.rollout.state.facts import LIVE, Fact, FactType
+from gitops_rollout.rollout.state.gate import COMPLETE, REPLICAS, Gate
+from gitops_rollout.rollout.state.model import (
+    Accepted,
+    Held,
+    Identity,
+    Published,
+    Rejected,
+    Since,
+    State,
+    Withdraw,
+)
+from gitops_rollout.service.dashboard.rows import build_row
+from gitops_rollout.service.metrics.workload_metrics import workload_metrics_of
+
+KEY = WorkloadKey("serving", "ModelServing", "chat")
+NOON = "2026-01-05T12:00:00Z"
+
+
+def accepted(replicas=4, **policy):
+    return Accepted("", {"replicas": replicas}, replace(BUILT_IN_POLICY, **policy).to_json())
+
+
+def report(state, **fields):
+    return WorkloadReport(KEY, state, **fields)
+
+
+def rejected(why):
+    return report(replace(STABLE, rejected=Rejected("r2", "", 1, None, why)))
+
+
+def problems(code):
+    return (Problem(code=code, message="details"),)
+
+
+STABLE = State(
+    seq=2,
+    workload=Identity(KEY.kind),
+    accepted=accepted(),
+    stable="r1",
+    since=Since(NOON),
+    installation="prod",
+)
+ROLLING = replace(STABLE, candidate="r2", offered="r2", published=Published(step=STEP_ALL.name))
+CHECKED = replace(
+    ROLLING, accepted=accepted(steps=(replace(STEP_ALL, checks=(Check("evals", external=True),)),))
+)
+GATE = Gate(step=COMPLETE, attempt=1, revision="r2", digest="", allows={}, partition=None, counts={})
+REPORTS = {
+    "Stable": report(STABLE),
+    "PassDue": report(STABLE, removed=True),
+    "WaitingForGate": report(ROLLING, gate=replace(GATE, step="half")),
+    "Soaking": report(ROLLING, gate_from=datetime(2026, 1, 6, tzinfo=UTC)),
+    "WaitingForProof": report(ROLLING, unproven=(LIVE,)),
+    "WaitingForCheck": report(CHECKED, gate=GATE, unproven=(Fact(FactType.VERDICT, "evals"),)),
+    "Following": report(ROLLING, gate=GATE, follows=True),
+    "Closed": report(ROLLING, closed="a freeze"),
+    "Attaching": report(STABLE, gate=replace(GATE, route_digest="abc")),
+    "Draining": report(replace(ROLLING, since=Since(NOON, drain=NOON))),
+    "TrafficRefused": report(ROLLING, notes=problems("TRAFFIC_REFUSED")),
+    "Suspended": report(replace(ROLLING, accepted=accepted(suspend=True))),
+    "PausedByPartition": report(ROLLING),
+    "NothingRuns": report(replace(ROLLING, accepted=accepted(replicas=0))),
+    "Declined": rejected("declined"),
+    "ProgressDeadlineExceeded": report(ROLLING, unproven=(LIVE,), stuck="not synced"),
+    "RollingBack": report(replace(ROLLING, offered=None)),
+    "Failed": rejected("failed"),
+    "Aborted": rejected("aborted"),
+    "Held": report(replace(STABLE, held=Held("r1", "r2"))),
+    "ReplicasKept": report(STABLE, gate=replace(GATE, step=REPLICAS)),
+    "Refused": report(STABLE, problems=problems("INVALID")),
+    "Withdrawing": report(replace(STABLE, withdraw=Withdraw("delete", NOON))),
+    "DeletionHeld": report(STABLE, notes=problems("DELETION_HELD")),
+    "Kept": report(STABLE, notes=problems("KEPT")),
+    "Gone": report(None, removed=True),
+    "Blocked": report(None, blocked=problems("INVALID")),
+}
+
+
+@pytest.mark.parametrize("reason", Reason)
+def test_every_display_has_the_state_as_a_plain_string(reason):
+    workload, tense = REPORTS[reason], Tense.IS if reason is Reason.PASS_DUE else Tense.DID
+    status = status_of(workload, tense)
+    shown = [
+        status.reason,
+        workload_json(workload, StatusFormatter(tense))["reason"],
+        build_row("prod", workload, tense=tense).state,
+    ]
+    if tense is Tense.DID:  # a dry run writes neither metrics nor cluster status
+        shown += [workload_metrics_of("prod", workload).reason, build_rollout_status(workload)["phase"]]
+    assert set(map(repr, shown)) == {repr(reason.value)}
+    assert "{" not in yaml.safe_dump(asdict(status))
+
+
+def test_braces_in_a_users_text_are_not_placeholders():
+    assert "freeze {stable} {" in status_of(report(ROLLING, closed="freeze {stable} {")).message
+    assert status_of(REPORTS["Held"], options=" -c {x}").waiting.command.endswith(" -c {x}")
