@@ -17,11 +17,7 @@ from gitops_rollout.api.text.wording import plural
 from gitops_rollout.report.check_rows import CheckResult, CheckRow
 from gitops_rollout.report.conditions import AWAITED_FACTS
 from gitops_rollout.report.pass_report import WorkloadReport
-from gitops_rollout.report.reasons import (
-    DISPLAYS,
-    Health,
-    Reason,
-)
+from gitops_rollout.report.reasons import DISPLAYS, Health, Reason
 from gitops_rollout.report.revision_rows import RevisionRow
 from gitops_rollout.rollout.state.facts import LIVE, Answer, FactType, PodState
 from gitops_rollout.rollout.state.gate import COMPLETE, DRAINED

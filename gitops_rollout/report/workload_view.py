@@ -6,7 +6,7 @@ changing, and what runs. All texts are plain, and may contain users' text: escap
 
 from collections.abc import Iterable
 from dataclasses import asdict, dataclass, field
-from datetime import UTC, datetime
+from datetime import datetime
 from enum import StrEnum
 
 from gitops_rollout.api.failures import Failure
@@ -19,10 +19,7 @@ from gitops_rollout.report.check_rows import CheckRow, build_check_rows
 from gitops_rollout.report.health import Evidence, diagnose, format_span
 from gitops_rollout.report.outline import RevisionOutline
 from gitops_rollout.report.pass_report import WorkloadReport
-from gitops_rollout.report.reasons import (
-    Health,
-    Reason,
-)
+from gitops_rollout.report.reasons import Health, Reason
 from gitops_rollout.report.revision_rows import RevisionRow, build_revision_rows
 from gitops_rollout.report.workload_status import Tense, WorkloadStatus, describe_candidate_extent, status_of
 from gitops_rollout.rollout.state.gate import TRAFFIC_SUFFIX
@@ -165,7 +162,7 @@ class WorkloadView:
 
 def view_of(
     report: WorkloadReport,
-    now: datetime | None = None,
+    now: datetime,
     tense: Tense = Tense.DID,
     options: str = "",
     failures: Iterable[Failure] = (),
@@ -176,7 +173,7 @@ def view_of(
     revisions = build_revision_rows(report, state) if state is not None else ()
     checks = build_check_rows(report)
     own_failures = [failure for failure in failures if failure.affects(report.key.namespace, report.key.name)]
-    evidence = Evidence(report, status.reason, revisions, checks, own_failures, now or datetime.now(UTC))
+    evidence = Evidence(report, status.reason, revisions, checks, own_failures, now)
     return WorkloadView(
         **diagnose(evidence)._asdict(),
         key=report.key,

@@ -23,10 +23,7 @@ from gitops_rollout.report.check_rows import CheckResult
 from gitops_rollout.report.conditions import inspection_command
 from gitops_rollout.report.health import format_span
 from gitops_rollout.report.pass_report import WorkloadReport
-from gitops_rollout.report.reasons import (
-    Health,
-    Reason,
-)
+from gitops_rollout.report.reasons import Health, Reason
 from gitops_rollout.report.revision_rows import RevisionRow
 from gitops_rollout.report.status_formatter import StatusFormatter
 from gitops_rollout.report.workload_view import StepState, WorkloadView, split_image

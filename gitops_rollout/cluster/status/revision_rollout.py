@@ -5,7 +5,7 @@ changes. This module does no I/O.
 """
 
 from dataclasses import asdict
-from datetime import datetime
+from datetime import UTC, datetime
 
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
 from gitops_rollout.report.pass_report import WorkloadReport
@@ -23,7 +23,7 @@ _MAX_MESSAGE_BYTES = 1024
 
 def build_rollout_status(report: WorkloadReport) -> Object:
     """Build a workload's status without timestamps. Empty fields are omitted."""
-    view = view_of(report)
+    view = view_of(report, datetime.now(UTC))
     current, state = view.status, view.state
     fields: Object = {
         "phase": current.reason,

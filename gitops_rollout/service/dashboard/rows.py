@@ -24,12 +24,7 @@ from gitops_rollout.report.check_rows import CheckRow
 from gitops_rollout.report.conditions import AWAITED_FACTS
 from gitops_rollout.report.health import Evidence, diagnose
 from gitops_rollout.report.pass_report import WorkloadReport
-from gitops_rollout.report.reasons import (
-    DISPLAYS,
-    Health,
-    Reason,
-    Trait,
-)
+from gitops_rollout.report.reasons import DISPLAYS, Health, Reason, Trait
 from gitops_rollout.report.revision_rows import RevisionRow
 from gitops_rollout.report.workload_status import Tense, Waiting, WorkloadStatus
 from gitops_rollout.report.workload_view import Change, Position, view_of
@@ -161,7 +156,7 @@ def build_row(
     tense: Tense = Tense.DID,
 ) -> Row:
     """Build the row of a workload. `options` is appended to the commands that the row suggests."""
-    view = view_of(report, now, tense, options)
+    view = view_of(report, now or datetime.now(UTC), tense, options)
     key, status, state = view.key, view.status, view.state
     kind = kind_named(key.kind)
     return Row(

@@ -2,7 +2,7 @@
 
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
-from datetime import datetime
+from datetime import UTC, datetime
 
 from gitops_rollout.report.check_rows import CheckResult
 from gitops_rollout.report.pass_report import WorkloadReport
@@ -100,7 +100,7 @@ class WorkloadMetrics:
 
 def workload_metrics_of(pipeline: str, report: WorkloadReport) -> WorkloadMetrics:
     """Extract the metric values from a workload's report."""
-    view = view_of(report)
+    view = view_of(report, datetime.now(UTC))
     key, state, status = view.key, view.state, view.status
     labels = (pipeline, key.namespace, key.kind, key.name)
     blocked = tuple(dict.fromkeys(problem.code for problem in view.problems))
