@@ -24,9 +24,9 @@ if TYPE_CHECKING:
 # No deadlines, because a busy machine is not a bug. CI runs the same examples every time, so that a failure
 # is caused by the change under test. Local runs draw new examples and print the seed.
 _NO_DEADLINE = drawn(100, deadline=None, suppress_health_check=[HealthCheck.too_slow])
-settings.register_profile("desk", _NO_DEADLINE)
+settings.register_profile("local", _NO_DEADLINE)
 settings.register_profile("ci", _NO_DEADLINE, derandomize=True, print_blob=True)
-settings.load_profile("ci" if os.environ.get("CI") else "desk")
+settings.load_profile("ci" if os.environ.get("CI") else "local")
 
 
 # Allow bytecode caching: tests start hundreds of interpreters, and each would recompile the package.

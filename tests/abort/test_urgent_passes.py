@@ -24,7 +24,7 @@ from tests.cluster.conftest import stage_example
 from tests.forge.support.fake_testbeds import on_github
 from tests.forge.support.testbed import MEL
 from tests.prepared import committed_once
-from tests.reconcile.support.scenes import STEPS
+from tests.reconcile.support.scenarios import STEPS
 from tests.reconcile.support.specs import serving
 from tests.reconcile.support.world import World, image, key
 

@@ -55,7 +55,7 @@ def drain_finding(
     """Return the observer's finding on whether stable is drained."""
     head = stage.head()
     assert isinstance(head, PublishedState)
-    plan_input: PlanInput = replace(stage.scene(), observation=seen)
+    plan_input: PlanInput = replace(stage.plan_input(), observation=seen)
     observation = measured.add_drain_status(
         plan_input, replace(head, file=replace(head.file, state=state))
     ).observation
@@ -130,7 +130,7 @@ def test_a_check_without_a_prometheus_asks_to_configure_one(stage: RoutedStage) 
     state = replace(stage.state, accepted=replace(stage.state.accepted, policy=observed.to_json()))
     head = stage.head()
     assert isinstance(head, PublishedState)
-    plan_input = replace(stage.scene(), now=after_noon(20))
+    plan_input = replace(stage.plan_input(), now=after_noon(20))
     seen = (
         MetricsObserver()
         .add_check_results(plan_input, replace(head, file=replace(head.file, state=state)))

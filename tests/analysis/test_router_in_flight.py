@@ -15,7 +15,7 @@ from tests.servers.prometheus import serve
 def test_stable_is_drained_once_every_router_is_idle_twice(tmp_path):
     stage = RoutedStage(groups("vllm:1"), routed_policy()).settle().through("attach")
     stage.source(groups("vllm:2")).settle().through(*ALL_GATES[:-2])
-    head, inputs, state = stage.head(), replace(stage.scene(), observation=Observation()), stage.state
+    head, inputs, state = stage.head(), replace(stage.plan_input(), observation=Observation()), stage.state
     stable, candidate = pools = tuple(replace(pool, server={"model": "chat"}) for pool in state.routed.pools)
     head = replace(
         head, file=replace(head.file, state=replace(state, routed=replace(state.routed, pools=pools)))

@@ -14,7 +14,7 @@ from pathlib import Path
 from tests import gitrepo
 from tests.cli.shell import start_process
 from tests.cluster.rollouts.test_parallel import KthenaPlayers
-from tests.cluster.sync_tools.scene import open_scene
+from tests.cluster.sync_tools.environment import open_environment
 from tests.programs import program
 from tests.reconcile.support.specs import serving
 from tests.servers.api_server import serve
@@ -38,15 +38,15 @@ spec:
 """
 
 
-def measure_abort(scene) -> float:
-    pipeline, server = scene.pipeline, scene.objects.server
+def measure_abort(environment) -> float:
+    pipeline, server = environment.pipeline, environment.objects.server
     pipeline.overrides["cluster"] = {
         "context": "test",
         "kubeconfig": str(pipeline.team.folder / "kubeconfig"),
     }
 
     def live_weights():
-        routes = server.ask("GET", f"{GATEWAY}/namespaces/{scene.namespace}/httproutes").body["items"]
+        routes = server.ask("GET", f"{GATEWAY}/namespaces/{environment.namespace}/httproutes").body["items"]
         backends = (backend for route in routes for backend in route["spec"]["rules"][-1]["backendRefs"])
         return [backend["weight"] for backend in backends if backend["weight"]]
 
@@ -55,7 +55,7 @@ def measure_abort(scene) -> float:
         while len(live_weights()) != backends:
             assert time.monotonic() < deadline, pipeline("status", "chat").out
             pipeline("once")
-            scene.tool.resync()
+            environment.tool.resync()
             time.sleep(3)
             for gate in gitrepo.branches(pipeline.team.output):
                 if gate != "main" and "-all-" not in gate:
@@ -63,7 +63,7 @@ def measure_abort(scene) -> float:
 
     pipeline.commit({"chat.yaml": serving(replicas=2), "rollout.yaml": ROLLOUT})
     pipeline("once")
-    scene.apply(*scene.shipped())
+    environment.apply(*environment.shipped())
     advance_until(1)
     pipeline.commit({"chat.yaml": serving(image="engine:2", replicas=2)})
     advance_until(2)
@@ -86,13 +86,13 @@ def main(name: str) -> None:
         folder = Path(stack.enter_context(tempfile.TemporaryDirectory()))
         server = stack.enter_context(serve(folder))
         install_crds(server, KTHENA, *ROUTES, *GATEWAYS)
-        scene = stack.enter_context(
-            open_scene(stack.enter_context(run_sync_tool(name, server, folder, real=True)), folder)
+        environment = stack.enter_context(
+            open_environment(stack.enter_context(run_sync_tool(name, server, folder, real=True)), folder)
         )
-        create_gateway(server, CONTROLLER, scene.namespace, "edge")
-        for player in (KthenaPlayers(scene.pipeline), GatewayPlayer(server, scene.namespace)):
+        create_gateway(server, CONTROLLER, environment.namespace, "edge")
+        for player in (KthenaPlayers(environment.pipeline), GatewayPlayer(server, environment.namespace)):
             stack.enter_context(repeating(player.tick, 1))
-        print(f"{name}: the live route left the candidate {measure_abort(scene):.1f} s after `abort` started")
+        print(f"{name}: the live route left the candidate {measure_abort(environment):.1f} s after `abort`")
 
 
 if __name__ == "__main__":

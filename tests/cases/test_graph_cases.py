@@ -119,7 +119,7 @@ def decode_needed(share: int, capacity: Capacity) -> int:
 
 def test_37_4_a_late_merge_of_a_gate_of_b_has_no_effect() -> None:
     stage = half_way()
-    late = stage.question
+    late = stage.gate_changes
     stage.source(sample_graph(A)).settle()
     before = (stage.sizes, stage.traffic)
     force_stale_merge(stage, late)
@@ -168,7 +168,7 @@ def test_38_3_b_stays_recorded_while_published_and_is_pruned_afterwards() -> Non
 
 def test_38_4_an_approval_for_b_does_not_count_for_c() -> None:
     stage = half_way()
-    late = stage.question
+    late = stage.gate_changes
     stage.source(sample_graph(C)).settle().through("stable-traffic", "drained", "drained", "complete")
     assert stage.gate is not None
     assert (stage.gate.step, stage.gate.revision) == ("canary", stage.revision_of(C))

@@ -115,7 +115,7 @@ def going_back() -> ObservedStage:
 def until_unserved(stage: ObservedStage, image: str) -> ObservedStage:
     """Run passes until the revision with this image gets no traffic."""
     while image in dict(stage.traffic[1]) or image in dict(stage.traffic[0]):
-        stage.later(seconds=20).look()
+        stage.later(seconds=20).run_pass()
     return stage
 
 
@@ -125,7 +125,7 @@ def test_57_1_57_3_each_row_has_its_action_and_each_commit_one_class(begin: Any,
     since = len(stage.line.versions)
     full = stage.sizes[leaves]
     for seen, action in ROWS:
-        seen.by(stage).later(seconds=20).look()
+        seen.by(stage).later(seconds=20).run_pass()
         assert (stage.sizes[leaves] != full) == bool(action), seen
     assert stage.recorded == [stage.revision_of(OLD), stage.revision_of(NEW)]
     stage.run(times=8)
@@ -151,7 +151,7 @@ def test_57_the_table_of_the_case() -> None:
         facts = ((row["routeAccepted"], FactType.ACCEPTED), (row["inflight"] == 0, FactType.DRAINED))
         Observation(no=frozenset(fact_type for holds, fact_type in facts if not holds)).by(stage)
         while row["replicasOld"] == 0 and any(stage.sizes[OLD].values()):
-            stage.later(seconds=20).look()
+            stage.later(seconds=20).run_pass()
         assert next_commit_class(stage) == EXPECTED[row["expect"]], row
 
 
@@ -165,7 +165,7 @@ def next_commit_class(stage: ObservedStage) -> str:
     """Run up to three passes and return the class of the next commit, or "" if there is none."""
     since = len(stage.line.versions)
     for _ in range(3):
-        stage.later(seconds=20).look()
+        stage.later(seconds=20).run_pass()
         if commit_classes := classify_commits(stage, since):
             return commit_classes[0]
     return ""

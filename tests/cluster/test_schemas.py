@@ -113,7 +113,7 @@ def test_validation_follows_the_clusters_crd_and_survives_an_outage(groups):
         assert not groups.once().refused
         shutil.rmtree(groups.settings["cache"])
         assert not groups.once().refused
-        assert status_of(groups.order("abort")).reason == "RollingBack"
+        assert status_of(groups.run_command("abort")).reason == "RollingBack"
 
 
 def test_spec_with_a_field_of_a_newer_crd_rolls_out_to_the_end(groups):
@@ -172,7 +172,7 @@ def test_refusal_holds_an_automatic_step_but_not_the_abort(groups, dry_runs):
         assert codes(groups.until("Closed").problems) == ["DRY_RUN_REFUSED"]
         assert sorted(groups.images().values()) == [1, 3]
         dry_runs.clear()
-        groups.order("abort")
+        groups.run_command("abort")
         groups.until("Aborted")
     assert (list(groups.images().values()), dry_runs) == ([4], [])
 
@@ -187,7 +187,7 @@ def test_open_gate_is_kept_and_rollback_is_not_checked(groups, dry_runs):
         assert (codes(groups.turn().problems), groups.gates()) == (["DRY_RUN_REFUSED"], gates)
     groups.until("Stable", merges=None)
     dry_runs.clear()
-    groups.order("rollback")
+    groups.run_command("rollback")
     groups.until("WaitingForGate", merges=0)
     assert dry_runs == []
 

@@ -144,6 +144,6 @@ def test_graph_runs_both_contents_side_by_side_and_aborts(server, tmp_path, stra
         stage.team.commit({"engine.yaml": engine(stage, "two")})
         stage.until("WaitingForGate", merges=1)
         assert set(pods_read(stage)) == {"copy one", "copy two"}
-        stage.order("abort")
+        stage.run_command("abort")
         stage.until("Aborted")
     assert set(pods_read(stage)) == {"copy one"}

@@ -26,5 +26,5 @@ def unpack(folder: Path, into: Path) -> World:
 
 
 def corpus(version: str) -> list[Path]:
-    """Return the folders of all scenes saved for a format version."""
+    """Return the folders of all scenarios saved for a format version."""
     return sorted(entry for entry in (FOLDER / version).iterdir() if entry.is_dir())

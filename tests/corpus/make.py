@@ -9,20 +9,20 @@ import tempfile
 from pathlib import Path
 
 from tests.corpus.bundles import FOLDER, pack
-from tests.corpus.scenes import SCENES
+from tests.corpus.scenarios import SCENARIOS
 from tests.corpus.stored_keys import list_keys
 from tests.reconcile.support.world import World
 
 
 def main(version: str) -> None:
-    """Generate the scenes that are missing from a format's corpus. Existing ones are kept."""
-    for name, scene in SCENES.items():
+    """Generate the scenarios that are missing from a format's corpus. Existing ones are kept."""
+    for name, scenario in SCENARIOS.items():
         folder = FOLDER / version / name
         if folder.exists():
             continue
         with tempfile.TemporaryDirectory() as work:
             world = World(Path(work) / "world")
-            scene(world)
+            scenario(world)
             pack(world, folder)
         print(name)
     keys = FOLDER / version / "keys.txt"

@@ -7,16 +7,16 @@ import pytest
 from gitops_rollout.rollout.state.model import FORMAT
 from tests import gitrepo
 from tests.corpus.bundles import SIDES, corpus, pack, unpack
-from tests.corpus.scenes import SCENES
+from tests.corpus.scenarios import SCENARIOS
 from tests.reconcile.support.world import World, image, partition
 
 EVERY = [folder for number in range(1, FORMAT) for folder in corpus(f"format-{number}")]
-"""The scenes of earlier formats."""
+"""The scenarios of earlier formats."""
 CURRENT = corpus(f"format-{FORMAT}")
 every = pytest.mark.parametrize("folder", EVERY, ids=lambda folder: f"{folder.parent.name}-{folder.name}")
 
 LONG = [pytest.param(folder, marks=[pytest.mark.slow] if at % 4 else []) for at, folder in enumerate(EVERY)]
-"""The scenes to merge to their end. Every fourth always runs, and the others are marked slow."""
+"""The scenarios to merge to their end. Every fourth always runs, and the others are marked slow."""
 
 
 def gate(world: World) -> str:
@@ -84,8 +84,8 @@ def test_old_rollout_runs_to_completion(tmp_path: Path) -> None:
     assert (image(world), partition(world)) == ("engine:2", None)
 
 
-def test_current_format_has_a_small_bundle_for_every_scene() -> None:
-    assert {folder.name for folder in CURRENT} == set(SCENES)
+def test_current_format_has_a_small_bundle_for_every_scenario() -> None:
+    assert {folder.name for folder in CURRENT} == set(SCENARIOS)
     sizes = {folder.name: (folder / f"{side}.bundle").stat().st_size for folder in CURRENT for side in SIDES}
     assert {name for name, size in sizes.items() if size > 20_000} == set()
 

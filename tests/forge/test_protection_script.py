@@ -104,7 +104,7 @@ def run_with_gh(folder, app_id, answers, settings=GITHUB, **variables):
     writes = list(map(json.loads, (folder / "writes").read_text().splitlines()))
     described = ApiDescription(Path(github.HERE, "github.json"))
     for method, path, body in writes:
-        described.check_question(described.operation(method, f"/{path}"), {}, body)
+        described.check_gate(described.operation(method, f"/{path}"), {}, body)
     return done, writes
 
 

@@ -5,7 +5,7 @@ import pytest
 from gitops_rollout.rollout.state.inputs import Command
 from tests import gitrepo
 from tests.prepared import committed_once
-from tests.reconcile.support.scenes import merged_gate, removal, two_changes
+from tests.reconcile.support.scenarios import merged_gate, removal, two_changes
 from tests.reconcile.support.specs import policy, serving
 from tests.reconcile.support.world import World, codes, image, partition
 

@@ -20,7 +20,7 @@ from tests import gitrepo
 from tests.forge.support.fake_testbeds import on_github
 from tests.forge.support.team import create_team
 from tests.reconcile.support.routes import route
-from tests.reconcile.support.scenes import merged_gate
+from tests.reconcile.support.scenarios import merged_gate
 from tests.reconcile.support.specs import policy, routed, serving
 from tests.reconcile.support.world import codes, image, partition
 

@@ -87,12 +87,14 @@ def test_the_schemas_are_those_of_the_crds(name: str) -> None:
     assert (KINDS / name).read_text(encoding="utf-8") == render_schema(shared("data"), name)
 
 
-@pytest.mark.parametrize(("desk", "value", "schema"), EVERY)
-def test_a_default_that_is_written_out_is_no_change(desk: KindChecker, value: Object, schema: Schema) -> None:
+@pytest.mark.parametrize(("checker", "value", "schema"), EVERY)
+def test_a_default_that_is_written_out_is_no_change(
+    checker: KindChecker, value: Object, schema: Schema
+) -> None:
     written = {**value, "spec": with_all_defaults(value["spec"], schema)}
     assert json.dumps(written) != json.dumps(value)
     for old, new in ((value, written), (written, value)):
-        impact = desk.update(old, new)
+        impact = checker.update(old, new)
         assert impact.verdict is Verdict.NO_CHANGE
         assert {effect.verdict for effect in impact.components} == {Verdict.NO_CHANGE}
         assert impact.changes == ()

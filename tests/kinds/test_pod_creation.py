@@ -102,7 +102,7 @@ def graph(container: Object, pod: Object) -> Object:
 class PodLocation:
     """A kind's checker, a builder for its manifests, and the path of the pod spec in them."""
 
-    desk: KindChecker
+    checker: KindChecker
     write: Callable[[Object, Object], Object]
     spec: str
 
@@ -121,7 +121,7 @@ PLACES = [
 @pytest.mark.parametrize("row", IN_CONTAINER, ids=lambda row: row[2])
 def test_invalid_container_is_refused(place: PodLocation, row: tuple[str, Json, str, str]) -> None:
     field, value, path, code = row
-    assert place.desk.refused(place.write({field: value}, {})) == [
+    assert place.checker.refused(place.write({field: value}, {})) == [
         (f"{place.spec}.containers[0].{path}", code)
     ]
 
@@ -130,13 +130,13 @@ def test_invalid_container_is_refused(place: PodLocation, row: tuple[str, Json, 
 @pytest.mark.parametrize("row", IN_POD, ids=lambda row: row[2])
 def test_invalid_pod_spec_is_refused(place: PodLocation, row: tuple[str, Json, str, str]) -> None:
     field, value, path, code = row
-    assert place.desk.refused(place.write({}, {field: value})) == [(f"{place.spec}.{path}", code)]
+    assert place.checker.refused(place.write({}, {field: value})) == [(f"{place.spec}.{path}", code)]
 
 
 @pytest.mark.parametrize("place", PLACES)
 @pytest.mark.parametrize(("field", "value"), VALID_IN_CONTAINER)
 def test_container_valid_for_the_api_server_is_accepted(place: PodLocation, field: str, value: Json) -> None:
-    assert place.desk.accepted(place.write({field: value}, {}))
+    assert place.checker.accepted(place.write({field: value}, {}))
 
 
 @pytest.mark.parametrize("place", PLACES)
@@ -144,7 +144,7 @@ def test_79_every_row_of_the_public_case_is_refused(place: PodLocation) -> None:
     rows = yaml.safe_load(case("79-pod-that-cannot-be-created", "table.yaml").read_text(encoding="utf-8"))
     assert len(rows) == 9
     for row in rows:
-        problems = place.desk.refused(place.write(row.get("container", {}), row.get("pod", {})))
+        problems = place.checker.refused(place.write(row.get("container", {}), row.get("pod", {})))
         assert all(path.startswith(place.spec) for path, _ in problems), row["name"]
 
 

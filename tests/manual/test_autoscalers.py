@@ -5,7 +5,7 @@ import json
 import pytest
 
 from tests.cluster.autoscaling.conftest import hpa_controller, start
-from tests.cluster.autoscaling.scene import NEW, OLD
+from tests.cluster.autoscaling.scenario import NEW, OLD
 from tests.manual.guide import follows
 
 __all__ = ["hpa_controller", "start"]
@@ -14,14 +14,14 @@ __all__ = ["hpa_controller", "start"]
 @pytest.mark.slow
 @follows("guides/autoscalers.md")
 def test_autoscaler_moves_to_the_new_revision(guide, start, server, tmp_path):
-    scene = start({"policy.yaml": guide.block("RevisionRollout"), "autoscaler.yaml": None})
-    assert scene.rest().offer().step().sizes == {OLD: 4, NEW: 1}
+    scenario = start({"policy.yaml": guide.block("RevisionRollout"), "autoscaler.yaml": None})
+    assert scenario.rest().offer().step().sizes == {OLD: 4, NEW: 1}
 
     kubeconfig = tmp_path / "reader"
     kubeconfig.write_text(json.dumps({**server.kubeconfig(), "current-context": "test"}))
     guide.environment["KUBECONFIG"] = str(kubeconfig)
-    guide.replace("-n serving", f"-n {scene.stage.namespace}")
+    guide.replace("-n serving", f"-n {scenario.stage.namespace}")
     guide.run()
 
-    assert (scene.rest().sizes, scene.autoscaler) == ({NEW: 4}, (NEW, 2))
-    scene.assert_safe()
+    assert (scenario.rest().sizes, scenario.autoscaler) == ({NEW: 4}, (NEW, 2))
+    scenario.assert_safe()

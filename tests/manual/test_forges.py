@@ -31,7 +31,7 @@ def forge_kind(guide):
 
 def check_post(forge, path, body):
     described = ApiDescription(DESCRIPTIONS / f"{forge}.json")
-    described.check_question(described.operation("POST", path), {}, json.loads(body))
+    described.check_gate(described.operation("POST", path), {}, json.loads(body))
 
 
 @follows("guides/forges.md", "GitHub")

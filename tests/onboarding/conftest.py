@@ -3,16 +3,16 @@
 import pytest
 
 from tests.cli.shell import BIN
-from tests.onboarding.desk import Desk
+from tests.onboarding.user import User
 
 
 @pytest.fixture
-def desk(tmp_path, monkeypatch):
+def user(tmp_path, monkeypatch):
     monkeypatch.setenv("PATH", str(BIN), prepend=":")
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
     for who in ("AUTHOR", "COMMITTER"):
         monkeypatch.setenv(f"GIT_{who}_NAME", "Ada")
         monkeypatch.setenv(f"GIT_{who}_EMAIL", "ada@example.test")
-    desk = Desk(tmp_path)
-    monkeypatch.chdir(desk.checkout)
-    return desk
+    user = User(tmp_path)
+    monkeypatch.chdir(user.checkout)
+    return user

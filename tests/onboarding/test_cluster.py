@@ -16,12 +16,12 @@ from tests.servers.gateways import create_gateway
 
 
 @pytest.fixture
-def namespace(server, desk):
+def namespace(server, user):
     """A new namespace of a cluster with all CRDs. `../kubeconfig` leads to it."""
     install_crds(server, KTHENA, DYNAMO, *ROUTES, *GATEWAYS)
     name = f"first-{secrets.token_hex(4)}"
     server.ask("POST", "/api/v1/namespaces", {"metadata": {"name": name}})
-    (desk.folder / "kubeconfig").write_text(json.dumps({**server.kubeconfig(), "current-context": "test"}))
+    (user.folder / "kubeconfig").write_text(json.dumps({**server.kubeconfig(), "current-context": "test"}))
     return name
 
 
@@ -53,12 +53,12 @@ def create(server, namespace, manifest):
     assert answer.status == 201, answer.message
 
 
-def test_running_workload_reveals_its_namespace_and_is_adopted(server, desk, namespace):
+def test_running_workload_reveals_its_namespace_and_is_adopted(server, user, namespace):
     manifest = serving(namespace).replace("  namespace: serving\n", "")
     create(server, namespace, manifest)
-    desk.has({"specs/chat.yaml": manifest})
-    (workload,) = desk.init("--kubeconfig", "../kubeconfig")["workloads"]
-    (pipeline,) = desk.pipelines
+    user.has({"specs/chat.yaml": manifest})
+    (workload,) = user.init("--kubeconfig", "../kubeconfig")["workloads"]
+    (pipeline,) = user.pipelines
     assert (pipeline["defaultNamespace"], pipeline["kthena"], pipeline["cluster"]["context"]) == (
         namespace,
         "main",
@@ -66,31 +66,31 @@ def test_running_workload_reveals_its_namespace_and_is_adopted(server, desk, nam
     )
     assert "without a restart" in workload["notes"][0]
     # Without Prometheus, Cluster proof would wait for the checks forever.
-    assert desk.policy(workload)["proof"] == "Manual"
+    assert user.policy(workload)["proof"] == "Manual"
 
 
-def test_autoscaler_outside_the_source_rules_out_a_rename(server, desk, namespace):
+def test_autoscaler_outside_the_source_rules_out_a_rename(server, user, namespace):
     create(server, namespace, AUTOSCALER)
-    desk.has({"specs/chat.yaml": serving().replace("namespace: serving", f"namespace: {namespace}")})
-    (workload,) = desk.init("--kubeconfig", "../kubeconfig", "--kthena", "v1.0")["workloads"]
-    assert (workload["canary"], desk.policy(workload)["replicasFrom"]) == (False, "Cluster")
+    user.has({"specs/chat.yaml": serving().replace("namespace: serving", f"namespace: {namespace}")})
+    (workload,) = user.init("--kubeconfig", "../kubeconfig", "--kthena", "v1.0")["workloads"]
+    assert (workload["canary"], user.policy(workload)["replicasFrom"]) == (False, "Cluster")
     assert "HorizontalPodAutoscaler chat exists only in the cluster" in workload["notes"][0]
 
 
-def test_gateway_class_names_the_implementation(server, desk, namespace):
+def test_gateway_class_names_the_implementation(server, user, namespace):
     create_gateway(server, "traefik.io/gateway-controller", namespace, "edge")
-    desk.has({"specs/chat.yaml": GRAPH.replace("namespace: serving", f"namespace: {namespace}")})
-    (workload,) = desk.init("--kubeconfig", "../kubeconfig", "--gateway", "edge")["workloads"]
-    assert desk.policy(workload)["gateway"]["implementation"] == "traefik"
-    assert desk.pipelines[0]["dynamo"] == "managed"
+    user.has({"specs/chat.yaml": GRAPH.replace("namespace: serving", f"namespace: {namespace}")})
+    (workload,) = user.init("--kubeconfig", "../kubeconfig", "--gateway", "edge")["workloads"]
+    assert user.policy(workload)["gateway"]["implementation"] == "traefik"
+    assert user.pipelines[0]["dynamo"] == "managed"
 
 
-def test_probe_is_proposed_and_the_network_policy_opened_for_it(desk, namespace):
-    desk.has({"specs/chat.yaml": GRAPH.replace("namespace: serving", f"namespace: {namespace}")})
+def test_probe_is_proposed_and_the_network_policy_opened_for_it(user, namespace):
+    user.has({"specs/chat.yaml": GRAPH.replace("namespace: serving", f"namespace: {namespace}")})
     options = "--kubeconfig", "../kubeconfig", "--gateway", "edge", "--deploy", "install"
-    (workload,) = desk.init(*options)["workloads"]
-    assert desk.policy(workload)["checks"][-1] == {"preset": "probe", "onFailure": "Rollback"}
-    objects = build_kustomization(desk.checkout / "install/service")
+    (workload,) = user.init(*options)["workloads"]
+    assert user.policy(workload)["checks"][-1] == {"preset": "probe", "onFailure": "Rollback"}
+    objects = build_kustomization(user.checkout / "install/service")
     (policy,) = (value for value in objects if value["kind"] == "NetworkPolicy")
     assert policy["spec"]["egress"][-1] == {
         "to": [{"namespaceSelector": {"matchLabels": {"kubernetes.io/metadata.name": namespace}}}],
@@ -99,37 +99,37 @@ def test_probe_is_proposed_and_the_network_policy_opened_for_it(desk, namespace)
 
 
 @pytest.mark.parametrize(("args", "is_probed"), [("[--api-key, a]", True), ("[--ssl-certfile, a]", False)])
-def test_probe_is_proposed_only_for_plain_http(desk, namespace, args, is_probed):
+def test_probe_is_proposed_only_for_plain_http(user, namespace, args, is_probed):
     spec = yaml.safe_load(serving().replace("namespace: serving", f"namespace: {namespace}"))
     (engine,) = spec["spec"]["template"]["roles"][0]["entryTemplate"]["spec"]["containers"]
     engine |= {"args": yaml.safe_load(args), "ports": [{"containerPort": 8000}]}
-    desk.has({"specs/chat.yaml": yaml.dump(spec)})
-    (workload,) = desk.init("--kubeconfig", "../kubeconfig", "--gateway", "edge")["workloads"]
-    assert "gateway" in desk.policy(workload)
-    assert ("'probe'" in str(desk.policy(workload)), "probeKeys" in str(workload)) == (is_probed, is_probed)
+    user.has({"specs/chat.yaml": yaml.dump(spec)})
+    (workload,) = user.init("--kubeconfig", "../kubeconfig", "--gateway", "edge")["workloads"]
+    assert "gateway" in user.policy(workload)
+    assert ("'probe'" in str(user.policy(workload)), "probeKeys" in str(workload)) == (is_probed, is_probed)
 
 
 @pytest.mark.usefixtures("prometheus_and_operator")
-def test_prometheus_and_the_operator_are_detected(desk, namespace):
-    desk.has({"specs/chat.yaml": GRAPH.replace("namespace: serving", f"namespace: {namespace}")})
-    desk.init("--kubeconfig", "../kubeconfig", "--gateway", "edge", "--automatic")
-    (pipeline,) = desk.pipelines
+def test_prometheus_and_the_operator_are_detected(user, namespace):
+    user.has({"specs/chat.yaml": GRAPH.replace("namespace: serving", f"namespace: {namespace}")})
+    user.init("--kubeconfig", "../kubeconfig", "--gateway", "edge", "--automatic")
+    (pipeline,) = user.pipelines
     assert pipeline["metrics"] == {"url": f"http://stack-prometheus.{namespace}.svc:9090"}
     assert pipeline["dynamoVersion"] == "v1.6"
 
 
-def test_apply_creates_the_workload(server, desk, namespace):
+def test_apply_creates_the_workload(server, user, namespace):
     server.ask("POST", "/api/v1/namespaces", {"metadata": {"name": "gitops-rollout"}})
-    desk.has({"specs/chat.yaml": serving().replace("namespace: serving", f"namespace: {namespace}")})
-    assert "create namespace" in desk("init", "--commit", "--kubeconfig", "../kubeconfig", "--apply").out
-    desk.git("push", "origin", "HEAD")
-    desk("once")
+    user.has({"specs/chat.yaml": serving().replace("namespace: serving", f"namespace: {namespace}")})
+    assert "create namespace" in user("init", "--commit", "--kubeconfig", "../kubeconfig", "--apply").out
+    user.git("push", "origin", "HEAD")
+    user("once")
     path = f"/apis/workload.serving.volcano.sh/v1alpha1/namespaces/{namespace}/modelservings/chat"
     assert server.ask("GET", path).status == 200
 
 
-def test_cluster_is_read_only_if_named_and_must_then_answer(desk, monkeypatch):
-    desk.has({"specs/chat.yaml": serving()})
+def test_cluster_is_read_only_if_named_and_must_then_answer(user, monkeypatch):
+    user.has({"specs/chat.yaml": serving()})
     with canned_http.serve() as broken:
         broken.reply = canned_http.Reply(500)
         kubeconfig = {
@@ -137,12 +137,12 @@ def test_cluster_is_read_only_if_named_and_must_then_answer(desk, monkeypatch):
             "clusters": [{"name": "it", "cluster": {"server": broken.url}}],
             "contexts": [{"name": "test", "context": {"cluster": "it"}}],
         }
-        (desk.folder / "kubeconfig").write_text(json.dumps(kubeconfig))
-        monkeypatch.setenv("KUBECONFIG", str(desk.folder / "kubeconfig"))
-        desk("init", "--dry-run")
+        (user.folder / "kubeconfig").write_text(json.dumps(kubeconfig))
+        monkeypatch.setenv("KUBECONFIG", str(user.folder / "kubeconfig"))
+        user("init", "--dry-run")
         assert broken.asked == []
         assert run("init", "--kubeconfig", "../kubeconfig").code == 1
-    assert not (desk.checkout / "gitops-rollout.yaml").exists()
+    assert not (user.checkout / "gitops-rollout.yaml").exists()
 
 
 def deployment(image):

@@ -179,32 +179,32 @@ def test_the_sync_tool_is_the_one_that_reads_the_source():
         detect_sync_tool(cluster_with(served=["GitRepository", "Application"]), URL)
 
 
-def test_init_commits_the_folder_and_uses_an_app_over_https(desk):
-    desk.has({"specs/chat.yaml": serving()})
-    desk.git("remote", "set-url", "origin", "git@localhost:acme/specs.git")
-    key = desk.folder / "app.pem"
+def test_init_commits_the_folder_and_uses_an_app_over_https(user):
+    user.has({"specs/chat.yaml": serving()})
+    user.git("remote", "set-url", "origin", "git@localhost:acme/specs.git")
+    key = user.folder / "app.pem"
     key.write_text("the private key")
     app = ("--forge", "github", "--github-app", "Iv23li", "--key-file", key)
-    desk("init", "--deploy", "install", "--sync", "Flux", *app, "--commit")
-    (in_pod,) = pod_settings(build(desk.checkout / "install"))["pipelines"]
-    assert in_pod["output"] == desk.pipelines[0]["output"]
+    user("init", "--deploy", "install", "--sync", "Flux", *app, "--commit")
+    (in_pod,) = pod_settings(build(user.checkout / "install"))["pipelines"]
+    assert in_pod["output"] == user.pipelines[0]["output"]
     assert (in_pod["output"]["url"], in_pod["output"]["flux"]) == ("https://localhost/acme/specs.git", True)
     assert in_pod["credentials"]["output"] == {"githubApp": {"id": "Iv23li", "keyFile": f"{SECRETS}/key"}}
-    assert desk.git("status", "--porcelain") == ""
-    assert "the private key" not in desk.git("show")
+    assert user.git("status", "--porcelain") == ""
+    assert "the private key" not in user.git("show")
 
 
-def test_existing_settings_are_deployed_as_they_are(desk):
-    desk.has({"specs/chat.yaml": serving()})
-    desk("init", "--commit")
-    before = desk.pipelines
+def test_existing_settings_are_deployed_as_they_are(user):
+    user.has({"specs/chat.yaml": serving()})
+    user("init", "--commit")
+    before = user.pipelines
     for arguments, remedy in ((("--forge", "gitea"), "delete it"), (("--sync", "flux"), "flux: true")):
         refused = run("init", "--deploy", "install", *arguments)
         assert (refused.code, remedy in " ".join(refused.err.split())) == (2, True)
-    proposal = desk.init("--deploy", "install", "--sync", "argo-cd")
-    assert desk.pipelines == before
-    assert ("ApplicationSet", "gitops-rollout-workloads") in build(desk.checkout / "install")
-    assert any(line.startswith(f"A pod cannot reach {desk.origin}") for line in proposal["toDo"])
+    proposal = user.init("--deploy", "install", "--sync", "argo-cd")
+    assert user.pipelines == before
+    assert ("ApplicationSet", "gitops-rollout-workloads") in build(user.checkout / "install")
+    assert any(line.startswith(f"A pod cannot reach {user.origin}") for line in proposal["toDo"])
 
 
 @pytest.mark.parametrize(
@@ -218,15 +218,15 @@ def test_existing_settings_are_deployed_as_they_are(desk):
         (("--github-app", "1"), "--key-file"),
     ],
 )
-def test_bad_options_write_nothing(desk, arguments, cause):
-    desk.has({"specs/chat.yaml": serving()})
+def test_bad_options_write_nothing(user, arguments, cause):
+    user.has({"specs/chat.yaml": serving()})
     result = run("init", *arguments)
     assert (result.code, cause in " ".join(result.err.split())) == (2, True)
-    assert desk.git("status", "--porcelain") == ""
+    assert user.git("status", "--porcelain") == ""
 
 
-def test_commands_find_the_settings_that_the_environment_names(desk, monkeypatch):
-    desk.has({"specs/chat.yaml": serving()})
-    desk("init", "--config", "../settings.yaml", "--no-policy")
+def test_commands_find_the_settings_that_the_environment_names(user, monkeypatch):
+    user.has({"specs/chat.yaml": serving()})
+    user("init", "--config", "../settings.yaml", "--no-policy")
     monkeypatch.setenv("GITOPS_ROLLOUT_CONFIG", "../settings.yaml")
-    assert "chat" in desk("status").out
+    assert "chat" in user("status").out

@@ -49,23 +49,23 @@ UNRELATED = [
 ]
 
 
-def propose(desk, *arguments):
-    result = desk("init", "--dry-run", "-o", "json", *arguments).json
+def propose(user, *arguments):
+    result = user("init", "--dry-run", "-o", "json", *arguments).json
     paths = [path for pipeline in result["settings"]["pipelines"] for path in pipeline["source"]["paths"]]
     return {**result["proposal"], "settings": result["settings"], "paths": paths}
 
 
-def assert_ignored(desk, additions):
+def assert_ignored(user, additions):
     """Assert that `init` writes the same with these (parent folder, builder) additions as without."""
-    for entry in desk.checkout.iterdir():
+    for entry in user.checkout.iterdir():
         if entry.name != ".git":
             shutil.rmtree(entry)
-    desk.write(OWN_FILES)
-    before = propose(desk)
+    user.write(OWN_FILES)
+    before = propose(user)
     assert sorted(before["paths"]) == ["k8s/models", "k8s/routing", "releases/prod"]
     for number, (parent, build) in enumerate(additions):
-        desk.write(build(f"{parent}app-{number}", f"app-{number}"))
-    after = propose(desk)
+        user.write(build(f"{parent}app-{number}", f"app-{number}"))
+    after = propose(user)
     for key in ("settings", "files", "workloads", "evidence", "leftOut", "refused"):
         assert after[key] == before[key]
 
@@ -76,15 +76,15 @@ PARENTS = ["", "k8s/", "charts/", "specs/", "envs/prod/"]
 @pytest.mark.usefixtures("tools")
 @drawn(8, deadline=None, suppress_health_check=[HealthCheck.function_scoped_fixture])
 @given(st.lists(st.tuples(st.sampled_from(PARENTS), st.sampled_from(UNRELATED)), min_size=70, max_size=300))
-def test_unrelated_files_change_nothing_that_init_writes(desk, additions):
-    assert_ignored(desk, additions)
+def test_unrelated_files_change_nothing_that_init_writes(user, additions):
+    assert_ignored(user, additions)
 
 
 @pytest.mark.slow
 @pytest.mark.usefixtures("tools")
-def test_five_thousand_unrelated_files_change_nothing_either(desk):
+def test_five_thousand_unrelated_files_change_nothing_either(user):
     # Eight additions have eleven files.
-    assert_ignored(desk, [(PARENTS[number % 5], UNRELATED[number % 8]) for number in range(3640)])
+    assert_ignored(user, [(PARENTS[number % 5], UNRELATED[number % 8]) for number in range(3640)])
 
 
 @pytest.mark.parametrize(
@@ -99,10 +99,10 @@ def test_five_thousand_unrelated_files_change_nothing_either(desk):
         (f"{MODEL_SERVER}---\n{http_route('storefront')}", None),
     ],
 )
-def test_a_folder_is_taken_if_a_reference_leads_to_it_and_nothing_in_it_is_foreign(desk, content, reason):
+def test_a_folder_is_taken_if_a_reference_leads_to_it_and_nothing_in_it_is_foreign(user, content, reason):
     spec = serving() + "            envFrom: [{configMapRef: {name: engine}}]\n"
-    desk.write({"models/chat.yaml": spec, "more/objects.yaml": content})
-    proposal = propose(desk)
+    user.write({"models/chat.yaml": spec, "more/objects.yaml": content})
+    proposal = propose(user)
     assert proposal["paths"] == ["models", "more"][: 2 if reason else 1]
     assert {found["path"]: found["reason"] for found in proposal["evidence"]}.get("more") == reason
     is_explained = any("more is not taken" in note for note in proposal["assumed"])
@@ -122,10 +122,10 @@ def test_a_folder_is_taken_if_a_reference_leads_to_it_and_nothing_in_it_is_forei
         ("charts/llm/ci/test-values.yaml", "image: vllm:2", False),
     ],
 )
-def test_a_values_file_needs_evidence(desk, file, content, is_taken):
+def test_a_values_file_needs_evidence(user, file, content, is_taken):
     site = chart("charts/site", f"# No ModelServing runs here.\n{WEB_APPLICATION}")
-    desk.write({**LLM, "charts/llm/values.yaml": "{image: 'vllm:1', model: small}", **site, file: content})
-    proposal = propose(desk)
+    user.write({**LLM, "charts/llm/values.yaml": "{image: 'vllm:1', model: small}", **site, file: content})
+    proposal = propose(user)
     (release,) = (text for text in proposal["files"].values() if "kind: ChartRelease" in text)
     assert (file in release, file in str(proposal["evidence"])) == (is_taken, is_taken)
     assert proposal["leftOut"] == []
@@ -147,30 +147,30 @@ def test_a_values_file_needs_evidence(desk, file, content, is_taken):
         (chart("llm", f"{{{{ if .Values.enabled }}}}\n{serving('big')}{{{{ end }}}}"), None, "renders no"),
     ],
 )
-def test_a_workload_that_is_left_out_is_named_with_the_reason(desk, files, name, reason):
-    desk.write({"models/chat.yaml": serving(), **files})
-    (left_out,) = propose(desk)["leftOut"]
+def test_a_workload_that_is_left_out_is_named_with_the_reason(user, files, name, reason):
+    user.write({"models/chat.yaml": serving(), **files})
+    (left_out,) = propose(user)["leftOut"]
     assert (left_out["name"], reason in left_out["reason"]) == (name, True), left_out
-    assert reason in " ".join(desk("init", "--dry-run").out.split())
+    assert reason in " ".join(user("init", "--dry-run").out.split())
 
 
-def test_the_autoscaler_of_a_graph_is_found_through_its_adapter(desk):
+def test_the_autoscaler_of_a_graph_is_found_through_its_adapter(user):
     autoscaler = AUTOSCALER.replace("workload.serving.volcano.sh", "nvidia.com").replace(
         "ModelServing, name: chat", "DynamoGraphDeploymentScalingAdapter, name: chat-frontend"
     )
-    desk.write({"models/chat.yaml": GRAPH, "scaling/chat.yaml": autoscaler})
-    assert propose(desk)["paths"] == ["models", "scaling"]
+    user.write({"models/chat.yaml": GRAPH, "scaling/chat.yaml": autoscaler})
+    assert propose(user)["paths"] == ["models", "scaling"]
 
 
-def test_a_folder_is_not_dropped_for_its_subfolder(desk):
-    desk.write({"models/a.yaml": serving("large"), "models/test/b.yaml": serving("tiny")})
-    proposal = propose(desk)
+def test_a_folder_is_not_dropped_for_its_subfolder(user):
+    user.write({"models/a.yaml": serving("large"), "models/test/b.yaml": serving("tiny")})
+    proposal = propose(user)
     assert (proposal["paths"], len(proposal["workloads"])) == (["models"], 2)
 
 
 @pytest.mark.usefixtures("tools")
-def test_a_chart_that_needs_values_is_not_reported_as_no_workload(desk):
-    desk.write(chart("llm", serving(image="{{ .Values.engine.image }}")))
-    proposal = propose(desk)
+def test_a_chart_that_needs_values_is_not_reported_as_no_workload(user):
+    user.write(chart("llm", serving(image="{{ .Values.engine.image }}")))
+    proposal = propose(user)
     assert [left_out["path"] for left_out in proposal["leftOut"]] == ["llm"]
     assert "No ModelServing" not in str(proposal["found"])

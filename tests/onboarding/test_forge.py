@@ -9,14 +9,14 @@ from tests.onboarding.specs import serving
 
 
 @pytest.mark.slow
-def test_first_gate_is_a_pull_request(desk, populated):
-    testbed = create_testbed(populated, desk.folder)
+def test_first_gate_is_a_pull_request(user, populated):
+    testbed = create_testbed(populated, user.folder)
     populated.ask("root", "PATCH", f"/repos/{testbed.repository}", {"private": True})
-    desk.has({"specs/chat.yaml": serving()})
-    desk.git("remote", "set-url", "origin", testbed.url)
-    populated.git(desk.checkout, BOT, "push", "--force", "origin", f"HEAD:{OUTPUT}")
+    user.has({"specs/chat.yaml": serving()})
+    user.git("remote", "set-url", "origin", testbed.url)
+    populated.git(user.checkout, BOT, "push", "--force", "origin", f"HEAD:{OUTPUT}")
 
-    result = desk(
+    result = user(
         "init",
         "--commit",
         "--forge",
@@ -28,11 +28,11 @@ def test_first_gate_is_a_pull_request(desk, populated):
     )
     assert result.err == ""
     assert testbed.token.read_text() not in result.out + Path("gitops-rollout.yaml").read_text()
-    desk("once")
-    desk.change_image("specs/chat.yaml")
-    desk.git("commit", "--all", "-m", "Update")
-    populated.git(desk.checkout, BOT, "push", "origin", f"HEAD:{OUTPUT}")
-    desk("once")
+    user("once")
+    user.change_image("specs/chat.yaml")
+    user.git("commit", "--all", "-m", "Update")
+    populated.git(user.checkout, BOT, "push", "origin", f"HEAD:{OUTPUT}")
+    user("once")
 
     (pull_request,) = populated.ask(BOT, "GET", f"/repos/{testbed.repository}/pulls")
     assert (pull_request["base"]["ref"], "ttft" in pull_request["body"]) == ("rollouts", True)

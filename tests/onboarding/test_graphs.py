@@ -41,29 +41,29 @@ def files(*values):
 FRONTEND, WORKER = part("Frontend", "frontend"), part("Decode", "decode", replicas=4)
 
 
-def test_frontend_without_a_type_is_found_among_routers_and_a_planner(desk):
+def test_frontend_without_a_type_is_found_among_routers_and_a_planner(user):
     routers = part("Router", "", "-m", "dynamo.router"), part("Api", "", "-m", "dynamo.frontend")
-    desk.has(files(graph(*routers, part("Planner", "planner"), WORKER)))
-    gateway = desk.policy(*desk.init(*GATEWAY)["workloads"])["gateway"]
+    user.has(files(graph(*routers, part("Planner", "planner"), WORKER)))
+    gateway = user.policy(*user.init(*GATEWAY)["workloads"])["gateway"]
     assert (gateway["component"], gateway["backend"], gateway["targetPort"]) == ("Api", "Service", 8000)
 
 
-def test_several_frontends_need_one_option(desk):
-    desk.has(files(graph(FRONTEND, part("Internal", "frontend"), WORKER)))
-    (workload,) = desk.init("--dry-run", *GATEWAY)["workloads"]
+def test_several_frontends_need_one_option(user):
+    user.has(files(graph(FRONTEND, part("Internal", "frontend"), WORKER)))
+    (workload,) = user.init("--dry-run", *GATEWAY)["workloads"]
     assert workload["notes"][0] == "Frontend and Internal accept requests. Choose one with --frontend NAME"
-    proposal = desk.init("--frontend", "Internal", "--frontend", "Typo", *GATEWAY)
-    assert desk.policy(*proposal["workloads"])["gateway"]["component"] == "Internal"
+    proposal = user.init("--frontend", "Internal", "--frontend", "Typo", *GATEWAY)
+    assert user.policy(*proposal["workloads"])["gateway"]["component"] == "Internal"
     assert "--frontend Typo has no effect" in str(proposal)
 
 
 @pytest.mark.parametrize("mode", ["grove", "managed"])
-def test_component_without_replicas_matters_only_in_a_gang(desk, mode):
-    desk.has(files(graph(FRONTEND, WORKER, part("Spare", "worker", replicas=0))))
-    assert ("Spare has no replicas" in str(desk.init("--dynamo", mode, *GATEWAY))) == (mode == "grove")
+def test_component_without_replicas_matters_only_in_a_gang(user, mode):
+    user.has(files(graph(FRONTEND, WORKER, part("Spare", "worker", replicas=0))))
+    assert ("Spare has no replicas" in str(user.init("--dynamo", mode, *GATEWAY))) == (mode == "grove")
 
 
-def test_shared_objects_are_named_with_their_remedy(desk):
+def test_shared_objects_are_named_with_their_remedy(user):
     pod = {
         "resourceClaims": [
             {"name": "a", "resourceClaimTemplateName": "link"},
@@ -74,7 +74,7 @@ def test_shared_objects_are_named_with_their_remedy(desk):
         ],
     }
     channel = {"resourceClaimTemplate": {"name": "link"}}
-    desk.has(
+    user.has(
         files(
             graph(FRONTEND, part("Decode", "decode", "--namespace", "all", pod=pod)),
             manifest("resource.nvidia.com/v1beta1", "ComputeDomain", "rack", numNodes=4, channel=channel),
@@ -82,16 +82,16 @@ def test_shared_objects_are_named_with_their_remedy(desk):
             manifest("v1", "PersistentVolumeClaim", "models", accessModes=["ReadWriteMany"]),
         )
     )
-    for report in (str(desk.init(*GATEWAY)["workloads"]), desk("validate", "specs", "-o", "json").out):
+    for report in (str(user.init(*GATEWAY)["workloads"]), user("validate", "specs", "-o", "json").out):
         for words in ("ComputeDomain rack", "ResourceClaim gpus", "Claim cache", "fixed Dynamo namespace"):
             assert words in report
         assert "Claim models" not in report
 
 
-def test_graph_that_other_planners_address_keeps_its_name(desk):
+def test_graph_that_other_planners_address_keeps_its_name(user):
     local = part("Planner", "planner", '{"global_planner_namespace": "serving-chat"}')
-    desk.has(files(graph(FRONTEND, part("Global", "planner"), WORKER), graph(local, WORKER, name="pool")))
-    chat, pool = desk.init(*GATEWAY)["workloads"]
+    user.has(files(graph(FRONTEND, part("Global", "planner"), WORKER), graph(local, WORKER, name="pool")))
+    chat, pool = user.init(*GATEWAY)["workloads"]
     assert (chat["canary"], pool["canary"]) == (False, False)
     assert "addresses it by its Dynamo namespace" in str(chat)
     assert "it has no frontend" in str(pool)
@@ -104,20 +104,20 @@ def gangs(**fields):
     return graph(FRONTEND, part("Prefill", "prefill", replicas=4), decode, name=LONG_NAME)
 
 
-def test_first_gate_starts_a_whole_gang_under_a_shorter_name(desk):
+def test_first_gate_starts_a_whole_gang_under_a_shorter_name(user):
     value = gangs(minAvailable=3)
-    desk.has(files(value))
-    desk.init("--commit", "--dynamo", "grove", *GATEWAY)
-    assert "podAffinity" not in desk("validate", "specs", "-o", "json").out
-    desk("once")
-    desk.has(files(with_new_variable(value)))
-    desk("once")
+    user.has(files(value))
+    user.init("--commit", "--dynamo", "grove", *GATEWAY)
+    assert "podAffinity" not in user("validate", "specs", "-o", "json").out
+    user("once")
+    user.has(files(with_new_variable(value)))
+    user("once")
     for step in ("attach", "canary"):
-        desk("gate", "approve", LONG_NAME, "--step", step)
-    desk("once")
-    paths = gitrepo.git(desk.origin, "ls-tree", "-r", "--name-only", "rollouts").split()
+        user("gate", "approve", LONG_NAME, "--step", step)
+    user("once")
+    paths = gitrepo.git(user.origin, "ls-tree", "-r", "--name-only", "rollouts").split()
     published = [
-        yaml.safe_load(gitrepo.read(desk.origin, "rollouts", path))
+        yaml.safe_load(gitrepo.read(user.origin, "rollouts", path))
         for path in paths
         if "capacity/dgd" in path
     ]
@@ -125,7 +125,7 @@ def test_first_gate_starts_a_whole_gang_under_a_shorter_name(desk):
     assert {len(name): found["replicas"] for name, found in decode.items()} == {len(LONG_NAME): 4, 28: 3}
     for name, found in decode.items():
         assert json.dumps({GRAPH_LABEL: name}) in json.dumps(found)
-        assert LONG_NAME in desk("status", name).out
+        assert LONG_NAME in user("status", name).out
 
 
 PICKER = part(
@@ -144,9 +144,9 @@ PICKER = part(
     ],
     ids=["grove", "lws", "picker", "untyped"],
 )
-def test_proposed_canary_finishes_and_aborts(desk, value, mode, settings):
-    desk.has(files(value))
-    (workload,) = desk.init("--dynamo", mode.value, *GATEWAY)["workloads"]
-    policy = yaml.safe_load((desk.checkout / workload["file"]).read_bytes())
+def test_proposed_canary_finishes_and_aborts(user, value, mode, settings):
+    user.has(files(value))
+    (workload,) = user.init("--dynamo", mode.value, *GATEWAY)["workloads"]
+    policy = yaml.safe_load((user.checkout / workload["file"]).read_bytes())
     policy["spec"] |= settings
     assert finish_and_abort(value, policy, mode) == {}

@@ -16,13 +16,13 @@ def tools(monkeypatch):
         monkeypatch.setenv("PATH", find_program(name).rpartition("/")[0], prepend=":")
 
 
-def run_all(desk):
-    for pipeline in desk.pipelines:
-        desk("once", "-p", pipeline["name"])
+def run_all(user):
+    for pipeline in user.pipelines:
+        user("once", "-p", pipeline["name"])
 
 
-def paths(desk):
-    return {pipeline["name"]: pipeline["source"]["paths"] for pipeline in desk.pipelines}
+def paths(user):
+    return {pipeline["name"]: pipeline["source"]["paths"] for pipeline in user.pipelines}
 
 
 @pytest.mark.parametrize(
@@ -34,19 +34,19 @@ def paths(desk):
         (["one/chat.yaml", "two/other.yaml"], ["one", "two"]),
     ],
 )
-def test_plain_files_reach_a_canary_gate(desk, files, expected):
-    desk.has({file: serving(file.rpartition("/")[2].removesuffix(".yaml")) for file in files})
-    desk("init")
-    desk("once")
-    desk.change_image(files[0])
-    desk.push()
-    desk("once")
-    assert paths(desk) == {"default": expected}
-    assert "ttft" in desk.gates()["canary"]
+def test_plain_files_reach_a_canary_gate(user, files, expected):
+    user.has({file: serving(file.rpartition("/")[2].removesuffix(".yaml")) for file in files})
+    user("init")
+    user("once")
+    user.change_image(files[0])
+    user.push()
+    user("once")
+    assert paths(user) == {"default": expected}
+    assert "ttft" in user.gates()["canary"]
 
 
-def test_unrelated_manifests_are_left_out_and_routes_are_read(desk):
-    desk.has(
+def test_unrelated_manifests_are_left_out_and_routes_are_read(user):
+    user.has(
         {
             "k8s/models/chat.yaml": serving(),
             "k8s/routing/route.yaml": f"{MODEL_ROUTE}---\n{MODEL_SERVER}",
@@ -54,152 +54,152 @@ def test_unrelated_manifests_are_left_out_and_routes_are_read(desk):
             "mkdocs.yml": "site_name: docs\n",
         }
     )
-    proposal = desk.init()
-    assert paths(desk) == {"default": ["k8s/models", "k8s/routing"]}
-    assert (proposal["refused"], desk.policy(proposal["workloads"][0])["route"]) == ([], "ModelRoute/chat")
+    proposal = user.init()
+    assert paths(user) == {"default": ["k8s/models", "k8s/routing"]}
+    assert (proposal["refused"], user.policy(proposal["workloads"][0])["route"]) == ([], "ModelRoute/chat")
     assert any("k8s/web" in note for note in proposal["assumed"])
 
 
 @pytest.mark.usefixtures("tools")
 @pytest.mark.parametrize("extra", ["", "namespace: llm-{name}\nnameSuffix: -{name}"], ids=["same", "renamed"])
-def test_overlays_become_pipelines_in_rollout_order(desk, extra):
-    desk.has(overlays("prod", "staging", extra=extra))
-    desk("init")
-    assert [(pipeline["name"], pipeline.get("after")) for pipeline in desk.pipelines] == [
+def test_overlays_become_pipelines_in_rollout_order(user, extra):
+    user.has(overlays("prod", "staging", extra=extra))
+    user("init")
+    assert [(pipeline["name"], pipeline.get("after")) for pipeline in user.pipelines] == [
         ("staging", None),
         ("prod", ["staging"]),
     ]
-    assert gitrepo.git(desk.checkout, "diff", "--name-only") == ""
-    desk.push()
-    run_all(desk)
-    desk.change_image("apps/base/chat.yaml")
-    desk.push()
-    run_all(desk)
-    assert list(desk.gates()) == ["canary"]
-    assert "staging" in desk("status", "-p", "prod").out
+    assert gitrepo.git(user.checkout, "diff", "--name-only") == ""
+    user.push()
+    run_all(user)
+    user.change_image("apps/base/chat.yaml")
+    user.push()
+    run_all(user)
+    assert list(user.gates()) == ["canary"]
+    assert "staging" in user("status", "-p", "prod").out
 
 
 @pytest.mark.usefixtures("tools")
 @pytest.mark.parametrize("folder", ["", "specs/"])
-def test_single_kustomization_gets_its_policy_without_an_edit(desk, folder):
-    desk.has({f"{folder}chat.yaml": serving(), f"{folder}kustomization.yaml": "resources: [chat.yaml]\n"})
-    desk("init")
-    desk.push()
-    desk("once")
-    desk.change_image(f"{folder}chat.yaml")
-    desk.push()
-    desk("once")
-    assert list(desk.gates()) == ["canary"]
+def test_single_kustomization_gets_its_policy_without_an_edit(user, folder):
+    user.has({f"{folder}chat.yaml": serving(), f"{folder}kustomization.yaml": "resources: [chat.yaml]\n"})
+    user("init")
+    user.push()
+    user("once")
+    user.change_image(f"{folder}chat.yaml")
+    user.push()
+    user("once")
+    assert list(user.gates()) == ["canary"]
 
 
 @pytest.mark.usefixtures("tools")
-def test_settings_for_two_named_repositories_work_without_a_commit(desk):
-    desk.has({"specs/chat.yaml": serving(), "specs/kustomization.yaml": "resources: [chat.yaml]\n"})
-    proposal = desk.init(desk.origin, gitrepo.make_bare(desk.folder / "output.git"))
-    desk("once")
-    assert paths(desk) == {"default": ["specs"]}
+def test_settings_for_two_named_repositories_work_without_a_commit(user):
+    user.has({"specs/chat.yaml": serving(), "specs/kustomization.yaml": "resources: [chat.yaml]\n"})
+    proposal = user.init(user.origin, gitrepo.make_bare(user.folder / "output.git"))
+    user("once")
+    assert paths(user) == {"default": ["specs"]}
     assert "source.paths" in proposal["toDo"][0]
 
 
-def test_two_named_repositories_stay_one_pipeline_if_they_can(desk):
-    desk.has({"specs/staging/chat.yaml": serving("small"), "specs/prod/chat.yaml": serving()})
-    desk("init", desk.origin, gitrepo.make_bare(desk.folder / "output.git"))
-    desk("once")
-    assert paths(desk) == {"default": ["specs"]}
+def test_two_named_repositories_stay_one_pipeline_if_they_can(user):
+    user.has({"specs/staging/chat.yaml": serving("small"), "specs/prod/chat.yaml": serving()})
+    user("init", user.origin, gitrepo.make_bare(user.folder / "output.git"))
+    user("once")
+    assert paths(user) == {"default": ["specs"]}
 
 
 @pytest.mark.usefixtures("tools")
-def test_overlays_of_clusters_are_kept_apart_and_a_broken_one_is_reported(desk):
-    desk.has(
+def test_overlays_of_clusters_are_kept_apart_and_a_broken_one_is_reported(user):
+    user.has(
         {**overlays("east", "west"), "apps/overlays/prod/kustomization.yaml": "resources: [gone.yaml]\n"}
     )
-    proposal = desk.init()
-    assert set(paths(desk)) == {"east", "west", "prod"}
+    proposal = user.init()
+    assert set(paths(user)) == {"east", "west", "prod"}
     assert [workload["canary"] for workload in proposal["workloads"]] == [True, True]
     assert "apps/overlays/prod" in proposal["refused"][0]
 
 
 @pytest.mark.usefixtures("tools")
-def test_chart_gets_a_release_for_each_values_file(desk):
-    shutil.copytree(ROOT / "examples/11-helm-chart/specs/charts", desk.checkout / "charts")
-    desk.has(
+def test_chart_gets_a_release_for_each_values_file(user):
+    shutil.copytree(ROOT / "examples/11-helm-chart/specs/charts", user.checkout / "charts")
+    user.has(
         {
             "charts/llm/values-staging.yaml": "image: {tag: a}\n",
             "envs/prod/values.yaml": "image: {tag: a}\nreplicas: 4\n",
         }
     )
-    proposal = desk.init("-n", "serving")
+    proposal = user.init("-n", "serving")
     assert [(workload["pipeline"], len(workload["steps"])) for workload in proposal["workloads"]] == [
         ("staging", 1),
         ("prod", 3),
     ]
-    desk.push()
-    run_all(desk)
-    assert "rollouts/prod/serving/llm/capacity/modelserving.yaml" in gitrepo.paths(desk.origin, "rollouts")
+    user.push()
+    run_all(user)
+    assert "rollouts/prod/serving/llm/capacity/modelserving.yaml" in gitrepo.paths(user.origin, "rollouts")
 
 
 @pytest.mark.usefixtures("tools")
-def test_chart_that_does_not_render_is_reported(desk):
-    shutil.copytree(ROOT / "examples/11-helm-chart/specs/charts", desk.checkout / "charts")
-    desk.has({"models/chat.yaml": serving()})
-    proposal = desk.init()
+def test_chart_that_does_not_render_is_reported(user):
+    shutil.copytree(ROOT / "examples/11-helm-chart/specs/charts", user.checkout / "charts")
+    user.has({"models/chat.yaml": serving()})
+    proposal = user.init()
     assert list(proposal["files"]) == ["models/chat-rollout.yaml"]
     assert "set image.tag" in proposal["toDo"][0]
 
 
 @pytest.mark.usefixtures("tools")
-def test_repository_that_is_one_chart_gets_releases(desk):
-    shutil.copytree(ROOT / "examples/11-helm-chart/specs/charts/llm", desk.checkout, dirs_exist_ok=True)
-    desk.has({f"values-{name}.yaml": "image: {tag: a}\n" for name in ("staging", "prod")})
-    desk("init", "--commit")
-    desk.git("push", "origin", "HEAD")
-    run_all(desk)
-    assert paths(desk) == {"staging": ["releases/staging"], "prod": ["releases/prod"]}
+def test_repository_that_is_one_chart_gets_releases(user):
+    shutil.copytree(ROOT / "examples/11-helm-chart/specs/charts/llm", user.checkout, dirs_exist_ok=True)
+    user.has({f"values-{name}.yaml": "image: {tag: a}\n" for name in ("staging", "prod")})
+    user("init", "--commit")
+    user.git("push", "origin", "HEAD")
+    run_all(user)
+    assert paths(user) == {"staging": ["releases/staging"], "prod": ["releases/prod"]}
 
 
-def test_new_routes_of_two_pipelines_do_not_take_the_same_requests(desk):
-    desk.has(
+def test_new_routes_of_two_pipelines_do_not_take_the_same_requests(user):
+    user.has(
         {
             f"{name}/chat.yaml": GRAPH.replace("namespace: serving", f"namespace: {name}")
             for name in ("staging", "prod")
         }
     )
-    workloads = desk.init("--gateway", "gateways/edge")["workloads"]
-    staging, production = (desk.policy(workload)["gateway"]["matches"] for workload in workloads)
+    workloads = user.init("--gateway", "gateways/edge")["workloads"]
+    staging, production = (user.policy(workload)["gateway"]["matches"] for workload in workloads)
     assert staging != production
 
 
-def test_foreign_yaml_beside_the_manifests_gets_a_remedy(desk):
-    desk.has({"chat.yaml": serving(), "mkdocs.yml": "site_name: Models\n"})
-    assert "mkdocs.yml" in desk.init()["toDo"][0]
+def test_foreign_yaml_beside_the_manifests_gets_a_remedy(user):
+    user.has({"chat.yaml": serving(), "mkdocs.yml": "site_name: Models\n"})
+    assert "mkdocs.yml" in user.init()["toDo"][0]
 
 
-def test_manifest_without_a_namespace_gets_the_chosen_one(desk):
-    desk.has({"specs/chat.yaml": serving().replace("  namespace: serving\n", "")})
-    assert any("--namespace" in note for note in desk.init("--dry-run")["assumed"])
-    assert desk.init("-n", "llm")["workloads"][0]["namespace"] == "llm"
-    assert desk.pipelines[0]["defaultNamespace"] == "llm"
+def test_manifest_without_a_namespace_gets_the_chosen_one(user):
+    user.has({"specs/chat.yaml": serving().replace("  namespace: serving\n", "")})
+    assert any("--namespace" in note for note in user.init("--dry-run")["assumed"])
+    assert user.init("-n", "llm")["workloads"][0]["namespace"] == "llm"
+    assert user.pipelines[0]["defaultNamespace"] == "llm"
 
 
-def test_remote_is_read_at_its_default_branch(desk, monkeypatch):
-    gitrepo.commit_files(desk.origin, "trunk", {"models/chat.yaml": serving()})
-    gitrepo.commit_files(desk.origin, "feature", {"README": "x"})
-    gitrepo.git(desk.origin, "symbolic-ref", "HEAD", "refs/heads/trunk")
-    monkeypatch.chdir(desk.folder)
-    desk("init", desk.origin)
-    assert desk.pipelines[0]["source"] == {"url": str(desk.origin), "branch": "trunk", "paths": ["models"]}
-    assert (desk.folder / "gitops-rollout-proposal/models/chat-rollout.yaml").is_file()
-    desk("once")
+def test_remote_is_read_at_its_default_branch(user, monkeypatch):
+    gitrepo.commit_files(user.origin, "trunk", {"models/chat.yaml": serving()})
+    gitrepo.commit_files(user.origin, "feature", {"README": "x"})
+    gitrepo.git(user.origin, "symbolic-ref", "HEAD", "refs/heads/trunk")
+    monkeypatch.chdir(user.folder)
+    user("init", user.origin)
+    assert user.pipelines[0]["source"] == {"url": str(user.origin), "branch": "trunk", "paths": ["models"]}
+    assert (user.folder / "gitops-rollout-proposal/models/chat-rollout.yaml").is_file()
+    user("once")
 
 
-def test_path_is_relative_to_the_current_folder(desk, monkeypatch):
-    desk.has({"k8s/one/chat.yaml": serving(), "k8s/two/other.yaml": serving("other")})
+def test_path_is_relative_to_the_current_folder(user, monkeypatch):
+    user.has({"k8s/one/chat.yaml": serving(), "k8s/two/other.yaml": serving("other")})
     monkeypatch.chdir("k8s")
-    assert list(desk.init("--path", "two")["files"]) == ["k8s/two/other-rollout.yaml"]
-    assert (desk.checkout / "k8s/two/other-rollout.yaml").is_file()
+    assert list(user.init("--path", "two")["files"]) == ["k8s/two/other-rollout.yaml"]
+    assert (user.checkout / "k8s/two/other-rollout.yaml").is_file()
 
 
-def test_folder_whose_only_spec_is_unreadable_is_reported(desk):
-    desk.has({"models/chat.yaml": serving().replace("namespace: serving", "namespace: <your-namespace>")})
-    assert "models/chat.yaml" in desk.init()["refused"][0]
-    assert paths(desk) == {"default": ["models"]}
+def test_folder_whose_only_spec_is_unreadable_is_reported(user):
+    user.has({"models/chat.yaml": serving().replace("namespace: serving", "namespace: <your-namespace>")})
+    assert "models/chat.yaml" in user.init()["refused"][0]
+    assert paths(user) == {"default": ["models"]}

@@ -11,27 +11,27 @@ ISTIO = ("--gateway", "serving/edge", "--gateway-implementation", "istio")
 
 
 @pytest.mark.parametrize("routes", [[ROUTE], []], ids=["own route", "new route"])
-def test_the_existing_picker_becomes_the_template(desk, routes):
-    workload = propose(desk, SERVING, PICKER, PLUGINS, POOL, *routes, options=ISTIO)
-    gateway = desk.policy(workload)["gateway"]
+def test_the_existing_picker_becomes_the_template(user, routes):
+    workload = propose(user, SERVING, PICKER, PLUGINS, POOL, *routes, options=ISTIO)
+    gateway = user.policy(workload)["gateway"]
     assert (gateway["backend"], gateway["targetPort"]) == ("InferencePool", 8000)
     assert gateway["endpointPicker"] == {"template": "chat-epp"}
     assert "copy of the endpoint picker chat-epp" in str(workload["notes"])
 
 
-def test_a_picker_outside_the_source_is_asked_for(desk):
-    workload = propose(desk, SERVING, POOL, ROUTE, options=ISTIO)
-    assert "gateway" not in desk.policy(workload)
+def test_a_picker_outside_the_source_is_asked_for(user):
+    workload = propose(user, SERVING, POOL, ROUTE, options=ISTIO)
+    assert "gateway" not in user.policy(workload)
     assert "Deployment chat-epp in namespace serving is not in the source" in str(workload["notes"])
 
 
-def test_a_picker_in_the_cluster_is_copied_without_pods(server, desk, namespace):  # noqa: F811
+def test_a_picker_in_the_cluster_is_copied_without_pods(server, user, namespace):  # noqa: F811
     deployment, service, _ = PICKER.replace(", nodePort: 30001", "").split("---\n")
     for manifest in (deployment, service, POOL):
         create(server, namespace, manifest)
     source = (text.replace("namespace: serving", f"namespace: {namespace}") for text in (SERVING, ROUTE))
-    workload = propose(desk, *source, options=("--kubeconfig", "../kubeconfig", *ISTIO))
-    policy, *objects = yaml.safe_load_all((desk.checkout / workload["file"]).read_bytes())
+    workload = propose(user, *source, options=("--kubeconfig", "../kubeconfig", *ISTIO))
+    policy, *objects = yaml.safe_load_all((user.checkout / workload["file"]).read_bytes())
     assert policy["spec"]["gateway"]["endpointPicker"] == {"template": "chat-template-epp", "replicas": 1}
     copy, _, pool = (value["spec"] for value in objects)
     assert (copy["replicas"], pool["endpointPickerRef"]["failureMode"]) == (0, "FailOpen")

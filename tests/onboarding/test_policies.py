@@ -6,11 +6,11 @@ from tests.onboarding.specs import AUTOSCALER, GRAPH, MODEL_ROUTE, MODEL_SERVER,
 from tests.reconcile.support.specs import policy
 
 
-def propose(desk, *manifests, options=()):
+def propose(user, *manifests, options=()):
     """Run init, check that `validate` has no objection to its files, and return the first workload."""
-    desk.write({"specs/all.yaml": "---\n".join(manifests)})
-    workload = desk.init(*options)["workloads"][0]
-    warnings = desk("validate", "specs", "-o", "json").json["warnings"]
+    user.write({"specs/all.yaml": "---\n".join(manifests)})
+    workload = user.init(*options)["workloads"][0]
+    warnings = user("validate", "specs", "-o", "json").json["warnings"]
     assert [warning for warning in warnings if warning["file"].endswith("-rollout.yaml")] == []
     return workload
 
@@ -24,15 +24,15 @@ def propose(desk, *manifests, options=()):
         (20, ["10%", "50%", "100%"], 10),
     ],
 )
-def test_steps_fit_the_replicas(desk, replicas, steps, surge):
-    workload = propose(desk, serving(replicas=replicas))
-    assert desk.policy(workload)["strategy"] == "Parallel"
+def test_steps_fit_the_replicas(user, replicas, steps, surge):
+    workload = propose(user, serving(replicas=replicas))
+    assert user.policy(workload)["strategy"] == "Parallel"
     assert ([step["replicas"] for step in workload["steps"]], workload["surgeGpus"]) == (steps, surge)
 
 
-def test_kthena_with_partitions_needs_no_extra_gpus(desk):
-    workload = propose(desk, serving(), options=["--kthena", "v1.1"])
-    assert (workload["canary"], workload["surgeGpus"], desk.policy(workload).get("strategy")) == (
+def test_kthena_with_partitions_needs_no_extra_gpus(user):
+    workload = propose(user, serving(), options=["--kthena", "v1.1"])
+    assert (workload["canary"], workload["surgeGpus"], user.policy(workload).get("strategy")) == (
         True,
         0,
         None,
@@ -40,80 +40,80 @@ def test_kthena_with_partitions_needs_no_extra_gpus(desk):
 
 
 @pytest.mark.parametrize(("label", "strategy"), [("group-name: group-0", "Parallel"), ("name: chat", None)])
-def test_template_with_a_label_of_kthena_gets_a_policy_that_works(desk, label, strategy):
+def test_template_with_a_label_of_kthena_gets_a_policy_that_works(user, label, strategy):
     metadata = f"entryTemplate:\n        metadata: {{labels: {{modelserving.volcano.sh/{label}}}}}\n"
-    workload = propose(desk, serving().replace("entryTemplate:\n", metadata), options=["--kthena", "v1.1"])
-    assert desk.policy(workload).get("strategy") == strategy
+    workload = propose(user, serving().replace("entryTemplate:\n", metadata), options=["--kthena", "v1.1"])
+    assert user.policy(workload).get("strategy") == strategy
 
 
-def test_init_and_validate_name_the_missing_graceful_stop(desk):
-    workload = propose(desk, serving(), MODEL_ROUTE, MODEL_SERVER)
+def test_init_and_validate_name_the_missing_graceful_stop(user):
+    workload = propose(user, serving(), MODEL_ROUTE, MODEL_SERVER)
     assert "terminationGracePeriodSeconds: 90" in str(workload)
-    assert "STOPS_ABRUPTLY" in desk("validate", "specs").err
+    assert "STOPS_ABRUPTLY" in user("validate", "specs").err
 
 
-def test_init_and_validate_name_the_missing_readiness_probe(desk):
-    assert "have no readiness probe" in str(propose(desk, serving(), MODEL_ROUTE, MODEL_SERVER))
-    assert "NO_READINESS_PROBE" in desk("validate", "specs").err
+def test_init_and_validate_name_the_missing_readiness_probe(user):
+    assert "have no readiness probe" in str(propose(user, serving(), MODEL_ROUTE, MODEL_SERVER))
+    assert "NO_READINESS_PROBE" in user("validate", "specs").err
 
 
-def test_validate_says_that_tensorrt_llm_counts_no_failures(desk):
-    desk.write({"specs/all.yaml": serving(image="tensorrt-llm:1")})
-    desk.init()
-    assert "TensorRT-LLM counts only malformed requests" in desk("validate", "specs").err
+def test_validate_says_that_tensorrt_llm_counts_no_failures(user):
+    user.write({"specs/all.yaml": serving(image="tensorrt-llm:1")})
+    user.init()
+    assert "TensorRT-LLM counts only malformed requests" in user("validate", "specs").err
 
 
-def test_model_server_names_the_route_and_the_engine(desk):
-    written = desk.policy(propose(desk, serving(image="custom:1"), MODEL_ROUTE, MODEL_SERVER))
+def test_model_server_names_the_route_and_the_engine(user):
+    written = user.policy(propose(user, serving(image="custom:1"), MODEL_ROUTE, MODEL_SERVER))
     assert written["route"] == "ModelRoute/chat"
     assert {check["engine"] for check in written["checks"]} == {"VLLM"}
 
 
-def test_selector_that_a_rename_would_strand_prevents_a_canary(desk):
-    workload = propose(desk, serving(), MODEL_SERVER)
+def test_selector_that_a_rename_would_strand_prevents_a_canary(user):
+    workload = propose(user, serving(), MODEL_SERVER)
     assert not workload["canary"]
     assert "ModelServer chat" in workload["notes"][0]
 
 
-def test_unknown_engine_gets_no_checks(desk):
-    workload = propose(desk, serving(image="nginx:1"))
-    assert (workload["engine"], "checks" in desk.policy(workload)) == (None, False)
+def test_unknown_engine_gets_no_checks(user):
+    workload = propose(user, serving(image="nginx:1"))
+    assert (workload["engine"], "checks" in user.policy(workload)) == (None, False)
     assert "No checks" in workload["notes"][0]
 
 
-def test_engine_without_metrics_is_not_compared_with_stable(desk):
-    workload = propose(desk, serving(image="sglang:1"))
+def test_engine_without_metrics_is_not_compared_with_stable(user):
+    workload = propose(user, serving(image="sglang:1"))
     assert "--enable-metrics" in workload["notes"][0]
-    assert "maxRatio" not in desk.policy(workload)["checks"][1]
+    assert "maxRatio" not in user.policy(workload)["checks"][1]
 
 
-def test_autoscaler_keeps_the_replica_count(desk):
-    workload = propose(desk, serving(), AUTOSCALER, options=["--kthena", "v1.1"])
-    assert (workload["canary"], desk.policy(workload)["replicasFrom"]) == (True, "Cluster")
+def test_autoscaler_keeps_the_replica_count(user):
+    workload = propose(user, serving(), AUTOSCALER, options=["--kthena", "v1.1"])
+    assert (workload["canary"], user.policy(workload)["replicasFrom"]) == (True, "Cluster")
 
 
-def test_graph_takes_over_its_own_route(desk):
-    written = desk.policy(propose(desk, GRAPH, http_route("chat-frontend")))
+def test_graph_takes_over_its_own_route(user):
+    written = user.policy(propose(user, GRAPH, http_route("chat-frontend")))
     assert (written["route"], written["gateway"]["backend"]) == ("HTTPRoute/front", "Service")
 
 
-def test_route_that_also_serves_others_is_not_taken_over(desk):
-    workload = propose(desk, GRAPH, http_route("chat-frontend", "web"))
+def test_route_that_also_serves_others_is_not_taken_over(user):
+    workload = propose(user, GRAPH, http_route("chat-frontend", "web"))
     assert not workload["canary"]
     assert "HTTPRoute front" in workload["notes"][0]
 
 
-def test_new_route_does_not_capture_the_requests_of_another(desk):
-    written = desk.policy(propose(desk, GRAPH, http_route("web")))
+def test_new_route_does_not_capture_the_requests_of_another(user):
+    written = user.policy(propose(user, GRAPH, http_route("web")))
     assert "route" not in written
     assert written["gateway"]["parentRefs"] == [{"name": "edge", "namespace": "serving"}]
     assert written["gateway"]["matches"][0]["headers"] == [{"name": "x-workload", "value": "serving/chat"}]
 
 
-def test_each_graph_gets_its_hostname(desk):
-    desk.write({"specs/all.yaml": f"{GRAPH}---\n{GRAPH.replace('name: chat', 'name: embed')}"})
-    workloads = desk.init("--gateway", "gateways/edge", "--hostname", "{name}.example.com")["workloads"]
-    hostnames = [desk.policy(workload)["gateway"]["hostnames"] for workload in workloads]
+def test_each_graph_gets_its_hostname(user):
+    user.write({"specs/all.yaml": f"{GRAPH}---\n{GRAPH.replace('name: chat', 'name: embed')}"})
+    workloads = user.init("--gateway", "gateways/edge", "--hostname", "{name}.example.com")["workloads"]
+    hostnames = [user.policy(workload)["gateway"]["hostnames"] for workload in workloads]
     assert hostnames == [["chat.example.com"], ["embed.example.com"]]
 
 
@@ -124,14 +124,14 @@ def test_each_graph_gets_its_hostname(desk):
         (["--dynamo", "grove"], "--gateway"),
     ],
 )
-def test_graph_without_a_canary_says_why_and_keeps_its_checks(desk, options, reason):
-    workload = propose(desk, GRAPH, options=options)
+def test_graph_without_a_canary_says_why_and_keeps_its_checks(user, options, reason):
+    workload = propose(user, GRAPH, options=options)
     assert (workload["canary"], workload["engine"]) == (False, "DYNAMO")
     assert reason in workload["notes"][0]
 
 
-def test_existing_policies_and_bad_specs_stop_nothing(desk):
-    desk.write(
+def test_existing_policies_and_bad_specs_stop_nothing(user):
+    user.write(
         {
             "specs/good.yaml": serving("good"),
             "specs/bad.yaml": serving("bad", replicas=-1),
@@ -142,21 +142,21 @@ def test_existing_policies_and_bad_specs_stop_nothing(desk):
             "specs/policy.yaml": policy(),
         }
     )
-    proposal = desk.init()
+    proposal = user.init()
     assert list(proposal["files"]) == ["specs/good-rollout.yaml"]
     assert [problem.partition(".")[0] for problem in proposal["refused"]] == ["specs/bad", "specs/broken"]
 
 
-def test_name_that_yaml_would_misread_is_quoted(desk):
-    assert propose(desk, serving('"no"'))["canary"]
+def test_name_that_yaml_would_misread_is_quoted(user):
+    assert propose(user, serving('"no"'))["canary"]
 
 
-def test_parallel_canary_of_one_replica_announces_no_downtime(desk):
-    desk.has({"specs/chat.yaml": serving(replicas=1)})
-    desk("init", "--commit")
-    desk("once")
-    desk.change_image("specs/chat.yaml")
-    desk.push_changes()
-    result = desk("once")
-    assert list(desk.gates()) == ["all"]
+def test_parallel_canary_of_one_replica_announces_no_downtime(user):
+    user.has({"specs/chat.yaml": serving(replicas=1)})
+    user("init", "--commit")
+    user("once")
+    user.change_image("specs/chat.yaml")
+    user.push_changes()
+    result = user("once")
+    assert list(user.gates()) == ["all"]
     assert "NONE_READY" not in result.out + result.err

@@ -65,11 +65,11 @@ def finish_and_abort(graph, policy, mode):
 @pytest.mark.slow
 @pytest.mark.timeout(3600)
 @pytest.mark.parametrize("mode", MODES)
-def test_real_graphs_get_a_canary_that_finishes_and_aborts(desk, mode):
+def test_real_graphs_get_a_canary_that_finishes_and_aborts(user, mode):
     graphs = dict(list(read_graphs().items())[:: 1 if LONG else 60])
-    desk.has({f"specs/{namespace}.yaml": json.dumps(graph) for namespace, graph in graphs.items()})
+    user.has({f"specs/{namespace}.yaml": json.dumps(graph) for namespace, graph in graphs.items()})
     options = ["--gateway", "gateways/edge", "--gateway-implementation", "istio"]
-    workloads = desk.init(*options, *(["--dynamo", mode.value] if mode else []))["workloads"]
+    workloads = user.init(*options, *(["--dynamo", mode.value] if mode else []))["workloads"]
     canaries = [workload for workload in workloads if workload["canary"]]
     assert len(canaries) >= 0.95 * len(workloads) > (150 if LONG else 0)
     for workload in workloads:
@@ -77,7 +77,7 @@ def test_real_graphs_get_a_canary_that_finishes_and_aborts(desk, mode):
 
     failures = {}
     for workload in canaries:
-        policy = yaml.safe_load((desk.checkout / workload["file"]).read_bytes())
+        policy = yaml.safe_load((user.checkout / workload["file"]).read_bytes())
         for proof in ("Manual", "Cluster"):
             policy["spec"]["proof"] = proof
             if findings := finish_and_abort(graphs[workload["namespace"]], policy, mode):

@@ -12,7 +12,7 @@ import pytest
 
 from tests import gitrepo
 from tests.cli.shell import start_process
-from tests.onboarding.desk import Desk
+from tests.onboarding.user import User
 from tests.shared import shared
 
 MANIFESTS = (
@@ -30,30 +30,30 @@ def is_graph(manifest):
     return manifest.startswith("dynamo")
 
 
-def initialize(desk, manifest):
-    desk.has({FILE: shared("data", manifest).read_text(encoding="utf-8")})
-    proposal = desk.init("--commit", *(["--gateway", "gateways/edge"] if is_graph(manifest) else []))
+def initialize(user, manifest):
+    user.has({FILE: shared("data", manifest).read_text(encoding="utf-8")})
+    proposal = user.init("--commit", *(["--gateway", "gateways/edge"] if is_graph(manifest) else []))
     assert proposal["refused"] == []
     (workload,) = proposal["workloads"]
     assert workload["canary"]
     return workload
 
 
-def assert_canary_gate(desk, workload):
-    if "attach" in desk.gates():  # Without a cluster, a person must approve the new route.
-        desk("gate", "approve", workload["name"], "--step", "attach")
-    assert "ttft" in desk.gates()[workload["steps"][0]["name"]]
+def assert_canary_gate(user, workload):
+    if "attach" in user.gates():  # Without a cluster, a person must approve the new route.
+        user("gate", "approve", workload["name"], "--step", "attach")
+    assert "ttft" in user.gates()[workload["steps"][0]["name"]]
 
 
 @pytest.mark.parametrize("manifest", MANIFESTS, ids=lambda manifest: manifest.rpartition("/")[2])
-def test_with_single_passes(desk, manifest):
-    workload = initialize(desk, manifest)
-    desk("once")
-    desk.change_image(FILE)
-    desk.push_changes()
-    desk("once")
-    assert_canary_gate(desk, workload)
-    assert len(desk.commands) == 5 + is_graph(manifest)
+def test_with_single_passes(user, manifest):
+    workload = initialize(user, manifest)
+    user("once")
+    user.change_image(FILE)
+    user.push_changes()
+    user("once")
+    assert_canary_gate(user, workload)
+    assert len(user.commands) == 5 + is_graph(manifest)
 
 
 def wait_for(condition):
@@ -64,22 +64,22 @@ def wait_for(condition):
 
 
 @pytest.mark.slow
-@pytest.mark.usefixtures("desk")
+@pytest.mark.usefixtures("user")
 def test_with_the_service(tmp_path, monkeypatch):
     """All six run side by side, because each waits for its service's next poll."""
     started = []
     with ExitStack() as stack:
         for number, manifest in enumerate(MANIFESTS):
-            desk = Desk(tmp_path / str(number))
-            monkeypatch.chdir(desk.checkout)
-            started.append((desk, manifest, initialize(desk, manifest)))
-            desk.commands.append("run")
+            user = User(tmp_path / str(number))
+            monkeypatch.chdir(user.checkout)
+            started.append((user, manifest, initialize(user, manifest)))
+            user.commands.append("run")
             stack.callback(stack.enter_context(start_process("run")).terminate)
-            wait_for(lambda desk=desk: "rollouts" in gitrepo.branches(desk.origin))
-            desk.change_image(FILE)
-            desk.push_changes()
-        for desk, manifest, workload in started:
-            monkeypatch.chdir(desk.checkout)
-            wait_for(desk.gates)
-            assert_canary_gate(desk, workload)
-            assert len(desk.commands) == 4 + is_graph(manifest)
+            wait_for(lambda user=user: "rollouts" in gitrepo.branches(user.origin))
+            user.change_image(FILE)
+            user.push_changes()
+        for user, manifest, workload in started:
+            monkeypatch.chdir(user.checkout)
+            wait_for(user.gates)
+            assert_canary_gate(user, workload)
+            assert len(user.commands) == 4 + is_graph(manifest)

@@ -5,18 +5,18 @@ from tests.reconcile.objects.test_stale_selectors import BY_NAME, allow, manifes
 from tests.reconcile.support.specs import serving
 
 
-def test_init_names_each_selector_with_its_edit(desk):
+def test_init_names_each_selector_with_its_edit(user):
     template = "entryTemplate:\n        metadata: {labels: {app: chat}}\n"
     objects = [
         allow(BY_NAME),
         *(manifest(kind, selector=BY_NAME) for kind in ("PodDisruptionBudget", "PodMonitor")),
     ]
-    desk.has(
+    user.has(
         {
             "specs/chat.yaml": serving("chat", "vllm:1", replicas=4).replace("entryTemplate:\n", template),
             "specs/others.yaml": "---\n".join(map(emit, objects)),
         }
     )
-    printed = " ".join(desk("init", "--kthena", "v1.0").out.split())
+    printed = " ".join(user("init", "--kthena", "v1.0").out.split())
     assert all(f"{value['kind']} llm selects" in printed for value in objects)
     assert printed.count("replace modelserving.volcano.sh/name=chat with app=chat") == 3

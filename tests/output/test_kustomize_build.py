@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 import yaml
 
-from tests.reconcile.support.scenes import merged_gate, removal
+from tests.reconcile.support.scenarios import merged_gate, removal
 from tests.reconcile.support.specs import config, serving
 from tests.reconcile.support.world import World
 from tests.source.source_repo import kustomize_runner

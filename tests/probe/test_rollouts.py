@@ -61,19 +61,19 @@ def test_hung_and_bad_candidates_never_get_a_weight_and_a_good_one_does(canary):
         service.poll_pipeline("default")
         wait_until(lambda: any(body for _, body, _ in candidate.received))
         assert "no action is needed" in str(status_of(canary.stands()).waiting)
-        assert canary.order("abort").state.rejected.why == "aborted"
+        assert canary.run_command("abort").state.rejected.why == "aborted"
         service.poll_pipeline("default")
         assert sum(bool(body) for _, body, _ in candidate.received) == 1
     canary.until("Aborted", merges=0)
 
     candidate.fault, candidate.context, canary.engines = "", 2048, engines
-    canary.order("retry")
+    canary.run_command("retry")
     status = status_of(canary.until("Failed", merges=0))
     assert "request long: the candidate answers with status 400" in status.message
     assert (canary.images(), was_ever_routed(canary)) == ({OLD: 4}, False)
 
     canary.change("3000", "1000", "requests.yaml")
-    canary.order("retry")
+    canary.run_command("retry")
     assert canary.until("Soaking", merges=0).state.published.weight == 25
     assert was_ever_routed(canary)
 

@@ -41,10 +41,10 @@ def earlier_workload(name: str = "chat", offered: str | None = None) -> Workload
 def test_a_workload_waits_until_the_earlier_environment_is_stable_at_its_commit(
     workloads: tuple[WorkloadReport, ...] | None, contains: bool, waits: str
 ) -> None:
-    def look(name: str, commit: str, now: datetime) -> Environment:
+    def read_environment(name: str, commit: str, now: datetime) -> Environment:
         if workloads is None:
             raise RemoteUnavailable("it is down")
         return Environment(Report(name, commit, None, workloads), contains)
 
-    reasons = EarlierEnvironments(["staging"], look).hold_reasons(key(), COMMIT, NOON)
+    reasons = EarlierEnvironments(["staging"], read_environment).hold_reasons(key(), COMMIT, NOON)
     assert (reasons == waits) if not waits else reasons.startswith(waits)

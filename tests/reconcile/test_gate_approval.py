@@ -7,7 +7,7 @@ from gitops_rollout.reconcile.gate_approval import Approver, GateToMerge, merge_
 from gitops_rollout.report.pass_report import WorkloadReport
 from tests import gitrepo
 from tests.reconcile.support.moments import Moments
-from tests.reconcile.support.scenes import two_changes
+from tests.reconcile.support.scenarios import two_changes
 from tests.reconcile.support.specs import serving
 from tests.reconcile.support.world import RepositoryWrapper, World, image, unwrapped
 

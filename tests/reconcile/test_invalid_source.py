@@ -7,7 +7,7 @@ import pytest
 from gitops_rollout.api.settings.settings import SourceSettings
 from gitops_rollout.errors import BadSettings, Refused
 from tests import gitrepo
-from tests.reconcile.support.scenes import merged_gate
+from tests.reconcile.support.scenarios import merged_gate
 from tests.reconcile.support.specs import config, policy, serving
 from tests.reconcile.support.world import World, codes, image, partition
 

@@ -6,7 +6,7 @@ import yaml
 from gitops_rollout.api.controllers import Kthena
 from tests import gitrepo
 from tests.cli.shell import run
-from tests.corpus.scenes import BY_ROLE
+from tests.corpus.scenarios import BY_ROLE
 from tests.reconcile.support.specs import serving
 from tests.reconcile.support.world import World, codes
 

@@ -4,7 +4,7 @@ import json
 
 from gitops_rollout.api.settings.settings import SourceSettings
 from tests import gitrepo
-from tests.reconcile.support.scenes import merged_gate
+from tests.reconcile.support.scenarios import merged_gate
 from tests.reconcile.support.specs import serving
 from tests.reconcile.support.world import World, image, partition
 

@@ -156,14 +156,14 @@ def test_deletion_takes_two_gates() -> None:
     stage = published_graph()
     stage.source(None).settle().through("delete")
     assert "Prune=false" not in str(stage.published)
-    stage.merge(look=False).look()
+    stage.merge(settle=False).run_pass()
     assert stage.line.files == {}
 
 
 def test_a_rollback_by_command_holds() -> None:
     stage = graph_with_open_gate()
     stage.through("all", "complete")
-    stage.order(Command(CommandKind.ROLLBACK, revision=stage.recorded(A))).through("all", "complete")
+    stage.run_command(Command(CommandKind.ROLLBACK, revision=stage.recorded(A))).through("all", "complete")
     assert (
         stage.images["Decode"],
         stage.gate,
@@ -182,7 +182,7 @@ def test_a_rollback_by_command_holds() -> None:
 def test_28_a_component_that_comes_or_goes_is_refused_and_the_rest_stays(wanted: Object) -> None:
     stage = published_graph()
     before = stage.line.files
-    plan = stage.source(wanted).look().plan
+    plan = stage.source(wanted).run_pass().plan
     assert [problem.code for problem in plan.problems] == ["COMPONENT_SET"]
     assert stage.line.files == before
 

@@ -57,10 +57,10 @@ def _moves(stage: Stage) -> Iterator[Observation]:
         for _ in range(merges):
             if stage.gate is not None:
                 yield observe(stage.merge())
-    yield observe(stage.order(Command.ABORT))
+    yield observe(stage.run_command(Command.ABORT))
     yield observe(stage.merge())
-    yield observe(stage.order(rollback_to(stage, B)))
-    yield observe(stage.order(import_command(legacy_revision({"data": [legacy_role("engine:old")]}))))
+    yield observe(stage.run_command(rollback_to(stage, B)))
+    yield observe(stage.run_command(import_command(legacy_revision({"data": [legacy_role("engine:old")]}))))
     while stage.gate is not None:
         yield observe(stage.merge())
 
@@ -92,11 +92,11 @@ def test_two_bits_of_hash_change_no_decision(request: pytest.FixtureRequest) -> 
 
 def held() -> Stage:
     stage = stable_after(A, B, under=policy(revision_history_limit=0, window=1))
-    return stage.order(rollback_to(stage, A)).through("all", "complete")
+    return stage.run_command(rollback_to(stage, A)).through("all", "complete")
 
 
 @pytest.mark.parametrize(
-    "arrange", [held, rolling, lambda: rolling("1"), lambda: rolling("1").order(Command.ABORT)]
+    "arrange", [held, rolling, lambda: rolling("1"), lambda: rolling("1").run_command(Command.ABORT)]
 )
 def test_22_new_hash_function_writes_nothing(
     arrange: Callable[[], Stage], monkeypatch: pytest.MonkeyPatch
@@ -133,5 +133,5 @@ def test_35_a_pass_after_a_collision_writes_nothing() -> None:
     for number in range(6):
         set_source(stage, f"engine:{number}")
         before = len(stage.line.versions)
-        stage.look()
+        stage.run_pass()
         assert len(stage.line.versions) == before

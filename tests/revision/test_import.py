@@ -38,7 +38,7 @@ def published(wanted: Object) -> Stage:
 
 
 def imported(*objects: Json, wanted: Object | None = None) -> Stage:
-    return published(wanted or with_plugin()).order(import_command(*(objects or (legacy_revision(),))))
+    return published(wanted or with_plugin()).run_command(import_command(*(objects or (legacy_revision(),))))
 
 
 def baselines(stage: Stage) -> list[tuple[str, str]]:
@@ -58,7 +58,7 @@ def with_value_at(value: Object, *path: str, to: Json) -> Object:
 def test_running_revision_becomes_a_baseline_and_stays_unchanged() -> None:
     stage = published(with_plugin())
     before = stage.published
-    stage.order(import_command(legacy_revision()))
+    stage.run_command(import_command(legacy_revision()))
     assert (stage.published, stage.gate, baselines(stage)) == (before, None, [("chat-7d9f", "u-1")])
     assert stage.state.baselines[0].revision == stage.state.stable
 
@@ -105,7 +105,7 @@ def test_data_of_version_1_keeps_its_own_plugins() -> None:
 def test_plugin_edit_after_an_import_starts_a_rollout(again: bool) -> None:
     stage = imported()
     if again:
-        stage.order(import_command(legacy_revision()))
+        stage.run_command(import_command(legacy_revision()))
     assert open_step(stage.source(with_plugin(replicas=2)).settle()) == "1"
     assert stage.state.stable == stage.state.baselines[0].revision
 
@@ -113,21 +113,21 @@ def test_plugin_edit_after_an_import_starts_a_rollout(again: bool) -> None:
 def test_an_import_does_not_hide_a_change_of_the_replica_owner_in_the_same_pass():
     stage = published(with_plugin())
     stage.policy = Policy(replicas_from=ReplicasFrom.CLUSTER)
-    stage.look(import_command(legacy_revision()))
+    stage.run_pass(import_command(legacy_revision()))
     assert {"BASELINE", "REPLICAS_UNSEEN"} <= stage.codes
 
 
 def test_the_same_import_again_writes_nothing() -> None:
     stage = imported(legacy_revision(), legacy_revision({"data": [legacy_role(OLD)]}, "chat-6c", number=0))
     before = len(stage.line.versions)
-    stage.order(import_command(legacy_revision()))
+    stage.run_command(import_command(legacy_revision()))
     assert len(stage.line.versions) == before
 
 
 def test_the_same_import_again_writes_nothing_after_the_plugins_have_changed() -> None:
     stage = imported().source(with_plugin(replicas=2)).settle().through("1", "50pct", "100pct", "complete")
     before = len(stage.line.versions)
-    stage.order(import_command(legacy_revision()))
+    stage.run_command(import_command(legacy_revision()))
     assert len(stage.line.versions) == before
 
 
@@ -202,7 +202,7 @@ def test_doubtful_controller_revision_is_refused_with_the_reason(which: str) -> 
 def test_unrelated_objects_are_ignored(value: Json) -> None:
     stage = published(with_plugin())
     assert "no ControllerRevision" in stage.refusal(import_command(value))
-    assert baselines(stage.order(import_command(value, legacy_revision()))) == [("chat-7d9f", "u-1")]
+    assert baselines(stage.run_command(import_command(value, legacy_revision()))) == [("chat-7d9f", "u-1")]
 
 
 def test_object_without_a_namespace_is_imported() -> None:
@@ -211,7 +211,7 @@ def test_object_without_a_namespace_is_imported() -> None:
 
 def test_rollback_can_target_a_baseline() -> None:
     stage = imported(legacy_revision({"data": [legacy_role(OLD)]}))
-    stage.order(Command(CommandKind.ROLLBACK, revision=stage.revision(OLD))).through(
+    stage.run_command(Command(CommandKind.ROLLBACK, revision=stage.revision(OLD))).through(
         "1", "50pct", "100pct", "complete"
     )
     assert (stage.image, at(stage.published, "spec", "plugins")) == (
@@ -232,7 +232,7 @@ def test_lost_baseline_blocks_and_cannot_be_imported_again() -> None:
     stage = imported(legacy_revision({"data": [legacy_role(OLD)]}))
     path, raw = lose_revision(stage, OLD)
     before = stage.line.files
-    assert set_source(stage, C).look().plan.blocked[0].code == HISTORY_UNKNOWN
+    assert set_source(stage, C).run_pass().plan.blocked[0].code == HISTORY_UNKNOWN
     assert stage.refusal(import_command(legacy_revision({"data": [legacy_role(OLD)]})))
     assert (stage.line.files, stage.gate) == (before, None)
     stage.line.commit({path: raw})
@@ -242,7 +242,7 @@ def test_lost_baseline_blocks_and_cannot_be_imported_again() -> None:
 def test_import_does_not_disturb_a_running_rollout() -> None:
     stage = rolling("1")
     before = stage.published["spec"], stage.gate
-    stage.order(import_command(legacy_revision({"data": [legacy_role(OLD)]})))
+    stage.run_command(import_command(legacy_revision({"data": [legacy_role(OLD)]})))
     assert (stage.published["spec"], stage.gate) == before
     assert stage.through("50pct", "100pct", "complete").image == B
 
@@ -265,7 +265,9 @@ def test_owner_uid_must_match_a_modelserving_given_in_the_input() -> None:
 
 def test_an_import_can_be_undone_and_made_again() -> None:
     stage = imported()
-    stage.order(Command(CommandKind.IMPORT, undo=True))
+    stage.run_command(Command(CommandKind.IMPORT, undo=True))
     assert stage.state.baselines == ()
-    assert baselines(stage.order(import_command(legacy_revision(uid="u-2")))) == [("chat-7d9f", "u-2")]
-    assert stage.order(Command(CommandKind.IMPORT, undo=True)).refusal(Command(CommandKind.IMPORT, undo=True))
+    assert baselines(stage.run_command(import_command(legacy_revision(uid="u-2")))) == [("chat-7d9f", "u-2")]
+    assert stage.run_command(Command(CommandKind.IMPORT, undo=True)).refusal(
+        Command(CommandKind.IMPORT, undo=True)
+    )

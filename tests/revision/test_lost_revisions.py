@@ -60,7 +60,7 @@ def test_damaged_revision_closes_the_gate_and_writes_nothing(image: str, how: st
     stage = halfway()
     path, _ = damage_revision(stage, image, how)
     before = stage.line.files
-    assert [problem.code for problem in stage.look().plan.blocked] == [HISTORY_UNKNOWN]
+    assert [problem.code for problem in stage.run_pass().plan.blocked] == [HISTORY_UNKNOWN]
     assert (stage.line.files, stage.gate) == (before, None)
     assert stage.last is not None
     assert stage.last.plan.blocked[0].file == path
@@ -72,7 +72,7 @@ def test_new_revision_is_not_offered_while_one_is_lost(image: str) -> None:
     lose_revision(stage, image)
     before = stage.line.files
     assert set_source(stage, "engine:d").line.files == before
-    assert stage.look().plan.gate is None
+    assert stage.run_pass().plan.gate is None
 
 
 def test_scaling_down_goes_through_and_scaling_up_does_not() -> None:
@@ -154,7 +154,7 @@ def test_abort_goes_through_and_other_commands_are_refused() -> None:
         rollback_to(stage, B),
     ):
         assert "abort" in stage.refusal(order)
-    stage.look(Command.ABORT)
+    stage.run_pass(Command.ABORT)
     assert (stage.image, stage.partition) == (B, None)
 
 
@@ -164,7 +164,7 @@ def test_aborted_candidate_is_offered_again_only_if_it_was_the_lost_revision(
 ) -> None:
     stage = halfway()
     path, raw = lose_revision(stage, image)
-    stage.look(Command.ABORT)
+    stage.run_pass(Command.ABORT)
     stage.line.commit({path: raw})
     stage.settle().through("complete").settle()
     assert (stage.state.offered is not None) is offered
@@ -173,7 +173,7 @@ def test_aborted_candidate_is_offered_again_only_if_it_was_the_lost_revision(
 def held() -> Stage:
     """Merge the first step of a rollback from B to A, and lose the still older revision C."""
     stage = stable_after(C, A, B)
-    stage.order(rollback_to(stage, A)).through("first")
+    stage.run_command(rollback_to(stage, A)).through("first")
     lose_revision(stage, C)
     return stage
 
@@ -186,7 +186,7 @@ def test_held_rollback_is_not_reversed() -> None:
 
 def test_abort_of_a_held_rollback_ends_the_hold() -> None:
     stage = held()
-    stage.look(Command.ABORT)
+    stage.run_pass(Command.ABORT)
     assert (stage.image, stage.partition, stage.state.held) == (B, None, None)
 
 
@@ -194,7 +194,7 @@ def test_with_stable_itself_unknown_nothing_is_written_at_all() -> None:
     stage = halfway()
     lose_revision(stage, B)
     before = stage.line.files
-    stage.look(Command.ABORT)
+    stage.run_pass(Command.ABORT)
     assert set_source(stage, C, 1).line.files == before
 
 
@@ -202,7 +202,7 @@ def test_with_stable_itself_unknown_nothing_is_written_at_all() -> None:
 def test_rollout_resumes_when_the_file_is_restored(image: str) -> None:
     stage = halfway()
     path, raw = lose_revision(stage, image)
-    stage.look()
+    stage.run_pass()
     stage.line.commit({path: raw})
     assert open_step(stage.settle()) == "50pct"
     assert (stage.image, stage.partition) == (C, 3)
@@ -229,7 +229,7 @@ def test_nothing_is_pruned_while_a_revision_is_lost() -> None:
 def test_a_gate_that_was_merged_in_between_is_not_forgotten() -> None:
     stage = set_source(stable_after(A, B), C)
     path, raw = lose_revision(stage, A)
-    stage.line.commit(stage.question)
+    stage.line.commit(stage.gate_changes)
     set_source(stage, C, 3)
     stage.line.commit({path: raw})
     stage.settle()
@@ -239,16 +239,16 @@ def test_a_gate_that_was_merged_in_between_is_not_forgotten() -> None:
 def test_gate_merged_while_blocked_advances_no_further() -> None:
     stage = halfway()
     lose_revision(stage, A)
-    stage.line.commit(stage.question)
+    stage.line.commit(stage.gate_changes)
     shown = stage.line.files[OBJECT]
-    stage.look()
+    stage.run_pass()
     assert (stage.line.files[OBJECT], stage.gate) == (shown, None)
 
 
 def test_rollback_starts_from_the_step_merged_while_blocked() -> None:
     stage = halfway()
     lose_revision(stage, A)
-    stage.line.commit(stage.question)
+    stage.line.commit(stage.gate_changes)
     assert (set_source(stage, B).image, stage.in_force[1]) == (B, 2)
 
 
@@ -270,5 +270,5 @@ def test_restoring_an_older_folder_with_a_lost_revision_only_blocks(image: str) 
     stage = halfway()
     lose_revision(stage, image)
     stage.line.commit(stage.line.versions[-4])
-    assert [problem.code for problem in stage.look().plan.blocked] == [HISTORY_UNKNOWN]
+    assert [problem.code for problem in stage.run_pass().plan.blocked] == [HISTORY_UNKNOWN]
     assert stage.settle().image == B

@@ -15,7 +15,7 @@ from gitops_rollout.rollout.state.inputs import Command
 from gitops_rollout.rollout.state.model import RolloutFile
 from gitops_rollout.rollout.state.rollout_file import serialize_rollout_file
 from tests import gitrepo
-from tests.reconcile.support.scenes import STEPS, merged_gate
+from tests.reconcile.support.scenarios import STEPS, merged_gate
 from tests.reconcile.support.specs import serving
 from tests.reconcile.support.world import World, codes, image, key, partition
 

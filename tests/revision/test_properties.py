@@ -52,7 +52,7 @@ def test_idle_pass_writes_nothing(kind: str, moves: list[Move]) -> None:
     life = LIFECYCLES[kind]()
     for _ in life.turns(moves):
         before = len(life.stage.line.versions)
-        life.stage.look()
+        life.stage.run_pass()
         assert len(life.stage.line.versions) == before
 
 
@@ -110,7 +110,7 @@ def test_revert_to_stable_rolls_back_without_a_new_revision(kind: str, moves: li
     for _ in life.turns(moves):
         pass
     # End any hold first: committing the same source revision again would not end it.
-    life.make(("order", "resume"))
+    life.make(("command", "resume"))
     stable = life.stage.state.stable
     image = next(name for name in "abcd" if f"engine:{name}" in str(life.head.history[stable].text))
     known = set(life.revisions)
@@ -181,7 +181,7 @@ def test_version_that_injects_more_labels_leaves_recorded_revisions_alone(
     before, files = life.revisions, life.stage.line.files
     with pytest.MonkeyPatch.context() as later:
         later.setattr(spec_changes, "build_pod_labels", injects_more)
-        life.stage.look()
+        life.stage.run_pass()
         assert life.stage.line.files == files
         life.wants("engine:e", life.replicas)
     after = life.revisions

@@ -108,7 +108,7 @@ def test_revision_missing_from_every_commit_blocks_and_writes_nothing() -> None:
         version.pop(path, None)
     stage.forget()
     before = len(stage.line.versions)
-    assert stage.source(groups("engine:c")).look().plan.blocked[0].code == "HISTORY_UNKNOWN"
+    assert stage.source(groups("engine:c")).run_pass().plan.blocked[0].code == "HISTORY_UNKNOWN"
     assert (len(stage.line.versions), stage.gate) == (before, None)
 
 
@@ -118,9 +118,9 @@ def test_case_39_history_is_pruned_in_a_commit_of_its_own_and_only_at_rest() -> 
     stage.policy = type(stage.policy)(stage.policy.steps, revision_history_limit=0, rollback_window=0)
     stage.source(groups(B)).settle().through("1", "50pct", "100pct")
     assert len(stage.state.inventory) == 3
-    stage.merge(look=False)
+    stage.merge(settle=False)
     before = len(stage.line.versions)
-    stage.look()
+    stage.run_pass()
     first, second = stage.line.versions[before:]
     assert len(first) == len(second) + 1
     assert [*stage.state.inventory] == [f"ControllerRevision/chat-{stage.revision(B)}", "ModelServing/chat"]

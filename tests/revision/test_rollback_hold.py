@@ -14,13 +14,13 @@ from tests.rollout.support.stage import Stage, groups, roles, rolling
 def held() -> Stage:
     """Complete a rollback from B to A while the source still has B."""
     stage = stable_after(A, B)
-    return stage.order(rollback_to(stage, A)).through("first", "all", "complete")
+    return stage.run_command(rollback_to(stage, A)).through("first", "all", "complete")
 
 
 def halfway() -> Stage:
     """Merge the first step of a rollback to A. B is still stable and in the source."""
     stage = stable_after(A, B)
-    return stage.order(rollback_to(stage, A)).through("first")
+    return stage.run_command(rollback_to(stage, A)).through("first")
 
 
 def test_rollback_skips_the_policys_steps_and_then_holds() -> None:
@@ -46,7 +46,7 @@ def test_a_respelling_writes_nothing(arrange: Callable[[], Stage]) -> None:
 
 def test_hold_ends_when_the_source_gets_a_new_revision() -> None:
     stage = held().source(groups(C))
-    stage.look()
+    stage.run_pass()
     assert "HOLD_ENDED" in stage.codes
     assert (stage.state.held, stage.state.offered) == (None, stage.revision(C))
 
@@ -58,18 +58,18 @@ def test_hold_ends_without_a_gate_when_the_source_matches_it() -> None:
 
 
 def test_resume_offers_the_source_revision_from_the_first_step() -> None:
-    stage = held().order(Command.RESUME)
+    stage = held().run_command(Command.RESUME)
     assert (stage.state.held, open_step(stage), stage.image) == (None, "1", A)
 
 
 def test_resume_in_mid_rollback_returns_to_the_source_revision() -> None:
-    stage = halfway().order(Command.RESUME)
+    stage = halfway().run_command(Command.RESUME)
     assert (stage.image, stage.partition, open_step(stage)) == (B, None, "complete")
 
 
 def test_rollback_to_stable_in_mid_rollout_takes_effect_at_once() -> None:
     stage = rolling("1", "50pct")
-    stage.order(rollback_to(stage, A))
+    stage.run_command(rollback_to(stage, A))
     assert (stage.image, stage.partition, stage.state.candidate) == (A, None, stage.revision(B))
     stage.through("complete")
     assert (stage.image, stage.gate, stage.state.candidate) == (A, None, None)
@@ -77,7 +77,7 @@ def test_rollback_to_stable_in_mid_rollout_takes_effect_at_once() -> None:
 
 def test_in_mid_rollout_an_older_revision_takes_the_candidates_place() -> None:
     stage = set_source(stable_after(A, B), C).through("1")
-    stage.order(rollback_to(stage, A))
+    stage.run_command(rollback_to(stage, A))
     assert (stage.image, stage.state.offered, open_step(stage)) == (C, stage.revision(A), "first")
     stage.through("first", "all", "complete")
     assert (stage.image, stage.gate) == (A, None)
@@ -86,7 +86,7 @@ def test_in_mid_rollout_an_older_revision_takes_the_candidates_place() -> None:
 def test_rollback_ignores_on_new_revision_wait() -> None:
     waits = policy(on_new_revision=OnNewRevision.WAIT)
     stage = set_source(stable_after(A, B, under=waits), C).through("1")
-    assert stage.order(rollback_to(stage, A)).state.offered == stage.revision(A)
+    assert stage.run_command(rollback_to(stage, A)).state.offered == stage.revision(A)
 
 
 def test_rollback_to_an_unknown_revision_lists_the_known_ones() -> None:
@@ -107,27 +107,27 @@ def test_resume_without_a_hold_is_refused(stage: Stage) -> None:
 
 
 def test_abort_ends_the_hold_and_returns_to_stable() -> None:
-    stage = halfway().order(Command.ABORT)
+    stage = halfway().run_command(Command.ABORT)
     assert (stage.state.held, stage.image, stage.partition) == (None, B, None)
     assert stage.through("complete").gate is None
     assert stage.image == B
 
 
 def test_decline_pauses_the_rollback_at_its_step() -> None:
-    stage = halfway().order(Command.DECLINE)
+    stage = halfway().run_command(Command.DECLINE)
     assert (stage.image, stage.partition, stage.gate) == (A, 3, None)
-    assert open_step(stage.order(Command.RETRY)) == "all"
+    assert open_step(stage.run_command(Command.RETRY)) == "all"
 
 
 def test_rollback_can_target_an_aborted_revision() -> None:
-    stage = set_source(stable_after(A, B), C).order(Command.ABORT)
-    stage.order(rollback_to(stage, C))
+    stage = set_source(stable_after(A, B), C).run_command(Command.ABORT)
+    stage.run_command(rollback_to(stage, C))
     assert (open_step(stage), stage.state.rejected) == ("1", None)
 
 
 def test_rollback_to_the_source_revision_only_ends_the_hold() -> None:
     stage = held()
-    stage.order(rollback_to(stage, B))
+    stage.run_command(rollback_to(stage, B))
     assert (stage.state.held, open_step(stage)) == (None, "1")
 
 
@@ -139,14 +139,14 @@ def invalidate_source(stage: Stage) -> Stage:
 
 def test_rollback_works_while_the_source_is_invalid() -> None:
     stage = invalidate_source(stable_after(A, B))
-    stage.order(rollback_to(stage, A)).through("first", "all", "complete")
+    stage.run_command(rollback_to(stage, A)).through("first", "all", "complete")
     assert (stage.image, set_source(stage, B).image, stage.gate) == (A, A, None)
     assert open_step(set_source(stage, C)) == "1"
 
 
 def test_rollback_in_mid_rollout_works_while_the_source_is_invalid() -> None:
     stage = invalidate_source(rolling("1", "50pct"))
-    stage.order(rollback_to(stage, A))
+    stage.run_command(rollback_to(stage, A))
     assert (stage.image, stage.partition, open_step(stage)) == (A, None, "complete")
     assert set_source(stage.through("complete"), B).gate is None
 
@@ -158,12 +158,14 @@ def test_rollback_is_refused_for_a_workload_removed_from_the_source() -> None:
 
 def test_one_rollback_replaces_another() -> None:
     stage = stable_after(A, B, C)
-    stage.order(rollback_to(stage, A)).order(rollback_to(stage, B)).through("first", "all", "complete")
+    stage.run_command(rollback_to(stage, A)).run_command(rollback_to(stage, B)).through(
+        "first", "all", "complete"
+    )
     assert (stage.image, stage.gate) == (B, None)
 
 
 def test_the_rollback_of_a_rollback_keeps_every_number_unique() -> None:
-    stage = held().order(Command.RESUME).through("1", "50pct", "100pct", "complete")
+    stage = held().run_command(Command.RESUME).through("1", "50pct", "100pct", "complete")
     numbers = [revision.number for revision in stage.head().history]  # type: ignore[union-attr]
     assert (numbers, stage.image) == ([3, 4], B)
 

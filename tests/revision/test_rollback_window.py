@@ -44,7 +44,7 @@ def test_the_one_gate_moves_everything_and_then_it_is_complete() -> None:
 
 def test_rollback_command_within_the_window_takes_one_gate() -> None:
     stage = stable_after(A, B, under=policy(1))
-    assert open_step(stage.order(rollback_to(stage, A))) == "all"
+    assert open_step(stage.run_command(rollback_to(stage, A))) == "all"
 
 
 @pytest.mark.parametrize("name", ["all", "last"])
@@ -113,12 +113,14 @@ def test_scaling_goes_through_while_a_revision_waits() -> None:
 
 
 def test_new_revision_does_not_wait_for_a_declined_rollout() -> None:
-    stage = set_source(set_source(stable_after(A, under=WAITS), B).through("1").order(Command.DECLINE), C)
+    stage = set_source(
+        set_source(stable_after(A, under=WAITS), B).through("1").run_command(Command.DECLINE), C
+    )
     assert (stage.state.rejected, stage.state.offered) == (None, stage.revision(C))
 
 
 def test_waiting_revision_is_offered_after_an_abort_completes() -> None:
-    stage = set_source(set_source(stable_after(A, under=WAITS), B).through("1"), C).order(Command.ABORT)
+    stage = set_source(set_source(stable_after(A, under=WAITS), B).through("1"), C).run_command(Command.ABORT)
     assert (stage.image, open_step(stage)) == (A, "complete")
     assert stage.through("complete").state.offered == stage.revision(C)
 

@@ -113,8 +113,8 @@ def test_stand_in_refuses_a_percentage_that_rounds_to_zero():
 class AdmittedStage(graphs.GraphStage):
     """Asks the webhook about every graph after each pass."""
 
-    def look(self, order=None):
-        rendered = super().look(order)
+    def run_pass(self, command=None):
+        rendered = super().run_pass(command)
         assert [error for graph in self.graphs.values() for error in graph_refusals(graph)] == []
         return rendered
 
@@ -142,6 +142,6 @@ def test_graph_keeps_min_available_and_its_endpoint_picker(surge, aborts):
     assert stage.sizes["e:2"] == {"Frontend": 1, "Decode": 3, "Epp": 1}
     merge_gates(stage, 4).source(picker_graph("e:2", decode=4)).settle()
     if aborts:
-        stage.order(Command.ABORT)
+        stage.run_command(Command.ABORT)
     assert merge_gates(stage).sizes == {"e:1" if aborts else "e:2": {"Frontend": 2, "Decode": 4, "Epp": 1}}
     assert not stage.all_codes & {"EDIT_PUT_BACK", "STEP_SKIPPED", "GATE_STALE", "ORPHAN_RETIRED"}

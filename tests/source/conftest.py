@@ -1,4 +1,4 @@
-"""The `desk` fixture: a source repository that tests commit to and read from."""
+"""The `repo` fixture: a source repository that tests commit to and read from."""
 
 from collections.abc import Iterator
 from pathlib import Path
@@ -9,7 +9,7 @@ from tests.source.source_repo import SourceRepo
 
 
 @pytest.fixture
-def desk(tmp_path: Path) -> Iterator[SourceRepo]:
-    desk = SourceRepo(tmp_path)
-    yield desk
-    desk.close()
+def repo(tmp_path: Path) -> Iterator[SourceRepo]:
+    repo = SourceRepo(tmp_path)
+    yield repo
+    repo.close()

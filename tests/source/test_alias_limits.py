@@ -13,9 +13,9 @@ from tests.source.source_repo import codes, config, kustomize_runner
     [(ALIAS_BOMB, []), ("", [{"patch": config("a") + ALIAS_BOMB}])],
     ids=["file", "patch"],
 )
-def test_kustomize_is_not_given_aliases_beyond_the_limits(desk, resource, patches):
+def test_kustomize_is_not_given_aliases_beyond_the_limits(repo, resource, patches):
     kustomization = json.dumps({"resources": ["a.yaml"], "patches": patches})
-    desk.write({"specs/kustomization.yaml": kustomization, "specs/a.yaml": config("a") + resource})
-    assert codes(desk.read(desk.reader(builder=kustomize_runner()))) == [
+    repo.write({"specs/kustomization.yaml": kustomization, "specs/a.yaml": config("a") + resource})
+    assert codes(repo.read(repo.reader(builder=kustomize_runner()))) == [
         ("specs/kustomization.yaml", "LIMIT")
     ]

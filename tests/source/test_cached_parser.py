@@ -43,53 +43,53 @@ def summary(source: Source) -> object:
     )
 
 
-def reader(desk: SourceRepo, cache: MemoryCache) -> SourceReader:
-    parser = CachedParser(desk.repository, desk.reader().parser.options, cache, kustomize=kustomize_runner())
+def reader(repo: SourceRepo, cache: MemoryCache) -> SourceReader:
+    parser = CachedParser(repo.repository, repo.reader().parser.options, cache, kustomize=kustomize_runner())
     return SourceReader(parser, ("built", "specs"))
 
 
-def test_a_second_reading_takes_everything_from_the_cache(desk: SourceRepo) -> None:
-    desk.write(FILES)
-    first = desk.read(reader(desk, desk.cache))
-    known = dict(desk.cache.entries)
-    assert summary(desk.read(reader(desk, desk.cache))) == summary(first)
-    assert desk.cache.entries == known
+def test_a_second_reading_takes_everything_from_the_cache(repo: SourceRepo) -> None:
+    repo.write(FILES)
+    first = repo.read(reader(repo, repo.cache))
+    known = dict(repo.cache.entries)
+    assert summary(repo.read(reader(repo, repo.cache))) == summary(first)
+    assert repo.cache.entries == known
 
 
-def test_only_what_changed_is_added(desk: SourceRepo) -> None:
-    desk.write({f"specs/{name}.yaml": serving(name) for name in "abcd"})
-    desk.read()
-    known = set(desk.cache.entries)
-    desk.write({"specs/b.yaml": serving("b", image="engine:2"), "README.md": "words"})
-    desk.read()
-    added = [key.partition("-")[0] for key in set(desk.cache.entries) - known]
+def test_only_what_changed_is_added(repo: SourceRepo) -> None:
+    repo.write({f"specs/{name}.yaml": serving(name) for name in "abcd"})
+    repo.read()
+    known = set(repo.cache.entries)
+    repo.write({"specs/b.yaml": serving("b", image="engine:2"), "README.md": "words"})
+    repo.read()
+    added = [key.partition("-")[0] for key in set(repo.cache.entries) - known]
     assert sorted(added) == ["batch", "body", "file"]
 
 
-def test_problems_of_a_moved_file_name_its_new_path(desk: SourceRepo) -> None:
-    desk.write(
+def test_problems_of_a_moved_file_name_its_new_path(repo: SourceRepo) -> None:
+    repo.write(
         {"specs/a.yaml": "a: 1\na: 2", "specs/b.yaml": serving("b").replace("replicas: 2", "replicas: yes")}
     )
-    desk.read()
-    desk.write({"specs/a.yaml": None, "specs/b.yaml": None, "specs/x/a.yaml": "a: 1\na: 2"})
-    desk.write({"specs/x/b.yaml": serving("b").replace("replicas: 2", "replicas: yes")})
-    assert {problem.file for problem in desk.read().problems} == {"specs/x/a.yaml", "specs/x/b.yaml"}
+    repo.read()
+    repo.write({"specs/a.yaml": None, "specs/b.yaml": None, "specs/x/a.yaml": "a: 1\na: 2"})
+    repo.write({"specs/x/b.yaml": serving("b").replace("replicas: 2", "replicas: yes")})
+    assert {problem.file for problem in repo.read().problems} == {"specs/x/a.yaml", "specs/x/b.yaml"}
 
 
-def test_a_cache_may_forget_anything(desk: SourceRepo) -> None:
-    desk.write(FILES)
-    expected = summary(desk.read(reader(desk, MemoryCache())))
+def test_a_cache_may_forget_anything(repo: SourceRepo) -> None:
+    repo.write(FILES)
+    expected = summary(repo.read(reader(repo, MemoryCache())))
     for keeps in ("nothing", "batch-", "file-", "build-", "body-"):
         cache = LossyCache(keeps=keeps)
-        assert summary(desk.read(reader(desk, cache))) == expected
-        assert summary(desk.read(reader(desk, cache))) == expected
+        assert summary(repo.read(reader(repo, cache))) == expected
+        assert summary(repo.read(reader(repo, cache))) == expected
 
 
-def test_the_default_namespace_is_part_of_the_cache_key(desk: SourceRepo) -> None:
-    desk.write({"specs/a.yaml": "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: a}\n"})
+def test_the_default_namespace_is_part_of_the_cache_key(repo: SourceRepo) -> None:
+    repo.write({"specs/a.yaml": "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: a}\n"})
     spaces = [
-        desk.read(
-            SourceReader(CachedParser(desk.repository, ParseOptions({}, space), desk.cache), ("specs",))
+        repo.read(
+            SourceReader(CachedParser(repo.repository, ParseOptions({}, space), repo.cache), ("specs",))
         ).passthrough
         for space in ("one", "two")
     ]
@@ -105,12 +105,12 @@ def test_the_controller_version_is_part_of_the_cache_key() -> None:
     assert len(keys) == 2
 
 
-def test_the_digest_tells_a_changed_spec_from_one_that_only_moved(desk: SourceRepo) -> None:
-    desk.write({"specs/a.yaml": serving("a")})
-    before = desk.read().specs
-    desk.write({"specs/a.yaml": None, "specs/b.yaml": f"# moved\n{serving('a')}"})
-    moved = desk.read().specs
-    desk.write({"specs/b.yaml": serving("a", image="engine:2")})
-    changed = desk.read().specs
+def test_the_digest_tells_a_changed_spec_from_one_that_only_moved(repo: SourceRepo) -> None:
+    repo.write({"specs/a.yaml": serving("a")})
+    before = repo.read().specs
+    repo.write({"specs/a.yaml": None, "specs/b.yaml": f"# moved\n{serving('a')}"})
+    moved = repo.read().specs
+    repo.write({"specs/b.yaml": serving("a", image="engine:2")})
+    changed = repo.read().specs
     (key,) = before
     assert before.digest(key) == moved.digest(key) != changed.digest(key)

@@ -42,25 +42,25 @@ def manifest(api_version: str = "v1", kind: str = "ConfigMap", metadata: str = "
     return f"apiVersion: {api_version}\nkind: {kind}\nmetadata: {metadata}\n"
 
 
-def test_every_document_of_a_file_is_found_with_its_place(desk: SourceRepo) -> None:
-    desk.write(
+def test_every_document_of_a_file_is_found_with_its_place(repo: SourceRepo) -> None:
+    repo.write(
         {"specs/all.yaml": f"# first\n---\n{serving('a')}---\n~\n---\n{config('b')}---\n{serving('c')}"}
     )
-    source = desk.read()
+    source = repo.read()
     assert {(spec.key.name, spec.document) for spec in source.specs.values()} == {("a", 1), ("c", 4)}
     assert [(other.name, other.document) for other in source.passthrough.values()] == [("b", 3)]
 
 
-def test_a_passthrough_object_keeps_its_bytes(desk: SourceRepo) -> None:
+def test_a_passthrough_object_keeps_its_bytes(repo: SourceRepo) -> None:
     raw = "apiVersion: v1\nkind: ConfigMap\nmetadata: {name:   a}   # as written\ndata: {b: 'yes'}\n"
-    desk.write({"specs/a.yaml": f"{serving('x')}---\n{raw}---\n{config('z')}"})
-    (other,) = (candidate for candidate in desk.read().passthrough.values() if candidate.name == "a")
+    repo.write({"specs/a.yaml": f"{serving('x')}---\n{raw}---\n{config('z')}"})
+    (other,) = (candidate for candidate in repo.read().passthrough.values() if candidate.name == "a")
     assert (other.raw, other.namespace, other.group) == (raw.encode(), "serving", "")
 
 
-def test_a_cluster_scoped_object_has_no_namespace(desk: SourceRepo) -> None:
-    desk.write({"specs/a.yaml": f"{NAMESPACE}---\n{config('serving')}"})
-    others = desk.read().passthrough
+def test_a_cluster_scoped_object_has_no_namespace(repo: SourceRepo) -> None:
+    repo.write({"specs/a.yaml": f"{NAMESPACE}---\n{config('serving')}"})
+    others = repo.read().passthrough
     assert set(others) == {
         ObjectKey("", "", "Namespace", "serving"),
         ObjectKey("serving", "", "ConfigMap", "serving"),
@@ -68,22 +68,22 @@ def test_a_cluster_scoped_object_has_no_namespace(desk: SourceRepo) -> None:
     assert others[ObjectKey("", "", "Namespace", "serving")].namespace is None
 
 
-def test_passthrough_can_be_disabled(desk: SourceRepo) -> None:
-    desk.write({"specs/a.yaml": serving("a"), "specs/b.yaml": config("b")})
-    assert desk.read(desk.reader(others=False)).publishes_passthrough is False
+def test_passthrough_can_be_disabled(repo: SourceRepo) -> None:
+    repo.write({"specs/a.yaml": serving("a"), "specs/b.yaml": config("b")})
+    assert repo.read(repo.reader(others=False)).publishes_passthrough is False
 
 
-def test_a_graph_is_a_workload_like_any_other(desk: SourceRepo) -> None:
-    desk.write({"specs/a.yaml": DGD})
-    source = desk.read()
+def test_a_graph_is_a_workload_like_any_other(repo: SourceRepo) -> None:
+    repo.write({"specs/a.yaml": DGD})
+    source = repo.read()
     assert [(key.kind, spec.text["apiVersion"]) for key, spec in source.specs.items()] == [
         ("DynamoGraphDeployment", "nvidia.com/v1beta1")
     ]
 
 
-def test_a_plain_secret_is_published_only_where_that_is_allowed(desk: SourceRepo) -> None:
-    desk.write({"specs/a.yaml": SECRET})
-    source, allowed = desk.read(), desk.read(desk.reader(secrets=True))
+def test_a_plain_secret_is_published_only_where_that_is_allowed(repo: SourceRepo) -> None:
+    repo.write({"specs/a.yaml": SECRET})
+    source, allowed = repo.read(), repo.read(repo.reader(secrets=True))
     assert (len(source.passthrough), warning_codes(source)) == (0, [("specs/a.yaml", "SECRET_NOT_PUBLISHED")])
     assert (len(allowed.passthrough), warning_codes(allowed)) == (1, [])
 
@@ -92,37 +92,37 @@ def annotated(annotation: str) -> str:
     return config("notes").replace("metadata: {", f"metadata: {{annotations: {{{annotation}}}, ", 1)
 
 
-def test_a_local_config_object_is_reported_and_not_published(desk: SourceRepo) -> None:
-    desk.write({"specs/a.yaml": annotated("config.kubernetes.io/local-config: 'true'")})
-    source = desk.read()
+def test_a_local_config_object_is_reported_and_not_published(repo: SourceRepo) -> None:
+    repo.write({"specs/a.yaml": annotated("config.kubernetes.io/local-config: 'true'")})
+    source = repo.read()
     assert (len(source.passthrough), warning_codes(source)) == (0, [("specs/a.yaml", "LOCAL_CONFIG")])
 
 
-def test_annotations_that_kustomize_drops_are_reported(desk: SourceRepo) -> None:
-    desk.write({"specs/a.yaml": annotated("config.kubernetes.io/index: '0'")})
-    source = desk.read()
+def test_annotations_that_kustomize_drops_are_reported(repo: SourceRepo) -> None:
+    repo.write({"specs/a.yaml": annotated("config.kubernetes.io/index: '0'")})
+    source = repo.read()
     assert (len(source.passthrough), warning_codes(source)) == (1, [("specs/a.yaml", "ANNOTATION_LOST")])
 
 
-def test_a_key_that_kustomize_drops_is_refused_and_holds_what_is_published(desk: SourceRepo) -> None:
-    desk.write({"specs/a.yaml": config("notes") + "data: {'<<': lost}\n"})
-    source = desk.read()
+def test_a_key_that_kustomize_drops_is_refused_and_holds_what_is_published(repo: SourceRepo) -> None:
+    repo.write({"specs/a.yaml": config("notes") + "data: {'<<': lost}\n"})
+    source = repo.read()
     assert codes(source) == [("specs/a.yaml", "KEY_LOST")]
     assert [key.name for key in source.refused_objects] == ["notes"]
 
 
-def test_a_workload_is_published_without_what_only_kustomize_uses(desk: SourceRepo) -> None:
+def test_a_workload_is_published_without_what_only_kustomize_uses(repo: SourceRepo) -> None:
     local = "  annotations: {config.kubernetes.io/local-config: 'true'}\n"
-    desk.write({"specs/a.yaml": serving("a", extra=local)})
-    (spec,) = desk.read().specs.values()
+    repo.write({"specs/a.yaml": serving("a", extra=local)})
+    (spec,) = repo.read().specs.values()
     assert "annotations" not in mapping(spec.controls.get("metadata"))
 
 
-def test_a_refused_spec_is_known_by_its_name_and_blocks_no_other(desk: SourceRepo) -> None:
-    desk.write(
+def test_a_refused_spec_is_known_by_its_name_and_blocks_no_other(repo: SourceRepo) -> None:
+    repo.write(
         {"specs/a.yaml": serving("a").replace("replicas: 2", "replicas: yes"), "specs/b.yaml": serving("b")}
     )
-    source = desk.read()
+    source = repo.read()
     assert (set(source.specs), set(source.refused), source.partly_unreadable) == (
         {key("b")},
         {key("a")},
@@ -132,15 +132,15 @@ def test_a_refused_spec_is_known_by_its_name_and_blocks_no_other(desk: SourceRep
     assert source.problems[0].file == "specs/a.yaml"
 
 
-def test_a_spec_of_another_version_is_refused_by_name(desk: SourceRepo) -> None:
-    desk.write({"specs/a.yaml": serving("a").replace("v1alpha1", "v9")})
-    source = desk.read()
+def test_a_spec_of_another_version_is_refused_by_name(repo: SourceRepo) -> None:
+    repo.write({"specs/a.yaml": serving("a").replace("v1alpha1", "v9")})
+    source = repo.read()
     assert (set(source.refused), codes(source)) == ({key("a")}, [("specs/a.yaml", "UNKNOWN_KIND")])
 
 
-def test_a_spec_without_a_namespace_belongs_to_the_default_one(desk: SourceRepo) -> None:
-    desk.write({"specs/a.yaml": serving("a").replace("  namespace: serving\n", "")})
-    assert set(desk.read().specs) == {key("a", "serving")}
+def test_a_spec_without_a_namespace_belongs_to_the_default_one(repo: SourceRepo) -> None:
+    repo.write({"specs/a.yaml": serving("a").replace("  namespace: serving\n", "")})
+    assert set(repo.read().specs) == {key("a", "serving")}
 
 
 @pytest.mark.parametrize(
@@ -198,9 +198,9 @@ def test_a_name_with_a_colon_is_only_for_roles() -> None:
     )
 
 
-def test_a_rollout_file_in_the_source_is_refused(desk: SourceRepo) -> None:
-    desk.write({"specs/rollout.yaml": manifest("gitops-rollout.io/v1alpha1", "Rollout")})
-    assert codes(desk.read()) == [("specs/rollout.yaml", "UNKNOWN_KIND")]
+def test_a_rollout_file_in_the_source_is_refused(repo: SourceRepo) -> None:
+    repo.write({"specs/rollout.yaml": manifest("gitops-rollout.io/v1alpha1", "Rollout")})
+    assert codes(repo.read()) == [("specs/rollout.yaml", "UNKNOWN_KIND")]
 
 
 json_values = st.recursive(

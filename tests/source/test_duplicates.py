@@ -17,43 +17,43 @@ from tests.source.source_repo import SourceRepo, codes, config, key, serving
 
 @pytest.mark.parametrize("paths", [("specs/a.yaml", "specs/b.yaml"), ("specs/z/b.yaml", "specs/c.yml")])
 def test_a_spec_in_two_files_is_refused_in_both_with_both_places(
-    desk: SourceRepo, paths: tuple[str, str]
+    repo: SourceRepo, paths: tuple[str, str]
 ) -> None:
     first, second = paths
-    desk.write(
+    repo.write(
         {first: serving("a"), second: serving("a", image="engine:2"), "specs/x.yaml": serving("a", "batch")}
     )
-    source = desk.read()
+    source = repo.read()
     assert (set(source.specs), set(source.refused)) == ({key("a", "batch")}, {key("a")})
     assert codes(source) == [(path, "DUPLICATE") for path in sorted(paths)]
     assert all(path in problem.message for path in paths for problem in source.problems)
     assert not source.partly_unreadable
 
 
-def test_the_default_namespace_counts_when_places_are_compared(desk: SourceRepo) -> None:
+def test_the_default_namespace_counts_when_places_are_compared(repo: SourceRepo) -> None:
     bare = serving("a").replace("  namespace: serving\n", "")
-    desk.write({"specs/a.yaml": serving("a"), "specs/b.yaml": bare})
-    assert set(desk.read().refused) == {key("a")}
+    repo.write({"specs/a.yaml": serving("a"), "specs/b.yaml": bare})
+    assert set(repo.read().refused) == {key("a")}
 
 
-def test_an_invalid_spec_and_its_valid_duplicate_are_both_refused(desk: SourceRepo) -> None:
+def test_an_invalid_spec_and_its_valid_duplicate_are_both_refused(repo: SourceRepo) -> None:
     broken = serving("a").replace("replicas: 2", "replicas: yes")
-    desk.write({"specs/a.yaml": serving("a"), "specs/b.yaml": broken})
-    source = desk.read()
+    repo.write({"specs/a.yaml": serving("a"), "specs/b.yaml": broken})
+    source = repo.read()
     assert (len(source.specs), set(source.refused)) == (0, {key("a")})
 
 
-def test_a_passthrough_object_in_two_files_is_held_and_not_published(desk: SourceRepo) -> None:
-    desk.write({"specs/a.yaml": config("a"), "specs/b.yaml": config("a"), "specs/c.yaml": config("c")})
-    source = desk.read()
+def test_a_passthrough_object_in_two_files_is_held_and_not_published(repo: SourceRepo) -> None:
+    repo.write({"specs/a.yaml": config("a"), "specs/b.yaml": config("a"), "specs/c.yaml": config("c")})
+    source = repo.read()
     assert set(source.passthrough) == {ObjectKey("serving", "", "ConfigMap", "c")}
     assert source.refused_objects == {ObjectKey("serving", "", "ConfigMap", "a")}
 
 
-def test_versions_of_one_kind_are_one_object(desk: SourceRepo) -> None:
+def test_versions_of_one_kind_are_one_object(repo: SourceRepo) -> None:
     route = "apiVersion: gateway.networking.k8s.io/{}\nkind: HTTPRoute\nmetadata: {{name: a}}\n"
-    desk.write({"specs/a.yaml": route.format("v1"), "specs/b.yaml": route.format("v1beta1")})
-    assert [code for _, code in codes(desk.read())] == ["DUPLICATE", "DUPLICATE"]
+    repo.write({"specs/a.yaml": route.format("v1"), "specs/b.yaml": route.format("v1beta1")})
+    assert [code for _, code in codes(repo.read())] == ["DUPLICATE", "DUPLICATE"]
 
 
 def spec(kind: str, name: str, file: str) -> SourceItem:

@@ -71,16 +71,16 @@ def test_a_real_neighbour_passes_through(written):
     assert (item.category, item.problems) == (ItemCategory.OTHER, ())
 
 
-def test_a_misspelt_policy_or_freeze_still_holds_its_workloads(desk):
+def test_a_misspelt_policy_or_freeze_still_holds_its_workloads(repo):
     folder_policy = policy("slow", "{steps: [1, 100%]}", '{gitops-rollout.io/folder: "true"}')
-    desk.write(
+    repo.write(
         {
             "specs/chat.yaml": serving("chat"),
             "specs/policy.yaml": folder_policy.replace("rollout.io/v1alpha1", "rollouts.io/v1alpha1"),
             "specs/stop.yaml": manifest(OURS, "Freez", "spec: {}"),
         }
     )
-    source = desk.read()
+    source = repo.read()
     assert codes(source) == [("specs/policy.yaml", "UNKNOWN_KIND"), ("specs/stop.yaml", "UNKNOWN_KIND")]
     assert "RolloutPolicy slow (folder specs) is refused" in source.policy(key("chat")).problems[0].message
     assert (len(source.policies.freezes), len(source.passthrough)) == (1, 0)

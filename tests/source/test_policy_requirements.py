@@ -36,15 +36,15 @@ spec: {{workload: dgd/chat, {spec}}}
 """
 
 
-def graph_policy(desk: SourceRepo, spec: str) -> MergedPolicy:
+def graph_policy(repo: SourceRepo, spec: str) -> MergedPolicy:
     """Return the merged policy of the graph `chat` under a RevisionRollout with these spec fields."""
-    desk.write({"specs/chat.yaml": GRAPH, "specs/own.yaml": revision_rollout(spec)})
-    return desk.read().policy(CHAT)
+    repo.write({"specs/chat.yaml": GRAPH, "specs/own.yaml": revision_rollout(spec)})
+    return repo.read().policy(CHAT)
 
 
-def test_a_graph_with_a_route_is_accepted_under_new_graph(desk: SourceRepo) -> None:
+def test_a_graph_with_a_route_is_accepted_under_new_graph(repo: SourceRepo) -> None:
     explained = graph_policy(
-        desk, f"strategy: NewGraph, renamesGraph: Accepted, steps: [25%, 100%], {GATEWAY}"
+        repo, f"strategy: NewGraph, renamesGraph: Accepted, steps: [25%, 100%], {GATEWAY}"
     )
     assert explained.problems == ()
     assert explained.policy.strategy is Strategy.NEW_GRAPH
@@ -74,16 +74,16 @@ def test_a_graph_with_a_route_is_accepted_under_new_graph(desk: SourceRepo) -> N
     ],
 )
 def test_an_unsupported_field_is_reported_at_its_path(
-    desk: SourceRepo, spec: str, path: str, code: str
+    repo: SourceRepo, spec: str, path: str, code: str
 ) -> None:
-    problems = graph_policy(desk, spec).problems
+    problems = graph_policy(repo, spec).problems
     assert [(problem.file, problem.path, problem.code) for problem in problems] == [
         ("specs/own.yaml", path, code)
     ]
 
 
-def test_an_invalid_gateway_is_the_only_problem_reported(desk: SourceRepo) -> None:
-    problems = graph_policy(desk, "strategy: NewGraph, gateway: {component: Frontend}").problems
+def test_an_invalid_gateway_is_the_only_problem_reported(repo: SourceRepo) -> None:
+    problems = graph_policy(repo, "strategy: NewGraph, gateway: {component: Frontend}").problems
     assert [problem.path for problem in problems] == ["spec.gateway.parentRefs"]
 
 
@@ -96,18 +96,18 @@ def test_an_invalid_gateway_is_the_only_problem_reported(desk: SourceRepo) -> No
     ],
 )
 def test_an_unsupported_field_of_a_shared_policy_is_reported_on_the_workload(
-    desk: SourceRepo, spec: str, word: str
+    repo: SourceRepo, spec: str, word: str
 ) -> None:
-    desk.write({"specs/a.yaml": serving("chat"), "specs/p.yaml": policy("fleet", spec)})
-    (problem,) = desk.read().policy(key("chat"), "fleet").problems
+    repo.write({"specs/a.yaml": serving("chat"), "specs/p.yaml": policy("fleet", spec)})
+    (problem,) = repo.read().policy(key("chat"), "fleet").problems
     assert (problem.file, problem.path) == ("specs/a.yaml", "")
     assert problem.message.startswith(word)
 
 
-def test_steps_of_a_shared_policy_are_no_problem_for_a_whole_graph(desk: SourceRepo) -> None:
-    desk.write({"specs/chat.yaml": GRAPH, "specs/p.yaml": policy("fleet", "{steps: [1, 100%]}")})
-    assert desk.read().policy(CHAT, "fleet").problems == ()
-    assert desk.read().policy(CHAT).policy == BUILT_IN_POLICY
+def test_steps_of_a_shared_policy_are_no_problem_for_a_whole_graph(repo: SourceRepo) -> None:
+    repo.write({"specs/chat.yaml": GRAPH, "specs/p.yaml": policy("fleet", "{steps: [1, 100%]}")})
+    assert repo.read().policy(CHAT, "fleet").problems == ()
+    assert repo.read().policy(CHAT).policy == BUILT_IN_POLICY
 
 
 PAUSED = f"{GRAPH}  rollout: {{components: [{{name: Decode, paused: true}}]}}\n"
@@ -119,23 +119,23 @@ NEW_GRAPH = f"strategy: NewGraph, renamesGraph: Accepted, steps: [25%, 100%], {G
     [("strategy: Whole", {"HOLDS_WHOLE_GRAPH"}), ("soak: 1m", {"HOLDS_WHOLE_GRAPH"}), (NEW_GRAPH, set())],
 )
 def test_a_paused_component_warns_only_if_it_holds_the_whole_graph(
-    desk: SourceRepo, spec: str, told: set[str]
+    repo: SourceRepo, spec: str, told: set[str]
 ) -> None:
-    desk.write({"specs/chat.yaml": PAUSED, "specs/own.yaml": revision_rollout(spec)})
-    source = desk.read()
+    repo.write({"specs/chat.yaml": PAUSED, "specs/own.yaml": revision_rollout(spec)})
+    source = repo.read()
     assert {warning.code for warning in source.warnings} == told
     assert {warning.code for warning in source.specs[CHAT].warnings} == told
 
 
-def test_a_shared_policy_may_set_the_strategy(desk: SourceRepo) -> None:
+def test_a_shared_policy_may_set_the_strategy(repo: SourceRepo) -> None:
     fleet = policy("fleet", "{strategy: NewGraph, renamesGraph: Accepted}")
     rollout = revision_rollout(f"policyRef: fleet, {GATEWAY}")
-    desk.write({"specs/chat.yaml": PAUSED, "specs/p.yaml": fleet, "specs/own.yaml": rollout})
-    assert desk.read().warnings == ()
+    repo.write({"specs/chat.yaml": PAUSED, "specs/p.yaml": fleet, "specs/own.yaml": rollout})
+    assert repo.read().warnings == ()
 
 
-def test_the_gateway_component_defaults_to_the_only_frontend(desk: SourceRepo) -> None:
-    explained = graph_policy(desk, NEW_GRAPH.replace("component: Frontend, ", ""))
+def test_the_gateway_component_defaults_to_the_only_frontend(repo: SourceRepo) -> None:
+    explained = graph_policy(repo, NEW_GRAPH.replace("component: Frontend, ", ""))
     origins = {origin.field: (origin.value, origin.origin) for origin in explained.origins}
     assert (explained.problems, origins["gateway.component"]) == ((), ("Frontend", "derived"))
 
@@ -158,29 +158,29 @@ PARTED = f"""{GRAPH}\
     ],
 )
 def test_a_contract_lets_a_release_group_separate_prefill_from_decode(
-    desk: SourceRepo, spec: str, refused: set[str]
+    repo: SourceRepo, spec: str, refused: set[str]
 ) -> None:
-    desk.write({"specs/chat.yaml": PARTED, "specs/own.yaml": revision_rollout(spec)})
-    source = desk.read()
+    repo.write({"specs/chat.yaml": PARTED, "specs/own.yaml": revision_rollout(spec)})
+    source = repo.read()
     assert {problem.code for problem in source.problems} == refused
     assert (CHAT in source.specs) is not bool(refused)
     assert {problem.code for problems in source.refused.values() for problem in problems} == refused
 
 
-def test_a_contract_excuses_nothing_else(desk: SourceRepo) -> None:
+def test_a_contract_excuses_nothing_else(repo: SourceRepo) -> None:
     contract = revision_rollout("compatibility: [{edge: [prefill, decode], contract: nixl/0.7}]")
-    desk.write({"specs/chat.yaml": PARTED, "specs/other.yaml": serving("chat"), "specs/own.yaml": contract})
-    assert CHAT not in desk.read().specs
-    desk.write({"specs/chat.yaml": PARTED.replace("name: Decode\n", "name: Decode\n    replicas: -1\n")})
-    assert CHAT not in desk.read().specs
+    repo.write({"specs/chat.yaml": PARTED, "specs/other.yaml": serving("chat"), "specs/own.yaml": contract})
+    assert CHAT not in repo.read().specs
+    repo.write({"specs/chat.yaml": PARTED.replace("name: Decode\n", "name: Decode\n    replicas: -1\n")})
+    assert CHAT not in repo.read().specs
 
 
 @pytest.mark.parametrize(("strategy", "told"), [("", True), ("strategy: Whole,", True), (SPLIT, False)])
 def test_revision_affinity_warns_if_the_graph_updates_as_a_whole(
-    desk: SourceRepo, strategy: str, told: bool
+    repo: SourceRepo, strategy: str, told: bool
 ) -> None:
     group = "{name: all, components: [Frontend, Decode], revisionAffinity: required}"
-    explained = graph_policy(desk, f"{strategy} releaseGroups: [{group}]")
+    explained = graph_policy(repo, f"{strategy} releaseGroups: [{group}]")
     expected = ("spec.releaseGroups[0].revisionAffinity", "AFFINITY_NOT_KEPT")
     assert [(warning.path, warning.code) for warning in explained.warnings] == ([expected] if told else [])
     assert not explained.problems

@@ -194,9 +194,9 @@ def test_a_pass_knows_that_its_pipeline_has_manual_proof(tmp_path: Path) -> None
         assert "CHECK_INEFFECTIVE" in json.dumps(warnings)
 
 
-def test_cluster_proof_needs_a_prometheus(desk: SourceRepo) -> None:
-    desk.write({"specs/chat.yaml": CHAT, "specs/p.yaml": policy("p", "{checks: [errors]}", FOLDER)})
-    source = replace(desk.read(), allows_cluster_proof=True, defaults_to_cluster_proof=True)
+def test_cluster_proof_needs_a_prometheus(repo: SourceRepo) -> None:
+    repo.write({"specs/chat.yaml": CHAT, "specs/p.yaml": policy("p", "{checks: [errors]}", FOLDER)})
+    source = replace(repo.read(), allows_cluster_proof=True, defaults_to_cluster_proof=True)
     (key,) = source.specs
     (warning,) = replace(source, has_metrics=False).policy(key).warnings
     assert "`metrics:`" in warning.message

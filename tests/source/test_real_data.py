@@ -50,33 +50,33 @@ def test_no_object_of_a_real_file_is_lost(path: Path) -> None:
             assert body == document.raw
 
 
-def test_case_08_several_documents(desk: SourceRepo) -> None:
-    desk.write({"specs/multi.yaml": case("08-multi-document", "multi.yaml").read_bytes()})
-    source = desk.read()
+def test_case_08_several_documents(repo: SourceRepo) -> None:
+    repo.write({"specs/multi.yaml": case("08-multi-document", "multi.yaml").read_bytes()})
+    source = repo.read()
     assert set(source.specs) == {key("aurora-chat"), key("cedar-embed")}
     assert (len(source.passthrough), source.problems, source.partly_unreadable) == (1, (), False)
 
 
-def test_case_09_a_chart_in_the_folder(desk: SourceRepo) -> None:
-    desk.write(dict(files(case("09-helm-chart-in-folder", "repo"))))
-    source = desk.read(desk.reader("charts", "specs"))
+def test_case_09_a_chart_in_the_folder(repo: SourceRepo) -> None:
+    repo.write(dict(files(case("09-helm-chart-in-folder", "repo"))))
+    source = repo.read(repo.reader("charts", "specs"))
     assert [spec.file for spec in source.specs.values()] == ["specs/plain.yaml"]
     assert codes(source) == [("specs/loose.yaml", "TEMPLATED")]
     assert warning_codes(source) == [("charts/llm", "CHART_SKIPPED")]
 
 
-def test_case_11_binary_files(desk: SourceRepo) -> None:
+def test_case_11_binary_files(repo: SourceRepo) -> None:
     names = ("plot.yaml", "ctrl.yaml", "good.yaml")
-    desk.write({f"specs/{name}": case("11-binary-file", name).read_bytes() for name in names})
-    source = desk.read()
+    repo.write({f"specs/{name}": case("11-binary-file", name).read_bytes() for name in names})
+    source = repo.read()
     assert [spec.file for spec in source.specs.values()] == ["specs/good.yaml"]
     assert codes(source) == [("specs/ctrl.yaml", "NOT_TEXT"), ("specs/plot.yaml", "NOT_TEXT")]
     assert all(problem.message.isprintable() for problem in source.problems)
 
 
-def test_case_13_the_same_name_twice(desk: SourceRepo) -> None:
-    desk.write(dict(files(case("13-same-name-twice", "repo"))))
-    source = desk.read()
+def test_case_13_the_same_name_twice(repo: SourceRepo) -> None:
+    repo.write(dict(files(case("13-same-name-twice", "repo"))))
+    source = repo.read()
     assert {("specs/a.yaml", "DUPLICATE"), ("specs/b.yaml", "DUPLICATE")} <= set(codes(source))
     # The case expects the graph in d.yaml to be accepted, but two kinds cannot share a name.
     assert ("specs/d.yaml", "NAME_SHARED") in codes(source)
@@ -84,7 +84,7 @@ def test_case_13_the_same_name_twice(desk: SourceRepo) -> None:
 
 
 @pytest.mark.parametrize("file", ["bad-name.yaml", "bad-image.yaml"])
-def test_case_32_strange_letters_are_refused_by_name(desk: SourceRepo, file: str) -> None:
-    desk.write({"specs/a.yaml": case("32-unicode", file).read_bytes()})
-    source = desk.read()
+def test_case_32_strange_letters_are_refused_by_name(repo: SourceRepo, file: str) -> None:
+    repo.write({"specs/a.yaml": case("32-unicode", file).read_bytes()})
+    source = repo.read()
     assert (len(source.specs), len(source.refused), source.partly_unreadable) == (0, 1, False)

@@ -19,7 +19,7 @@ def kthena_autoscaler(spec):
     return manifest(KTHENA, "AutoscalingPolicy", f"spec: {spec}")
 
 
-def test_an_autoscaler_over_a_published_count_is_named_until_the_policy_yields_the_count(desk):
+def test_an_autoscaler_over_a_published_count_is_named_until_the_policy_yields_the_count(repo):
     groups = {
         "keda": KEDA,
         "hpa": manifest("autoscaling/v2", "HorizontalPodAutoscaler", f"spec: {{scaleTargetRef: {TARGET}}}"),
@@ -38,10 +38,10 @@ def test_an_autoscaler_over_a_published_count_is_named_until_the_policy_yields_t
         for name, text in (groups | others).items()
     }
     scaled = policy("scaled", "{replicasFrom: Cluster}")
-    desk.write({**files, "specs/chat.yaml": serving("chat"), "specs/policy.yaml": scaled})
+    repo.write({**files, "specs/chat.yaml": serving("chat"), "specs/policy.yaml": scaled})
     expected = [(f"specs/{name}.yaml", "AUTOSCALER_CONFLICT") for name in sorted([*groups, "roles"])]
-    assert warning_codes(desk.read()) == expected
-    from_cache = desk.read(replace(desk.reader(), default_policy="scaled"))
+    assert warning_codes(repo.read()) == expected
+    from_cache = repo.read(replace(repo.reader(), default_policy="scaled"))
     assert warning_codes(from_cache) == [("specs/roles.yaml", "AUTOSCALER_CONFLICT")]
 
 

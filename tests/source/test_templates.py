@@ -26,16 +26,16 @@ def with_field(line: str) -> str:
     ],
     ids=["args", "env", "command", "annotation", "volume"],
 )
-def test_braces_in_free_text_are_kept(desk: SourceRepo, spec: str) -> None:
-    desk.write({"specs/chat.yaml": spec})
-    read = desk.read().specs[key("chat")]
+def test_braces_in_free_text_are_kept(repo: SourceRepo, spec: str) -> None:
+    repo.write({"specs/chat.yaml": spec})
+    read = repo.read().specs[key("chat")]
     assert CHAT in json.dumps([read.text, read.controls])
 
 
-def test_a_query_may_put_its_placeholder_in_a_selector(desk: SourceRepo) -> None:
+def test_a_query_may_put_its_placeholder_in_a_selector(repo: SourceRepo) -> None:
     checks = "{checks: [{name: queue, query: 'max(waiting{{pods}})', max: 5}]}"
-    desk.write({"specs/chat.yaml": serving("chat"), "specs/policy.yaml": policy("checked", checks)})
-    (check,) = desk.read().policy(key("chat"), "checked").policy.steps[0].checks
+    repo.write({"specs/chat.yaml": serving("chat"), "specs/policy.yaml": policy("checked", checks)})
+    (check,) = repo.read().policy(key("chat"), "checked").policy.steps[0].checks
     assert check.query == "max(waiting{{pods}})"
 
 
@@ -51,12 +51,12 @@ def test_a_query_may_put_its_placeholder_in_a_selector(desk: SourceRepo) -> None
     ],
     ids=["image", "values", "function", "include", "key", "policy"],
 )
-def test_an_unrendered_template_is_named(desk: SourceRepo, spec: str, path: str) -> None:
-    desk.write({"specs/chat.yaml": spec})
-    assert (path, "TEMPLATED") in {(problem.path, problem.code) for problem in desk.read().problems}
+def test_an_unrendered_template_is_named(repo: SourceRepo, spec: str, path: str) -> None:
+    repo.write({"specs/chat.yaml": spec})
+    assert (path, "TEMPLATED") in {(problem.path, problem.code) for problem in repo.read().problems}
 
 
-def test_braces_elsewhere_are_not_blamed_for_a_syntax_error(desk: SourceRepo) -> None:
-    desk.write({"specs/policy.yaml": "spec:\n  query: max(waiting{{pods}})\n\tmax: 5\n"})
-    (problem,) = desk.read().problems
+def test_braces_elsewhere_are_not_blamed_for_a_syntax_error(repo: SourceRepo) -> None:
+    repo.write({"specs/policy.yaml": "spec:\n  query: max(waiting{{pods}})\n\tmax: 5\n"})
+    (problem,) = repo.read().problems
     assert (problem.code, problem.message[:7]) == ("UNREADABLE", "line 3:")

@@ -77,7 +77,7 @@ def undeclared_port_notes(value: Object, port: int) -> list[str]:
     stage = RoutedStage(value, routed_policy(terms=replace(TERMS, port=port)))
     messages: list[str] = []
     for _ in range(4):
-        notes = stage.look().plan.notes
+        notes = stage.run_pass().plan.notes
         messages += [
             str(note) for note in notes if note.code == "PORT_UNDECLARED" and str(note) not in messages
         ]

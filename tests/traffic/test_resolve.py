@@ -234,10 +234,10 @@ def test_resolving_is_idempotent(route: Object) -> None:
 
 
 @pytest.fixture
-def desk(tmp_path: Path) -> Any:
-    desk = SourceRepo(tmp_path)
-    yield desk
-    desk.close()
+def repo(tmp_path: Path) -> Any:
+    repo = SourceRepo(tmp_path)
+    yield repo
+    repo.close()
 
 
 ROUTE_FILE = """\
@@ -256,12 +256,12 @@ spec: {workload: ms/chat, route: edge-chat}
 """
 
 
-def test_route_is_found_in_any_source_file(desk: SourceRepo) -> None:
+def test_route_is_found_in_any_source_file(repo: SourceRepo) -> None:
     files: dict[str, str | bytes | None] = {
         "specs/a.yaml": manifest("chat"), "specs/net/r.yaml": ROUTE_FILE, "specs/own.yaml": ROLLOUT_FILE,
     }  # fmt: skip
-    desk.write(files)
-    gateway = desk.read().policy(key("chat")).policy.gateway
+    repo.write(files)
+    gateway = repo.read().policy(key("chat")).policy.gateway
     assert gateway is not None
     assert (gateway.replaces, at(gateway.rules[0], "matches")) == (
         "edge-chat",
@@ -269,8 +269,8 @@ def test_route_is_found_in_any_source_file(desk: SourceRepo) -> None:
     )
 
 
-def test_a_route_of_another_namespace_is_another_route(desk: SourceRepo) -> None:
+def test_a_route_of_another_namespace_is_another_route(repo: SourceRepo) -> None:
     elsewhere = ROUTE_FILE.replace("namespace: serving", "namespace: other")
-    desk.write({"specs/a.yaml": manifest("chat"), "specs/r.yaml": elsewhere, "specs/own.yaml": ROLLOUT_FILE})
-    (problem,) = desk.read().policy(key("chat")).problems
+    repo.write({"specs/a.yaml": manifest("chat"), "specs/r.yaml": elsewhere, "specs/own.yaml": ROLLOUT_FILE})
+    (problem,) = repo.read().policy(key("chat")).problems
     assert (problem.file, problem.document, problem.code) == ("specs/own.yaml", 1, "ROUTE_UNKNOWN")

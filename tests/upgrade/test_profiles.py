@@ -7,7 +7,7 @@ from gitops_rollout.api.controllers import Kthena
 from gitops_rollout.report.workload_status import status_of
 from gitops_rollout.rollout.state.inputs import Command
 from tests import gitrepo
-from tests.corpus import scenes
+from tests.corpus import scenarios
 from tests.reconcile.support.world import World, codes, image, partition
 from tests.servers.crds import KTHENA, install_crds
 from tests.upgrade.cluster import empty_namespace
@@ -88,11 +88,11 @@ def test_a_merged_single_step_stays_when_a_version_with_steps_is_named(tmp_path)
 def test_an_open_single_step_narrows_when_a_version_with_steps_is_named(tmp_path):
     world = World(tmp_path)
     world.configure(kthena=None)
-    scenes.offered(world)
+    scenarios.offered(world)
     assert recorded_profile(world) == "v1.0"
     world.configure(kthena=Kthena.MAIN)
     world.settle()
-    scenes.merged(world, "-1-")
+    scenarios.merged(world, "-1-")
     assert (partition(world), recorded_profile(world)) == ("3", "main")
 
 
@@ -102,25 +102,25 @@ def recorded_profile(world):
 
 def test_the_recorded_profile_outranks_the_default_until_the_rollout_ends(tmp_path):
     world = World(tmp_path)
-    scenes.first_step(world)
+    scenarios.first_step(world)
     world.configure(kthena=None)
-    scenes.merged(world, "50pct", "100pct", "complete")
+    scenarios.merged(world, "50pct", "100pct", "complete")
     assert (image(world), recorded_profile(world)) == ("engine:2", None)
 
 
 def test_naming_a_version_without_steps_holds_until_abort_and_retry(tmp_path):
     world = World(tmp_path)
-    scenes.offered(world)
+    scenarios.offered(world)
     before = world.refs()
     world.configure(kthena=Kthena.V1_0)
     assert "CONTROLLER_CHANGED" in codes(world.settle())
     assert world.refs() == before
-    scenes.merged(world, "-1-")
+    scenarios.merged(world, "-1-")
     assert (image(world), partition(world), world.gates()) == ("engine:2", "3", [])
-    scenes.ordered(world, Command.ABORT)
+    scenarios.ordered(world, Command.ABORT)
     assert (image(world), partition(world)) == ("engine:1", None)
-    scenes.merged(world, "complete")
-    scenes.ordered(world, Command.RETRY)
+    scenarios.merged(world, "complete")
+    scenarios.ordered(world, Command.RETRY)
     assert "-all-" in world.gate()
 
 
@@ -133,9 +133,9 @@ def test_the_last_step_is_safe_under_a_version_without_steps(tmp_path):
 
 def test_a_command_that_leaves_the_next_step_held_says_so(tmp_path):
     world = World(tmp_path)
-    scenes.offered(world)
+    scenarios.offered(world)
     world.configure(kthena=Kthena.V1_0)
-    scenes.merged(world, "-1-")
+    scenarios.merged(world, "-1-")
     assert "CONTROLLER_CHANGED" not in codes(world.poll(Command.DECLINE))
     assert "CONTROLLER_CHANGED" in codes(world.poll(Command.RETRY))
     assert "CONTROLLER_CHANGED" not in codes(world.poll(Command.ABORT))

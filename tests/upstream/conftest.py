@@ -2,8 +2,8 @@
 
 import pytest
 
+from tests.upstream.environment import open_environment
 from tests.upstream.kthena import Release, serve_kthena
-from tests.upstream.scene import open_scene
 
 
 @pytest.fixture(scope="session")
@@ -13,6 +13,6 @@ def kthena(tmp_path_factory):
 
 
 @pytest.fixture
-def scene(kthena, tmp_path):
-    with open_scene(kthena, tmp_path) as opened:
+def environment(kthena, tmp_path):
+    with open_environment(kthena, tmp_path) as opened:
         yield opened

@@ -5,14 +5,14 @@ import yaml
 
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.rollout.state.inputs import Command, CommandKind
-from tests.cluster.autoscaling.scene import (
+from tests.cluster.autoscaling.scenario import (
     API_VERSION,
     COUNTED_WORKLOAD,
     HPA,
     NEW,
     NEWER,
     OLD,
-    AutoscaledScene,
+    AutoscaledScenario,
     image_of,
 )
 from tests.servers.api_server import wait_until
@@ -40,51 +40,53 @@ def hpa_controller(kthena, tmp_path_factory):
         yield
 
 
-def test_two_rollouts_an_edit_of_the_autoscaler_and_an_immediate_rollback(scene):
-    scaled = AutoscaledScene(scene.stage).rest().offer().step()
+def test_two_rollouts_an_edit_of_the_autoscaler_and_an_immediate_rollback(environment):
+    scaled = AutoscaledScenario(environment.stage).rest().offer().step()
     scaled.commit({"autoscaler.yaml": HPA.replace("minReplicas: 2", "minReplicas: 6")})
     assert (scaled.rest().sizes, scaled.autoscaler) == ({NEW: 6}, (NEW, 6))
     scaled.assert_safe()
 
     assert (scaled.offer(NEW, NEWER).rest().sizes, scaled.autoscaler) == ({NEWER: 6}, (NEWER, 6))
-    key = WorkloadKey(scene.stage.namespace, "ModelServing", "chat")
-    scene.stage.once({key: Command(CommandKind.ROLLBACK, immediate=True)})
+    key = WorkloadKey(environment.stage.namespace, "ModelServing", "chat")
+    environment.stage.once({key: Command(CommandKind.ROLLBACK, immediate=True)})
     scaled.until(lambda: scaled.sizes == {NEW: 6})
     assert (scaled.autoscaler, scaled.published_counts()) == ((NEW, 6), {0})
     scaled.assert_safe(capacity=6)
 
 
-def test_abort_after_stable_was_scaled_to_zero(scene):
-    scaled = AutoscaledScene(scene.stage).rest().offer().step().step()
-    scene.stage.merge()
+def test_abort_after_stable_was_scaled_to_zero(environment):
+    scaled = AutoscaledScenario(environment.stage).rest().offer().step().step()
+    environment.stage.merge()
     scaled.until(lambda: scaled.sizes == {OLD: 0, NEW: 4})
-    scene.stage.order("abort")
+    environment.stage.run_command("abort")
     scaled.until(lambda: scaled.sizes == {OLD: 4} and scaled.autoscaler == (OLD, 2))
     scaled.assert_safe()
 
 
-def test_kthenas_autoscaler_follows_to_the_new_object(scene):
-    scaled = AutoscaledScene(scene.stage, {"autoscaler.yaml": AUTOSCALING_POLICY})
+def test_kthenas_autoscaler_follows_to_the_new_object(environment):
+    scaled = AutoscaledScenario(environment.stage, {"autoscaler.yaml": AUTOSCALING_POLICY})
     scaled.rest()
     wait_until(lambda: scaled.sizes == {OLD: 4})
     assert scaled.offer().rest().sizes == {NEW: 4}
     scaled.assert_safe()
 
-    scene.stage.change("minReplicas: 4", "minReplicas: 5", "autoscaler.yaml")
-    scene.stage.turn()
+    environment.stage.change("minReplicas: 4", "minReplicas: 5", "autoscaler.yaml")
+    environment.stage.turn()
     wait_until(lambda: scaled.sizes == {NEW: 5})
-    path = f"/apis/{API_VERSION}/namespaces/{scene.stage.namespace}/autoscalingpolicies/chat"
-    target = scene.stage.server.ask("GET", path).body["spec"]["homogeneousTarget"]["target"]["targetRef"]
-    assert image_of(scene.stage.live("ModelServing", target["name"])) == NEW
+    path = f"/apis/{API_VERSION}/namespaces/{environment.stage.namespace}/autoscalingpolicies/chat"
+    target = environment.stage.server.ask("GET", path).body["spec"]["homogeneousTarget"]["target"][
+        "targetRef"
+    ]
+    assert image_of(environment.stage.live("ModelServing", target["name"])) == NEW
 
 
-def test_workload_that_kthenas_autoscaler_has_scaled_is_not_adopted_at_the_count_of_the_source(scene):
-    stage = scene.stage
-    scene.commit({"chat.yaml": COUNTED_WORKLOAD, "autoscaler.yaml": AUTOSCALING_POLICY})
+def test_workload_that_kthenas_autoscaler_has_scaled_is_not_adopted_at_the_count_of_the_source(environment):
+    stage = environment.stage
+    environment.commit({"chat.yaml": COUNTED_WORKLOAD, "autoscaler.yaml": AUTOSCALING_POLICY})
     stage.ran_before("chat.yaml")
     policy = yaml.safe_load(AUTOSCALING_POLICY.replace("serving}", f"{stage.namespace}}}"))
     stage.server.apply(policy, "autoscalingpolicies")
     wait_until(lambda: stage.live("ModelServing", "chat")["spec"]["replicas"] == 4)
-    scene.settle()
+    environment.settle()
     (problem,) = stage.turn().blocked
     assert (problem.code, "scales it" in problem.message) == ("ADOPT_BLOCKED", True)

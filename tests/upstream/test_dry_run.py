@@ -3,17 +3,17 @@
 from tests.journeys.cases import MODEL_SERVING
 
 
-def test_gate_stays_closed_while_the_webhook_refuses_a_relaxed_spec(scene):
-    stage = scene.stage
+def test_gate_stays_closed_while_the_webhook_refuses_a_relaxed_spec(environment):
+    stage = environment.stage
     stage.settings["pipelines"][0]["relaxedRules"] = ["NAME:spec.template.roles.name"]
-    scene.commit({"chat.yaml": MODEL_SERVING % (2, "ServingGroupRollingUpdate", 1)})
+    environment.commit({"chat.yaml": MODEL_SERVING % (2, "ServingGroupRollingUpdate", 1)})
     stage.until("Stable")
-    pods = set(scene.kubelet.pods)
+    pods = set(environment.kubelet.pods)
 
     stage.change("name: server", "name: 1server")
     (problem,) = stage.until("Closed").problems
     assert (problem.code, "denied the request" in problem.message) == ("DRY_RUN_REFUSED", True)
-    assert (stage.gates(), set(scene.kubelet.pods)) == ([], pods)
+    assert (stage.gates(), set(environment.kubelet.pods)) == ([], pods)
     status = stage.typed("status")
     assert "DNS-1035" in status.out + status.err
 

@@ -34,15 +34,15 @@ def test_binary_is_refused_beside_a_network_interface(monkeypatch, tmp_path):
         pod_process(None, tmp_path, ["true"], ("default", "default"))
 
 
-def test_request_reaches_an_engine_through_the_router(scene):
-    scene.commit({"chat.yaml": MODEL_SERVING % (2, "ServingGroupRollingUpdate", 1)})
-    scene.stage.until("Stable")
+def test_request_reaches_an_engine_through_the_router(environment):
+    environment.commit({"chat.yaml": MODEL_SERVING % (2, "ServingGroupRollingUpdate", 1)})
+    environment.stage.until("Stable")
     for value in yaml.safe_load_all(ROUTING):
-        value["metadata"]["namespace"] = scene.stage.namespace
-        assert scene.stage.server.apply(value, f"{value['kind'].lower()}s").status == 201
+        value["metadata"]["namespace"] = environment.stage.namespace
+        assert environment.stage.server.apply(value, f"{value['kind'].lower()}s").status == 201
 
-    wait_until(lambda: scene.kthena.complete("chat") == "vllm:1.0.0")
-    assert "kthena_router_requests_total" in requests.get(scene.kthena.metrics_url, timeout=60).text
+    wait_until(lambda: environment.kthena.complete("chat") == "vllm:1.0.0")
+    assert "kthena_router_requests_total" in requests.get(environment.kthena.metrics_url, timeout=60).text
 
 
 def test_webhooks_refuse_invalid_objects(kthena):

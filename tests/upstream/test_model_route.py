@@ -49,70 +49,70 @@ def constant_requests(kthena):
             thread.join()
 
 
-def sample(scene, count, headers=None):
+def sample(environment, count, headers=None):
     with ThreadPoolExecutor(20) as pool:
-        answers = pool.map(lambda _: scene.kthena.complete("chat", headers), range(count))
+        answers = pool.map(lambda _: environment.kthena.complete("chat", headers), range(count))
         return Counter(answer.removeprefix(IMAGE) for answer in answers)
 
 
-def deploy(scene, files):
+def deploy(environment, files):
     """Deploy the files as a team would run them before it names its route."""
-    scene.stage.pace, scene.engines.latency_seconds = 300, 0.2
-    scene.commit({name: text for name, text in files.items() if name != "rollout.yaml"})
-    scene.stage.until("Stable")
-    wait_until(lambda: sample(scene, 1) == {OLD: 1})
+    environment.stage.pace, environment.engines.latency_seconds = 300, 0.2
+    environment.commit({name: text for name, text in files.items() if name != "rollout.yaml"})
+    environment.stage.until("Stable")
+    wait_until(lambda: sample(environment, 1) == {OLD: 1})
 
 
-def advance_to(scene, weights):
+def advance_to(environment, weights):
     """Merge gates until the live route has rules with these weights."""
-    stage = scene.stage
+    stage = environment.stage
     for _ in range(40):
         stage.turn()
         rules = stage.live("ModelRoute", "chat-rollout")["spec"]["rules"]
         if [[target["weight"] for target in rule["targetModels"]] for rule in rules] == weights:
-            return scene.settle()
+            return environment.settle()
         if stage.gates():
             stage.merge()
     raise AssertionError(stage.said)
 
 
 @pytest.mark.parametrize("layout", ["example", "prefill-decode"])
-def test_canary_abort_and_retry_fail_no_request(scene, layout):
-    files, stage = EXAMPLE if layout == "example" else disaggregated(EXAMPLE), scene.stage
-    deploy(scene, files)
-    if layout == "prefill-decode" and scene.kthena.release.version != "v1.0":
+def test_canary_abort_and_retry_fail_no_request(environment, layout):
+    files, stage = EXAMPLE if layout == "example" else disaggregated(EXAMPLE), environment.stage
+    deploy(environment, files)
+    if layout == "prefill-decode" and environment.kthena.release.version != "v1.0":
         files = in_place(files)
         label = "modelserving.volcano.sh/revision"
         pods = stage.server.ask("GET", f"/api/v1/namespaces/{stage.namespace}/pods").body["items"]
         revision = {"key": label, "value": pods[0]["metadata"]["labels"][label]}
         files = with_spec(files, "rollout.yaml", adopt={"revisionLabel": revision})
 
-    with constant_requests(scene.kthena) as answers:
-        scene.commit(files)
+    with constant_requests(environment.kthena) as answers:
+        environment.commit(files)
         stage.until("Stable")
         assert stage.live("ModelRoute", "chat")["reason"] == "NotFound"
 
         stage.change(OLD, NEW)
-        advance_to(scene, [[100], [100]])
-        assert (sample(scene, 20), sample(scene, 20, MARK)) == ({OLD: 20}, {NEW: 20})
-        advance_to(scene, [[50, 50]])
-        assert 50 < sample(scene, 200)[NEW] < 150
-        metrics = requests.get(scene.kthena.metrics_url, timeout=60).text
+        advance_to(environment, [[100], [100]])
+        assert (sample(environment, 20), sample(environment, 20, MARK)) == ({OLD: 20}, {NEW: 20})
+        advance_to(environment, [[50, 50]])
+        assert 50 < sample(environment, 200)[NEW] < 150
+        metrics = requests.get(environment.kthena.metrics_url, timeout=60).text
         for target in stage.live("ModelRoute", "chat-rollout")["spec"]["rules"][0]["targetModels"]:
             server = f'model_server="{stage.namespace}/{target["modelServerName"]}"'
             assert re.search(rf"^kthena_router_active_upstream_requests{{.*{server}", metrics, re.MULTILINE)
 
-        stage.order("abort")
+        stage.run_command("abort")
         stage.change(NEW, OLD)
         stage.until("Stable")
-        assert (sample(scene, 20, MARK), list(stage.images())) == ({OLD: 20}, [IMAGE + OLD])
+        assert (sample(environment, 20, MARK), list(stage.images())) == ({OLD: 20}, [IMAGE + OLD])
 
         stage.change(OLD, NEW)
         stage.until("Stable")
-        assert (sample(scene, 20), list(stage.images())) == ({NEW: 20}, [IMAGE + NEW])
+        assert (sample(environment, 20), list(stage.images())) == ({NEW: 20}, [IMAGE + NEW])
 
         if layout != "example":  # the example's ModelServer selects a name that is gone by now
-            scene.commit(
+            environment.commit(
                 {
                     "rollout.yaml": with_spec(files, "rollout.yaml", route=None, adopt=None, steps=None)[
                         "rollout.yaml"
@@ -121,42 +121,42 @@ def test_canary_abort_and_retry_fail_no_request(scene, layout):
             )
             stage.until("Stable")
             assert stage.live("ModelRoute", "chat-rollout")["reason"] == "NotFound"
-            assert sample(scene, 20) == {NEW: 20}
+            assert sample(environment, 20) == {NEW: 20}
     assert {answer for _, _, answer in answers} == {OLD, NEW}, answers
 
 
 @pytest.mark.parametrize("replicas", [1, 4])
-def test_constant_group_label_fails_no_request(scene, replicas):
+def test_constant_group_label_fails_no_request(environment, replicas):
     steps = [
         {"name": "half", "replicas": "50%", "traffic": {"weight": 25}},
         {"name": "all", "replicas": "100%"},
     ]
     files = with_spec(with_constant_group(EXAMPLE), "chat.yaml", replicas=replicas)
-    files, stage = with_spec(files, "rollout.yaml", steps=steps), scene.stage
-    deploy(scene, files)
-    first = set(scene.kubelet.pods)
+    files, stage = with_spec(files, "rollout.yaml", steps=steps), environment.stage
+    deploy(environment, files)
+    first = set(environment.kubelet.pods)
 
-    with constant_requests(scene.kthena) as answers:
-        scene.commit(files)
+    with constant_requests(environment.kthena) as answers:
+        environment.commit(files)
         stage.until("Stable")
         stage.change(OLD, NEW)
-        advance_to(scene, [[75, 25]])
-        stage.order("abort")
+        advance_to(environment, [[75, 25]])
+        stage.run_command("abort")
         stage.change(NEW, OLD)
         stage.until("Stable")
-        assert set(scene.kubelet.pods) == first
+        assert set(environment.kubelet.pods) == first
 
-        scene.roll_out(OLD, NEW)
+        environment.roll_out(OLD, NEW)
         assert stage.images() == {IMAGE + NEW: 2 * replicas}
     assert {answer for _, _, answer in answers} == {OLD, NEW}, answers
 
 
-def test_rate_limit_outlives_the_takeover(scene):
+def test_rate_limit_outlives_the_takeover(environment):
     files = with_spec(EXAMPLE, "route.yaml", rateLimit={"inputTokensPerUnit": 500, "unit": "day"})
-    deploy(scene, files)
-    scene.commit(files)
-    scene.stage.until("Stable")
-    scene.settle()
-    assert scene.stage.live("ModelRoute", "chat")["reason"] == "NotFound"
-    assert scene.kthena.complete("chat", prompt="word " * 5000) == "429"
-    assert sample(scene, 1) == {OLD: 1}
+    deploy(environment, files)
+    environment.commit(files)
+    environment.stage.until("Stable")
+    environment.settle()
+    assert environment.stage.live("ModelRoute", "chat")["reason"] == "NotFound"
+    assert environment.kthena.complete("chat", prompt="word " * 5000) == "429"
+    assert sample(environment, 1) == {OLD: 1}

@@ -24,20 +24,20 @@ QUARTER = """\
 """
 
 
-def publish(scene, replicas=4, extra="", fields="", **files):
+def publish(environment, replicas=4, extra="", fields="", **files):
     manifest = serving(replicas=replicas, policy="steps", extra=extra).replace(
         "entryTemplate:\n", "entryTemplate:\n        metadata: {labels: {app: chat}}\n"
     )
     spec = f"{{steps: [1, 50%, 100%], strategy: Parallel, renames: Accepted, {fields}}}"
     files = {f"{name}.yaml": text for name, text in files.items()}
-    scene.commit({"chat.yaml": manifest, "policy.yaml": policy(spec=spec), **files})
-    scene.stage.until("Stable")
-    return scene.stage
+    environment.commit({"chat.yaml": manifest, "policy.yaml": policy(spec=spec), **files})
+    environment.stage.until("Stable")
+    return environment.stage
 
 
 @pytest.mark.parametrize("place", ["source", "cluster"])
-def test_model_server_keeps_its_pods_until_it_selects_both_revisions(scene, place):
-    stage = publish(scene, 2, **({"routing": ROUTING} if place == "source" else {}))
+def test_model_server_keeps_its_pods_until_it_selects_both_revisions(environment, place):
+    stage = publish(environment, 2, **({"routing": ROUTING} if place == "source" else {}))
 
     def apply(text):
         for value in yaml.safe_load_all(text.replace("serving}", f"{stage.namespace}}}")):
@@ -49,22 +49,22 @@ def test_model_server_keeps_its_pods_until_it_selects_both_revisions(scene, plac
     stage.change("engine:1", "engine:2")
     assert "ModelServer chat" in status_of(stage.until("Closed")).message
     assert "ModelServer chat" in " ".join(stage.typed("status", "chat").out.split())
-    wait_until(lambda: scene.kthena.complete("chat") == "engine:1")
+    wait_until(lambda: environment.kthena.complete("chat") == "engine:1")
 
     if place == "cluster":
         apply(edited)
     else:
-        scene.commit({"routing.yaml": edited})
+        environment.commit({"routing.yaml": edited})
     stage.until("Stable")
     assert stage.images() == {"engine:2": 2}
-    wait_until(lambda: scene.kthena.complete("chat") == "engine:2")
+    wait_until(lambda: environment.kthena.complete("chat") == "engine:2")
 
 
-def test_percentage_limit_survives_an_abort_and_a_rollout(scene):
-    stage = publish(scene, extra=QUARTER)
+def test_percentage_limit_survives_an_abort_and_a_rollout(environment):
+    stage = publish(environment, extra=QUARTER)
     stage.change("engine:1", "engine:2")
     stage.until("WaitingForGate", merges=2)
-    stage.order("abort")
+    stage.run_command("abort")
     stage.until("Aborted")
     assert stage.images() == {"engine:1": 4}
     stage.change("engine:2", "engine:3")
@@ -93,28 +93,28 @@ def test_stand_in_webhook_agrees_and_derived_objects_pass(kthena, limit):
             assert kthena.server.apply(derived, "modelservings", dry=True).status == 201
 
 
-def test_abort_restores_stable_after_its_role_was_scaled(scene):
-    stage = publish(scene)
-    pods = set(scene.kubelet.pods)
+def test_abort_restores_stable_after_its_role_was_scaled(environment):
+    stage = publish(environment)
+    pods = set(environment.kubelet.pods)
     stage.change("      replicas: 1", "      replicas: 2")
     stage.until("Stable")
     stage.change("engine:1", "engine:2")
-    if not CONTROLLERS[Kthena(scene.kthena.release.version)].role_replicas_recorded:
+    if not CONTROLLERS[Kthena(environment.kthena.release.version)].role_replicas_recorded:
         assert "kubectl delete controllerrevisions" in stage.until("Closed").closed
         selector = "labelSelector=modelserving.volcano.sh/name%3Dchat"
         assert stage.server.ask("DELETE", f"{REVISIONS.format(stage.namespace)}?{selector}").status == 200
-        scene.settle()
-        assert pods <= set(scene.kubelet.pods)
+        environment.settle()
+        assert pods <= set(environment.kubelet.pods)
     stage.until("WaitingForGate", merges=2)
     assert stage.images() == {"engine:1": 6, "engine:2": 4}
-    stage.order("abort")
+    stage.run_command("abort")
     stage.until("Aborted")
     assert stage.images() == {"engine:1": 8}
 
 
-def test_rollout_with_one_spare_group_survives_scaling(scene):
-    stage = publish(scene, fields="capacity: {maxSurge: 1}")
-    scene.kubelet.never_ready.add("engine:2")
+def test_rollout_with_one_spare_group_survives_scaling(environment):
+    stage = publish(environment, fields="capacity: {maxSurge: 1}")
+    environment.kubelet.never_ready.add("engine:2")
     stage.change("engine:1", "engine:2")
     stage.until("WaitingForProof", merges=1)
     stage.change("  replicas: 4", "  replicas: 6")

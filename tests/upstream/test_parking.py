@@ -5,8 +5,8 @@ import pytest
 from gitops_rollout.report.workload_status import status_of
 from tests.servers.api_server import wait_until
 from tests.traffic.kthena.files import EXAMPLE, NEW, OLD, with_spec
+from tests.upstream.environment import open_environment
 from tests.upstream.kthena import WORKLOADS, Release, serve_kthena
-from tests.upstream.scene import open_scene
 from tests.upstream.test_model_route import IMAGE, advance_to, constant_requests, sample
 
 STEPS = "steps: [50%, 100%]"
@@ -16,75 +16,75 @@ PARALLEL = f"{STEPS}, strategy: Parallel, renames: Accepted"
 
 @pytest.fixture
 def upgradable(tmp_path):
-    """A scene with a Kthena of its own, and the release to upgrade it to."""
+    """An environment with a Kthena of its own, and the release to upgrade it to."""
     old, new = Release.from_environment(), Release.from_environment("KTHENA_NEXT")
-    with serve_kthena(tmp_path, old) as kthena, open_scene(kthena, tmp_path) as scene:
-        yield scene, new
+    with serve_kthena(tmp_path, old) as kthena, open_environment(kthena, tmp_path) as environment:
+        yield environment, new
 
 
-def upgrade(scene, release):
-    scene.kthena.install(release)
-    scene.stage.settings["pipelines"][0]["kthena"] = release.version
-    scene.stage.until("Stable")
-    scene.settle()
-    path = f"{WORKLOADS}/namespaces/{scene.stage.namespace}/modelservings"
-    (workload,) = scene.stage.server.ask("GET", path).body["items"]
+def upgrade(environment, release):
+    environment.kthena.install(release)
+    environment.stage.settings["pipelines"][0]["kthena"] = release.version
+    environment.stage.until("Stable")
+    environment.settle()
+    path = f"{WORKLOADS}/namespaces/{environment.stage.namespace}/modelservings"
+    (workload,) = environment.stage.server.ask("GET", path).body["items"]
     return workload["status"]["currentRevision"], workload["status"]["updateRevision"]
 
 
-def test_workload_that_is_created_parked_finishes_its_first_rollout(scene):
-    scene.deploy(PARKED)
-    strategy = scene.stage.live("ModelServing", "chat")["spec"]["rolloutStrategy"]
+def test_workload_that_is_created_parked_finishes_its_first_rollout(environment):
+    environment.deploy(PARKED)
+    strategy = environment.stage.live("ModelServing", "chat")["spec"]["rolloutStrategy"]
     assert strategy["rollingUpdateConfiguration"]["partition"] == "100%"
 
-    scene.roll_out("1.0.0", "2.0.0")
+    environment.roll_out("1.0.0", "2.0.0")
 
-    assert scene.stage.images() == {"vllm:2.0.0": 4}
-    assert len(scene.kubelet.started) == 8
+    assert environment.stage.images() == {"vllm:2.0.0": 4}
+    assert len(environment.kubelet.started) == 8
 
 
-def test_first_gate_waits_until_a_new_group_records_the_revision(scene):
-    scene.require_steps()
-    stage = scene.stage
+def test_first_gate_waits_until_a_new_group_records_the_revision(environment):
+    environment.require_steps()
+    stage = environment.stage
     by_hand = ", rollingUpdateConfiguration: {partition: 100%}"
-    scene.deploy(STEPS, strategy=f"ServingGroupRollingUpdate{by_hand}")
+    environment.deploy(STEPS, strategy=f"ServingGroupRollingUpdate{by_hand}")
     stage.change(by_hand, "")
     stage.change("1.0.0", "2.0.0")
     stage.until("WaitingForProof", merges=0)
     assert "is not recorded" in status_of(stage.turn()).message
 
-    scene.scale(4, 5)
+    environment.scale(4, 5)
     stage.until("Stable")
 
     assert stage.images() == {"vllm:2.0.0": 5}
 
 
-def test_group_lost_in_a_parked_rollback_ends_on_stable(scene):
-    scene.require_steps()
-    stage = scene.stage
-    scene.deploy(PARKED, spec="recoveryPolicy: ServingGroupRecreate")
+def test_group_lost_in_a_parked_rollback_ends_on_stable(environment):
+    environment.require_steps()
+    stage = environment.stage
+    environment.deploy(PARKED, spec="recoveryPolicy: ServingGroupRecreate")
     stage.change("1.0.0", "2.0.0")
     stage.until("WaitingForGate", merges=1)
-    scene.kubelet.never_ready.add("chat-3-server-0-0")
-    stage.order("abort")
-    scene.settle()
+    environment.kubelet.never_ready.add("chat-3-server-0-0")
+    stage.run_command("abort")
+    environment.settle()
     stage.server.ask("DELETE", f"/api/v1/namespaces/{stage.namespace}/pods/chat-0-server-0-0")
-    scene.settle()
-    assert scene.images()["chat-0"] == "vllm:2.0.0"
+    environment.settle()
+    assert environment.images()["chat-0"] == "vllm:2.0.0"
 
-    scene.kubelet.never_ready.clear()
+    environment.kubelet.never_ready.clear()
     stage.until("Aborted")
 
     assert stage.images() == {"vllm:1.0.0": 4}
 
 
 def test_upgrade_without_parking_restarts_every_pod(upgradable):
-    scene, release = upgradable
-    scene.deploy(STEPS)
-    before = set(scene.kubelet.pods)
-    assert scene.stage.typed("doctor", "upgrade", "--kthena", release.version).code == 4
-    upgrade(scene, release)
-    assert not before & scene.kubelet.pods.keys()
+    environment, release = upgradable
+    environment.deploy(STEPS)
+    before = set(environment.kubelet.pods)
+    assert environment.stage.typed("doctor", "upgrade", "--kthena", release.version).code == 4
+    upgrade(environment, release)
+    assert not before & environment.kubelet.pods.keys()
 
 
 @pytest.mark.timeout(900)  # two installations and up to two rollouts
@@ -94,72 +94,75 @@ def test_upgrade_without_parking_restarts_every_pod(upgradable):
     ids=["new", "after-a-rollout", "after-a-parallel-rollout"],
 )
 def test_parked_upgrade_keeps_every_pod(upgradable, policy, image, has_gaps):
-    scene, release = upgradable
-    stage = scene.stage
-    scene.deploy(policy)
+    environment, release = upgradable
+    stage = environment.stage
+    environment.deploy(policy)
     if image != "1.0.0":
-        scene.roll_out("1.0.0", image)
-    before = set(scene.kubelet.pods)
+        environment.roll_out("1.0.0", image)
+    before = set(environment.kubelet.pods)
     stage.change(policy, PARKED, "policy.yaml")
     stage.until("Stable")
     assert stage.typed("doctor", "upgrade", "--kthena", release.version).code == 0
 
-    current, update = upgrade(scene, release)
+    current, update = upgrade(environment, release)
 
     assert current != update, "the new controller hashes the same spec differently"
-    assert set(scene.kubelet.pods) == before
+    assert set(environment.kubelet.pods) == before
 
     # A rollout in place on v1.0 has left gaps in the ordinals. Close them as the gate advises.
-    scene.kubelet.ready_history.clear()
+    environment.kubelet.ready_history.clear()
     stage.change(image, "3.0.0")
     gaps = sum(stage.until("WaitingForGate", merges=0).gate.renumbered.values())
     assert bool(gaps) == has_gaps
     if gaps:
-        scene.scale(4, 4 + gaps)
-        scene.scale(4 + gaps, 4)
+        environment.scale(4, 4 + gaps)
+        environment.scale(4 + gaps, 4)
     stage.until("Stable")
     assert stage.images() == {"vllm:3.0.0": 4}
-    assert scene.fewest_ready() >= 3
+    assert environment.fewest_ready() >= 3
 
 
 @pytest.mark.timeout(900)
 def test_routed_parallel_canary_is_parked_upgraded_aborted_and_completed(upgradable):
-    scene, release = upgradable
-    stage = scene.stage
+    environment, release = upgradable
+    stage = environment.stage
     stage.pace = 300
     files = with_spec(EXAMPLE, "rollout.yaml", steps=[{"replicas": "50%", "traffic": {"weight": 50}}, "100%"])
-    scene.commit(files)
+    environment.commit(files)
     stage.until("Stable")
-    before = set(scene.kubelet.pods)
-    scene.commit(with_spec(files, "rollout.yaml", parking=True))
+    before = set(environment.kubelet.pods)
+    environment.commit(with_spec(files, "rollout.yaml", parking=True))
     stage.until("Stable")
     assert stage.typed("doctor", "upgrade", "--kthena", release.version).code == 0
 
-    current, update = upgrade(scene, release)
-    assert (current != update, set(scene.kubelet.pods)) == (True, before)
-    wait_until(lambda: sample(scene, 1) == {OLD: 1})
+    current, update = upgrade(environment, release)
+    assert (current != update, set(environment.kubelet.pods)) == (True, before)
+    wait_until(lambda: sample(environment, 1) == {OLD: 1})
 
-    with constant_requests(scene.kthena) as answers:
+    with constant_requests(environment.kthena) as answers:
         stage.change(OLD, NEW)
-        advance_to(scene, [[50, 50]])
-        assert before <= scene.kubelet.pods.keys()
+        advance_to(environment, [[50, 50]])
+        assert before <= environment.kubelet.pods.keys()
         for _ in range(20):
             stage.turn()
             if stage.images()[IMAGE + OLD] < len(before):
                 break
             if stage.gates():
                 stage.merge()
-        remaining = before & scene.kubelet.pods.keys()
+        remaining = before & environment.kubelet.pods.keys()
         assert len(remaining) == len(before) // 2
-        stage.order("abort")
+        stage.run_command("abort")
         stage.change(NEW, OLD)
         stage.until("Stable")
-        assert (stage.images(), remaining <= scene.kubelet.pods.keys()) == ({IMAGE + OLD: len(before)}, True)
-        scene.roll_out(OLD, NEW)
+        assert (stage.images(), remaining <= environment.kubelet.pods.keys()) == (
+            {IMAGE + OLD: len(before)},
+            True,
+        )
+        environment.roll_out(OLD, NEW)
     assert {answer for _, _, answer in answers} == {OLD, NEW}
 
-    after = set(scene.kubelet.pods)
+    after = set(environment.kubelet.pods)
     stage.change("parking: true", "parking: false", "rollout.yaml")
     stage.until("Stable")
-    scene.settle()
-    assert (stage.images(), set(scene.kubelet.pods)) == ({IMAGE + NEW: len(before)}, after)
+    environment.settle()
+    assert (stage.images(), set(environment.kubelet.pods)) == ({IMAGE + NEW: len(before)}, after)

@@ -41,30 +41,32 @@ def constant_streams(kthena):
 
 
 @pytest.mark.parametrize("sleeps", [True, False])
-def test_partial_shrink_cuts_streams_only_without_pre_stop(scene, sleeps):
+def test_partial_shrink_cuts_streams_only_without_pre_stop(environment, sleeps):
     template = yaml.safe_load(EXAMPLE["chat.yaml"])["spec"]["template"]
     (container,) = template["roles"][0]["entryTemplate"]["spec"]["containers"]
     container["lifecycle"] = {"preStop": {"sleep": {"seconds": 5}}} if sleeps else {}
     steps = [{"name": "half", "replicas": "50%"}, {"name": "all", "replicas": "100%"}]
     files = with_spec(EXAMPLE, "rollout.yaml", steps=steps, timeouts={"drain": "24h"})
-    files, stage = with_spec(files, "chat.yaml", template=template), scene.stage
-    deploy(scene, files)
-    scene.commit(files)
+    files, stage = with_spec(files, "chat.yaml", template=template), environment.stage
+    deploy(environment, files)
+    environment.commit(files)
     stage.until("Stable")
 
-    with constant_streams(scene.kthena) as ended:
+    with constant_streams(environment.kthena) as ended:
         stage.change(OLD, NEW)
         stage.until("WaitingForGate", merges=1)
-        scene.settle()
+        environment.settle()
         assert stage.images() == {IMAGE + OLD: 2, IMAGE + NEW: 2}
     assert ended["whole"] > 24
     assert (ended["cut"] == 0) is sleeps, ended
 
 
 @pytest.mark.parametrize("recovery", ["RoleRecreate", "ServingGroupRecreate"])
-def test_pods_that_are_replaced_at_each_crash_are_aborted(scene, recovery):
-    stage, kubelet = scene.stage, scene.kubelet
-    scene.deploy("strategy: Parallel, renames: Accepted, steps: [50%, 100%]", f"recoveryPolicy: {recovery}")
+def test_pods_that_are_replaced_at_each_crash_are_aborted(environment, recovery):
+    stage, kubelet = environment.stage, environment.kubelet
+    environment.deploy(
+        "strategy: Parallel, renames: Accepted, steps: [50%, 100%]", f"recoveryPolicy: {recovery}"
+    )
     (image,) = stage.images()
     stable = set(kubelet.pods)
     kubelet.crashing, kubelet.startup_seconds, kubelet.shutdown_seconds = {f"{image}-bad"}, 1.5, 1.5

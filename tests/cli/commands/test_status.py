@@ -178,10 +178,10 @@ def test_an_empty_pipeline_says_so(team: Team) -> None:
     assert team("status").last == "There are no workloads."
 
 
-@pytest.mark.parametrize("order", [["gate", "approve"], ["gate", "decline"], ["gate", "retry"], ["abort"]])
-def test_inapplicable_command_writes_nothing_and_exits_1(stable: Team, order: list[str]) -> None:
+@pytest.mark.parametrize("command", [["gate", "approve"], ["gate", "decline"], ["gate", "retry"], ["abort"]])
+def test_inapplicable_command_writes_nothing_and_exits_1(stable: Team, command: list[str]) -> None:
     before = gitrepo.branches(stable.output)
-    result = stable(*order, *CHAT)
+    result = stable(*command, *CHAT)
     assert (result.code, gitrepo.branches(stable.output)) == (1, before)
     assert result.err.startswith("error: ")
 

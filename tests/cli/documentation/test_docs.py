@@ -59,7 +59,7 @@ def test_example_session_in_the_command_reference_runs(
     team.commit({"policy.yaml": policy(), "chat.yaml": serving(policy="steps")})
     team("once")
     team.commit({"chat.yaml": serving(image="engine:2", policy="steps")})
-    checkout = tmp_path / "desk"
+    checkout = tmp_path / "local"
     subprocess.run(["git", "clone", "-q", team.source, checkout], check=True)
     monkeypatch.chdir(checkout)
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "xdg"))

@@ -1,6 +1,6 @@
 import pytest
 
-from tests.cluster.autoscaling.scene import AutoscaledScene
+from tests.cluster.autoscaling.scenario import AutoscaledScenario
 from tests.cluster.conftest import stage_example
 from tests.cluster.rollouts.test_parallel import KthenaPlayers
 from tests.servers.autoscaling import running_hpa_controller
@@ -16,12 +16,12 @@ def hpa_controller(server, tmp_path_factory):
 
 @pytest.fixture
 def start(server, hpa_controller, tmp_path):
-    """Return a function that commits the files of a scene. The output is synced as Flux does, or applied."""
+    """Return a function that commits a scenario's files. The output is synced as Flux does, or applied."""
 
-    def start_scene(files=None, *, routed=False, apply=False):
+    def start_scenario(files=None, *, routed=False, apply=False):
         stage = stage_example(server, tmp_path, "07-parallel", apply=apply)
         stage.settings["pipelines"][0]["cluster"]["namespace"] = stage.namespace
         stage.players = [KthenaPlayers(stage)]
-        return AutoscaledScene(stage, files, routed=routed)
+        return AutoscaledScenario(stage, files, routed=routed)
 
-    return start_scene
+    return start_scenario

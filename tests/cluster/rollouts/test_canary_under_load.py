@@ -53,7 +53,7 @@ def test_no_request_fails_despite_crashes_outages_and_an_abort(
             canary.stage.once()
         canary.stage.until("Stable")
         canary.let_in("0.10.2", "0.10.3", merges=1)
-        canary.stage.order("abort")
+        canary.stage.run_command("abort")
         canary.stage.until("Aborted")
         assert canary.answering() == ({NEW}, {NEW})
         assert canary.stage.merged == [*STEPS, STEPS[0]]

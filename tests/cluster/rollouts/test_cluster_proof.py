@@ -61,7 +61,7 @@ def test_a_candidate_whose_pods_are_replaced_at_each_crash_is_aborted(groups: St
 
 def test_abort_works_while_the_cluster_is_unreachable(groups: Stage) -> None:
     run_first_step(groups).unplug()
-    assert groups.order("abort").change_summary != ""
+    assert groups.run_command("abort").change_summary != ""
     groups.sync()
     groups.player.settle()
     assert groups.images() == {OLD: 4}
@@ -70,7 +70,7 @@ def test_abort_works_while_the_cluster_is_unreachable(groups: Stage) -> None:
 def test_abort_works_while_the_cluster_hangs(groups: Stage) -> None:
     with socket.create_server(("127.0.0.1", 0)) as silent:
         run_first_step(groups).unplug(silent.getsockname()[1])
-        assert groups.order("abort").change_summary != ""
+        assert groups.run_command("abort").change_summary != ""
 
 
 def test_a_rollout_does_not_advance_while_the_cluster_is_unreachable(groups: Stage) -> None:
@@ -83,7 +83,7 @@ def test_a_rollout_does_not_advance_while_the_cluster_is_unreachable(groups: Sta
 
 def test_a_status_that_says_stable_while_pods_run_the_candidate_is_not_believed(groups: Stage) -> None:
     run_first_step(groups).player.lies = True
-    groups.order("abort")
+    groups.run_command("abort")
     for _ in range(3):
         report = groups.turn()
     assert report is not None

@@ -92,7 +92,7 @@ def test_abort_mid_rollout_restores_the_stable_graph(graphs: Stage) -> None:
     graphs.until("Stable")
     graphs.change("1.1.0", "1.2.0", "assist.yaml")
     graphs.until("WaitingForGate", merges=1)
-    graphs.order("abort")
+    graphs.run_command("abort")
     graphs.until("Aborted")
     assert (graphs.merged, graphs.images()) == (["canary"], {OLD: 8})
 

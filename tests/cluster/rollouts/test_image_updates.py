@@ -50,6 +50,6 @@ def test_two_rollouts_end_and_a_bad_third_is_aborted_under_one_label(stage):
     (role,) = stage.live("ModelServing", "chat")["spec"]["template"]["roles"]
     assert role["entryTemplate"]["metadata"]["labels"] == {"gitops-rollout.io/revision": first}
 
-    stage.order("abort")
+    stage.run_command("abort")
     stage.until("Aborted")
     assert stage.images() == {"engine:3": 2}

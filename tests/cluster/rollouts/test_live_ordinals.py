@@ -80,7 +80,7 @@ def test_parked_rollback_uncovers_a_lost_group_that_returned_as_the_candidate(gr
     groups.until("Stable")
     groups.change(OLD, NEW)
     groups.until("WaitingForGate", merges=2)
-    groups.order("abort")
+    groups.run_command("abort")
     groups.sync()
     groups.player.tick()
     controller = groups.player.controller

@@ -89,7 +89,7 @@ def test_abort_and_route_edits_with_apply(server, tmp_path):
 
     stage.change("300s", "200s", "server.yaml")
     assert "MODEL_SERVER_KEPT" in {note.code for note in stage.turn().notes}
-    stage.order("abort")
+    stage.run_command("abort")
     run_until(stage, router, {OLD: 100})
     assert f"registry.example.com/vllm:{NEW}" in stage.images()
 

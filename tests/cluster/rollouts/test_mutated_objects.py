@@ -66,7 +66,7 @@ def test_a_mutated_workload_is_rolled_out_and_aborted(
         assert (stage.merged, stage.images()) == (["1", "50pct", "100pct"], {f"{MIRROR}vllm:0.10.2": 4})
         stage.change("0.10.2", "0.10.3")
         stage.until("WaitingForGate", merges=1)
-        stage.order("abort")
+        stage.run_command("abort")
         stage.until("Aborted", merges=0)
         assert stage.images() == {f"{MIRROR}vllm:0.10.2": 4}
         assert bool(operator.writes) == (respeller == "operator")
@@ -101,7 +101,7 @@ def test_a_respelled_graph_with_edited_weights_is_aborted(server: ApiServer, tmp
             backend["weight"] = 37
         path = f"/apis/gateway.networking.k8s.io/v1/namespaces/{stage.namespace}/httproutes/{name}"
         edit(stage, path, {"spec": {"rules": rules}})
-        stage.order("abort")
+        stage.run_command("abort")
         stage.until("Aborted", merges=0)
         assert (stage.images(), codes(stage.once())) == ({f"{MIRROR}dynamo:1.1.0": 8}, ([], []))
     (backend,) = stage.live("HTTPRoute", name)["spec"]["rules"][-1]["backendRefs"]

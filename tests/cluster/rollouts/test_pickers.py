@@ -69,7 +69,7 @@ def test_an_abort_waits_for_the_picker_of_stable(canary):
             break
     gateway.unready = {stable}
     canary.turn()
-    canary.order("abort")
+    canary.run_command("abort")
     canary.now += timedelta(hours=1)
     turn(canary, 4)
     assert routed_pools(canary) == {candidate}

@@ -19,7 +19,7 @@ def aborted(groups):
     groups.turn()
     groups.player.settle()
     assert groups.images()[f"registry.example.com/{BAD}"] == 1
-    groups.order("abort")
+    groups.run_command("abort")
     groups.pace = 240
     return groups
 
@@ -75,14 +75,14 @@ def test_a_rollback_whose_pods_are_still_starting_gets_the_progress_deadline(abo
 
 def test_a_rollback_that_is_never_applied_ends_only_by_command(aborted):
     with pytest.raises(Refused, match="nothing to resume"):
-        aborted.order("resume")
+        aborted.run_command("resume")
     aborted.change(BAD, FIXED)
     aborted.pace = 1800
     report, warnings = run_passes(aborted, 4, sync=False)
     assert (status_of(report).reason, aborted.gates()) == ("RollingBack", [])
     assert f"gitops-rollout resume ms/chat -n {aborted.namespace}" in warnings["ROLLBACK_STUCK"]
 
-    assert "ROLLBACK_UNFINISHED" in {note.code for note in aborted.order("resume").notes}
+    assert "ROLLBACK_UNFINISHED" in {note.code for note in aborted.run_command("resume").notes}
     aborted.pace = 15
     run_passes(aborted, 1, sync=False)
     assert aborted.merge() == "1"

@@ -22,7 +22,7 @@ def test_a_step_waits_while_a_protected_group_would_come_back_on_the_candidate(g
     assert gone.status == 200
     message = status_of(groups.until("WaitingForProof", merges=0)).message
     assert "a protected group that dies would come back on the candidate" in message
-    assert groups.order("abort").change_summary != ""
+    assert groups.run_command("abort").change_summary != ""
 
 
 def test_a_recreated_workload_is_detected_and_can_be_aborted(groups: Stage) -> None:
@@ -34,7 +34,7 @@ def test_a_recreated_workload_is_detected_and_can_be_aborted(groups: Stage) -> N
     assert "its object was re-created" in groups.said
     # Kthena's history of stable is gone, so all four groups run the candidate although one was approved.
     assert ("would come back on the candidate" in message, groups.images()) == (True, {NEW: 4})
-    groups.order("abort")
+    groups.run_command("abort")
     groups.until("Aborted")
     assert groups.images() == {OLD: 4}
 

@@ -40,7 +40,7 @@ class ObservedPipeline:
             self.team.commit({file.name: text.replace(old, new)})
         assert self.team("once").code == 0
 
-    def look(self, token: str = TOKEN, port: int | None = None, *more: str) -> CommandResult:
+    def run_status(self, token: str = TOKEN, port: int | None = None, *more: str) -> CommandResult:
         """Run `status` with this cluster token."""
         kubeconfig = self.team.folder / "kubeconfig"
         kubeconfig.write_text(json.dumps(self.server.kubeconfig(token, port)), encoding="utf-8")
@@ -60,7 +60,7 @@ class ObservedPipeline:
 
     def applied(self, token: str = TOKEN, port: int | None = None) -> tuple[str, str, str]:
         """Return the status, reason and message of the workload's `Applied` condition."""
-        (workload,) = self.look(token, port, "-o", "json").json["workloads"]
+        (workload,) = self.run_status(token, port, "-o", "json").json["workloads"]
         (applied,) = [condition for condition in workload["conditions"] if condition["type"] == "Applied"]
         return applied["status"], applied["reason"], applied["message"]
 
@@ -95,10 +95,10 @@ def test_an_unapplied_workload_waits_for_a_sync(seen: ObservedPipeline) -> None:
 def test_an_applied_workload_is_reported_in_json_table_and_detail(seen: ObservedPipeline) -> None:
     seen.sync()
     assert seen.applied() == ("True", "Applied", "the cluster matches the output branch")
-    assert "0/4 ready" in seen.look().out
+    assert "0/4 ready" in seen.run_status().out
     assert (
         "Cluster: the cluster matches the output branch\n"
-        in seen.look(TOKEN, None, "ms/chat", "-n", seen.namespace).out
+        in seen.run_status(TOKEN, None, "ms/chat", "-n", seen.namespace).out
     )
 
 
@@ -131,7 +131,7 @@ def test_an_unreadable_cluster_makes_the_status_unknown(seen: ObservedPipeline) 
 
 
 def test_a_missing_kubeconfig_context_is_a_clear_error(seen: ObservedPipeline) -> None:
-    seen.look()
+    seen.run_status()
     settings = seen.team.folder / "settings.yaml"
     settings.write_text(
         settings.read_text(encoding="utf-8").replace("context: test", "context: other"), encoding="utf-8"

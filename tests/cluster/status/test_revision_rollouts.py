@@ -73,7 +73,7 @@ def test_only_transitions_write_status_or_events_even_without_a_cache(shown: Sta
     shutil.rmtree(shown.settings["cache"])
     shown.once()
     assert (rollout(shown), events(shown)) == before
-    shown.order("abort")
+    shown.run_command("abort")
     assert events(shown) == [*before[1], ("Warning", "Aborted")]
 
 
@@ -109,7 +109,7 @@ def test_status_catches_up_after_a_cluster_outage(shown: Stage) -> None:
     shown.change("0.10.1", "0.10.2")
     shown.unplug()
     shown.once()
-    shown.order("abort")
+    shown.run_command("abort")
     assert "STATUS_NOT_SHOWN" in codes(shown.once())
     shown.unplug(shown.server.port)
     shown.once()

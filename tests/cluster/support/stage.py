@@ -59,7 +59,7 @@ class Stage:
     engines: Engines | None = None
     """Answers for the pods. Without it, no probe runs."""
 
-    def once(self, orders: Mapping[WorkloadKey, Command] | None = None) -> Report:
+    def once(self, commands: Mapping[WorkloadKey, Command] | None = None) -> Report:
         """Advance the clock and run one pass."""
         self.now += timedelta(seconds=self.pace)
         settings = read_settings(self.settings)
@@ -67,7 +67,7 @@ class Stage:
         def run_pass(pipeline: PipelineRunner) -> Report:
             if self.engines is None:
                 pipeline.prober = None  # the pods' addresses are made up
-            return self.reaching(pipeline).run_pass(self.now, orders)
+            return self.reaching(pipeline).run_pass(self.now, commands)
 
         with self.engines.answering() if self.engines else nullcontext():
             report = run_single_pass(settings, settings.pipelines[0], run_pass)
@@ -210,10 +210,10 @@ class Stage:
         )
         kubeconfig.write_text(json.dumps(self.server.kubeconfig(own)), encoding="utf-8")
 
-    def order(self, word: str) -> WorkloadReport:
+    def run_command(self, word: str) -> WorkloadReport:
         """Run a pass with a command for the workload, such as `abort`."""
         (report,) = self.once(
-            orders={WorkloadKey(self.namespace, *self.workload): Command(CommandKind(word))}
+            commands={WorkloadKey(self.namespace, *self.workload): Command(CommandKind(word))}
         ).workloads
         return report
 

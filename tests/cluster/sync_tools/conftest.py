@@ -4,7 +4,7 @@ from contextlib import ExitStack
 
 import pytest
 
-from tests.cluster.sync_tools.scene import open_scene
+from tests.cluster.sync_tools.environment import open_environment
 from tests.servers.api_server import serve
 from tests.servers.crds import KTHENA, ROUTES, install_crds
 from tests.servers.sync_tools import real_controllers, run_sync_tool
@@ -27,6 +27,6 @@ def tool(request, tmp_path_factory):
 
 
 @pytest.fixture
-def scene(tool, tmp_path):
-    with open_scene(tool, tmp_path) as opened:
+def environment(tool, tmp_path):
+    with open_environment(tool, tmp_path) as opened:
         yield opened

@@ -24,76 +24,79 @@ def _short_rounds(tool, monkeypatch):
         monkeypatch.setattr(hand_over, "_ROUND_SECONDS", 0.2)
 
 
-def run_under(scene, *values, **files):
+def run_under(environment, *values, **files):
     """Start the workload and a ConfigMap through these sync objects, and return the uids."""
-    namespace = yaml.safe_dump(reference("v1", "Namespace", "", scene.namespace))
+    namespace = yaml.safe_dump(reference("v1", "Namespace", "", environment.namespace))
     notes = config().replace("}\n", ", labels: {team: a}}\n", 1).replace("{a:", "{b: two, a:")
-    scene.pipeline.commit(
+    environment.pipeline.commit(
         {"chat.yaml": serving(replicas=1), "notes.yaml": notes, "namespace.yaml": namespace, **files}
     )
-    scene.apply(*values)
-    scene.until(lambda: {"ModelServing/chat", "ConfigMap/notes"} <= scene.uids().keys())
-    scene.kthena.settle()
-    scene.tool.resync()
-    return scene.uids()
+    environment.apply(*values)
+    environment.until(lambda: {"ModelServing/chat", "ConfigMap/notes"} <= environment.uids().keys())
+    environment.kthena.settle()
+    environment.tool.resync()
+    return environment.uids()
 
 
-def owners(scene):
-    return {owner["name"]: owner for owner in scene.pipeline("adopt", "-o", "json").json["owners"]}
+def owners(environment):
+    return {owner["name"]: owner for owner in environment.pipeline("adopt", "-o", "json").json["owners"]}
 
 
-def take(scene, *options):
-    taken = scene.pipeline("adopt", "--take", *options)
+def take(environment, *options):
+    taken = environment.pipeline("adopt", "--take", *options)
     assert taken.code == 0, taken.out + taken.err
     return taken.out
 
 
-def sync_the_output(scene):
-    assert scene.pipeline("once").code == 0
-    scene.apply(*scene.shipped())
-    scene.until(scene.is_synced)
+def sync_the_output(environment):
+    assert environment.pipeline("once").code == 0
+    environment.apply(*environment.shipped())
+    environment.until(environment.is_synced)
 
 
-def warnings(scene):
-    checks = scene.pipeline("doctor", "-o", "json").json["checks"]
+def warnings(environment):
+    checks = environment.pipeline("doctor", "-o", "json").json["checks"]
     return {check["check"]: check["what"] for check in checks if check["fine"] != "yes"}
 
 
-def wait_until_gone(scene, name="old"):
-    scene.until(lambda: scene.objects.get(scene.sync_object(name)) is None)
+def wait_until_gone(environment, name="old"):
+    environment.until(lambda: environment.objects.get(environment.sync_object(name)) is None)
 
 
-def test_the_old_owner_can_be_deleted_before_the_output_is_published(scene):
-    before = run_under(scene, scene.syncing("old", "specs"))
-    assert (owners(scene)["old"]["state"], owners(scene)["old"]["safeToRemove"]) == ("active", False)
-    found = warnings(scene)
+def test_the_old_owner_can_be_deleted_before_the_output_is_published(environment):
+    before = run_under(environment, environment.syncing("old", "specs"))
+    assert (owners(environment)["old"]["state"], owners(environment)["old"]["safeToRemove"]) == (
+        "active",
+        False,
+    )
+    found = warnings(environment)
     assert "nothing in this cluster syncs" in found["sync"]
     assert any(check.startswith("old owner") and "still applies" in what for check, what in found.items())
 
-    (command,) = re.findall(r"kubectl delete .*", take(scene))
-    kubeconfig = scene.pipeline.team.folder / "kubeconfig"
+    (command,) = re.findall(r"kubectl delete .*", take(environment))
+    kubeconfig = environment.pipeline.team.folder / "kubeconfig"
     subprocess.run([*shlex.split(command), f"--kubeconfig={kubeconfig}", "--context=test"], check=True)
 
-    assert scene.objects.get(scene.sync_object("old")) is None
-    sync_the_output(scene)
-    assert before.items() <= scene.uids().items()
-    assert owners(scene) == {}
-    take(scene)
-    if scene.tool.name == "argocd":
-        assert "syncWindows" not in scene.objects.get(argocd.INSTALLED[-1])["spec"]
-    assert not [check for check in warnings(scene) if check.startswith(("sync", "old owner"))]
+    assert environment.objects.get(environment.sync_object("old")) is None
+    sync_the_output(environment)
+    assert before.items() <= environment.uids().items()
+    assert owners(environment) == {}
+    take(environment)
+    if environment.tool.name == "argocd":
+        assert "syncWindows" not in environment.objects.get(argocd.INSTALLED[-1])["spec"]
+    assert not [check for check in warnings(environment) if check.startswith(("sync", "old owner"))]
 
     # No old field manager keeps a field that the source drops.
-    scene.pipeline.commit({"notes.yaml": config(value="new")})
-    scene.pipeline("once")
-    scene.until(lambda: scene.pipeline.get("ConfigMap", "notes").body["data"]["a"] == "new")
-    assert scene.pipeline.get("ConfigMap", "notes").body["data"] == {"a": "new"}
+    environment.pipeline.commit({"notes.yaml": config(value="new")})
+    environment.pipeline("once")
+    environment.until(lambda: environment.pipeline.get("ConfigMap", "notes").body["data"]["a"] == "new")
+    assert environment.pipeline.get("ConfigMap", "notes").body["data"] == {"a": "new"}
 
 
 @pytest.mark.parametrize("parent", ["folder", "declaring"])
-def test_a_parent_neither_restarts_the_old_owner_nor_deletes_through_it(scene, parent):
-    old = scene.syncing("old", "specs")
-    if parent == "declaring" and scene.tool.name == "argocd":
+def test_a_parent_neither_restarts_the_old_owner_nor_deletes_through_it(environment, parent):
+    old = environment.syncing("old", "specs")
+    if parent == "declaring" and environment.tool.name == "argocd":
         template = {"metadata": {"name": "{{.name}}"}, "spec": old["spec"]}
         spec = {
             "goTemplate": True,
@@ -103,89 +106,96 @@ def test_a_parent_neither_restarts_the_old_owner_nor_deletes_through_it(scene, p
         root = reference(*argocd.SET, "argocd", "root") | {"spec": spec}
     else:
         old["spec"] |= {"suspend": False} if parent == "declaring" else {}
-        scene.commit_objects("cluster/keep.yaml", reference("v1", "ConfigMap", scene.namespace, "keep"))
-        scene.commit_objects("cluster/old.yaml", old)
-        root = scene.syncing("root", "cluster")
-    before = run_under(scene, root)
+        environment.commit_objects(
+            "cluster/keep.yaml", reference("v1", "ConfigMap", environment.namespace, "keep")
+        )
+        environment.commit_objects("cluster/old.yaml", old)
+        root = environment.syncing("root", "cluster")
+    before = run_under(environment, root)
 
-    assert "/root" in take(scene)
-    scene.pipeline.commit({"chat.yaml": serving(replicas=1, image="engine:2")})
-    scene.tool.resync()
-    scene.tool.resync()  # the parent's turn may have come after its child's
-    assert owners(scene)["old"]["safeToRemove"]
-    assert scene.uids() == before
+    assert "/root" in take(environment)
+    environment.pipeline.commit({"chat.yaml": serving(replicas=1, image="engine:2")})
+    environment.tool.resync()
+    environment.tool.resync()  # the parent's turn may have come after its child's
+    assert owners(environment)["old"]["safeToRemove"]
+    assert environment.uids() == before
 
     if root["kind"] == "ApplicationSet":
-        scene.objects.patch(root, {"spec": {"generators": [{"list": {"elements": []}}]}}, "kubectl")
+        environment.objects.patch(root, {"spec": {"generators": [{"list": {"elements": []}}]}}, "kubectl")
     else:
-        scene.commit_objects("cluster/old.yaml")
-    if (scene.tool.name, parent) == ("flux", "declaring"):
-        scene.tool.resync()
-        assert "Run: kubectl delete" in owners(scene)["old"]["next"]
-        scene.objects.delete(old)
-    wait_until_gone(scene)
-    assert scene.uids() == before
+        environment.commit_objects("cluster/old.yaml")
+    if (environment.tool.name, parent) == ("flux", "declaring"):
+        environment.tool.resync()
+        assert "Run: kubectl delete" in owners(environment)["old"]["next"]
+        environment.objects.delete(old)
+    wait_until_gone(environment)
+    assert environment.uids() == before
 
 
-def test_an_owner_of_other_objects_is_stopped_only_on_request(scene):
-    scene.pipeline.overrides["source"] = {"url": str(scene.pipeline.team.source), "paths": ["specs"]}
-    scene.commit_objects("apps/web.yaml", reference("v1", "ConfigMap", scene.namespace, "web"))
-    old = scene.syncing("old", ".")
-    if scene.tool.name == "argocd":
+def test_an_owner_of_other_objects_is_stopped_only_on_request(environment):
+    environment.pipeline.overrides["source"] = {
+        "url": str(environment.pipeline.team.source),
+        "paths": ["specs"],
+    }
+    environment.commit_objects("apps/web.yaml", reference("v1", "ConfigMap", environment.namespace, "web"))
+    old = environment.syncing("old", ".")
+    if environment.tool.name == "argocd":
         old["spec"]["source"]["directory"] = {"recurse": True}
         old["spec"]["syncPolicy"]["retry"] = {"limit": -1}
-    before = run_under(scene, old)
+    before = run_under(environment, old)
     # A sync that is retried for ever must keep it neither from being stopped nor from being deleted.
-    invalid = reference("v1", "ConfigMap", scene.namespace, "wrong") | {"data": {"not a key": ""}}
-    scene.commit_objects("apps/wrong.yaml", invalid)
-    scene.tool.resync()
+    invalid = reference("v1", "ConfigMap", environment.namespace, "wrong") | {"data": {"not a key": ""}}
+    environment.commit_objects("apps/wrong.yaml", invalid)
+    environment.tool.resync()
 
-    refused = scene.pipeline("adopt", "--take")
+    refused = environment.pipeline("adopt", "--take")
 
-    assert (refused.code, f"outside the output: ConfigMap/web -n {scene.namespace}" in refused.out) == (
+    assert (refused.code, f"outside the output: ConfigMap/web -n {environment.namespace}" in refused.out) == (
         3,
         True,
     )
-    owner = owners(scene)["old"]
+    owner = owners(environment)["old"]
     assert (owner["state"], owner["safeToRemove"]) == ("active", False)
-    assert list(marks_of(scene.pipeline.get("ModelServing", "chat").body))
-    take(scene, *re.findall(r"(--from) (\S+)", refused.out)[0])
-    scene.objects.delete(old)
-    wait_until_gone(scene)
-    assert scene.uids() == before
+    assert list(marks_of(environment.pipeline.get("ModelServing", "chat").body))
+    take(environment, *re.findall(r"(--from) (\S+)", refused.out)[0])
+    environment.objects.delete(old)
+    wait_until_gone(environment)
+    assert environment.uids() == before
 
 
-def test_an_owner_of_other_objects_can_be_kept(scene):
-    scene.commit_objects("apps/web.yaml", reference("v1", "ConfigMap", scene.namespace, "web"))
+def test_an_owner_of_other_objects_can_be_kept(environment):
+    environment.commit_objects("apps/web.yaml", reference("v1", "ConfigMap", environment.namespace, "web"))
     resources = ["web.yaml", "../specs"]
-    scene.commit_objects("apps/kustomization.yaml", {"resources": resources})
+    environment.commit_objects("apps/kustomization.yaml", {"resources": resources})
     listing = "resources: [chat.yaml, notes.yaml, namespace.yaml]"
-    old = scene.syncing("old", "apps")
-    before = run_under(scene, old, **{"kustomization.yaml": listing})
+    old = environment.syncing("old", "apps")
+    before = run_under(environment, old, **{"kustomization.yaml": listing})
 
     def set_prune(prune):
         spec = (
-            {"prune": prune} if scene.tool.name == "flux" else {"syncPolicy": {"automated": {"prune": prune}}}
+            {"prune": prune}
+            if environment.tool.name == "flux"
+            else {"syncPolicy": {"automated": {"prune": prune}}}
         )
-        scene.objects.patch(old, {"spec": spec}, "kubectl")
+        environment.objects.patch(old, {"spec": spec}, "kubectl")
 
-    assert "set its `prune` to false" in owners(scene)["old"]["next"]
+    assert "set its `prune` to false" in owners(environment)["old"]["next"]
     set_prune(False)
-    assert "its pruning is off" in owners(scene)["old"]["next"]
-    scene.commit_objects("apps/kustomization.yaml", {"resources": resources[:1]})
-    scene.tool.resync()
-    take(scene)
+    assert "its pruning is off" in owners(environment)["old"]["next"]
+    environment.commit_objects("apps/kustomization.yaml", {"resources": resources[:1]})
+    environment.tool.resync()
+    take(environment)
     set_prune(True)
-    scene.commit_objects(
-        "apps/web.yaml", reference("v1", "ConfigMap", scene.namespace, "web") | {"data": {"a": "b"}}
+    environment.commit_objects(
+        "apps/web.yaml", reference("v1", "ConfigMap", environment.namespace, "web") | {"data": {"a": "b"}}
     )
 
-    scene.until(lambda: "data" in scene.pipeline.get("ConfigMap", "web").body)
-    assert (scene.uids(), owners(scene)) == (before, {})
+    environment.until(lambda: "data" in environment.pipeline.get("ConfigMap", "web").body)
+    assert (environment.uids(), owners(environment)) == (before, {})
 
 
-def test_an_interrupted_hand_over_is_finished_by_the_next(scene, monkeypatch):
-    before = run_under(scene, scene.syncing("old", "specs"))
+def test_an_interrupted_hand_over_is_finished_by_the_next(environment, monkeypatch):
+    before = run_under(environment, environment.syncing("old", "specs"))
     patch, allowed = KubernetesEditor.patch, []
 
     def patch_once(*arguments):
@@ -197,50 +207,50 @@ def test_an_interrupted_hand_over_is_finished_by_the_next(scene, monkeypatch):
     codes = []
     while 0 not in codes:
         allowed[:] = [True]
-        codes.append(scene.pipeline("adopt", "--take").code)
+        codes.append(environment.pipeline("adopt", "--take").code)
         assert len(codes) < 10
 
     assert len(codes) > 2
-    scene.objects.delete(scene.sync_object("old"))
-    wait_until_gone(scene)
-    assert scene.uids() == before
+    environment.objects.delete(environment.sync_object("old"))
+    wait_until_gone(environment)
+    assert environment.uids() == before
 
 
-def test_the_marks_of_a_deleted_owner_are_removed_while_the_output_syncs(scene):
-    old = scene.syncing("old", "specs")
-    before = run_under(scene, old)
+def test_the_marks_of_a_deleted_owner_are_removed_while_the_output_syncs(environment):
+    old = environment.syncing("old", "specs")
+    before = run_under(environment, old)
     orphaning = (
         {"spec": {"deletionPolicy": "Orphan"}}
-        if scene.tool.name == "flux"
+        if environment.tool.name == "flux"
         else {"metadata": {"finalizers": None}}
     )
-    scene.objects.patch(old, orphaning, "kubectl")
-    scene.objects.delete(old)
-    wait_until_gone(scene)
-    assert owners(scene)["old"]["state"] == "gone"
-    scene.pipeline("once")
-    if scene.tool.name == "argocd":
-        for value in scene.shipped():
+    environment.objects.patch(old, orphaning, "kubectl")
+    environment.objects.delete(old)
+    wait_until_gone(environment)
+    assert owners(environment)["old"]["state"] == "gone"
+    environment.pipeline("once")
+    if environment.tool.name == "argocd":
+        for value in environment.shipped():
             value["spec"]["template"]["spec"]["syncPolicy"]["retry"]["limit"] = 0  # as if they were used up
-            scene.apply(value)
-        scene.until(lambda: "Shared resource found" in scene.applied()["message"])
-        scene.tool.resync()
+            environment.apply(value)
+        environment.until(lambda: "Shared resource found" in environment.applied()["message"])
+        environment.tool.resync()
     else:
-        scene.apply(*scene.shipped())
+        environment.apply(*environment.shipped())
 
-    take(scene)
+    take(environment)
 
-    scene.until(scene.is_synced)
-    assert before.items() <= scene.uids().items()
+    environment.until(environment.is_synced)
+    assert before.items() <= environment.uids().items()
 
 
-def test_nothing_is_stopped_while_the_output_differs_or_a_spec_is_refused(scene):
-    run_under(scene, scene.syncing("old", "specs"))
-    scene.pipeline.commit({"notes.yaml": config(value="not synced yet")})
+def test_nothing_is_stopped_while_the_output_differs_or_a_spec_is_refused(environment):
+    run_under(environment, environment.syncing("old", "specs"))
+    environment.pipeline.commit({"notes.yaml": config(value="not synced yet")})
 
-    assert scene.pipeline("adopt", "--take").code == 3
+    assert environment.pipeline("adopt", "--take").code == 3
 
-    scene.pipeline.commit({"notes.yaml": None, "chat.yaml": serving(replicas=1, policy="missing")})
-    refused = scene.pipeline("adopt", "--take")
+    environment.pipeline.commit({"notes.yaml": None, "chat.yaml": serving(replicas=1, policy="missing")})
+    refused = environment.pipeline("adopt", "--take")
     assert (refused.code, "missing" in refused.err) == (3, True)
-    assert owners(scene)["old"]["state"] == "active"
+    assert owners(environment)["old"]["state"] == "active"

@@ -16,46 +16,48 @@ pytestmark = [pytest.mark.real, pytest.mark.slow]
 ACCOUNT = "system:serviceaccount:gitops-rollout:gitops-rollout"
 
 
-def install_observer(scene):
+def install_observer(environment):
     """Install the service's account with the role for observing, and return its token."""
-    server, parts = scene.objects.server, build_kustomization(ROOT / "deploy/overlays/observe")
-    install(server, [part for part in parts if part["kind"] != "Deployment"], scene.pipeline.team.folder)
-    cluster = {"context": "test", "kubeconfig": str(scene.pipeline.team.folder / "kubeconfig")}
-    scene.pipeline.overrides["cluster"] = cluster
+    server, parts = environment.objects.server, build_kustomization(ROOT / "deploy/overlays/observe")
+    install(
+        server, [part for part in parts if part["kind"] != "Deployment"], environment.pipeline.team.folder
+    )
+    cluster = {"context": "test", "kubeconfig": str(environment.pipeline.team.folder / "kubeconfig")}
+    environment.pipeline.overrides["cluster"] = cluster
     return service_account_token(server, "gitops-rollout", "gitops-rollout")
 
 
-def test_only_the_permission_makes_a_commit_sync_at_once(scene):
+def test_only_the_permission_makes_a_commit_sync_at_once(environment):
     token, rights = (
-        install_observer(scene),
-        build_kustomization(ROOT / "deploy" / scene.tool.name / "request-sync"),
+        install_observer(environment),
+        build_kustomization(ROOT / "deploy" / environment.tool.name / "request-sync"),
     )
 
     def scale(replicas):
-        scene.pipeline.commit({"chat.yaml": serving(replicas=replicas)})
-        assert scene.pipeline("once", token=token).code == 0
+        environment.pipeline.commit({"chat.yaml": serving(replicas=replicas)})
+        assert environment.pipeline("once", token=token).code == 0
 
     def live_replicas():
-        return scene.pipeline.get("ModelServing", "chat").body.get("spec", {}).get("replicas")
+        return environment.pipeline.get("ModelServing", "chat").body.get("spec", {}).get("replicas")
 
     def check_rights():
-        return json.dumps(scene.pipeline("doctor", "-o", "json", token=token).json)
+        return json.dumps(environment.pipeline("doctor", "-o", "json", token=token).json)
 
     scale(1)
-    scene.apply(*scene.shipped())
-    scene.until(lambda: live_replicas() == 1)
-    assert f"apply deploy/{scene.tool.name}/request-sync" in check_rights()
+    environment.apply(*environment.shipped())
+    environment.until(lambda: live_replicas() == 1)
+    assert f"apply deploy/{environment.tool.name}/request-sync" in check_rights()
 
-    scene.apply(*rights)
-    wait_for_rbac(scene.objects.server)
+    environment.apply(*rights)
+    wait_for_rbac(environment.objects.server)
     assert "each commit is synced at once" in check_rights()
     scale(2)
-    wait_until(lambda: scene.kthena.tick() or live_replicas() == 2)
+    wait_until(lambda: environment.kthena.tick() or live_replicas() == 2)
 
-    target = scene.sync_object(f"{scene.namespace}.chat.capacity")
-    if scene.tool.name == "flux":
-        target = reference(*flux.REPOSITORY, scene.tool.namespace, "rollouts")
-    service = Objects(scene.objects.server.passing_for(ACCOUNT))
+    target = environment.sync_object(f"{environment.namespace}.chat.capacity")
+    if environment.tool.name == "flux":
+        target = reference(*flux.REPOSITORY, environment.tool.namespace, "rollouts")
+    service = Objects(environment.objects.server.passing_for(ACCOUNT))
 
     def is_refused(change):
         answer = service.server.ask("PATCH", f"{service._path(target)}?dryRun=All", change, MERGE)
@@ -63,8 +65,10 @@ def test_only_the_permission_makes_a_commit_sync_at_once(scene):
 
     wait_until(lambda: is_refused({"metadata": {"labels": {"a": "b"}}}))
     assert is_refused({"metadata": {"annotations": {"other": "value"}}})
-    assert is_refused({"spec": {"suspend": True} if scene.tool.name == "flux" else {"project": "other"}})
+    assert is_refused(
+        {"spec": {"suspend": True} if environment.tool.name == "flux" else {"project": "other"}}
+    )
     scale(3)
-    wait_until(lambda: scene.kthena.tick() or live_replicas() == 3)
+    wait_until(lambda: environment.kthena.tick() or live_replicas() == 3)
     for value in rights:
-        scene.objects.delete(value)
+        environment.objects.delete(value)

@@ -14,7 +14,7 @@ def parse(line):
 
 
 @pytest.mark.parametrize(
-    ("line", "order"),
+    ("line", "command"),
     [
         ("abort p99 is 9s, it's bad", Command(CommandKind.ABORT, reason="p99 is 9s, it's bad")),
         ("abort --reason p99 is 9s", Command(CommandKind.ABORT, reason="p99 is 9s")),
@@ -30,8 +30,8 @@ def parse(line):
         ("promote --to 100%", Command(CommandKind.PROMOTE, step="100pct")),
     ],
 )
-def test_trailing_text_is_the_reason(line, order):
-    assert parse(line).command == order
+def test_trailing_text_is_the_reason(line, command):
+    assert parse(line).command == command
 
 
 @pytest.mark.parametrize(
@@ -51,9 +51,9 @@ def test_a_mistake_is_refused_with_its_remedy(line, remedy):
 
 
 def test_formatted_line_parses_to_the_same_command_and_workload():
-    order = Command(CommandKind.ROLLBACK, "r0123456789", reason='a "bad" C:\\ --to x', immediate=True)
-    parsed = parse(command_line(order, key()))
-    assert (parsed.command, parsed.workload) == (order, key())
+    command = Command(CommandKind.ROLLBACK, "r0123456789", reason='a "bad" C:\\ --to x', immediate=True)
+    parsed = parse(command_line(command, key()))
+    assert (parsed.command, parsed.workload) == (command, key())
 
 
 def test_a_named_workload_selects_no_other():

@@ -91,7 +91,7 @@ def test_deletion_gates_say_which_of_them_stops_the_pods() -> None:
 
 def test_rollback_gate_suggests_retry_but_not_decline() -> None:
     stage = offered().through("1").settle()
-    stage.look(Command(CommandKind.ABORT))
+    stage.run_pass(Command(CommandKind.ABORT))
     stage.now += timedelta(hours=1)
     message = body(stage.settle())
     assert "gitops-rollout gate retry" in message

@@ -36,7 +36,7 @@ _ESCAPES = {"<": "\\u003c", ">": "\\u003e", "&": "\\u0026", "\u2028": "\\u2028",
 
 
 @cache
-def _order() -> Mapping[str, Sequence[str]]:
+def _run_command() -> Mapping[str, Sequence[str]]:
     raw = files(__package__).joinpath("go-order-1.36.json").read_text(encoding="utf-8")
     core: Mapping[str, Sequence[str]] = json.loads(raw)
     return {**core, **_KTHENA}
@@ -69,7 +69,7 @@ def go_bytes(value: Json) -> bytes:
 def _struct(value: Object, name: str) -> Object:
     # Prefer the plain core types: Go omits an empty string even where the CRD has a default for it.
     types, result = core_types().get(name) or type_table()[name], {}
-    for marked in _order()[name]:
+    for marked in _run_command()[name]:
         field = marked.removesuffix("!")
         written = value.get(field)
         form = go_value(written, types[field])

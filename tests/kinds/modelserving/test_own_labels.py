@@ -70,7 +70,7 @@ def begun_earlier(monkeypatch):
 def test_abort_of_objects_that_share_the_label_waits_for_approval(begun_earlier):
     stage = begun_earlier
     assert group_labels(stage) == {OLD: "group-0", NEW: "group-0"}
-    stage.order(Command.ABORT).later(hours=1).settle()
+    stage.run_command(Command.ABORT).later(hours=1).settle()
     assert (stage.sizes, "LABEL_SHARED" in stage.codes) == ({OLD: 4, NEW: 1}, True)
     assert stage.through("drained").sizes == {OLD: 4, NEW: 0}
 
@@ -84,8 +84,8 @@ def test_stable_that_shares_the_label_is_not_stopped_automatically(begun_earlier
 
     for stage, automatic in ((begun_earlier, False), (canary(), True)):
         stage.through("50pct", "100pct")
-        scene = replace(stage.scene(), kind=stage.kind.under(PARALLEL.strategy))
-        assert is_taken_automatically(scene, Observed(stage), stage.gate) is automatic
+        inputs = replace(stage.plan_input(), kind=stage.kind.under(PARALLEL.strategy))
+        assert is_taken_automatically(inputs, Observed(stage), stage.gate) is automatic
 
 
 @pytest.mark.parametrize(

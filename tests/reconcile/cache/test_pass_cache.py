@@ -11,7 +11,7 @@ from gitops_rollout.api.settings.settings import PassthroughMode, ReadingLimits,
 from tests import gitrepo
 from tests.reconcile.faults.test_crashes import settled_refs
 from tests.reconcile.support.moments import Moments, crash
-from tests.reconcile.support.scenes import merged_gate, two_changes
+from tests.reconcile.support.scenarios import merged_gate, two_changes
 from tests.reconcile.support.specs import config, policy, serving
 from tests.reconcile.support.world import NOON, World, codes, image
 

@@ -7,7 +7,7 @@ import pytest
 
 from tests.drawn import LONG
 from tests.reconcile.support.moments import Crash, Moments, crash
-from tests.reconcile.support.scenes import SCENES, parametrize_scenes
+from tests.reconcile.support.scenarios import SCENARIOS, parametrize_scenarios
 from tests.reconcile.support.world import World
 
 
@@ -24,30 +24,30 @@ def count_moments(world: World) -> int:
     return counted.passed
 
 
-def select_moments(scene: str, count: int) -> range:
-    """The short suite takes every second moment of the scenes that run only with the slow tests."""
-    if LONG or scene in ("first_publication", "two_changes", "merged_gate", "requests_leave", "removal"):
+def select_moments(scenario: str, count: int) -> range:
+    """The short suite takes every second moment of the scenarios that run only with the slow tests."""
+    if LONG or scenario in ("first_publication", "two_changes", "merged_gate", "requests_leave", "removal"):
         return range(count)
-    return range(list(SCENES).index(scene) % 2, count, 2)
+    return range(list(SCENARIOS).index(scenario) % 2, count, 2)
 
 
-@parametrize_scenes("two_changes", "merged_gate", "requests_leave", "removal")
-def test_a_pass_that_dies_at_any_moment_is_finished_by_the_next(world: World, scene: str) -> None:
-    SCENES[scene](world)
+@parametrize_scenarios("two_changes", "merged_gate", "requests_leave", "removal")
+def test_a_pass_that_dies_at_any_moment_is_finished_by_the_next(world: World, scenario: str) -> None:
+    SCENARIOS[scenario](world)
     world.keep()
     count = count_moments(world)
     assert count >= 3
     expected = settled_refs(world)
-    for at in select_moments(scene, count):
+    for at in select_moments(scenario, count):
         world.back()
         with suppress(Crash):
             world.poll(around=Moments(crash, at))
         assert settled_refs(world) == expected, f"moment {at}"
 
 
-@parametrize_scenes("two_changes", "merged_gate", "requests_leave", "removal")
-def test_losing_the_cache_after_a_pass_changes_nothing(world: World, scene: str) -> None:
-    SCENES[scene](world)
+@parametrize_scenarios("two_changes", "merged_gate", "requests_leave", "removal")
+def test_losing_the_cache_after_a_pass_changes_nothing(world: World, scenario: str) -> None:
+    SCENARIOS[scenario](world)
     world.keep()
     expected = settled_refs(world)
     world.back()
@@ -57,9 +57,9 @@ def test_losing_the_cache_after_a_pass_changes_nothing(world: World, scene: str)
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("scene", ["two_changes", "merged_gate"])
-def test_two_crashes_in_a_row_are_recovered_from(world: World, scene: str) -> None:
-    SCENES[scene](world)
+@pytest.mark.parametrize("scenario", ["two_changes", "merged_gate"])
+def test_two_crashes_in_a_row_are_recovered_from(world: World, scenario: str) -> None:
+    SCENARIOS[scenario](world)
     world.keep()
     count = count_moments(world)
     expected = settled_refs(world)

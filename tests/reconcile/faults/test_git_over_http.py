@@ -11,7 +11,7 @@ from gitops_rollout.errors import BranchProtected, CredentialsRefused, RemoteUna
 from tests import gitrepo
 from tests.drawn import slow_except
 from tests.reconcile.faults.test_protected_branch import REJECT_MAIN_HOOK
-from tests.reconcile.support.scenes import merged_gate
+from tests.reconcile.support.scenarios import merged_gate
 from tests.reconcile.support.specs import serving
 from tests.reconcile.support.world import World, image, partition
 from tests.servers.git_http import Fault, GitServer, serve

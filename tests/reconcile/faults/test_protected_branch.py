@@ -11,7 +11,7 @@ from gitops_rollout.errors import BranchProtected
 from tests import gitrepo
 from tests.reconcile.faults.test_crashes import settled_refs
 from tests.reconcile.support.moments import Moments, crash
-from tests.reconcile.support.scenes import SCENES, merged_gate, parametrize_scenes, two_changes
+from tests.reconcile.support.scenarios import SCENARIOS, merged_gate, parametrize_scenarios, two_changes
 from tests.reconcile.support.specs import serving
 from tests.reconcile.support.world import World, image, partition
 
@@ -32,9 +32,9 @@ def allow_pushes(world: World) -> None:
     gitrepo.install_hook(world.output, "update", "exit 0")
 
 
-@parametrize_scenes("two_changes", "merged_gate", "requests_leave")
-def test_a_protected_branch_opens_no_gate_and_heals_by_itself(world: World, scene: str) -> None:
-    SCENES[scene](world)
+@parametrize_scenarios("two_changes", "merged_gate", "requests_leave")
+def test_a_protected_branch_opens_no_gate_and_heals_by_itself(world: World, scenario: str) -> None:
+    SCENARIOS[scenario](world)
     world.keep()
     expected = settled_refs(world)
     world.back()

@@ -8,19 +8,19 @@ from gitops_rollout.errors import PushRejected
 from tests import gitrepo
 from tests.reconcile.faults.test_crashes import count_moments, select_moments, settled_refs
 from tests.reconcile.support.moments import Moments, crash
-from tests.reconcile.support.scenes import SCENES, parametrize_scenes, two_changes
+from tests.reconcile.support.scenarios import SCENARIOS, parametrize_scenarios, two_changes
 from tests.reconcile.support.specs import serving
 from tests.reconcile.support.world import World, image
 
 
-@parametrize_scenes("first_publication", "merged_gate", "removal")
-def test_a_second_writer_at_any_moment_changes_nothing(world: World, scene: str) -> None:
-    SCENES[scene](world)
+@parametrize_scenarios("first_publication", "merged_gate", "removal")
+def test_a_second_writer_at_any_moment_changes_nothing(world: World, scenario: str) -> None:
+    SCENARIOS[scenario](world)
     world.keep()
     count = count_moments(world)
     expected = settled_refs(world)
     other = world.replica()
-    for at in select_moments(scene, count):
+    for at in select_moments(scenario, count):
         world.back()
         world.poll(around=Moments(other.poll, at))
         assert settled_refs(world) == expected, f"moment {at}"

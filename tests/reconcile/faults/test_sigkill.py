@@ -10,7 +10,7 @@ import pytest
 
 from tests import gitrepo
 from tests.reconcile.faults.test_crashes import settled_refs
-from tests.reconcile.support.scenes import two_changes
+from tests.reconcile.support.scenarios import two_changes
 from tests.reconcile.support.world import World
 
 ROOT = Path(__file__).resolve().parents[3]

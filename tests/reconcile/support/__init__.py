@@ -1,1 +1,1 @@
-"""The World harness, small manifests and prepared scenes; many other test folders use them too."""
+"""The World harness, small manifests and prepared scenarios; many other test folders use them too."""

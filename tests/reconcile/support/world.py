@@ -98,10 +98,10 @@ class World:
         with open_pipeline(self.settings, self.pipeline) as pipeline:
             yield replace(pipeline, output=around(pipeline.output))
 
-    def poll(self, order: Command | None = None, around: RepositoryWrapper = unwrapped) -> Report:
+    def poll(self, command: Command | None = None, around: RepositoryWrapper = unwrapped) -> Report:
         """Run one pass, optionally with a command for the workload."""
         with self.open(around) as pipeline:
-            return pipeline.run_pass(self.now, {self.workload: order} if order else None)
+            return pipeline.run_pass(self.now, {self.workload: command} if command else None)
 
     def settle(self) -> Report:
         """Run passes until one writes nothing. Fail if four in a row write."""

@@ -28,7 +28,7 @@ MOVES: list[Move] = [
     *[("merge", "")] * 5,
     *[("image", f"engine:{name}") for name in "abcd"],
     *[("replicas", number) for number in (1, 3, 5)],
-    *[("order", word) for word in ("abort", "decline", "retry", "resume")],
+    *[("command", word) for word in ("abort", "decline", "retry", "resume")],
     *[("rollback", number) for number in (0, 1)],
 ]
 
@@ -88,15 +88,15 @@ class Lifecycle:
             case ("merge", _):
                 if self.stage.gate is not None:
                     self.stage.merge()
-            case ("order", str(word)):
-                self._order(Command(CommandKind(word)))
+            case ("command", str(word)):
+                self._run_command(Command(CommandKind(word)))
             case ("rollback", int(number)):
                 known = [revision.id for revision in self.head.history]
-                self._order(Command(CommandKind.ROLLBACK, revision=known[number % len(known)]))
+                self._run_command(Command(CommandKind.ROLLBACK, revision=known[number % len(known)]))
 
-    def _order(self, order: Command) -> None:
-        if not self.stage.refusal(order):
-            self.stage.order(order)
+    def _run_command(self, command: Command) -> None:
+        if not self.stage.refusal(command):
+            self.stage.run_command(command)
 
     def turns(self, moves: list[Move]) -> Iterator[Move]:
         """Apply the moves in order, yielding after each so that the caller can check invariants."""

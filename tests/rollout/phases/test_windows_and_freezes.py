@@ -23,9 +23,9 @@ class FrozenStage(RoutedStage):
 
     freezes: tuple[Freeze, ...] = ()
 
-    def scene(self, order: Command | None = None) -> PlanInput:
-        scene = super().scene(order)
-        return replace(scene, desired=replace(scene.desired, freezes=self.freezes))
+    def plan_input(self, command: Command | None = None) -> PlanInput:
+        inputs = super().plan_input(command)
+        return replace(inputs, desired=replace(inputs.desired, freezes=self.freezes))
 
     @property
     def asks(self) -> str | None:
@@ -77,7 +77,7 @@ def test_freeze_of_another_namespace_is_ignored() -> None:
 
 def test_merge_counts_even_if_the_window_has_closed_since() -> None:
     stage = offered()
-    stage.merge(look=False)
+    stage.merge(settle=False)
     stage.now = SATURDAY
     assert stage.settle().partition == 3
 
@@ -89,9 +89,9 @@ def test_abort_ignores_a_freeze() -> None:
     stage.freezes = (Freeze("hold"),)
     assert stage.settle() is stage
     assert stage.asks is None
-    stage.order(Command.ABORT)
+    stage.run_command(Command.ABORT)
     assert stage.traffic[1] == [("engine:a", 100)]
-    stage.look()
+    stage.run_pass()
     assert stage.gate is not None
     assert stage.gate.step == "drained"
     assert stage.through("drained", "complete").gate is None
@@ -147,7 +147,7 @@ def rollback_to(stage: FrozenStage, image: str) -> Command:
 def test_rollback_command_ignores_freeze_window_and_suspend(suspend: bool) -> None:
     stage = frozen_after_releases("engine:a", "engine:b")
     stage.policy = replace(WEEK, suspend=suspend, soak=3600)
-    stage.order(rollback_to(stage, "engine:a"))
+    stage.run_command(rollback_to(stage, "engine:a"))
     assert stage.asks == "all"
     assert stage.through("all", "complete").image == "engine:a"
 
@@ -161,21 +161,21 @@ def test_reverted_source_ignores_freeze_and_window() -> None:
 def test_rollback_beyond_the_rollback_window_takes_an_extra_gate_but_no_wait() -> None:
     stage = frozen_after_releases("engine:a", "engine:b", "engine:c")
     stage.policy = replace(WEEK, rollback_window=1)
-    stage.settle().order(rollback_to(stage, "engine:a"))
+    stage.settle().run_command(rollback_to(stage, "engine:a"))
     assert stage.asks == "first"
     assert stage.through("first", "all", "complete").image == "engine:a"
 
 
 def test_resuming_after_a_rollback_is_blocked_by_a_freeze() -> None:
     stage = frozen_after_releases("engine:a", "engine:b")
-    stage.order(rollback_to(stage, "engine:a")).through("all", "complete")
-    assert stage.order(Command.RESUME).asks is None
+    stage.run_command(rollback_to(stage, "engine:a")).through("all", "complete")
+    assert stage.run_command(Command.RESUME).asks is None
 
 
 def test_abort_of_a_suspended_rollout_completes() -> None:
     stage = rolling("1")
     stage.policy = replace(steps(1, "50%", "100%"), suspend=True)
-    stage.settle().order(Command.ABORT)
+    stage.settle().run_command(Command.ABORT)
     assert stage.through("complete").image == "engine:a"
 
 
@@ -183,7 +183,7 @@ def test_promote_during_a_freeze_needs_override_and_reason() -> None:
     stage = offered(YEAR_END)
     assert "year end" in stage.refusal(Command(CommandKind.PROMOTE, step="100pct"))
     assert "--reason" in stage.refusal(Command(CommandKind.PROMOTE, step="100pct", override=True))
-    stage.look(Command(CommandKind.PROMOTE, step="100pct", override=True, reason="INC-4711"))
+    stage.run_pass(Command(CommandKind.PROMOTE, step="100pct", override=True, reason="INC-4711"))
     (note,) = [entry for entry in stage.last.plan.notes if entry.code == "PROMOTED"]  # type: ignore[union-attr]
     assert "year end" in note.message
     assert "INC-4711" in note.message
@@ -209,10 +209,10 @@ def test_a_freeze_keeps_a_parallel_stable_running() -> None:
 class HeldStage(FrozenStage):
     """A stage that, during a freeze, also waits for an earlier environment."""
 
-    def scene(self, order: Command | None = None) -> PlanInput:
-        scene = super().scene(order)
+    def plan_input(self, command: Command | None = None) -> PlanInput:
+        inputs = super().plan_input(command)
         awaited = "staging" if self.freezes else ""
-        return replace(scene, desired=replace(scene.desired, awaited_environment=awaited))
+        return replace(inputs, desired=replace(inputs.desired, awaited_environment=awaited))
 
     def finish(self, until: str = "") -> "HeldStage":
         """Merge the gates before `until`, or all. None may have to wait."""
@@ -236,12 +236,12 @@ def test_parallel_returns_to_the_old_revision_without_waiting(policy: Policy, un
     old = stage.state.stable
     stage.finish(until="drained" if undo == "abort" else "")
     stage.freezes, stage.now = (Freeze("incident"),), SATURDAY
-    stage.order(Command.ABORT if undo == "abort" else Command(CommandKind.ROLLBACK, revision=old))
+    stage.run_command(Command.ABORT if undo == "abort" else Command(CommandKind.ROLLBACK, revision=old))
     assert (stage.finish().state.stable, stage.state.candidate) == (old, None)
 
 
 def test_a_parallel_drained_gate_that_was_merged_in_time_counts() -> None:
-    stage = parallel_stage(steps("100%")).finish(until="drained").merge(look=False)
+    stage = parallel_stage(steps("100%")).finish(until="drained").merge(settle=False)
     stage.freezes = (Freeze("hold"),)
     assert stage.settle().asks == "complete"
 
@@ -249,7 +249,7 @@ def test_a_parallel_drained_gate_that_was_merged_in_time_counts() -> None:
 def test_an_override_lasts_until_its_target_and_only_for_the_freezes_it_met() -> None:
     stage = FrozenStage(groups("engine:a"), routed_policy()).settle().through("attach")
     stage.source(groups("engine:b")).settle().freezes = (YEAR_END,)
-    stage.order(Command(CommandKind.PROMOTE, step="half", override=True, reason="urgent"))
+    stage.run_command(Command(CommandKind.PROMOTE, step="half", override=True, reason="urgent"))
     assert stage.asks == "half-traffic"
     stage.freezes = (YEAR_END, Freeze("incident"))
     assert stage.settle().asks is None

@@ -29,7 +29,7 @@ def wanted_image(stage: ManagedStage) -> str:
 
 def merge(stage: ManagedStage, _: int) -> None:
     if stage.gate is not None:
-        stage.merge(look=False)
+        stage.merge(settle=False)
 
 
 def scale(stage: ManagedStage, more: int) -> None:
@@ -58,7 +58,7 @@ def break_candidate(stage: ManagedStage, which: int) -> None:
 
 def abort(stage: ManagedStage, _: int) -> None:
     if not stage.refusal(Command.ABORT):
-        stage.look(Command.ABORT)
+        stage.run_pass(Command.ABORT)
 
 
 def revert(stage: ManagedStage, _: int) -> None:

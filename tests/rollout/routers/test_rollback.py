@@ -29,9 +29,9 @@ def points() -> list[ManagedStage]:
     snapshots, head = [deepcopy(stage)], stage.line.head
     for _ in range(60):
         if stage.gate is not None and stage.gate.step != "attach":
-            stage.merge(look=False)
+            stage.merge(settle=False)
             snapshots.append(deepcopy(stage))
-        stage.later(minutes=1).look()
+        stage.later(minutes=1).run_pass()
         if stage.state.stable == stage.revision_of(NEW):
             return snapshots
         if stage.line.head != head:
@@ -178,7 +178,7 @@ def test_scaling_sends_no_traffic_to_an_unbound_stable() -> None:
 
 
 def test_abort_unbinds_the_candidate() -> None:
-    stage = mid_rollout("canary").order(Command.ABORT).run()
+    stage = mid_rollout("canary").run_command(Command.ABORT).run()
     assert (stage.sizes, stage.bound) == ({OLD: SIZES}, (OLD, []))
     assert_router_invariants(stage)
 

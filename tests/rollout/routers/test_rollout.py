@@ -43,7 +43,7 @@ def test_full_rollout_publishes_three_policy_versions() -> None:
 
 def test_first_policy_lists_only_stable() -> None:
     stage = ManagedStage(graph(OLD), MANAGED_POLICY)
-    stage.look()
+    stage.run_pass()
     assert POLICY_FILE not in stage.line.files
     stage.settle()
     assert (stage.bound, stage.version) == ((OLD, []), 1)
@@ -217,7 +217,7 @@ def test_forged_approval_cannot_change_the_policy() -> None:
 def test_a_condition_says_whether_routers_have_acknowledged() -> None:
     stage = attached().source(graph(NEW)).settle().through("canary").run(times=1)
     stage.unknown = frozenset({FactType.ACKNOWLEDGED})
-    plan = stage.look().plan
+    plan = stage.run_pass().plan
     report = WorkloadReport(stage.key, state=plan.state, gate=plan.gate, unproven=plan.unproven)
     conditions = {
         condition.type: (condition.status, condition.message) for condition in detailed_conditions(report)

@@ -50,20 +50,20 @@ class SingleObjectStage(RoutedStage):
     unknown: frozenset[FactType] = frozenset({FactType.UNCONTESTED})
     kind: ClassVar[Kind] = KindWithWorkerRole()
 
-    def scene(self, order: Command | None = None) -> PlanInput:
-        scene, head = super().scene(order), self.head()
+    def plan_input(self, command: Command | None = None) -> PlanInput:
+        inputs, head = super().plan_input(command), self.head()
         if not isinstance(head, PublishedState):
-            return scene
+            return inputs
         policy = head.file.state.routerPolicy
         names = ["", str(policy.version if policy else 0), *(record.id for record in head.history)]
         known = {
             Fact(about, name): Answer.YES for about in FactType for name in names if about not in self.unknown
         }
-        return replace(scene, observation=Observation(known))
+        return replace(inputs, observation=Observation(known))
 
     def run(self, times: int = 8) -> "SingleObjectStage":
         for _ in range(times):
-            self.later(minutes=1).look()
+            self.later(minutes=1).run_pass()
         return self
 
     @property
@@ -140,7 +140,7 @@ def test_stable_is_restored_in_the_policy_before_it_gets_traffic() -> None:
     stage.run().through("half-traffic").run().through("all-traffic")
     while stage.bound != ("engine:b", []):
         stage.run(times=1)
-    stage.source(groups("engine:a", 2)).look()
+    stage.source(groups("engine:a", 2)).run_pass()
     assert (stage.bound, stage.traffic) == (("engine:b", []), ([], [("engine:b", 100)]))
     stage.run(times=1)
     assert (stage.bound, stage.traffic) == (("engine:a", ["engine:b"]), ([], [("engine:b", 100)]))

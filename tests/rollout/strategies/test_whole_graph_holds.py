@@ -37,9 +37,9 @@ def test_hold_makes_the_open_gate_stale() -> None:
     stage = GraphStage(graph(OLD), Policy())
     stage.settle()
     stage.source(graph(NEW)).settle()
-    question = stage.question
+    gate_changes = stage.gate_changes
     stage.source(graph(NEW, rollout={"components": [HOLDS[0]]})).settle()
-    stage.line.commit(question)
+    stage.line.commit(gate_changes)
     stage.settle()
     assert [stage.image_in(manifest) for manifest in stage.graphs.values()] == [OLD]
 

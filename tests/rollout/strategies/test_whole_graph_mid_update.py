@@ -56,7 +56,7 @@ def test_gates_warn_about_the_cost_of_a_rollback(gates: tuple[str, ...]) -> None
 
 def test_abort_warns_once() -> None:
     stage = offered(graph(A), graph(B), "all")
-    stage.look(Command.ABORT)
+    stage.run_pass(Command.ABORT)
     assert "without surge" in note(stage)
     assert not note(stage.settle())
 
@@ -65,18 +65,18 @@ def test_abort_warns_once() -> None:
 def test_reverted_source_and_rollback_command_warn_too(back: str) -> None:
     stage = offered(graph(A), graph(B), "all")
     if back == "source":
-        stage.source(graph(A)).look()
+        stage.source(graph(A)).run_pass()
     else:
-        stage.look(Command(CommandKind.ROLLBACK, revision=stage.state.stable))
+        stage.run_pass(Command(CommandKind.ROLLBACK, revision=stage.state.stable))
     assert "without surge" in note(stage)
 
 
 def test_no_warning_before_the_merge_or_after_completion() -> None:
     stage = offered(graph(A), graph(B))
-    stage.look(Command.ABORT)
+    stage.run_pass(Command.ABORT)
     assert not note(stage)
     stage = offered(graph(A), graph(B), "all", "complete")
-    stage.source(graph(A)).look()
+    stage.source(graph(A)).run_pass()
     assert not note(stage)
 
 
@@ -123,5 +123,5 @@ def test_next_gate_omits_that_comparison_after_completion() -> None:
 
 def test_commit_message_names_no_partition() -> None:
     stage = offered(graph(A), graph(B))
-    stage.line.commit(stage.question)
-    assert "partition" not in stage.look().change_summary
+    stage.line.commit(stage.gate_changes)
+    assert "partition" not in stage.run_pass().change_summary

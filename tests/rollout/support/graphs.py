@@ -118,8 +118,8 @@ class GraphStage(RoutedStage):
         """The ids of the recorded revisions."""
         return [record.id for record in self.head().history]  # type: ignore[union-attr]
 
-    def look(self, order: Command | None = None) -> RenderedPlan:
-        rendered = super().look(order)
+    def run_pass(self, command: Command | None = None) -> RenderedPlan:
+        rendered = super().run_pass(command)
         self.all_codes |= self.codes
         return rendered
 

@@ -91,14 +91,14 @@ class InPlaceStage(ObservedStage):
 
     operator: Operator = field(default_factory=Operator)
 
-    def decided(self, order=None):  # type: ignore[no-untyped-def]  # as its parent
+    def decided(self, command=None):  # type: ignore[no-untyped-def]  # as its parent
         head = self.head()
         if isinstance(head, PublishedState):
             self.operator.apply(self.published)
             self.counted = {record.id: self._running(components(record.text)) for record in head.history}
             if head.file.state.candidate is None:
                 self.operator.promoted()
-        return super().decided(order)
+        return super().decided(command)
 
     def _running(self, parts: Mapping[str, Object]) -> dict[str, int]:
         """Count the serving pods of each component of a revision."""

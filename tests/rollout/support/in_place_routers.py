@@ -35,7 +35,7 @@ class InPlaceManaged(InPlaceStage, ManagedStage):
     gaps: list[str] = field(default_factory=list)
     """Violations seen at any pass: a revision had traffic, but no pod of some component."""
 
-    def decided(self, order=None):  # type: ignore[no-untyped-def]  # as its parent
+    def decided(self, command=None):  # type: ignore[no-untyped-def]  # as its parent
         head = self.head()
         if isinstance(head, PublishedState) and routing.published_route(head.file.state) is not None:
             self.operator.apply(self.published)
@@ -45,7 +45,7 @@ class InPlaceManaged(InPlaceStage, ManagedStage):
                 for name, pods in self.operator.pods.items()
                 if not pods.get(image)
             ]
-        return super().decided(order)  # type: ignore[no-untyped-call]
+        return super().decided(command)  # type: ignore[no-untyped-call]
 
     def _answering(self, state: State) -> list[str]:
         """Return the images of the revisions that receive traffic."""

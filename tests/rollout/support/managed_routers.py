@@ -79,15 +79,15 @@ class ManagedStage(ObservedStage):
     silent: bool = False
     """If set, no router is contacted at all."""
 
-    def scene(self, order: Command | None = None) -> PlanInput:
-        scene, head = super().scene(order), self.head()
+    def plan_input(self, command: Command | None = None) -> PlanInput:
+        inputs, head = super().plan_input(command), self.head()
         if not isinstance(head, PublishedState):
-            return scene
+            return inputs
         state = head.file.state
         answers = self._send_policy()
         policy = state.routerPolicy or RouterPolicy(0, "")
         acked = delivery.check_acknowledged(answers, self.selected(state), policy)
-        seen = scene.observation
+        seen = inputs.observation
         facts: dict[Fact, Answer] = {**seen.answers}
         if FactType.ACKNOWLEDGED not in self.unknown:
             facts[Fact(FactType.ACKNOWLEDGED, str(policy.version))] = acked
@@ -100,7 +100,7 @@ class ManagedStage(ObservedStage):
             None if self.silent else delivery.highest_reported_version(answers),
             delivery.is_policy_refused(answers, policy),
         )
-        return replace(scene, observation=observation)
+        return replace(inputs, observation=observation)
 
     def _send_policy(self) -> list[RouterAnswer]:
         head = self.head()

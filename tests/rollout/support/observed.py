@@ -30,7 +30,7 @@ class ObservedStage(GraphStage):
     """The number of serving replicas, by revision and component."""
     pod_health: PodHealth | None = None
 
-    def scene(self, order: Command | None = None) -> PlanInput:
+    def plan_input(self, command: Command | None = None) -> PlanInput:
         head = self.head()
         recorded = [record.id for record in head.history] if isinstance(head, PublishedState) else []
         # By default, another route may already serve the traffic that a new route would match.
@@ -41,7 +41,7 @@ class ObservedStage(GraphStage):
         answers |= dict.fromkeys((*not_gone, *self.no), Answer.NO)
         answers |= dict.fromkeys(self.yes, Answer.YES)
         seen = Observation(answers, self.counted, pods=self.pod_health)
-        return replace(super().scene(order), observation=seen, source_commit=self.commit)
+        return replace(super().plan_input(command), observation=seen, source_commit=self.commit)
 
     @property
     def standing(self) -> list[str]:
@@ -58,7 +58,7 @@ class ObservedStage(GraphStage):
         """Run `times` passes, `minutes` apart, without merging any gate."""
         for _ in range(times):
             self.later(minutes=minutes)
-            self.look()
+            self.run_pass()
         return self
 
 

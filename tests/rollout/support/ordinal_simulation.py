@@ -73,7 +73,7 @@ class OrdinalSimulation:
         name, value = move
         match name:
             case "merge" if self.stage.gate is not None:
-                self.stage.merge(look=False)
+                self.stage.merge(settle=False)
             case "edit" if isinstance(value, int):
                 self.stage.edit(value)
             case "die" if isinstance(value, int):
@@ -82,12 +82,12 @@ class OrdinalSimulation:
                 setattr(self, name, value)
                 self.stage.source(self.wanted)
             case "abort" | "decline" | "retry" if not self.stage.refusal(Command(CommandKind(name))):
-                self.stage.look(Command(CommandKind(name)))
+                self.stage.run_pass(Command(CommandKind(name)))
         self.kthena.apply(self.stage.published)
 
-    def look(self) -> None:
+    def run_pass(self) -> None:
         """Run a pass and apply its output."""
-        self.stage.look()
+        self.stage.run_pass()
         self.kthena.apply(self.stage.published)
 
     def turns(self, moves: list[Move]) -> Iterator[Turn]:
@@ -101,7 +101,7 @@ class OrdinalSimulation:
                 below = {ordinal: uid for ordinal, uid in uids.items() if ordinal < self.kthena.partition}
                 kept = move[0] != "merge" or below.items() <= self.uids().items()
             since = len(self.kthena.deaths)
-            self.look()
+            self.run_pass()
             self.kthena.settle()
             after, revisions = self.kthena.deaths[since:], self.kthena.revisions()
             yield Turn(move, before, self.state, kept, after, revisions, self.pods())
@@ -114,7 +114,7 @@ class OrdinalSimulation:
         self.replicas, self.floor = max(1, self.replicas), None
         self.stage.source(self.wanted).settle()
         if self.state.rejected is not None:
-            self.stage.order(Command.RETRY)
+            self.stage.run_command(Command.RETRY)
         for _ in range(12):
             self.kthena.apply(self.stage.published).settle()
             if self.stage.gate is None:

@@ -54,9 +54,9 @@ class RoutedStage(Stage):
     obstructed = False
     """Whether another route conflicts with the workload's route."""
 
-    def scene(self, order: Command | None = None) -> PlanInput:
-        scene = super().scene(order)
-        return replace(scene, desired=replace(scene.desired, route_obstructed=self.obstructed))
+    def plan_input(self, command: Command | None = None) -> PlanInput:
+        inputs = super().plan_input(command)
+        return replace(inputs, desired=replace(inputs.desired, route_obstructed=self.obstructed))
 
     @property
     def route(self) -> Object:

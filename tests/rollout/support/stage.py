@@ -109,7 +109,7 @@ class Stage:
     """Whether gates are pull requests."""
     last: RenderedPlan | None = None
     """The result of the last pass."""
-    question: Changes = field(default_factory=dict)
+    gate_changes: Changes = field(default_factory=dict)
     """The changes that merging the open gate would make."""
     asked: list[tuple[Gate, Changes]] = field(default_factory=list)
     """Every gate opened so far, with its changes."""
@@ -131,12 +131,19 @@ class Stage:
         self.presence = Presence.PRESENT if wanted else Presence.ABSENT
         return self
 
-    def scene(self, order: Command | None = None) -> PlanInput:
+    def plan_input(self, command: Command | None = None) -> PlanInput:
         """Build the planner's input. Subclasses override this to add observations."""
         spec = accepted(self.wanted, self.kind) if self.wanted is not None else None
         desired = Desired(self.presence, spec, self.policy)
         return PlanInput(
-            self.key, self.kind, desired, self.now, "c0ffee", "test", order, uses_pull_requests=self.reviewed
+            self.key,
+            self.kind,
+            desired,
+            self.now,
+            "c0ffee",
+            "test",
+            command,
+            uses_pull_requests=self.reviewed,
         )
 
     def head(self) -> PublishedState | Unpublished:
@@ -159,32 +166,32 @@ class Stage:
         assert isinstance(head, PublishedState | Unpublished), str(head)
         return head
 
-    def decided(self, order: Command | None = None) -> tuple[Plan, PublishedState | None]:
+    def decided(self, command: Command | None = None) -> tuple[Plan, PublishedState | None]:
         """Run the planner without committing anything."""
-        scene, head = self.scene(order), self.head()
+        inputs, head = self.plan_input(command), self.head()
         if isinstance(head, PublishedState):
-            return plan(scene, head), head
-        assert scene.desired.spec is not None
-        return plan_initial_state(scene, scene.desired.spec, head.last_seq), None
+            return plan(inputs, head), head
+        assert inputs.desired.spec is not None
+        return plan_initial_state(inputs, inputs.desired.spec, head.last_seq), None
 
-    def look(self, order: Command | None = None) -> RenderedPlan:
+    def run_pass(self, command: Command | None = None) -> RenderedPlan:
         """Run one pass: plan, commit, and open the gate that is due."""
-        decided, head = self.decided(order)
+        decided, head = self.decided(command)
         before, self.last = self.last, render_plan(self.kind, self.key, decided, head, ("c0ffee", self.now))
         for changes in (self.last.main_changes, self.last.cleanup_changes):
             if changes:
                 self.line.publish(in_workload_folder(changes))
         gate = self.last.plan.gate_to_open
         if self.last != before:  # most passes only wait, and rendering a gate is pure
-            self.question = in_workload_folder(self.last.gate_files()) if gate else {}
-        if gate is not None and (not self.asked or self.asked[-1][1] != self.question):
-            self.asked.append((gate, self.question))
+            self.gate_changes = in_workload_folder(self.last.gate_files()) if gate else {}
+        if gate is not None and (not self.asked or self.asked[-1][1] != self.gate_changes):
+            self.asked.append((gate, self.gate_changes))
         return self.last
 
     def settle(self) -> Self:
         """Run passes until one writes nothing."""
         for _ in range(5):
-            if not self.wrote(self.look()):
+            if not self.wrote(self.run_pass()):
                 return self
         raise AssertionError("the passes come to no end")
 
@@ -197,11 +204,11 @@ class Stage:
         """The gate that is open after the last pass."""
         return self.last.plan.gate_to_open if self.last else None
 
-    def merge(self, *, look: bool = True) -> Self:
-        """Merge the open gate, then settle unless `look` is false."""
+    def merge(self, *, settle: bool = True) -> Self:
+        """Merge the open gate, then settle unless `settle` is false."""
         assert self.gate is not None, "no gate is open"
-        self.line.commit(self.question)
-        return self.settle() if look else self
+        self.line.commit(self.gate_changes)
+        return self.settle() if settle else self
 
     def through(self, *names: str) -> Self:
         """Merge these gates in order, asserting that each is the open one."""
@@ -211,19 +218,19 @@ class Stage:
             self.merge()
         return self
 
-    def order(self, order: Command) -> Self:
+    def run_command(self, command: Command) -> Self:
         """Run a command, asserting that it is accepted, then settle."""
         head = self.head()
         assert isinstance(head, PublishedState)
-        assert not why_command_refused(self.scene(order), head)
-        self.look(order)
+        assert not why_command_refused(self.plan_input(command), head)
+        self.run_pass(command)
         return self.settle()
 
-    def refusal(self, order: Command) -> str:
+    def refusal(self, command: Command) -> str:
         """Return the reason why a command would be refused, or an empty string."""
         head = self.head()
         assert isinstance(head, PublishedState)
-        return why_command_refused(self.scene(order), head)
+        return why_command_refused(self.plan_input(command), head)
 
     def later(self, **span: float) -> Self:
         self.now += timedelta(**span)

@@ -117,7 +117,7 @@ class TrafficSimulation:
         name, value = move
         match name:
             case "merge" if self.stage.gate is not None:
-                self.stage.merge(look=False)
+                self.stage.merge(settle=False)
             case "image" | "replicas":
                 setattr(self, name, value)
                 self.stage.source(groups(self.image, self.replicas))
@@ -132,9 +132,9 @@ class TrafficSimulation:
                     {ROUTE: self.stage.line.files[ROUTE].replace(b"weight: ", b"weight: 1")}
                 )
             case "promote" if not self.stage.refusal(Command(CommandKind.PROMOTE, step=str(value))):
-                self.stage.look(Command(CommandKind.PROMOTE, step=str(value)))
+                self.stage.run_pass(Command(CommandKind.PROMOTE, step=str(value)))
             case "abort" | "decline" | "retry" if not self.stage.refusal(Command(CommandKind(name))):
-                self.stage.look(Command(CommandKind(name)))
+                self.stage.run_pass(Command(CommandKind(name)))
 
     def moments(self, moves: list[Move]) -> Iterator[tuple[Move, Moment]]:
         """Make each move, run two passes, and yield every resulting commit."""
@@ -147,7 +147,7 @@ class TrafficSimulation:
                     yield move, self._moment(files, by_hand=by_hand)
                     by_hand = False
                 self.seen = len(self.stage.line.versions)
-                self.stage.look()
+                self.stage.run_pass()
             for files in self.stage.line.versions[self.seen :]:
                 yield move, self._moment(files, by_hand=False)
             self.seen = len(self.stage.line.versions)
@@ -172,7 +172,7 @@ class TrafficSimulation:
         self.replicas = max(2, self.replicas)
         self.stage.source(groups(self.image, self.replicas)).settle()
         if self.stage.state.rejected is not None:
-            self.stage.order(Command.RETRY)
+            self.stage.run_command(Command.RETRY)
         for _ in range(30):
             self.stage.later(minutes=11).settle()
             if self.stage.gate is None:

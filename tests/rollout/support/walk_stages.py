@@ -32,9 +32,9 @@ def take_due_transition(stage: RoutedStage) -> RoutedStage:
     if not isinstance(stage, ObservedStage):
         return stage.merge()
     stage.unknown = frozenset()
-    stage.later(minutes=1).look()
+    stage.later(minutes=1).run_pass()
     if stage.gate is not None:
-        stage.merge(look=False).look()
+        stage.merge(settle=False).run_pass()
     return hide_facts(stage)
 
 
@@ -47,9 +47,9 @@ def hide_facts(stage: ObservedStage) -> RoutedStage:
 def finish_deletion(stage: RoutedStage) -> bool:
     """Take the last transition of a deletion, and return whether the workload's folder is removed."""
     if not isinstance(stage, ObservedStage):
-        return stage.merge(look=False).look().plan.deletes_folder
+        return stage.merge(settle=False).run_pass().plan.deletes_folder
     stage.unknown = frozenset()
-    return stage.later(minutes=1).look().plan.deletes_folder
+    return stage.later(minutes=1).run_pass().plan.deletes_folder
 
 
 def manifest_with_image(stage: RoutedStage, image: str) -> Object:
@@ -68,7 +68,7 @@ class StepwiseStage(managed_routers.ManagedStage):
 
     def settle(self) -> Self:
         for _ in range(5):
-            written, plan = self.wrote(self.look()), self.last.plan if self.last else None
+            written, plan = self.wrote(self.run_pass()), self.last.plan if self.last else None
             gate = plan.gate if plan is not None and plan.follows else None
             if not written or (
                 gate is not None and not transitions.required_facts(settled_state(self), gate)

@@ -175,7 +175,7 @@ class Walk:
         if settled_state(stage).since.drain is not None:
             yield Move.CLOCK, lambda copy: copy.later(minutes=11).settle()
         if settled_state(stage).offered is not None:
-            yield Move.ABORT, lambda copy: copy.order(Command.ABORT)
+            yield Move.ABORT, lambda copy: copy.run_command(Command.ABORT)
 
 
 def _move(before: RoutedStage, move: Move, after: RoutedStage) -> tuple[Arrow, RoutedStage]:

@@ -34,13 +34,13 @@ def test_pods_roll_back_after_the_drained_gate_or_the_timeout(word: str) -> None
 def test_pods_stay_until_the_drain_deadline_which_is_reported() -> None:
     stage = revert_source(mid_rollout(*HALF))
     assert stage.later(minutes=9).settle().image == B
-    stage.later(minutes=2).look()
+    stage.later(minutes=2).run_pass()
     assert (stage.image, stage.codes) == (A, {"DRAIN_DEADLINE"})
 
 
 def test_an_abort_takes_the_header_rule_away_too() -> None:
     stage = mid_rollout("canary", "canary-traffic")
-    stage.order(Command.ABORT)
+    stage.run_command(Command.ABORT)
     assert stage.traffic == ([], [(A, 100)])
 
 
@@ -82,7 +82,7 @@ def test_pool_of_the_abandoned_candidate_is_removed_by_the_next_merge() -> None:
 
 def test_promote_does_not_remove_a_retiring_pool() -> None:
     stage = revert_source(mid_rollout(*HALF)).through("drained", "complete")
-    stage.source(groups(C)).settle().order(Command(CommandKind.PROMOTE, step="half"))
+    stage.source(groups(C)).settle().run_command(Command(CommandKind.PROMOTE, step="half"))
     assert isinstance(stage, RoutedStage)
     assert [stage.image_of(pool.revision) for pool in stage.pools()] == [A, C, B]
 
@@ -110,7 +110,7 @@ def test_a_revert_of_a_merge_takes_back_what_it_gave() -> None:
     stage = mid_rollout(*HALF[:4])
     before = dict(stage.line.files)
     stage.merge().settle()
-    stage.line.commit({path: before[path] for path in stage.question if path.endswith("rollout.yaml")})
+    stage.line.commit({path: before[path] for path in stage.gate_changes if path.endswith("rollout.yaml")})
     assert stage.traffic[1] == [(A, 50), (B, 50)]
 
 
@@ -143,12 +143,12 @@ def test_next_pass_is_scheduled_for_the_drain_deadline() -> None:
 
 
 def test_unprocessed_traffic_merge_is_ignored_by_a_rollback() -> None:
-    stage = mid_rollout(*ALL_GATES[:6]).merge(look=False)
-    stage.source(groups(A)).look()
+    stage = mid_rollout(*ALL_GATES[:6]).merge(settle=False)
+    stage.source(groups(A)).run_pass()
     assert stage.traffic == ([], [(A, 50), (B, 50)])
 
 
 def test_rollback_does_not_rely_on_pods_from_an_unprocessed_merge() -> None:
-    stage = mid_rollout(*HALF).merge(look=False)
-    stage.source(groups(A)).look()
+    stage = mid_rollout(*HALF).merge(settle=False)
+    stage.source(groups(A)).run_pass()
     assert (stage.image, stage.partition, stage.traffic) == (A, 3, ([], [(A, 50), (B, 50)]))

@@ -50,7 +50,7 @@ def test_each_gate_moves_one_thing(gates: int, canary: object, default: object, 
 
 def test_traffic_gate_changes_only_the_rollout_file() -> None:
     stage = mid_rollout("canary")
-    assert {path.rpartition("/")[2] for path in stage.question} == {"rollout.yaml"}
+    assert {path.rpartition("/")[2] for path in stage.gate_changes} == {"rollout.yaml"}
 
 
 def test_weight_defaults_to_the_share_of_replicas() -> None:
@@ -95,16 +95,16 @@ def test_soak_begins_when_the_step_gets_traffic() -> None:
 
 def test_a_step_that_is_declined_stays_where_it_is() -> None:
     stage = mid_rollout("canary", "canary-traffic")
-    stage.order(Command.DECLINE)
+    stage.run_command(Command.DECLINE)
     assert (stage.gate, stage.traffic) == (None, ([(B, 1)], [(A, 100)]))
-    stage.order(Command.RETRY)
+    stage.run_command(Command.RETRY)
     assert stage.gate is not None
     assert stage.gate.step == "tenth-traffic"
 
 
 def test_promote_moves_replicas_at_once_and_opens_a_traffic_gate() -> None:
     stage = attached().source(groups(B)).settle()
-    stage.order(Command(CommandKind.PROMOTE, step="half"))
+    stage.run_command(Command(CommandKind.PROMOTE, step="half"))
     assert isinstance(stage, RoutedStage)
     assert (stage.partition, stage.traffic[1], stage.gate and stage.gate.step) == (
         2,
@@ -123,15 +123,15 @@ def test_rollback_within_the_rollback_window_takes_one_step() -> None:
 def test_edit_that_leaves_stable_traffic_without_replicas_is_reported(partition: int, told: bool) -> None:
     stage = mid_rollout("canary", "canary-traffic", "tenth-traffic")
     stage.edit(partition).settle()
-    stage.look()
+    stage.run_pass()
     assert ("STABLE_UNSERVED" in stage.codes, stage.gate and stage.gate.step) == (told, "all-traffic")
-    stage.through("all-traffic").look()
+    stage.through("all-traffic").run_pass()
     assert ("STABLE_UNSERVED" in stage.codes, stage.traffic[1]) == (False, [(B, 100)])
 
 
 def test_abort_after_such_an_edit_restores_stable_replicas_before_traffic() -> None:
     stage = mid_rollout("canary", "canary-traffic", "tenth-traffic").edit(0).settle()
-    stage.order(Command(CommandKind.ABORT))
+    stage.run_command(Command(CommandKind.ABORT))
     assert isinstance(stage, RoutedStage)
     assert (stage.partition, stage.codes, stage.gate and stage.gate.step) == (2, set(), "stable-traffic")
     stage.through("stable-traffic")
@@ -170,30 +170,30 @@ def test_rollout_by_role_refuses_traffic_if_the_serving_role_is_unchanged() -> N
 
 def test_scaling_waits_one_commit_after_a_traffic_merge() -> None:
     stage = mid_rollout("canary")
-    stage.merge(look=False).source(groups(B, 6)).look()
+    stage.merge(settle=False).source(groups(B, 6)).run_pass()
     assert (stage.traffic[0], stage.published["spec"]["replicas"]) == ([(B, 1)], 4)  # type: ignore[index, call-overload]
     assert stage.settle().published["spec"]["replicas"] == 6  # type: ignore[index, call-overload]
 
 
 def test_no_gate_opens_until_a_pending_scale_up_is_published() -> None:
     stage = mid_rollout(*ALL_GATES[:4])
-    stage.merge(look=False).source(groups(B, 8)).look()
+    stage.merge(settle=False).source(groups(B, 8)).run_pass()
     assert (stage.traffic, stage.gate) == (([], [(A, 75), (B, 25)]), None)
-    stage.look()
+    stage.run_pass()
     assert (at(stage.published, "spec", "replicas"), stage.gate and stage.gate.step) == (8, "all")
 
 
 def test_no_gate_opens_until_a_pending_scale_down_is_published() -> None:
     stage = mid_rollout(*ALL_GATES[:5]).source(groups(B, 3)).settle()
     assert (stage.traffic[1], stage.gate and stage.gate.step) == ([(A, 67), (B, 33)], "drained")
-    stage.later(minutes=11).look()
+    stage.later(minutes=11).run_pass()
     assert (stage.codes, stage.gate) == ({"DRAIN_DEADLINE", "CONTROLS_HELD"}, None)
     assert at(stage.settle().published, "spec", "replicas") == 3
 
 
 def test_abort_restores_stable_replicas_before_applying_a_scale_up() -> None:
     stage = mid_rollout(*ALL_GATES[:-2])
-    stage.source(groups(B, 6)).look(Command(CommandKind.ABORT))
+    stage.source(groups(B, 6)).run_pass(Command(CommandKind.ABORT))
     assert (stage.partition, stage.traffic) == (2, ([], [(B, 100)]))
 
 

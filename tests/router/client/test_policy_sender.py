@@ -74,7 +74,7 @@ class SenderHarness:
 
 
 @pytest.fixture
-async def desk(tmp_path: Path) -> SenderHarness:
+async def harness(tmp_path: Path) -> SenderHarness:
     """A stable graph whose route is attached."""
     folder = tmp_path / "routers" / "serving"
     folder.mkdir(parents=True)
@@ -83,7 +83,7 @@ async def desk(tmp_path: Path) -> SenderHarness:
 
 
 @pytest.fixture
-def routers(staged: StartRouter, desk: SenderHarness) -> Callable[..., RouterHarness]:
+def routers(staged: StartRouter, harness: SenderHarness) -> Callable[..., RouterHarness]:
     """Start routers of the stable revision, each on its own loopback address and all on the same port."""
     port = 0
 
@@ -92,22 +92,24 @@ def routers(staged: StartRouter, desk: SenderHarness) -> Callable[..., RouterHar
         control = listening_socket(address, port)
         port = control.getsockname()[1]
         terms = RouterSettings(RouterMode.MANAGEMENT_API, port, token="token")
-        if desk.graph.policy == MANAGED_POLICY:
-            desk.graph.policy = replace(MANAGED_POLICY, router_policy=terms)
-            desk.graph.run(times=2)
-        desk.pod(name, address)
-        return staged(revision=desk.state.stable, ports=Ports(listening_socket(), control, linger_seconds=0))
+        if harness.graph.policy == MANAGED_POLICY:
+            harness.graph.policy = replace(MANAGED_POLICY, router_policy=terms)
+            harness.graph.run(times=2)
+        harness.pod(name, address)
+        return staged(
+            revision=harness.state.stable, ports=Ports(listening_socket(), control, linger_seconds=0)
+        )
 
     return start
 
 
 @pytest.fixture
-async def told(desk: SenderHarness, routers: Callable[..., RouterHarness]) -> AsyncIterator[SenderHarness]:
-    """The `desk` fixture plus two routers, each with a registered worker."""
+async def told(harness: SenderHarness, routers: Callable[..., RouterHarness]) -> AsyncIterator[SenderHarness]:
+    """The `harness` fixture plus two routers, each with a registered worker."""
     async with running_engine() as engine:
         for name, address in (("one", "127.0.0.1"), ("other", "127.0.0.2")):
-            await register_worker(routers(name, address), engine, desk.state.stable)
-        yield desk
+            await register_worker(routers(name, address), engine, harness.state.stable)
+        yield harness
 
 
 async def test_policy_is_sent_to_every_router_that_a_pool_selects(told: SenderHarness) -> None:
@@ -164,13 +166,12 @@ async def test_a_router_that_started_meanwhile_has_acknowledged_nothing(told: Se
 
 
 async def test_a_router_without_workers_refuses_and_says_why(
-    desk: SenderHarness, routers: Callable[..., RouterHarness]
+    harness: SenderHarness, routers: Callable[..., RouterHarness]
 ) -> None:
     routers("alone", "127.0.0.1")
-    why = (
-        f"alone has not acknowledged version 1: no worker is available for role worker of {desk.state.stable}"
-    )
-    assert await desk.acknowledged() == (Answer.NO, why)
+    stable = harness.state.stable
+    why = f"alone has not acknowledged version 1: no worker is available for role worker of {stable}"
+    assert await harness.acknowledged() == (Answer.NO, why)
 
 
 async def test_observation_acknowledges_only_the_version_that_routers_hold(told: SenderHarness) -> None:

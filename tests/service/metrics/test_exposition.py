@@ -48,8 +48,8 @@ def scrapes(tmp_path_factory: pytest.TempPathFactory) -> dict[str, Scrape]:
     """Scrapes after the first step of a rollout (`on`), a failed pass (`away`) and an abort (`aborted`)."""
     meter, world = MetricsStore(), World(tmp_path_factory.mktemp("metered"), after_noon(0))
 
-    def poll(order: Command | None = None) -> None:
-        meter.record_pass(world.poll(order), world.now, 0.5)
+    def poll(command: Command | None = None) -> None:
+        meter.record_pass(world.poll(command), world.now, 0.5)
 
     with serve_http(("127.0.0.1", 0), MetricsEndpoint(meter).routes()) as url:
 

@@ -25,11 +25,11 @@ def single_clock(monkeypatch):
         draft = start_clocks(before, draft, now)
         return draft.with_state(since=replace(draft.state.since, traffic=None, progress=None))
 
-    def cancel_soak(scene, draft, gate):
-        soaks = gate is not None and timing.required_soak_seconds(scene, draft, gate)
-        if soaks and scene.observation.missing(transitions.required_facts(draft.state, gate)):
+    def cancel_soak(inputs, draft, gate):
+        soaks = gate is not None and timing.required_soak_seconds(inputs, draft, gate)
+        if soaks and inputs.observation.missing(transitions.required_facts(draft.state, gate)):
             return draft.with_state(since=replace(draft.state.since, proven=None))
-        return track_soak(scene, draft, gate)
+        return track_soak(inputs, draft, gate)
 
     monkeypatch.setattr(clocks, "start_clocks", use_last_commit)
     monkeypatch.setattr(soak, "track_soak", cancel_soak)

@@ -29,9 +29,9 @@ def _gate_off_by_one(real: Any) -> Any:
 
 
 def _weight_with_capacity(real: Any) -> Any:
-    def taken(scene: Any, draft: Any, gate: Any) -> Any:
-        draft = real(scene, draft, gate)
-        step = gates.current_step(scene.kind, draft.state)
+    def taken(inputs: Any, draft: Any, gate: Any) -> Any:
+        draft = real(inputs, draft, gate)
+        step = gates.current_step(inputs.kind, draft.state)
         weight = step.traffic.weight if step is not None and step.traffic is not None else None
         return draft.with_published(weight=weight or draft.state.published.weight)
 
@@ -39,9 +39,9 @@ def _weight_with_capacity(real: Any) -> Any:
 
 
 def _lowest_is_forgotten(real: Any) -> Any:
-    def hold(scene: Any, draft: Any, **kwargs: Any) -> Any:
-        draft = real(scene, draft, **kwargs)
-        counts = scene.kind.counts(draft.state.accepted.controls)
+    def hold(inputs: Any, draft: Any, **kwargs: Any) -> Any:
+        draft = real(inputs, draft, **kwargs)
+        counts = inputs.kind.counts(draft.state.accepted.controls)
         return draft if draft.state.candidate is None else draft.with_partition(draft.state.partition, counts)
 
     return hold
@@ -122,14 +122,14 @@ MUTATIONS = {
     "the drain is skipped": Mutation(
         draining,
         "start_wait",
-        lambda _real: lambda _scene, draft: draft,
+        lambda _real: lambda _inputs, draft: draft,
         "a commit changes the workload or its route, never both",
         faults="lag,changes,orders",
     ),
     "a way back waits for people": Mutation(
         draining,
         "drain_abandoned_candidate",
-        lambda _real: lambda _scene, draft: draft,
+        lambda _real: lambda _inputs, draft: draft,
         "an abort first moves all traffic back to stable",
         policy="routed",
         seed=9,
@@ -161,7 +161,7 @@ MUTATIONS = {
     "nothing soaks": Mutation(
         timing,
         "_soak_end",
-        lambda _real: lambda _scene, _draft, _gate: None,
+        lambda _real: lambda _inputs, _draft, _gate: None,
         "no gate opens before the previous step has soaked",
     ),
     "a share is larger than its replicas": Mutation(
@@ -184,7 +184,7 @@ MUTATIONS = {
     "a check is not waited for": Mutation(
         checks,
         "unpassed_checks",
-        lambda _real: lambda _scene, _draft: (),
+        lambda _real: lambda _inputs, _draft: (),
         "no step advances before the checks of the previous step pass",
         policy="checked",
         faults="unknown-facts",

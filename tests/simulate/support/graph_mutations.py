@@ -88,7 +88,7 @@ GRAPH_MUTATIONS = {
     "prefill goes with the others": Mutation(
         lifecycle,
         "components_stopped_last",
-        lambda _real: lambda _scene, _draft, _graph: frozenset(),
+        lambda _real: lambda _inputs, _draft, _graph: frozenset(),
         "prefill workers are scaled to zero last",
         policy="new-graph",
         faults="none",
@@ -121,7 +121,7 @@ GRAPH_MUTATIONS = {
     "nobody waits for requests that are in flight": Mutation(
         draining,
         "start_wait",
-        lambda _real: lambda _scene, draft: draft,
+        lambda _real: lambda _inputs, draft: draft,
         "a graph keeps the replicas that its traffic needs",
         policy="new-graph",
         faults="changes,orders",
@@ -145,7 +145,7 @@ GRAPH_MUTATIONS = {
     "a gate opens without its facts": Mutation(
         advance,
         "missing_facts",
-        lambda _real: lambda _scene, _draft, _gate: (),
+        lambda _real: lambda _inputs, _draft, _gate: (),
         "no gate opens before the previous commit is proven",
         policy="new-graph-observed",
         faults="none",

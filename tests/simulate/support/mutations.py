@@ -40,8 +40,8 @@ def invariants_catching(mutation: Mutation, monkeypatch: pytest.MonkeyPatch) -> 
 
 
 def partition_falls(real: Any) -> Any:
-    def hold(scene: Any, draft: Any, **kwargs: Any) -> Any:
-        draft = real(scene, draft, **kwargs)
+    def hold(inputs: Any, draft: Any, **kwargs: Any) -> Any:
+        draft = real(inputs, draft, **kwargs)
         now = draft.state.partition
         if draft.state.offered is None or not now:
             return draft

@@ -22,8 +22,8 @@ def _without_acknowledgement(real: Any) -> Any:
 
 
 def _also_moves_traffic(real: Any) -> Any:
-    def changed(scene: Any, draft: Any, change: str) -> Any:
-        draft = real(scene, draft, change)
+    def changed(inputs: Any, draft: Any, change: str) -> Any:
+        draft = real(inputs, draft, change)
         return draft.with_published(header=True) if change == gates.BIND else draft
 
     return changed

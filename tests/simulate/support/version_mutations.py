@@ -18,7 +18,7 @@ _ON_STABLE = "replicas added during a rollout start on stable"
 
 
 def _gone_at_once(_real: Any) -> Any:
-    def taken_back(_scene: Any, draft: Any) -> Any:
+    def taken_back(_inputs: Any, draft: Any) -> Any:
         candidate = draft.state.candidate
         return lifecycle._mark_leaving(
             draft, [graph for graph in draft.state.graphs if graph.revision == candidate]
@@ -63,7 +63,7 @@ VERSION_MUTATIONS = {
     "a way back writes a partition that holds nothing": Mutation(
         partition,
         "_omits_partition",
-        lambda _real: lambda _scene, _draft: False,
+        lambda _real: lambda _inputs, _draft: False,
         "no published spec makes the controller get stuck",
         policy="roles-main",
     ),

@@ -74,15 +74,15 @@ def pack(files):
     return packed.getvalue()
 
 
-def helm_reader(desk, helm="helm", *, secrets=False, builder=None, **limits):
+def helm_reader(repo, helm="helm", *, secrets=False, builder=None, **limits):
     runner = HelmRunner(Path(program(helm)), **limits)
-    return replace(desk.reader(secrets=secrets, builder=builder), helm=runner)
+    return replace(repo.reader(secrets=secrets, builder=builder), helm=runner)
 
 
-def render(desk, files, helm="helm", **options):
+def render(repo, files, helm="helm", **options):
     """Commit the files, with a release `chat` unless they have their own, and read the source."""
-    desk.write({"specs/release.yaml": release(), **files})
-    return desk.read(helm_reader(desk, helm, **options))
+    repo.write({"specs/release.yaml": release(), **files})
+    return repo.read(helm_reader(repo, helm, **options))
 
 
 def objects(source):

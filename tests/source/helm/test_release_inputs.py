@@ -21,16 +21,16 @@ def monitored(condition):
     "condition",
     [f'({HAS} "{API}/PodMonitor")', f"({HAS} .Values.api)", f'({HAS} "keda.sh/v1alpha1") ({HAS} "{API}")'],
 )
-def test_object_that_needs_an_unlisted_api_is_named(desk, condition):
-    (warning,) = render(desk, monitored(condition)).warnings
+def test_object_that_needs_an_unlisted_api_is_named(repo, condition):
+    (warning,) = render(repo, monitored(condition)).warnings
     assert (warning.code, warning.file) == ("HELM_API_MISSING", RELEASE)
     assert "PodMonitor chat" in warning.message
     assert API in warning.message
 
 
 @pytest.mark.parametrize("spec", [f"apiVersions: [{API}]", "values: {monitor: false}"])
-def test_either_remedy_ends_the_warning(desk, spec):
-    source = render(desk, monitored(f'({HAS} "{API}")') | {RELEASE: release(spec=spec)})
+def test_either_remedy_ends_the_warning(repo, spec):
+    source = render(repo, monitored(f'({HAS} "{API}")') | {RELEASE: release(spec=spec)})
     assert (source.problems, source.warnings) == ((), ())
 
 
@@ -40,9 +40,9 @@ def with_file(text, name=r"files[0].engine\.yaml", path="engine.yaml"):
     return chart(settings=settings) | {RELEASE: release(spec=spec), "specs/engine.yaml": text}
 
 
-def test_value_follows_the_text_of_its_file(desk, helm):
+def test_value_follows_the_text_of_its_file(repo, helm):
     for text in ("batch: 8 # é\r\n", "apiVersion: a.b/v1\nkind: EngineConfig\n", "not: [yaml"):
-        source = render(desk, with_file(text), helm)
+        source = render(repo, with_file(text), helm)
         assert (objects(source)["settings"]["data"], source.problems, source.warnings) == (
             {"a": text},
             (),
@@ -60,5 +60,5 @@ def test_value_follows_the_text_of_its_file(desk, helm):
         (with_file('{{ now | date "2006" }}'), "HELM_NOT_DETERMINISTIC"),
     ],
 )
-def test_unusable_file_value_refuses_the_release(desk, files, code):
-    assert [problem.code for problem in render(desk, files).problems] == [code]
+def test_unusable_file_value_refuses_the_release(repo, files, code):
+    assert [problem.code for problem in render(repo, files).problems] == [code]

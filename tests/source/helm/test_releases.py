@@ -38,7 +38,7 @@ def rendered_names(monkeypatch):
     return names
 
 
-def test_values_and_capabilities_reach_the_chart(desk, helm, monkeypatch):
+def test_values_and_capabilities_reach_the_chart(repo, helm, monkeypatch):
     monkeypatch.setenv("HELM_NAMESPACE", "leaked")
     data = """\
 order: {{ .Values.a }}-{{ .Values.b }}-{{ .Values.c }}-{{ .Values.d }}
@@ -59,7 +59,7 @@ apiVersions: [nvidia.com/v1beta1]"""
         "specs/llm/templates/NOTES.txt": "Installed at {{ now }}",
         "specs/llm/templates/off.yaml": "# nothing\n---\n{{ if false }}kind: Pod{{ end }}\n",
     }
-    source = render(desk, files, helm)
+    source = render(repo, files, helm)
     assert (source.problems, source.warnings, source.partly_unreadable) == ((), (), False)
     assert objects(source)["settings"]["metadata"]["namespace"] == "prod"
     assert objects(source)["settings"]["data"] == {
@@ -71,7 +71,7 @@ apiVersions: [nvidia.com/v1beta1]"""
     }
 
 
-def test_dependencies_come_from_folders_archives_and_siblings(desk, helm):
+def test_dependencies_come_from_folders_archives_and_siblings(repo, helm):
     dependencies = """\
 dependencies:
 - {name: folder, version: 0.1.0, repository: "https://charts.example.test"}
@@ -86,53 +86,53 @@ dependencies:
     def greetings(source):
         return {name: value["data"]["greeting"] for name, value in objects(source).items()}
 
-    assert greetings(render(desk, files, helm)) == {"folder": "a", "packed": "overridden", "renamed": "c"}
-    assert greetings(render(desk, {"charts/sibling/values.yaml": "greeting: d"}, helm))["renamed"] == "d"
+    assert greetings(render(repo, files, helm)) == {"folder": "a", "packed": "overridden", "renamed": "c"}
+    assert greetings(render(repo, {"charts/sibling/values.yaml": "greeting: d"}, helm))["renamed"] == "d"
 
 
-def test_the_chart_itself_may_be_an_archive(desk):
+def test_the_chart_itself_may_be_an_archive(repo):
     files = {"llm-0.1.0.tgz": pack(chart("llm", serving=SERVING)), RELEASE: release(chart="../llm-0.1.0.tgz")}
-    assert set(render(desk, files).specs) == {key("chat")}
+    assert set(render(repo, files).specs) == {key("chat")}
 
 
-def test_only_the_changed_release_is_rendered_again(desk, rendered_names):
+def test_only_the_changed_release_is_rendered_again(repo, rendered_names):
     files = chart(serving=SERVING) | {
         "specs/search.yaml": release("search", "valuesFiles: [values.yaml]"),
         "specs/values.yaml": "tag: one",
         "specs/broken.yaml": release("broken", "values: {tag: 'a: b'}"),
     }
-    first = render(desk, files)
+    first = render(repo, files)
     assert (set(first.specs), first.partly_unreadable) == ({key("chat"), key("search")}, True)
     rendered_names.clear()
-    second = render(desk, {"specs/values.yaml": "tag: two"})
+    second = render(repo, {"specs/values.yaml": "tag: two"})
     assert (rendered_names, codes(second)) == ({"search"}, [("specs/broken.yaml", "HELM_FAILED")])
     changed = {name for name in first.specs if first.specs.digest(name) != second.specs.digest(name)}
     assert changed == {key("search")}
 
 
-def test_workloads_inherit_the_policy_of_their_release(desk):
+def test_workloads_inherit_the_policy_of_their_release(repo):
     annotated = release().replace("serving}", "serving, annotations: {gitops-rollout.io/policy: slow}}")
-    render(desk, chart(serving=SERVING) | {"specs/policy.yaml": policy("slow", "{steps: [1, 100%]}")})
-    source = render(desk, {RELEASE: annotated})
+    render(repo, chart(serving=SERVING) | {"specs/policy.yaml": policy("slow", "{steps: [1, 100%]}")})
+    source = render(repo, {RELEASE: annotated})
     assert (source.problems, len(source.policy(key("chat")).policy.steps)) == ((), 2)
 
 
-def test_evicted_content_is_rendered_again(desk):
-    source = render(desk, chart(serving=SERVING))
-    desk.cache.entries.clear()
+def test_evicted_content_is_rendered_again(repo):
+    source = render(repo, chart(serving=SERVING))
+    repo.cache.entries.clear()
     assert pod_template(source)["spec"]["containers"][0]["image"] == "engine:one"
 
 
-def test_a_link_is_followed_and_its_target_is_an_input(desk):
-    desk.write(chart() | {"shared/serving.yaml": SERVING})
-    desk.link("charts/llm/templates/serving.yaml", "../../../shared/serving.yaml")
-    assert set(render(desk, {}).specs) == {key("chat")}
-    assert set(render(desk, {"shared/serving.yaml": config_map("a: b")}).specs) == set()
-    desk.link("charts/llm/outside", "../../../outside")
-    assert codes(render(desk, {"specs/README.md": ""})) == [(RELEASE, "OUT_OF_BOUNDS")]
+def test_a_link_is_followed_and_its_target_is_an_input(repo):
+    repo.write(chart() | {"shared/serving.yaml": SERVING})
+    repo.link("charts/llm/templates/serving.yaml", "../../../shared/serving.yaml")
+    assert set(render(repo, {}).specs) == {key("chat")}
+    assert set(render(repo, {"shared/serving.yaml": config_map("a: b")}).specs) == set()
+    repo.link("charts/llm/outside", "../../../outside")
+    assert codes(render(repo, {"specs/README.md": ""})) == [(RELEASE, "OUT_OF_BOUNDS")]
 
 
-def test_an_overlay_can_patch_a_release(desk):
+def test_an_overlay_can_patch_a_release(repo):
     overlay = """\
 resources: [../base]
 namespace: prod
@@ -144,20 +144,20 @@ patches:
         "base/kustomization.yaml": "resources: [release.yaml]",
         "base/release.yaml": release(chart="../charts/llm"),
     }
-    desk.write(chart(serving=SERVING) | base | {"specs/kustomization.yaml": overlay})
-    reader = helm_reader(desk, builder=kustomize_runner())
-    source = desk.read(reader)
+    repo.write(chart(serving=SERVING) | base | {"specs/kustomization.yaml": overlay})
+    reader = helm_reader(repo, builder=kustomize_runner())
+    source = repo.read(reader)
     assert set(source.specs) == {key("chat", "prod")}
     assert pod_template(source)["spec"]["containers"][0]["image"] == "engine:patched"
     (build,) = reader.list_builds(source.commit)
     assert {"charts/llm", "specs/kustomization.yaml"} <= set(build.inputs)
     skipped = reader.read(source.commit, {build.key})
     assert (len(skipped.specs), skipped.warnings) == (0, ())
-    desk.write({"charts/llm/values.yaml": "tag: two"})
-    assert reader.list_builds(desk.read().commit)[0].key != build.key
+    repo.write({"charts/llm/values.yaml": "tag: two"})
+    assert reader.list_builds(repo.read().commit)[0].key != build.key
 
 
-def test_the_parts_of_an_overlay_that_cannot_reach_rendered_objects_are_named(desk):
+def test_the_parts_of_an_overlay_that_cannot_reach_rendered_objects_are_named(repo):
     overlay = """\
 resources: [release.yaml]
 images: [{name: eng, newTag: two}, {name: engine, newTag: two}]
@@ -167,52 +167,52 @@ patches:
 - {target: {kind: ModelServing, name: other}, patch: "- {op: replace, path: /spec/replicas, value: 4}"}
 """
     source = render(
-        desk, chart(serving=SERVING) | {"specs/kustomization.yaml": overlay}, builder=kustomize_runner()
+        repo, chart(serving=SERVING) | {"specs/kustomization.yaml": overlay}, builder=kustomize_runner()
     )
     assert set(warning_codes(source)) == {("specs/kustomization.yaml", "NO_EFFECT")}
     assert sorted(warning.path for warning in source.warnings) == ["images[1]", "labels", "patches[0]"]
 
 
-def test_keys_without_a_value_are_dropped_from_a_workload(desk):
+def test_keys_without_a_value_are_dropped_from_a_workload(repo):
     empty = SERVING.replace("metadata: {}", "metadata:\n          annotations:") + "            env:\n"
-    source = render(desk, chart(serving=empty))
+    source = render(repo, chart(serving=empty))
     assert source.problems == ()
     assert pod_template(source)["spec"]["containers"] == [{"name": "main", "image": "engine:one"}]
 
 
-def test_a_subchart_outside_the_range_of_its_alias_is_refused(desk, helm):
+def test_a_subchart_outside_the_range_of_its_alias_is_refused(repo, helm):
     dependency = "dependencies: [{name: sub, version: ~0.1.0, alias: small, repository: 'file://../sub'}]"
     files = chart(values="small: {greeting: hello}", more=dependency) | chart("charts/sub", settings=SUBCHART)
-    assert objects(render(desk, files, helm))["small"]["data"] == {"greeting": "hello"}
-    bumped = render(desk, {"charts/sub/Chart.yaml": chart_file("sub", "0.2.0")}, helm)
+    assert objects(render(repo, files, helm))["small"]["data"] == {"greeting": "hello"}
+    bumped = render(repo, {"charts/sub/Chart.yaml": chart_file("sub", "0.2.0")}, helm)
     assert codes(bumped) == [(RELEASE, "HELM_FAILED")]
     assert "would ignore the alias 'small'" in bumped.problems[0].message
 
 
-def test_a_pin_or_a_policy_that_applies_to_nothing_is_named(desk):
+def test_a_pin_or_a_policy_that_applies_to_nothing_is_named(repo):
     declared = release(spec="pinnedVersions: [{name: llm, version: 0.1.0}, {name: lmm, version: 0.1.0}]")
     declared = declared.replace("serving}", "serving, annotations: {gitops-rollout.io/policy: slow}}")
-    source = render(desk, chart(settings=config_map("a: b")) | {RELEASE: declared})
+    source = render(repo, chart(settings=config_map("a: b")) | {RELEASE: declared})
     assert sorted((warning.path, warning.code) for warning in source.warnings) == [
         ("metadata.annotations", "NO_EFFECT"),
         ("spec.pinnedVersions[1].name", "NO_EFFECT"),
     ]
 
 
-def test_a_chart_without_a_release_is_skipped_unless_it_is_named(desk):
-    desk.write(chart("specs", serving=SERVING))
-    skipped = desk.read(helm_reader(desk))
+def test_a_chart_without_a_release_is_skipped_unless_it_is_named(repo):
+    repo.write(chart("specs", serving=SERVING))
+    skipped = repo.read(helm_reader(repo))
     assert (len(skipped.specs), warning_codes(skipped)) == (0, [("specs", "CHART_SKIPPED")])
     assert "ChartRelease" in skipped.warnings[0].message
     options = NamedChart((("two.yaml", b"tag: two"),), "chat", "prod")
-    named = desk.read(replace(helm_reader(desk), named_chart=options))
+    named = repo.read(replace(helm_reader(repo), named_chart=options))
     assert (set(named.specs), named.warnings) == ({key("chat", "prod")}, ())
     assert pod_template(named)["spec"]["containers"][0]["image"] == "engine:two"
 
 
-def test_without_helm_a_release_is_refused_and_is_no_deletion(desk):
-    desk.write(chart(serving=SERVING) | {RELEASE: release()})
-    source = desk.read()
+def test_without_helm_a_release_is_refused_and_is_no_deletion(repo):
+    repo.write(chart(serving=SERVING) | {RELEASE: release()})
+    source = repo.read()
     assert (codes(source), source.partly_unreadable) == ([(RELEASE, "HELM_MISSING")], True)
 
 
@@ -245,18 +245,18 @@ def with_values(text):
     ],
     ids=lambda value: value if isinstance(value, str) else "",
 )
-def test_bad_input_is_refused_before_helm_runs(desk, rendered_names, files, code, words):
-    source = render(desk, chart() | files)
+def test_bad_input_is_refused_before_helm_runs(repo, rendered_names, files, code, words):
+    source = render(repo, chart() | files)
     assert (codes(source), source.partly_unreadable, rendered_names) == ([(RELEASE, code)], True, set())
     assert words in str(source.problems[0])
 
 
-def test_an_archive_that_unpacks_to_too_much_is_refused(desk):
-    source = render(desk, chart() | {"charts/llm/charts/a.tgz": pack({"a/zeros": bytes(65 * 2**20)})})
+def test_an_archive_that_unpacks_to_too_much_is_refused(repo):
+    source = render(repo, chart() | {"charts/llm/charts/a.tgz": pack({"a/zeros": bytes(65 * 2**20)})})
     assert codes(source) == [(RELEASE, "LIMIT")]
 
 
-def test_a_chart_times_out_once_per_read_and_its_other_releases_get_their_turn(desk, monkeypatch):
+def test_a_chart_times_out_once_per_read_and_its_other_releases_get_their_turn(repo, monkeypatch):
     timeouts, template = [], HelmRunner.template
 
     def hang_for_two(self, given_release, given):
@@ -267,33 +267,33 @@ def test_a_chart_times_out_once_per_read_and_its_other_releases_get_their_turn(d
 
     monkeypatch.setattr(HelmRunner, "template", hang_for_two)
     releases = {RELEASE: "---\n".join(map(release, "abc"))}
-    desk.write(chart(settings=config_map("a: b", "{{ .Release.Name }}")) | releases)
-    reader = helm_reader(desk)
-    assert [list(objects(desk.read(reader))) for _ in range(3)] == [[], [], ["c"]]
+    repo.write(chart(settings=config_map("a: b", "{{ .Release.Name }}")) | releases)
+    reader = helm_reader(repo)
+    assert [list(objects(repo.read(reader))) for _ in range(3)] == [[], [], ["c"]]
     assert timeouts == ["a", "b", "a"]
 
 
-def test_output_and_time_are_limited(desk):
-    large = render(desk, chart(settings=config_map('a: {{ repeat 5000 "x" }}')), max_output_bytes=1000)
+def test_output_and_time_are_limited(repo):
+    large = render(repo, chart(settings=config_map('a: {{ repeat 5000 "x" }}')), max_output_bytes=1000)
     assert codes(large) == [(RELEASE, "LIMIT")]
     endless = "{{ $all := until 9999 }}" + "{{ range $all }}" * 3 + "{{ end }}" * 3
-    assert "longer than" in render(desk, chart(settings=endless), timeout=0.1).problems[0].message
+    assert "longer than" in render(repo, chart(settings=endless), timeout=0.1).problems[0].message
 
 
 @pytest.mark.parametrize(
     ("right", "wrong", "code"),
     [("name: chat", "name: Chat_1", "NAME"), ("ChartRelease", "ChartRelase", "UNKNOWN_KIND")],
 )
-def test_a_release_with_a_wrong_identity_gets_one_error(desk, right, wrong, code):
+def test_a_release_with_a_wrong_identity_gets_one_error(repo, right, wrong, code):
     files = with_values("replicas: 2")
-    source = render(desk, chart() | files | {RELEASE: files[RELEASE].replace(right, wrong)})
+    source = render(repo, chart() | files | {RELEASE: files[RELEASE].replace(right, wrong)})
     assert (codes(source), source.partly_unreadable) == ([(RELEASE, code)], True)
 
 
 @pytest.mark.slow
 @pytest.mark.skipif(sys.platform != "linux", reason="memory is limited only on Linux")
-def test_a_chart_that_needs_too_much_memory_is_refused_and_not_rendered_again(desk, rendered_names):
+def test_a_chart_that_needs_too_much_memory_is_refused_and_not_rendered_again(repo, rendered_names):
     greedy = chart(settings='{{ repeat 2000000000 "x" }}')
-    assert "1024 MiB of memory" in render(desk, greedy).problems[0].message
+    assert "1024 MiB of memory" in render(repo, greedy).problems[0].message
     rendered_names.clear()
-    assert (codes(render(desk, greedy)), rendered_names) == ([(RELEASE, "LIMIT")], set())
+    assert (codes(render(repo, greedy)), rendered_names) == ([(RELEASE, "LIMIT")], set())

@@ -44,11 +44,11 @@ def revision_form(source):
     return source.kinds["ModelServing"].canonical(source.specs[key("chat")].text)
 
 
-def test_a_bump_changes_no_pod_and_no_selector_but_new_settings_do(desk, helm):
+def test_a_bump_changes_no_pod_and_no_selector_but_new_settings_do(repo, helm):
     files = labelled_chart(
         serving=LABELLED_SERVING, settings=SETTINGS, picker=DEPLOYMENT, service=service(ALL_LABELS)
     )
-    before, after = render(desk, files, helm), render(desk, BUMP, helm)
+    before, after = render(repo, files, helm), render(repo, BUMP, helm)
     assert revision_form(before) == revision_form(after)
     assert pod_template(after)["metadata"]["labels"]["helm.sh/chart"] == "llm-0.2.0"
     assert objects(before)["picker"] == objects(after)["picker"]
@@ -57,44 +57,44 @@ def test_a_bump_changes_no_pod_and_no_selector_but_new_settings_do(desk, helm):
         "app.kubernetes.io/managed-by": "Helm",
     }
     assert warning_codes(after) == [(RELEASE, "HELM_VERSION_PINNED"), (RELEASE, "SELECTOR_WIDENED")]
-    resized = render(desk, {RELEASE: release(spec="values: {size: 2}")}, helm)
+    resized = render(repo, {RELEASE: release(spec="values: {size: 2}")}, helm)
     assert revision_form(resized) != revision_form(after)
 
 
-def test_pinned_versions_keep_the_labels_of_the_installed_release(desk):
+def test_pinned_versions_keep_the_labels_of_the_installed_release(repo):
     pins = "pinnedVersions: [{name: llm, version: 0.1.0, appVersion: app-0.1.0}]"
     files = labelled_chart(settings=SETTINGS, picker=DEPLOYMENT) | BUMP | {RELEASE: release(spec=pins)}
-    source = render(desk, files)
+    source = render(repo, files)
     labels = objects(source)["picker"]["spec"]["template"]["metadata"]["labels"]
     assert (labels["helm.sh/chart"], labels["app.kubernetes.io/version"]) == ("llm-0.1.0", "app-0.1.0")
     assert source.warnings == ()
-    misspelt = render(desk, {RELEASE: release(spec=pins.replace("llm", "lmm"))})
+    misspelt = render(repo, {RELEASE: release(spec=pins.replace("llm", "lmm"))})
     assert warning_codes(misspelt) == [(RELEASE, "HELM_VERSION_PINNED"), (RELEASE, "NO_EFFECT")]
 
 
-def test_a_version_that_reaches_a_label_indirectly_is_pinned_too(desk):
+def test_a_version_that_reaches_a_label_indirectly_is_pinned_too(repo):
     labels = '{labels: {a: "v{{ with .Chart }}{{ .Version }}{{ end }}", b: "v{{ tpl .Values.b . }}"}}'
     template = SERVING.replace("metadata: {}", f"metadata: {labels}")
-    source = render(desk, chart(values='{tag: one, b: "{{ .Chart.Version }}"}', serving=template))
+    source = render(repo, chart(values='{tag: one, b: "{{ .Chart.Version }}"}', serving=template))
     assert pod_template(source)["metadata"]["labels"] == {"a": "v0.0.0", "b": "v0.0.0"}
 
 
-def test_a_version_in_the_settings_is_a_real_change(desk):
+def test_a_version_in_the_settings_is_a_real_change(repo):
     files = labelled_chart(serving=LABELLED_SERVING, settings=config_map("version: {{ .Chart.Version }}"))
-    before, after = render(desk, files), render(desk, BUMP)
+    before, after = render(repo, files), render(repo, BUMP)
     assert revision_form(before) != revision_form(after)
     assert warning_codes(after) == [(RELEASE, "HELM_VERSION_RESTARTS")]
 
 
-def test_a_selector_of_nothing_but_the_version_is_refused(desk):
-    source = render(desk, chart(service=service("{release: {{ .Chart.Version }} }")))
+def test_a_selector_of_nothing_but_the_version_is_refused(repo):
+    source = render(repo, chart(service=service("{release: {{ .Chart.Version }} }")))
     assert codes(source) == [(RELEASE, "HELM_VERSION_SELECTOR")]
     assert "spec.selector.release of Service chat" in source.problems[0].message
 
 
-def test_committed_output_of_helm_loses_the_version_in_selectors_too(desk):
-    desk.write({"specs/service.yaml": service("{app: chat, helm.sh/chart: llm-0.2.0}")})
-    source = desk.read()
+def test_committed_output_of_helm_loses_the_version_in_selectors_too(repo):
+    repo.write({"specs/service.yaml": service("{app: chat, helm.sh/chart: llm-0.2.0}")})
+    source = repo.read()
     assert objects(source)["chat"]["spec"]["selector"] == {"app": "chat"}
     assert warning_codes(source) == [("specs/service.yaml", "SELECTOR_WIDENED")]
 
@@ -133,7 +133,7 @@ BY_CONTROLLER = {"modelserving.volcano.sh/name": "chat"}
     ],
     ids=["own label", "controller's label", "nothing else", "two versions", "other pods", "not from helm"],
 )
-def test_a_selector_loses_the_app_version_if_the_pods_keep_theirs(desk, workloads, rest, warnings):
+def test_a_selector_loses_the_app_version_if_the_pods_keep_theirs(repo, workloads, rest, warnings):
     selector = rest | {VERSION: "v0"}
     files = {
         "specs/service.yaml": service(json.dumps(selector)).replace("chat}", "chat, namespace: serving}", 1)
@@ -142,8 +142,8 @@ def test_a_selector_loses_the_app_version_if_the_pods_keep_theirs(desk, workload
         manifest = two_roles(labels | {VERSION: f"v{index}"})
         manifest["metadata"]["name"] = f"chat-{index}"
         files[f"specs/chat-{index}.yaml"] = yaml.safe_dump(json.loads(json.dumps(manifest)))
-    desk.write(files)
-    source = desk.read()
+    repo.write(files)
+    source = repo.read()
     assert (source.problems, [warning.code for warning in source.warnings]) == ((), warnings)
     assert objects(source)["chat"]["spec"]["selector"] == (
         rest if "SELECTOR_WIDENED" in warnings else selector

@@ -6,10 +6,10 @@ from tests.kinds.dynamograph.manifests import alpha_graph, component, graph, ser
 from tests.source.source_repo import kustomize_runner
 
 
-def read(desk, files, **options):
+def read(repo, files, **options):
     """Commit files below `specs`, and read the source."""
-    desk.write({f"specs/{path}": dump(content) for path, content in files.items()})
-    return desk.read(desk.reader(builder=kustomize_runner(), **options))
+    repo.write({f"specs/{path}": dump(content) for path, content in files.items()})
+    return repo.read(repo.reader(builder=kustomize_runner(), **options))
 
 
 def dump(content):

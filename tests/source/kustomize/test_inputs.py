@@ -42,23 +42,23 @@ def patch_plugin(path):
     ],
     ids=["file", "inline", "folder", "plugin-reads-file", "colon", "one-line-patch", "empty-and-free-form"],
 )
-def test_valid_kustomizations_are_built(desk, fields, files):
-    source = read(desk, SERVICE | files | {"kustomization.yaml": {"resources": ["service.yaml"], **fields}})
+def test_valid_kustomizations_are_built(repo, fields, files):
+    source = read(repo, SERVICE | files | {"kustomization.yaml": {"resources": ["service.yaml"], **fields}})
     assert (source.problems, source.warnings) == ((), ())
     (service,) = source.passthrough.values()
     assert service.value["metadata"]["labels"] == {"team": "ml"}
 
 
-def test_emoji_and_line_separators_survive_in_a_literal(desk):
+def test_emoji_and_line_separators_survive_in_a_literal(repo):
     kustomization = 'configMapGenerator: [{name: a, literals: ["A=👋 é \\u2028."]}]'
-    (config,) = read(desk, {"kustomization.yaml": kustomization}).passthrough.values()
+    (config,) = read(repo, {"kustomization.yaml": kustomization}).passthrough.values()
     assert config.value["data"] == {"A": "👋 é \u2028."}
 
 
-def test_a_link_within_the_folder_is_followed(desk):
-    desk.write({"specs/real/a.txt": "text"})
-    desk.link("specs/a.txt", "real/a.txt")
-    source = read(desk, {"kustomization.yaml": "configMapGenerator: [{name: a, files: [a.txt]}]"})
+def test_a_link_within_the_folder_is_followed(repo):
+    repo.write({"specs/real/a.txt": "text"})
+    repo.link("specs/a.txt", "real/a.txt")
+    source = read(repo, {"kustomization.yaml": "configMapGenerator: [{name: a, files: [a.txt]}]"})
     assert [config.value["data"] for config in source.passthrough.values()] == [{"a.txt": "text"}]
 
 
@@ -86,14 +86,14 @@ def test_a_link_within_the_folder_is_followed(desk):
         ),
     ],
 )
-def test_a_refusal_gives_its_reason(desk, text, files, code, reason):
-    (problem,) = read(desk, files | {"x/kustomization.yaml": text}).problems[-1:]
+def test_a_refusal_gives_its_reason(repo, text, files, code, reason):
+    (problem,) = read(repo, files | {"x/kustomization.yaml": text}).problems[-1:]
     assert problem.code == f"KUSTOMIZE_{code}"
     assert reason in problem.message
 
 
-def test_a_build_error_shows_no_value_of_a_secret(desk):
+def test_a_build_error_shows_no_value_of_a_secret(repo):
     secret = "apiVersion: v1\nkind: Secret\nmetadata: {name: a}\nstringData: {1: hunter2}\n"
-    (problem,) = read(desk, {"kustomization.yaml": "resources: [a.yaml]", "a.yaml": secret}).problems
+    (problem,) = read(repo, {"kustomization.yaml": "resources: [a.yaml]", "a.yaml": secret}).problems
     assert problem.code == "KUSTOMIZE_FAILED"
     assert "hunter2" not in problem.message

@@ -21,10 +21,10 @@ from tests.source.kustomize.test_roots import model
     ],
     ids=["below", "among-bases", "also-listed", "commented-out"],
 )
-def test_a_named_folder_is_built_once(desk, tmp_path, paths, overlay, text, built):  # noqa: PLR0917
+def test_a_named_folder_is_built_once(repo, tmp_path, paths, overlay, text, built):  # noqa: PLR0917
     parent = posixpath.normpath(f"{paths[1]}/..")
     files = model(f"{parent}/chat", "chat") | model(f"{parent}/coder", "coder")
-    desk.write(files | {f"{overlay}/kustomization.yaml": text})
+    repo.write(files | {f"{overlay}/kustomization.yaml": text})
     pipeline = {
         "source": {"url": "https://git.example.test/specs", "paths": paths},
         "output": {"url": "https://git.example.test/rollouts"},
@@ -32,5 +32,5 @@ def test_a_named_folder_is_built_once(desk, tmp_path, paths, overlay, text, buil
     file = tmp_path / "settings.yaml"
     file.write_text(dump({"kustomize": str(program("kubectl")), "pipelines": [pipeline]}))
     settings = load_settings(file)
-    source = desk.read(make_reader(settings, settings.pipelines[0], desk.repository, desk.cache))
+    source = repo.read(make_reader(settings, settings.pipelines[0], repo.repository, repo.cache))
     assert (names(source), source.problems) == (built, ())

@@ -30,31 +30,31 @@ class RecordingRunner(KustomizeRunner):
 
 
 @pytest.fixture
-def reader(desk):
+def reader(repo):
     files = {"specs/kustomization.yaml": dump({"namespace": "prod", "resources": MODELS})}
     for name in MODELS:
         files[f"specs/{name}/kustomization.yaml"] = "resources: [all.yaml]"
         files[f"specs/{name}/all.yaml"] = dump(manifest("Service", name))
-    desk.write(files)
-    return desk.reader(builder=RecordingRunner(Path(program("kubectl"))))
+    repo.write(files)
+    return repo.reader(builder=RecordingRunner(Path(program("kubectl"))))
 
 
-def test_a_change_builds_one_part_of_a_large_root(desk, reader):
-    assert names(desk.read(reader)) == sorted(MODELS)
+def test_a_change_builds_one_part_of_a_large_root(repo, reader):
+    assert names(repo.read(reader)) == sorted(MODELS)
     built = reader.parser.kustomize.built
     built.clear()
-    desk.write({"specs/README.md": "words", "specs/model-3/all.yaml": dump(manifest("Service", "new"))})
-    assert names(desk.read(reader)) == sorted({*MODELS, "new"} - {"model-3"})
+    repo.write({"specs/README.md": "words", "specs/model-3/all.yaml": dump(manifest("Service", "new"))})
+    assert names(repo.read(reader)) == sorted({*MODELS, "new"} - {"model-3"})
     (part,) = built
     assert {"model-3"} <= part < {*MODELS}
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("referrer", [model_serving, deployment])
-def test_references_between_parts_are_kept(desk, reader, referrer):
+def test_references_between_parts_are_kept(repo, reader, referrer):
     files = {f"specs/{name}/all.yaml": dump(referrer(pod_spec(), name)) for name in MODELS[1:]}
-    desk.write(files | {"specs/model-0/kustomization.yaml": dump({"configMapGenerator": generator()})})
-    source = desk.read(reader)
+    repo.write(files | {"specs/model-0/kustomization.yaml": dump({"configMapGenerator": generator()})})
+    source = repo.read(reader)
     (config,) = [name for name in names(source) if name.startswith("engine-")]
     texts = [spec.text for spec in source.specs.values()] + [
         item.value for item in source.passthrough.values()
@@ -108,21 +108,21 @@ def build_in_parts_and_whole(reader, commit):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("layout", ENTANGLED)
-def test_parts_give_what_one_build_gives(desk, reader, layout):
-    desk.write(ENTANGLED[layout])
-    parts, whole = build_in_parts_and_whole(reader, desk.read(reader).commit)
+def test_parts_give_what_one_build_gives(repo, reader, layout):
+    repo.write(ENTANGLED[layout])
+    parts, whole = build_in_parts_and_whole(reader, repo.read(reader).commit)
     assert contents(parts) == contents(whole)
 
 
 @pytest.mark.slow
-def test_overlays_of_one_base_stay_in_parts(desk, reader):
+def test_overlays_of_one_base_stay_in_parts(repo, reader):
     pod = pod_spec(serviceAccountName="runner")
     objects = [model_serving(pod), deployment(pod, "main"), RUNNER, role_binding("runner")]
     overlays = {
         f"specs/{name}/kustomization.yaml": dump({"resources": ["../base"], "namePrefix": f"{name}-"})
         for name in MODELS
     }
-    desk.write(overlays | folder("base", objects, configMapGenerator=generator()))
-    parts, whole = build_in_parts_and_whole(reader, desk.read(reader).commit)
+    repo.write(overlays | folder("base", objects, configMapGenerator=generator()))
+    parts, whole = build_in_parts_and_whole(reader, repo.read(reader).commit)
     assert len(parts) > 1
     assert contents(parts) == contents(whole) != []

@@ -99,7 +99,7 @@ def test_abort_returns_whole_gangs_and_traffic_to_stable(running, operator, stab
                 break
     wait_until(lambda: running.images()[f"{IMAGE}1.1.0"] == stable_pods)
     kept = {uid for uid, pod in operator.kubelet.pods.items() if pod.image.endswith("1.1.0")}
-    running.order("abort")
+    running.run_command("abort")
     running.until("Aborted")
     wait_for_pods(running, {"1.1.0": PODS})
     assert kept <= uids(operator)
@@ -116,7 +116,7 @@ def test_gang_with_an_unready_node_gets_no_traffic(running, operator, monkeypatc
     running.until("WaitingForProof", merges=1)
     wait_until(lambda: len(operator.kubelet.ready_history[-1]) == PODS + 6)
     assert not any(running.turn().state.published.has_traffic for _ in range(3))
-    running.order("abort")
+    running.run_command("abort")
     running.until("Aborted")
     wait_until(lambda: uids(operator) == stable)
 

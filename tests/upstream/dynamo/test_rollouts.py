@@ -99,7 +99,7 @@ def test_abort_at_half_returns_pods_and_traffic_to_stable(graphs, operator):
     graphs.until("WaitingForGate", merges=2)
     assert weights(operator) == {"1.1.0": 50, "1.2.0": 50}
     kept = {uid for uid, pod in operator.kubelet.pods.items() if pod.image.endswith("1.1.0")}
-    graphs.order("abort")
+    graphs.run_command("abort")
     graphs.until("Aborted")
     assert kept <= uids(operator)
     assert (graphs.images(), list(weights(operator))) == ({f"{IMAGE}1.1.0": 8}, ["1.1.0"])
@@ -164,7 +164,7 @@ def test_abort_of_a_whole_graph_whose_workers_never_start(graphs, operator):
     graphs.change("1.1.0", "1.2.0", "assist.yaml")
     graphs.until("WaitingForProof", merges=1)
     assert graphs.turn().state.candidate is not None
-    graphs.order("abort")
+    graphs.run_command("abort")
     graphs.until("Aborted")
     operator.tick()
     assert graphs.images() == {f"{IMAGE}1.1.0": 8}

@@ -79,7 +79,7 @@ def test_abort_after_the_move_returns_the_autoscaler(graphs, counts):
         if graphs.gates():
             graphs.merge()
     assert target_of(graphs)[1] == 6
-    graphs.order("abort")
+    graphs.run_command("abort")
     graphs.until("Aborted")
     graphs.turn()
     assert (counts.history[-1], target_of(graphs)) == ({OLD: 6}, ("assist-decode", 2))

@@ -152,7 +152,7 @@ def test_no_request_fails_in_a_canary_and_an_abort(serving, record_property):
     stage.change(SECOND, THIRD)
     stage.until("WaitingForGate", merges=2)
     assert [set(images) for images in serving.answers()] == [{THIRD}, {SECOND, THIRD}]
-    stage.order("abort")
+    stage.run_command("abort")
     stage.until("Aborted")
     serving.run_passes(10)
     assert [set(images) for images in serving.answers()] == [{SECOND}, {SECOND}]

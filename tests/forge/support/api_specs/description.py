@@ -49,7 +49,7 @@ class ApiDescription:
                     return Operation(template, method, definition, names)
         raise NotAsDescribed(f"nothing is described at {method} {path}")
 
-    def check_question(self, operation: Operation, query: dict[str, str], body: Any) -> dict[str, Any]:
+    def check_gate(self, operation: Operation, query: dict[str, str], body: Any) -> dict[str, Any]:
         """Validate a request's parameters and body, and return the parameters converted to their types."""
         known = {
             parameter["name"]: parameter

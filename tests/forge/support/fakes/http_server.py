@@ -82,7 +82,7 @@ class FakeApi:
         if not parts.path.startswith(f"{self.prefix}/"):
             raise NotAsDescribed(f"nothing is at {parts.path}")
         operation = self.description.operation(method, parts.path.removeprefix(self.prefix))
-        names = self.description.check_question(operation, dict(parse_qsl(parts.query)), body)
+        names = self.description.check_gate(operation, dict(parse_qsl(parts.query)), body)
         request = ApiRequest(who, names, body or {}, parts.query)
         if forbidden := self.forbid(method, operation.template, request):  # API descriptions omit these
             return forbidden

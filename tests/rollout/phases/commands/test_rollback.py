@@ -28,29 +28,32 @@ def released(*images, window=3):
 
 
 def test_without_a_target_it_offers_the_previous_stable_through_a_gate():
-    stage = released("a", "b", "c").order(BACK)
+    stage = released("a", "b", "c").run_command(BACK)
     assert (stage.image, stage.gate.step) == ("c", "all")
     assert stage.merge().image == "b"
 
 
 def test_repeating_it_goes_no_further_back():
-    assert released("a", "b", "c").order(BACK).order(BACK).order(NOW).order(NOW).image == "b"
+    assert (
+        released("a", "b", "c").run_command(BACK).run_command(BACK).run_command(NOW).run_command(NOW).image
+        == "b"
+    )
 
 
 def test_during_a_rollout_it_returns_to_stable_at_once():
-    stage = released("a", "b").source(groups("c")).settle().through("1").order(BACK)
+    stage = released("a", "b").source(groups("c")).settle().through("1").run_command(BACK)
     assert stage.image == "b"
     assert "rolling back" in stage.refusal(BACK)
 
 
 def test_a_merged_complete_gate_counts_before_the_target_is_chosen():
-    stage = released("a", "b").source(groups("c")).settle().through("1", "100pct").merge(look=False)
-    assert stage.order(NOW).image == "b"
+    stage = released("a", "b").source(groups("c")).settle().through("1", "100pct").merge(settle=False)
+    assert stage.run_command(NOW).image == "b"
 
 
 @pytest.mark.parametrize(("name", "image"), [("1", "a"), ("2", "b"), ("#2", "b"), (" 02 ", "b")])
 def test_history_numbers_name_revisions(name, image):
-    assert released("a", "b", "c").order(replace(NOW, revision=name)).image == image
+    assert released("a", "b", "c").run_command(replace(NOW, revision=name)).image == image
 
 
 @pytest.mark.parametrize("name", ["0", "9", "²", "r0000000000"])
@@ -64,7 +67,7 @@ def test_the_first_revision_has_no_previous_one():
 
 
 def test_now_publishes_what_the_gate_would_have():
-    merged, now = released("a", "b").order(BACK).merge(), released("a", "b").order(NOW)
+    merged, now = released("a", "b").run_command(BACK).merge(), released("a", "b").run_command(NOW)
     assert (now.published["spec"], now.gate.step) == (merged.published["spec"], "complete")
     assert now.merge().state.stable == merged.merge().state.stable
 
@@ -72,12 +75,12 @@ def test_now_publishes_what_the_gate_would_have():
 def test_now_works_while_the_source_is_unreadable():
     stage = released("a", "b").source(None)
     stage.presence = Presence.UNSEEN
-    assert stage.order(NOW).image == "a"
+    assert stage.run_command(NOW).image == "a"
 
 
 def test_now_replaces_a_candidate_with_an_older_stable():
     stage = released("a", "b").source(groups("c")).settle().through("1")
-    assert (stage.order(replace(NOW, revision="1")).image, stage.partition or 0) == ("a", 0)
+    assert (stage.run_command(replace(NOW, revision="1")).image, stage.partition or 0) == ("a", 0)
 
 
 @pytest.mark.parametrize(("window", "target"), [(0, "2"), (1, "1")])
@@ -98,7 +101,7 @@ def test_repeating_now_stops_no_serving_pods_of_a_parallel_workload():
     while stage.gate is not None:
         stage.merge()
     sizes = {test_modelserving.NEW: 4, test_modelserving.OLD: 1}
-    assert [stage.order(NOW).sizes for _ in range(3)] == [sizes] * 3
+    assert [stage.run_command(NOW).sizes for _ in range(3)] == [sizes] * 3
 
 
 def test_now_is_refused_where_a_parallel_candidate_has_to_drain_first():

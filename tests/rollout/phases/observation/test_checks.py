@@ -30,14 +30,16 @@ class CheckedStage(ObservedStage):
     measured: Mapping[str, Answer] = MappingProxyType({})
     has_timed_out = False
 
-    def scene(self, order: Command | None = None) -> PlanInput:
-        scene = super().scene(order)
+    def plan_input(self, command: Command | None = None) -> PlanInput:
+        inputs = super().plan_input(command)
         results = {Fact(FactType.PASSED, name): answer for name, answer in self.measured.items()}
         findings = {
             fact: Finding(answer, SLOW, has_timed_out=self.has_timed_out) for fact, answer in results.items()
         }
-        seen = replace(scene.observation, answers={**scene.observation.answers, **results}, findings=findings)
-        return replace(scene, observation=seen)
+        seen = replace(
+            inputs.observation, answers={**inputs.observation.answers, **results}, findings=findings
+        )
+        return replace(inputs, observation=seen)
 
 
 def steps(check: Check = TTFT, soak: int = 1800, gate: GateMode = GateMode.MERGE) -> Policy:
@@ -90,7 +92,7 @@ def test_step_with_checks_soaks_five_minutes_by_default() -> None:
 def test_failed_check_with_on_failure_rollback_rolls_back_at_once() -> None:
     stage = soaking(steps(FINAL), minutes=4)
     stage.measured = {"ttft": NO}
-    assert stage.look().change_summary == f"no request to {stage.revision_of(NEW)}: ttft: {SLOW}"
+    assert stage.run_pass().change_summary == f"no request to {stage.revision_of(NEW)}: ttft: {SLOW}"
     assert "CHECK_FAILED" in stage.codes
     stage.run()
     assert (stage.sizes, stage.traffic) == ({OLD: SIZES}, ([], [(OLD, 100)]))
@@ -116,7 +118,7 @@ def test_a_candidate_that_failed_is_not_offered_again() -> None:
     stage = soaking(steps(FINAL), NO).run()
     assert stage.measured == {"ttft": NO}
     assert (stage.state.offered, stage.gate) == (None, None)
-    assert stage.order(Command.RETRY).gate is not None
+    assert stage.run_command(Command.RETRY).gate is not None
 
 
 @pytest.mark.parametrize("answer", Answer)
@@ -127,9 +129,11 @@ def test_rollback_does_not_wait_for_checks(answer: Answer) -> None:
 
 def test_promote_skips_a_check_only_with_a_reason() -> None:
     stage = soaking(steps(), NO)
-    order = Command(CommandKind.PROMOTE, step="all")
-    assert stage.refusal(order) == f"ttft has not passed: {SLOW}; to skip that, add --skip-soak and --reason"
-    stage.order(replace(order, skip_soak=True, reason="a drill"))
+    command = Command(CommandKind.PROMOTE, step="all")
+    assert (
+        stage.refusal(command) == f"ttft has not passed: {SLOW}; to skip that, add --skip-soak and --reason"
+    )
+    stage.run_command(replace(command, skip_soak=True, reason="a drill"))
     assert stage.run().sizes == {NEW: SIZES}
 
 

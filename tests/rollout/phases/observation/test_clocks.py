@@ -103,5 +103,5 @@ def test_soak_stays_paused_while_suspend_keeps_the_traffic_lowered():
 def test_promote_does_not_skip_a_soak_that_has_not_begun():
     stage = mid_rollout(terms=SOAKED).merge().run(times=1)
     stage.unknown = frozenset({FactType.ACCEPTED})
-    scene = stage.run(times=2).scene(Command(CommandKind.PROMOTE, step="all"))
-    assert "has not begun; to skip that" in why_command_refused(scene, stage.head())
+    inputs = stage.run(times=2).plan_input(Command(CommandKind.PROMOTE, step="all"))
+    assert "has not begun; to skip that" in why_command_refused(inputs, stage.head())

@@ -104,7 +104,7 @@ def test_no_gate_opens_on_facts_about_an_earlier_commit() -> None:
     stage.unknown = frozenset(FactType)
     stage.run(times=1)
     stage.unknown = frozenset()
-    stage.source(graph(NEW, {**SIZES, "Decode": 6})).look()
+    stage.source(graph(NEW, {**SIZES, "Decode": 6})).run_pass()
     assert stage.gate is None
     assert stage.settle().gate is not None
 
@@ -175,7 +175,7 @@ def test_rollback_moves_traffic_by_the_deadline_despite_unknown_facts(unknown: f
 
 def test_rollback_keeps_traffic_on_the_candidate_while_stable_has_no_pods() -> None:
     stage = mid_rollout("canary", "half").source(graph(OLD))
-    stage.look()
+    stage.run_pass()
     stable = stage.revision_of(OLD)
     stage.yes = frozenset({Fact(FactType.GONE, stable)})
     stage.no = frozenset({Fact(FactType.ROUTABLE, stable)})

@@ -43,8 +43,8 @@ def evaluating(*checks):
 def test_only_the_header_reaches_the_candidate_until_every_check_passes():
     stage = evaluating(FIRST, replace(FIRST, name="safety"))
     assert stage.traffic == ([("engine:b", 1)], [("engine:a", 100)])
-    assert stage.order(verdict(stage)).gate is None
-    assert stage.order(verdict(stage, name="safety")).gate.weight == 10
+    assert stage.run_command(verdict(stage)).gate is None
+    assert stage.run_command(verdict(stage, name="safety")).gate.weight == 10
     stage.through("tenth-traffic", "half", "half-traffic", "all", "all-traffic", "drained", "complete")
     assert (stage.image, stage.state.verdicts) == ("engine:b", ())
 
@@ -52,36 +52,38 @@ def test_only_the_header_reaches_the_candidate_until_every_check_passes():
 def test_a_plain_check_allows_the_weight_and_holds_the_next_step():
     stage = evaluating(PLAIN)
     assert (stage.state.published.weight, stage.gate) == (10, None)
-    assert stage.order(verdict(stage)).gate.step == "half"
+    assert stage.run_command(verdict(stage)).gate.step == "half"
 
 
 def test_a_verdict_is_refused_until_the_header_is_published():
     stage = routed.mid_rollout(policy=routed_policy(*canary(FIRST)))
     assert "not due yet" in stage.refusal(verdict(stage))
     assert "not due yet" in stage.merge().refusal(verdict(stage))
-    assert "not due yet" in stage.merge(look=False).refusal(verdict(stage))
+    assert "not due yet" in stage.merge(settle=False).refusal(verdict(stage))
     assert not stage.settle().refusal(verdict(stage))
 
 
 def test_the_latest_verdict_counts_and_a_repeated_one_writes_nothing():
     stage = evaluating(FIRST)
-    opened = [stage.order(verdict(stage, passed)).gate is not None for passed in (False, True, False, True)]
+    opened = [
+        stage.run_command(verdict(stage, passed)).gate is not None for passed in (False, True, False, True)
+    ]
     assert opened == [False, True, False, True]
-    assert not stage.wrote(stage.later(minutes=1).look(verdict(stage)))
+    assert not stage.wrote(stage.later(minutes=1).run_pass(verdict(stage)))
 
 
 def test_failed_verdict_overrides_an_unprocessed_merge():
     for check in (FIRST, FINAL):
         stage = evaluating(check)
-        stage.order(verdict(stage)).merge(look=False).order(verdict(stage, passed=False))
+        stage.run_command(verdict(stage)).merge(settle=False).run_command(verdict(stage, passed=False))
         assert stage.state.published.weight is None
 
 
 def test_a_retry_needs_a_new_verdict():
     stage = evaluating(FINAL)
     earlier = verdict(stage)
-    stage.order(earlier).order(Command.ABORT).through("drained", "complete")
-    stage.order(Command.RETRY).through("tenth", "tenth-traffic")
+    stage.run_command(earlier).run_command(Command.ABORT).through("drained", "complete")
+    stage.run_command(Command.RETRY).through("tenth", "tenth-traffic")
     assert stage.gate is None
     assert "attempt 1 is not recorded" in stage.refusal(earlier)
 
@@ -90,24 +92,26 @@ def test_a_retry_needs_a_new_verdict():
 def test_a_revision_that_takes_over_halfway_is_evaluated_before_any_weight(check):
     stage = routed.mid_rollout("tenth", "tenth-traffic", policy=routed_policy(*canary(check, header=True)))
     earlier = verdict(stage)
-    stage.order(earlier).through("tenth-traffic", "half", "half-traffic").source(groups("engine:c")).settle()
+    stage.run_command(earlier).through("tenth-traffic", "half", "half-traffic").source(
+        groups("engine:c")
+    ).settle()
     while stage.gate is not None:
         stage.merge()
     assert stage.traffic == ([("engine:c", 1)], [("engine:a", 100)])
     assert "is not recorded" in stage.refusal(earlier)
-    assert stage.order(verdict(stage)).gate.weight == 50
+    assert stage.run_command(verdict(stage)).gate.weight == 50
 
 
 def test_a_check_survives_when_its_step_collapses_into_the_next():
     stage = rolling("25pct", policy=checked(steps(1, "25%", "100%"), PLAIN))
     assert stage.gate is None
-    assert stage.order(verdict(stage)).gate.step == "100pct"
+    assert stage.run_command(verdict(stage)).gate.step == "100pct"
 
 
 def test_a_check_of_the_last_step_holds_completion_but_no_rollback():
     stage = rolling("1", "100pct", policy=checked(steps(1, "100%"), PLAIN, at=1))
     assert stage.gate is None
-    stage.order(verdict(stage)).through("complete")
+    stage.run_command(verdict(stage)).through("complete")
     stage.source(groups("engine:a")).settle().through("all", "complete")
     assert stage.image == "engine:a"
 
@@ -117,7 +121,7 @@ def test_promote_skips_a_check_only_with_a_reason(merged):
     stage = rolling(*merged, policy=checked(steps(1, "50%", "100%"), PLAIN))
     promote = Command(CommandKind.PROMOTE, step="50pct")
     assert "eval has not passed" in stage.refusal(promote)
-    stage.order(replace(promote, skip_soak=True, reason="a drill"))
+    stage.run_command(replace(promote, skip_soak=True, reason="a drill"))
     assert (stage.gate.step, stage.state.verdicts[0].result) == ("100pct", "skipped")
 
 
@@ -128,7 +132,7 @@ def test_automatic_gates_wait_without_commits_and_then_follow_the_verdict(passed
     head = stage.line.head
     stage.run(minutes=600, times=2)
     assert (stage.traffic, stage.line.head, stage.last.plan.stuck) == (([(NEW, 1)], [(OLD, 100)]), head, "")
-    assert stage.order(verdict(stage, passed)).run(times=20).sizes == {survivor: SIZES}
+    assert stage.run_command(verdict(stage, passed)).run(times=20).sizes == {survivor: SIZES}
 
 
 @pytest.mark.parametrize(

@@ -25,7 +25,7 @@ def observe(stage, ready, *, serving, minutes=1):
     stage.later(minutes=minutes)
     stage.pod_health = PodHealth(ready, format_timestamp(stage.now))
     stage.no = frozenset() if serving else frozenset({Fact(FactType.ROUTABLE, stage.revision_of(NEW))})
-    stage.look()
+    stage.run_pass()
     return stage
 
 
@@ -139,7 +139,7 @@ def test_automatic_step_waits_a_while_only_for_a_stable_that_still_serves(ready,
 
 def test_route_attaches_to_a_broken_stable_only_for_its_repair():
     stage = ObservedStage(graph(OLD), CLUSTER)
-    stage.look()
+    stage.run_pass()
     assert break_stable(stage, 0).run(minutes=30, times=2).gate is None
     assert stage.source(graph(NEW)).settle().gate.step == "attach"
 

@@ -32,7 +32,7 @@ def observe(stage, *passes, minutes=3):
     commits = 0
     for pods in passes:
         stage.pod_health = summarize_pods(pods, ())
-        commits += stage.wrote(stage.later(minutes=minutes).look())
+        commits += stage.wrote(stage.later(minutes=minutes).run_pass())
     return stage.state.rejected and stage.state.rejected.unhealthy, commits
 
 

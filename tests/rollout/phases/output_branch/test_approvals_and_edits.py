@@ -40,8 +40,8 @@ CHANGES = {
     "back": lambda stage: stage.source(groups(A)).settle(),
     "third": lambda stage: stage.source(groups(C)).settle(),
     "scaled": lambda stage: stage.source(groups(B, 6)).settle(),
-    "aborted": lambda stage: stage.order(Command.ABORT),
-    "declined": lambda stage: stage.order(Command.DECLINE),
+    "aborted": lambda stage: stage.run_command(Command.ABORT),
+    "declined": lambda stage: stage.run_command(Command.DECLINE),
     "next step": lambda stage: stage.merge(),
 }
 
@@ -53,7 +53,7 @@ def test_force_merged_stale_gate_approves_nothing(change: str, gate: int) -> Non
     CHANGES[change](stage)
     before = stage.state
     force_merge(stage, stage.asked[gate][1])
-    stage.look()
+    stage.run_pass()
     assert stage.codes & {"GATE_STALE", "PARTITION_RAISED"}
     assert did_not_advance(before, stage.state)
 
@@ -86,11 +86,11 @@ def test_old_approval_never_counts_in_a_later_state(moves: list[str], data: st.D
         elif move == "merge" and stage.gate is not None:
             stage.merge()
         elif move in ("abort", "retry") and not stage.refusal(Command(CommandKind(move))):
-            stage.order(Command(CommandKind(move)))
-    before, open_now = stage.state, stage.question
+            stage.run_command(Command(CommandKind(move)))
+    before, open_now = stage.state, stage.gate_changes
     gate = data.draw(st.sampled_from([changes for _, changes in stage.asked if changes != open_now]))
     force_merge(stage, gate)
-    stage.look()
+    stage.run_pass()
     assert did_not_advance(before, stage.state)
 
 
@@ -108,12 +108,12 @@ def test_old_approval_never_counts_in_a_later_state(moves: list[str], data: st.D
 )
 def test_approval_with_any_field_altered_is_stale(change: Object) -> None:
     stage = rolling("1", "50pct")
-    question = dict(stage.question)
-    value = parse_record(question[FILE] or b"")
+    gate_changes = dict(stage.gate_changes)
+    value = parse_record(gate_changes[FILE] or b"")
     approved = {**mapping(value["approved"]), **change}
-    question[FILE] = emit({**value, "approved": approved}, sort=False).encode()
-    stage.line.commit(question)
-    stage.look()
+    gate_changes[FILE] = emit({**value, "approved": approved}, sort=False).encode()
+    stage.line.commit(gate_changes)
+    stage.run_pass()
     assert "GATE_STALE" in stage.codes
     assert stage.in_force == (2, 0, "50pct")
 
@@ -126,7 +126,7 @@ def test_gates_open_one_at_a_time_in_step_order() -> None:
 def test_merge_reverted_before_a_pass_only_lowers_the_lowest_partition() -> None:
     stage = rolling("1")
     before = dict(stage.line.files)
-    stage.merge(look=False).line.commit(before)
+    stage.merge(settle=False).line.commit(before)
     assert stage.settle().in_force == (3, 2, "1")
     assert stage.gate is not None
     assert stage.gate.step == "50pct"
@@ -140,7 +140,7 @@ def test_reverted_approval_raises_the_partition_but_not_the_lowest(
     first = parse_record(stage.line.files[FILE])["approved"]
     stage.merge()
     edited(stage, approved=first if left else None)
-    stage.look()
+    stage.run_pass()
     assert stage.in_force == (partition, 2, step)
     assert "PARTITION_RAISED" in stage.codes
     assert stage.settle().gate is not None
@@ -157,7 +157,7 @@ def test_edited_state_in_the_rollout_file_is_restored() -> None:
     stage = rolling("1")
     state = mapping(parse_record(stage.line.files[FILE])["state"])
     edited(stage, state={**state, "stable": state["candidate"]})
-    stage.look()
+    stage.run_pass()
     assert "RECORD_RESTORED" in stage.codes
     assert (stage.state.stable, stage.in_force) == (stage.revision(A), (3, 3, "1"))
 
@@ -193,7 +193,7 @@ def test_invalid_rollout_file_without_history_blocks_the_workload() -> None:
 )
 def test_manually_lowered_partition_approves_the_step_it_reaches(partition: int, in_force: object) -> None:
     stage = rolling("1", "50pct").edit(partition)
-    stage.look()
+    stage.run_pass()
     assert ("STEP_SKIPPED" in stage.codes) is (partition < 2)
     assert stage.in_force == in_force
 
@@ -201,7 +201,7 @@ def test_manually_lowered_partition_approves_the_step_it_reaches(partition: int,
 @pytest.mark.parametrize("partition", [3, 4])
 def test_manually_raised_partition_aborts_the_rollout(partition: int) -> None:
     stage = rolling("1", "50pct").edit(partition)
-    stage.look()
+    stage.run_pass()
     assert "ABORTED_BY_HAND" in stage.codes
     assert (stage.image, stage.in_force) == ("engine:a", ({}, 2, None))
 
@@ -236,12 +236,12 @@ def test_manually_restored_stable_image_is_kept_despite_the_candidate_label() ->
 def test_manual_abort_can_be_retried() -> None:
     stage = restore_stable_by_hand("1").settle().through("complete")
     assert (stage.image, stage.gate) == ("engine:a", None)
-    assert open_step(stage.order(Command.RETRY)) == "1"
+    assert open_step(stage.run_command(Command.RETRY)) == "1"
 
 
 def test_manual_edit_to_an_unknown_image_is_undone() -> None:
     stage = with_image(rolling("1"), "engine:c")
-    stage.look()
+    stage.run_pass()
     assert "ABORTED_BY_HAND" not in stage.codes
     assert (stage.image, stage.in_force) == ("engine:b", (3, 3, "1"))
 
@@ -256,7 +256,7 @@ def test_edit_squashed_into_a_service_commit_is_undone() -> None:
 
 
 def test_a_gate_merged_together_with_a_lower_partition_counts_like_both() -> None:
-    stage = rolling("1").merge(look=False).edit(0).settle()
+    stage = rolling("1").merge(settle=False).edit(0).settle()
     assert stage.in_force == (0, 0, "100pct")
 
 
@@ -278,7 +278,7 @@ def test_edit_from_1_to_true_is_detected_and_undone() -> None:
 def test_idle_pass_writes_nothing(gates: tuple[str, ...]) -> None:
     stage = rolling(*gates)
     before = len(stage.line.versions)
-    stage.look()
+    stage.run_pass()
     assert len(stage.line.versions) == before
 
 

@@ -25,7 +25,7 @@ def edited(stage: Stage, was: str, now: str) -> Stage:
 @pytest.mark.parametrize("back", [4, 5])
 def test_restoring_the_folder_from_before_the_rollout_aborts_it(back: int) -> None:
     stage = older_folder(rolling("1", "50pct"), back)
-    stage.look()
+    stage.run_pass()
     assert (stage.image, stage.partition, "ABORTED_BY_HAND" in stage.codes) == (A, None, True)
     assert stage.settle().through("complete").image == A
 
@@ -41,7 +41,7 @@ def test_stable_by_hand_is_kept_while_a_third_revision_is_offered() -> None:
 def test_restoring_the_previous_stable_after_a_rollout_is_a_rollback(brake: str) -> None:
     stage = rolling(*EVERY)
     edited(stage, B, A) if brake == "edit" else older_folder(stage, 8)
-    stage.look()
+    stage.run_pass()
     assert (stage.image, stage.partition, "ROLLED_BACK_BY_HAND" in stage.codes) == (A, 0, True)
     assert stage.settle().through("complete").later(days=1).settle().image == A
 
@@ -49,7 +49,7 @@ def test_restoring_the_previous_stable_after_a_rollout_is_a_rollback(brake: str)
 def test_manual_rollback_holds_until_resume() -> None:
     stage = edited(rolling(*EVERY), B, A).settle().through("complete")
     assert (stage.state.held is not None, stage.gate) == (True, None)
-    stage.order(Command.RESUME)
+    stage.run_command(Command.RESUME)
     assert (stage.image, stage.gate and stage.gate.step) == (A, "1")
 
 
@@ -57,13 +57,13 @@ def test_force_merged_old_gate_is_not_a_rollback() -> None:
     stage = rolling(*EVERY)
     late = stage.asked[2][1]
     stage.source(groups("engine:c")).settle().through(*EVERY).line.commit(late)
-    stage.look()
+    stage.run_pass()
     assert (stage.image, "ROLLED_BACK_BY_HAND" in stage.codes) == ("engine:c", False)
 
 
 def test_edit_to_a_never_stable_image_is_undone_and_reported() -> None:
     stage = edited(rolling(*EVERY), B, "engine:evil")
-    stage.look()
+    stage.run_pass()
     (note,) = stage.notes
     assert (stage.image, note.code) == (B, "EDIT_PUT_BACK")
     assert "capacity/modelserving.yaml (spec/template/roles) was edited" in note.message
@@ -71,7 +71,7 @@ def test_edit_to_a_never_stable_image_is_undone_and_reported() -> None:
 
 def test_manual_replica_edit_is_reported_with_its_path() -> None:
     stage = edited(rolling(*EVERY), "  replicas: 4", "  replicas: 8")
-    stage.look()
+    stage.run_pass()
     assert "(spec/replicas)" in stage.notes[0].message
 
 
@@ -80,5 +80,5 @@ def test_manual_rollback_works_while_the_cluster_is_ahead_of_the_branch() -> Non
     head = stage.head()
     assert isinstance(head, PublishedState)
     assert "ABORTED_BY_HAND" in {
-        note.code for note in plan(stage.scene(), catch_up_with_cluster(head, 99)).notes
+        note.code for note in plan(stage.plan_input(), catch_up_with_cluster(head, 99)).notes
     }

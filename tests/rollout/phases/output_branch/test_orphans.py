@@ -14,15 +14,15 @@ NONE = {"Frontend": 0, "Decode": 0, "Prefill": 0}
 
 def merged_too_late() -> GraphStage:
     stage = graphs.mid_rollout()
-    outdated = stage.question
-    stage.order(Command.DECLINE).line.commit(outdated)
+    outdated = stage.gate_changes
+    stage.run_command(Command.DECLINE).line.commit(outdated)
     return stage.settle()
 
 
 def reverted_unseen() -> GraphStage:
     stage = graphs.mid_rollout()
-    before = {path: stage.line.files.get(path) for path in stage.question}
-    stage.merge(look=False).line.commit(before)
+    before = {path: stage.line.files.get(path) for path in stage.gate_changes}
+    stage.merge(settle=False).line.commit(before)
     return stage.settle()
 
 

@@ -12,10 +12,10 @@ B, C = "engine:b", "engine:c"
 
 
 def test_an_abort_is_not_undone_by_an_older_folder() -> None:
-    stage = rolling("1", "50pct").order(Command.ABORT)
+    stage = rolling("1", "50pct").run_command(Command.ABORT)
     before = stage.state
     stage.line.commit(stage.line.versions[-2])
-    stage.look()
+    stage.run_pass()
     assert "RECORD_RESTORED" in stage.codes
     assert (stage.state.rejected, stage.image, stage.state.seq > before.seq) == (
         before.rejected,

@@ -22,7 +22,7 @@ def aborted() -> tuple[GraphStage, str, bytes]:
     stage = mid_rollout("canary")
     (path,) = (file for file in stage.line.files if file.startswith(f"{HOME}/capacity/dgd-r"))
     before = stage.line.files[path]
-    return stage.order(Command(CommandKind.ABORT)).settle(), path, before
+    return stage.run_command(Command(CommandKind.ABORT)).settle(), path, before
 
 
 def restored_candidate() -> tuple[GraphStage, str]:
@@ -30,7 +30,7 @@ def restored_candidate() -> tuple[GraphStage, str]:
     stage = graphs.mid_rollout("canary")
     (path,) = (file for file in stage.line.files if file.startswith(f"{HOME}/capacity/dgd-r"))
     before = stage.line.files[path]
-    stage.order(Command(CommandKind.ABORT)).settle().through("drained")
+    stage.run_command(Command(CommandKind.ABORT)).settle().through("drained")
     stage.line.commit({path: before})
     return stage.settle(), path
 
@@ -73,8 +73,8 @@ def retiring() -> tuple[RoutedStage, str, bytes]:
 @pytest.mark.parametrize("ended", [aborted, deleted, retiring])
 def test_restored_object_loses_its_prune_protection_again(ended: Ended) -> None:
     stage, path, before = ended()
-    stage.line.commit({**stage.question, path: before})
-    stage.look()
+    stage.line.commit({**stage.gate_changes, path: before})
+    stage.run_pass()
     assert PROTECTED in before
     assert PROTECTED not in stage.line.files[path]
     assert "GATE_STALE" in stage.codes
@@ -85,9 +85,9 @@ def test_restored_object_loses_its_prune_protection_again(ended: Ended) -> None:
 )
 def test_restored_object_is_removed_when_the_gate_is_merged_again(ended: Ended, gate: str) -> None:
     stage, path, before = ended()
-    stage.line.commit({**stage.question, path: before})
+    stage.line.commit({**stage.gate_changes, path: before})
     stage.settle().later(minutes=60).settle()
     assert stage.gate is not None
     assert stage.gate.step == gate
-    stage.merge(look=False).look()
+    stage.merge(settle=False).run_pass()
     assert path not in stage.line.files

@@ -49,7 +49,7 @@ def test_second_gate_removes_only_the_managed_files() -> None:
     stage.line.commit({"README.md": b"of people", f"{HOME}/OWNERS": b"ada"})
     assert stage.gate is not None
     assert stage.gate.step == "unprotected"
-    stage.merge(look=False).look()
+    stage.merge(settle=False).run_pass()
     assert stage.line.files.keys() == {"README.md", f"{HOME}/OWNERS"}
 
 
@@ -60,7 +60,7 @@ def test_restored_spec_cancels_the_deletion() -> None:
 
 
 def test_spec_restored_as_the_last_gate_is_merged_is_kept() -> None:
-    stage = gone().through("delete").merge(look=False).source(groups("engine:a")).settle()
+    stage = gone().through("delete").merge(settle=False).source(groups("engine:a")).settle()
     assert (stage.state.withdraw, stage.image) == (None, "engine:a")
 
 
@@ -74,7 +74,7 @@ def test_deletion_gate_replaces_the_step_gate_until_the_spec_is_restored() -> No
 def test_recreated_workload_continues_the_sequence_number() -> None:
     stage = gone().through("delete")
     last = stage.state.seq
-    stage.merge(look=False).look()
+    stage.merge(settle=False).run_pass()
     assert stage.source(groups("engine:c")).settle().state.seq > last + 1
 
 
@@ -93,7 +93,7 @@ def test_deletion_gate_closes_when_the_deletion_is_held() -> None:
 
 def test_deletion_policy_keep_opens_no_gate() -> None:
     stage = idle_workload(policy=Policy(deletion=Deletion.KEEP)).source(None)
-    stage.look()
+    stage.run_pass()
     assert (stage.gate, stage.state.withdraw, stage.codes) == (None, None, {"KEPT"})
 
 

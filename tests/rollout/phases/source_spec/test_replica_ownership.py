@@ -60,7 +60,7 @@ def test_last_count_stays_published_whatever_the_source_sets(replicas: int | Non
 def test_switch_to_cluster_ownership_is_reported() -> None:
     stage = Stage(chat(), SOURCE).settle()
     stage.policy = CLUSTER
-    stage.look()
+    stage.run_pass()
     assert "REPLICAS_UNSEEN" in stage.codes
 
 
@@ -85,7 +85,7 @@ def test_default_count_is_removed_without_a_gate() -> None:
 def test_switching_back_publishes_the_source_count_and_reports_it() -> None:
     stage = switched_to_cluster().through("replicas").source(chat(6))
     stage.policy = SOURCE
-    stage.look()
+    stage.run_pass()
     assert (count(stage), "REPLICAS_WRITTEN" in stage.codes) == (6, True)
 
 
@@ -98,13 +98,13 @@ def test_switching_back_closes_the_open_gate() -> None:
 
 def test_stale_gate_for_another_count_removes_nothing() -> None:
     stage = switched_to_cluster()
-    stale = dict(stage.question)
+    stale = dict(stage.gate_changes)
     stage.policy = SOURCE
     stage.source(chat(6)).settle()
     stage.policy = CLUSTER
     stage.settle()
     stage.line.commit(stale)
-    stage.look()
+    stage.run_pass()
     assert (count(stage), open_gate(stage)) == (6, "replicas")
 
 
@@ -118,13 +118,13 @@ def test_replicas_gate_waits_for_the_end_of_a_rollout() -> None:
 def test_switch_in_mid_rollout_is_deferred() -> None:
     stage = Stage(chat(), SOURCE).settle().source(chat(image="engine:b")).settle().through("25pct")
     stage.policy = CLUSTER
-    stage.look()
+    stage.run_pass()
     assert (count(stage), stage.partition, "POLICY_FROZEN" in stage.codes) == (4, 3, True)
 
 
 def test_count_removed_from_the_source_is_kept_and_reported() -> None:
     stage = Stage(chat(), SOURCE).settle().source(chat(None))
-    stage.look()
+    stage.run_pass()
     assert (count(stage), open_gate(stage), stage.codes) == (4, None, {"REPLICAS_KEPT"})
     assert count(stage.source(chat(1)).settle()) == 1
 
@@ -141,7 +141,7 @@ def test_role_count_removed_from_the_source_is_defaulted_and_reported() -> None:
         roles({"decode": {"image": "engine:a", **count}}, by_role=False) for count in ({"replicas": 2}, {})
     )
     stage = Stage(two, SOURCE).settle().source(none)
-    stage.look()
+    stage.run_pass()
     assert "REPLICAS_DEFAULTED" in stage.codes
 
 
@@ -149,7 +149,7 @@ def test_role_replicas_stay_in_git_with_a_note() -> None:
     two = roles({"decode": {"image": "engine:a", "replicas": 2}}, by_role=False)
     stage = Stage(two, SOURCE).settle()
     stage.policy = CLUSTER
-    stage.look()
+    stage.run_pass()
     assert "ROLE_REPLICAS_WRITTEN" in stage.codes
     assert role_of(stage.published, "decode")["replicas"] == 2
 

@@ -28,7 +28,7 @@ def change_source(stage: GraphStage, image: str, restart: str) -> GraphStage:
 def test_new_id_is_published_and_reported_with_the_pods_it_restarts() -> None:
     stage = whole()
     stage.source(graph(OLD, restart={"id": "two"}))
-    stage.look()
+    stage.run_pass()
     (note,) = [entry for entry in stage.last.plan.notes if entry.code == "RESTART_REQUESTED"]  # type: ignore[union-attr]
     assert "Decode (4 pods" in note.message
     assert stage.last.change_summary == "follow its controls, and restart its pods"  # type: ignore[union-attr]
@@ -47,14 +47,14 @@ def test_new_id_is_held_until_the_update_completes() -> None:
 def test_rollback_does_not_publish_a_new_id() -> None:
     stage = change_source(whole(), NEW, "one")
     stage.through("all")
-    change_source(stage, NEW, "two").order(Command.ABORT)
+    change_source(stage, NEW, "two").run_command(Command.ABORT)
     assert (restart_id(stage), stage.image_in(*stage.graphs.values())) == ("one", OLD)
 
 
 def test_id_of_an_aborted_revision_does_not_restart_stable() -> None:
     stage = change_source(whole(), NEW, "one")
     stage.through("all")
-    change_source(stage, NEW, "two").order(Command.ABORT).through("complete")
+    change_source(stage, NEW, "two").run_command(Command.ABORT).through("complete")
     assert (restart_id(stage), "CONTROLS_HELD" in stage.codes) == ("one", True)
     assert restart_id(change_source(stage, OLD, "three")) == "three"
 

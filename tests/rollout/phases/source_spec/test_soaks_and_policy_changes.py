@@ -59,7 +59,7 @@ def test_longer_soak_closes_the_open_gate() -> None:
 def test_removed_or_shortened_policy_takes_effect_after_the_rollout(policy: Policy) -> None:
     stage = rolling("1")
     stage.policy = policy
-    stage.look()
+    stage.run_pass()
     assert "POLICY_FROZEN" in stage.codes
     stage.settle().through("50pct", "100pct", "complete").settle()
     assert Policy.from_json(stage.state.accepted.policy) == policy
@@ -99,7 +99,7 @@ def test_editing_a_step_changes_its_gate() -> None:
 
 
 def test_merged_gate_keeps_its_effect_when_its_step_is_edited() -> None:
-    stage = rolling("1").merge(look=False)
+    stage = rolling("1").merge(settle=False)
     stage.policy = Policy((Step("1", Share(1)), Step("50pct", Share(75, percent=True)), SOAKED.steps[2]))
     assert stage.settle().in_force == (2, 2, "50pct")
 
@@ -141,7 +141,7 @@ def test_riskier_controls_wait_for_the_end_of_the_rollout(
         return stage.source({**loose, "spec": {**spec, **({path[0]: value} if len(path) == 1 else {})}})
 
     stage = rolling("1")
-    wanted(after).look()
+    wanted(after).run_pass()
     assert [note.message.partition(":")[0] for note in stage.notes] == ["/".join(path)]
     assert at(stage.settle().published, "spec", *path) in (before, None)
     stage.through("50pct", "100pct", "complete")

@@ -88,9 +88,9 @@ class InPlaceSimulation:
             case "kept", bool(known):
                 self.stage.unknown = frozenset() if known else frozenset({FactType.KEPT})
             case "merge", _ if self.stage.gate is not None:
-                self.stage.merge(look=False)
+                self.stage.merge(settle=False)
             case "abort", _ if self.stage.state.offered is not None:
-                self.stage.look(Command.ABORT)
+                self.stage.run_pass(Command.ABORT)
         self.stage.source(self.wanted)
 
     def turns(self, moves: list[Move]) -> Iterator[Turn]:
@@ -124,7 +124,7 @@ class InPlaceSimulation:
         self.sizes = {name: max(1, count) for name, count in self.sizes.items()}
         self.stage.source(self.wanted).run(times=4)
         if self.stage.state.rejected is not None:
-            self.stage.order(Command.RETRY)
+            self.stage.run_command(Command.RETRY)
         for _ in range(12):
             self.stage.run(times=3)
             if self.stage.gate is None:

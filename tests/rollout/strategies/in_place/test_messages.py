@@ -81,7 +81,7 @@ def test_condition_reports_whether_the_crd_keeps_the_rollout_field() -> None:
     stage = mid_rollout("1")
     assert conditions(stage)["RolloutFieldKept"] == ("True", "")
     stage.unknown = frozenset({FactType.KEPT})
-    stage.look()
+    stage.run_pass()
     status, message = conditions(stage)["RolloutFieldKept"]
     assert (status, "spec.rollout" in message) == ("False", True)
     assert conditions(stage)["reason"] == ("WaitingForProof", "")
@@ -112,6 +112,6 @@ def test_revision_label_is_injected_only_if_a_template_reads_it(reads: bool) -> 
     field = {"fieldPath": f"metadata.labels['{REVISION_LABEL if reads else 'app'}']"}
     (main,) = wanted["spec"]["components"][0]["podTemplate"]["spec"]["containers"]
     main["env"] = [{"name": "REVISION", "valueFrom": {"fieldRef": field}}]
-    plan = unlabelled(UNROUTED).source(wanted).look().plan
+    plan = unlabelled(UNROUTED).source(wanted).run_pass().plan
     offered = plan.history[plan.state.offered or ""]
     assert offered.injection.labels_for("Decode").get(REVISION_LABEL) == (offered.id if reads else None)

@@ -27,7 +27,7 @@ def test_a_rollback_gives_stable_everything_and_ends_when_the_candidate_is_gone(
 ) -> None:
     stage = mid_rollout(*gates[:-1])
     stage.unknown = frozenset({FactType.UPDATED})
-    stage.through(gates[-1]).source(graph(OLD)).look()
+    stage.through(gates[-1]).source(graph(OLD)).run_pass()
     stage.unknown = frozenset()
     stage.run()
     assert (stage.pods, stage.state.candidate) == (all_pods_on(OLD), None)
@@ -45,7 +45,7 @@ def test_rollback_keeps_the_lowest_partitions_until_the_candidate_is_gone() -> N
 def test_pause_does_not_block_a_rollback() -> None:
     paused: Json = {"components": [{"name": "Decode", "paused": True}]}
     stage = mid_rollout("1", "50pct").source(graph(NEW, rollout=paused)).settle()
-    stage.source(graph(OLD, rollout=paused)).look()
+    stage.source(graph(OLD, rollout=paused)).run_pass()
     assert "paused" not in str(stage.published)
     stage.run()
     assert stage.pods == all_pods_on(OLD)
@@ -53,7 +53,7 @@ def test_pause_does_not_block_a_rollback() -> None:
 
 
 def test_an_abort_goes_back_and_does_not_offer_it_again() -> None:
-    stage = mid_rollout("1").order(Command.ABORT)
+    stage = mid_rollout("1").run_command(Command.ABORT)
     stage.run()
     assert (stage.pods, stage.gate) == (all_pods_on(OLD), None)
 
@@ -90,7 +90,7 @@ def test_lowest_partition_never_rises_across_revisions() -> None:
     stage, seen = mid_rollout("1"), []
     moves = (graph(NEXT), graph(NEXT, {"Frontend": 4, "Decode": 8, "Prefill": 4}), graph(OLD))
     for wanted in moves:
-        stage.source(wanted).look()
+        stage.source(wanted).run_pass()
         seen.append(stage.state.lowest_partition or {})
     for before, after in pairwise(seen):
         assert all(after[name] <= number for name, number in before.items())
@@ -127,7 +127,7 @@ def test_rollback_does_not_depend_on_the_crd_keeping_the_rollout_field() -> None
 def test_promote_is_refused_unless_the_crd_keeps_the_rollout_field() -> None:
     stage = resting().source(graph(NEW)).settle()
     stage.unknown = frozenset({FactType.KEPT})
-    stage.look()
+    stage.run_pass()
     assert "spec.rollout" in stage.refusal(Command(CommandKind.PROMOTE, step="50pct"))
 
 
@@ -149,7 +149,7 @@ def test_a_partition_that_is_lowered_by_hand_approves_the_step_that_it_reaches()
 
 
 def test_a_promotion_takes_several_steps_at_once() -> None:
-    stage = mid_rollout().order(Command(CommandKind.PROMOTE, step="100pct"))
+    stage = mid_rollout().run_command(Command(CommandKind.PROMOTE, step="100pct"))
     stage.run()
     assert stage.pods == all_pods_on(NEW)
 

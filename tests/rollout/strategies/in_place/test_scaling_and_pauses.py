@@ -106,7 +106,7 @@ def test_raised_partition_returns_replicas_to_stable() -> None:
 
 def test_raised_partition_is_reported_with_counts() -> None:
     stage = mid_rollout("1", "50pct").source(graph(NEW, rollout=rollout(kept("Decode", 3))))
-    messages = {note.code: note.message for note in stage.look().plan.notes}
+    messages = {note.code: note.message for note in stage.run_pass().plan.notes}
     assert "stable keeps Decode 2 → 3 of 4" in messages["PARTITION_RAISED"]
 
 
@@ -172,8 +172,8 @@ def test_prefill_and_decode_move_in_proportion(
     first = {"Prefill": prefill, "Decode": decode}
     stage = InPlaceStage(graph(OLD, first), policy).settle().source(graph(NEW, first)).settle()
     while stage.gate is not None and stage.gate.step != "100pct":
-        stage.merge(look=False)
-        stage.look()
+        stage.merge(settle=False)
+        stage.run_pass()
         share = int(stage.state.published.step.removesuffix("pct"))  # type: ignore[union-attr]
         assert stage.partitions == {name: left(share, count) for name, count in first.items()}
         stage.settle()

@@ -139,7 +139,7 @@ def test_rollback_removes_traffic_then_the_binding_then_pods(gates: tuple[str, .
     for name in gates[-1:]:
         stage.run(times=3).through(name).run(times=5)
     began = len(change_kinds(stage))
-    stage.source(graph(OLD)).look()
+    stage.source(graph(OLD)).run_pass()
     stage.unknown = frozenset()
     stage.run(times=20)
     assert (stage.pods, stage.bound, stage.traffic) == (all_pods_on(OLD), (OLD, []), ([], [(OLD, 100)]))
@@ -152,13 +152,13 @@ def test_rollback_removes_traffic_then_the_binding_then_pods(gates: tuple[str, .
 def test_shrunken_stable_gets_half_of_the_pods_before_its_traffic() -> None:
     stage = mid_rollout("canary", "half").through("all")
     stage.unknown = frozenset({FactType.DRAINED})
-    stage.run(times=5).source(graph(OLD)).look()
+    stage.run(times=5).source(graph(OLD)).run_pass()
     assert stage.pods == {name: {OLD: count, NEW: count} for name, count in HALF.items()}
     assert (stage.traffic, stage.bound) == (([], [(NEW, 100)]), (NEW, []))
 
 
 def test_an_abort_goes_back_and_offers_it_no_more() -> None:
-    stage = mid_rollout("canary", "half").order(Command.ABORT)
+    stage = mid_rollout("canary", "half").run_command(Command.ABORT)
     stage.run(times=20)
     assert (stage.pods, stage.bound, stage.gate) == (all_pods_on(OLD), (OLD, []), None)
 

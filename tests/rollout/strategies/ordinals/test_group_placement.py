@@ -20,7 +20,7 @@ def simulate(*moves: Move, replicas: int = 4) -> OrdinalSimulation:
     play = OrdinalSimulation(replicas=replicas)
     for move in moves:
         play.move(move)
-        play.look()
+        play.run_pass()
         play.kthena.settle()
     return play
 
@@ -69,7 +69,7 @@ def test_rollback_replaces_unready_groups_first_without_waiting() -> None:
     play = simulate(TO_B, MERGE)
     play.kthena.groups[3] = replace(play.kthena.groups[3], ticks_to_ready=1)
     play.move(("image", A))
-    play.look()
+    play.run_pass()
     play.kthena.apply(play.stage.published).act()
     assert [death.pod.place for death in play.kthena.deaths][-1] == 3
 
@@ -87,7 +87,7 @@ def test_scaled_up_half_way_new_ordinals_are_stable_and_old_ones_stay() -> None:
     play = simulate(*UP_TO_50, ("replicas", 6))
     assert placement(play) == "aabbaa"
     play.move(MERGE)
-    play.look()
+    play.run_pass()
     play.kthena.settle()
     assert placement(play) == "bbbbbb"
 
@@ -119,7 +119,7 @@ def test_scaling_applies_at_once_while_the_template_change_waits_for_a_gate() ->
     play = OrdinalSimulation()
     play.image, play.replicas = B, 6
     play.stage.source(play.wanted)
-    play.look()
+    play.run_pass()
     play.kthena.settle()
     assert placement(play) == "aaaaaa"
     assert play.stage.gate is not None

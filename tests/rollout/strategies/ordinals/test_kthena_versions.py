@@ -85,7 +85,7 @@ def test_single_gate_is_followed_by_the_soak() -> None:
 def test_changing_the_kthena_version_invalidates_the_open_gate() -> None:
     stage = start_rollout(Stage(groups("engine:a"), STEPS), "1")
     late = Released(groups("engine:b"), STEPS, now=stage.now, line=stage.line)
-    late.line.commit(stage.question)
+    late.line.commit(stage.gate_changes)
     late.settle()
     assert (late.in_force, late.gate and late.gate.step) == ((3, 2, "1"), "all")
 
@@ -143,7 +143,7 @@ def test_each_rollback_reorders_roles_and_a_new_stable_resets_them() -> None:
 
 
 def test_repeated_abort_reorders_the_roles_again() -> None:
-    stage = role_by_role().order(Command.ABORT)
+    stage = role_by_role().run_command(Command.ABORT)
     assert (
         role_order(stage),
         "Kthena's controller has restarted: run `gitops-rollout abort" in gate_body(stage),
@@ -151,7 +151,7 @@ def test_repeated_abort_reorders_the_roles_again() -> None:
         ["decode", "prefill"],
         True,
     )
-    assert role_order(stage.order(Command.ABORT)) == ["prefill", "decode"]
+    assert role_order(stage.run_command(Command.ABORT)) == ["prefill", "decode"]
 
 
 def test_proposed_kthena_needs_no_role_reordering() -> None:
@@ -174,7 +174,7 @@ def test_scale_up_waits_for_the_end_of_a_rollout_by_role() -> None:
     more = {**more, "spec": {**more["spec"], "replicas": 3}}  # type: ignore[dict-item]
     stage.source(more).settle()
     assert (at(stage.published, "spec", "replicas"), role_of(stage.published, "decode")["replicas"]) == (2, 4)
-    assert "CONTROLS_HELD" in stage.codes or stage.look().plan.notes
+    assert "CONTROLS_HELD" in stage.codes or stage.run_pass().plan.notes
     stage.through("100pct", "complete").settle()
     assert (at(stage.published, "spec", "replicas"), role_of(stage.published, "decode")["replicas"]) == (3, 6)
 

@@ -20,9 +20,9 @@ PARKED = replace(STEPS, parking=True)
 class Observed(Stage):
     numberings: tuple[Numbering, ...] = ()
 
-    def scene(self, order=None):
+    def plan_input(self, command=None):
         observation = Observation(numberings=self.numberings, stable_recorded=True)
-        return replace(super().scene(order), observation=observation)
+        return replace(super().plan_input(command), observation=observation)
 
 
 class Released(Observed):
@@ -63,7 +63,7 @@ def test_gaps_among_the_instances_of_a_role_are_counted_in_the_worst_group():
 @pytest.mark.parametrize(("first_candidate", "partition"), [(None, 2), (3, 2), (1, 1)])
 def test_rollback_lowers_its_partition_only_to_the_candidate(first_candidate, partition):
     stage = Observed(groups("engine:a"), PARKED).settle()
-    stage.source(groups("engine:b")).settle().through("1", "50pct").order(Command(CommandKind.ABORT))
+    stage.source(groups("engine:b")).settle().through("1", "50pct").run_command(Command(CommandKind.ABORT))
     stage.numberings = (Numbering(WHOLE, (0, 1, 2, 3), first_candidate),)
     assert stage.settle().partition == partition
     stage.numberings = ()
@@ -72,7 +72,7 @@ def test_rollback_lowers_its_partition_only_to_the_candidate(first_candidate, pa
 
 def test_workload_published_parked_without_a_cluster_is_warned():
     stage = Stage(groups("engine:a"), PARKED)
-    stage.look()
+    stage.run_pass()
     assert stage.partition == "100%"
     assert "PARKED_UNRECORDED" in stage.codes
 
@@ -90,7 +90,7 @@ def test_rollout_on_v1_0_ends_parking_until_it_is_asked_for_again():
 @pytest.mark.parametrize(("ordinals", "partition"), [((0, 1, 2, 3, 4), "100%"), ((3, 4, 5, 6, 7), None)])
 def test_scale_up_on_v1_0_is_published_unparked_and_parks_again_without_gaps(ordinals, partition):
     stage = Released(groups("engine:a"), replace(PARKED, proof=Proof.CLUSTER)).settle()
-    stage.source(groups("engine:a", 5)).look()
+    stage.source(groups("engine:a", 5)).run_pass()
     assert (stage.published["spec"]["replicas"], stage.partition) == (5, None)
     stage.numberings = (Numbering(WHOLE, ordinals),)
     assert stage.settle().partition == partition

@@ -99,6 +99,6 @@ def test_a_role_that_differs_by_its_label_alone_is_held_like_a_changed_one() -> 
 def test_a_change_of_strategy_waits_while_a_candidate_exists() -> None:
     stage = published().source(DECODE).settle().through("1")
     whole: dict[str, Object] = {**BOTH, "decode": {**BOTH["decode"], "image": "engine:b"}}
-    stage.source(roles(whole, by_role=False)).look()
+    stage.source(roles(whole, by_role=False)).run_pass()
     assert "CONTROLS_HELD" in stage.codes
     assert at(stage.published, "spec", "rolloutStrategy", "type") == "RoleRollingUpdate"

@@ -78,7 +78,7 @@ def test_with_everything_approved_a_lower_floor_is_followed() -> None:
 
 def test_a_higher_floor_is_published_and_takes_nothing_back() -> None:
     stage = rolling("1", "50pct").source(groups(B, floor=3))
-    stage.look()
+    stage.run_pass()
     assert "PARTITION_RAISED" in stage.codes
     assert stage.in_force == (3, 2, "50pct")
 
@@ -87,7 +87,7 @@ def test_a_higher_floor_is_published_and_takes_nothing_back() -> None:
 def test_scaling_up_creates_new_replicas_on_stable(steps_taken: tuple[str, ...]) -> None:
     stage = rolling(*steps_taken)
     lowest = stage.state.published.lowest
-    stage.source(groups(B, 6)).look()
+    stage.source(groups(B, 6)).run_pass()
     assert stage.in_force == (6, lowest, steps_taken[-1])
     assert "CANDIDATE_UNPINNED" in stage.codes
 

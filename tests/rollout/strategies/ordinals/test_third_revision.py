@@ -27,7 +27,7 @@ def test_the_first_gate_covers_exactly_what_the_second_holds(gates: list[str], f
     partition = stage.partition
     assert stage.gate is not None
     assert stage.gate.step == first
-    stage.merge(look=False)
+    stage.merge(settle=False)
     assert (stage.image, stage.partition) == (C, partition)
 
 
@@ -69,14 +69,14 @@ def test_returning_to_the_second_revision_needs_a_gate_that_moves_nothing() -> N
 
 def test_rollback_finishes_before_the_third_revision_is_offered_again() -> None:
     stage = third_offered_after("1", "50pct").source(groups("engine:a")).settle().source(groups(C))
-    stage.look()
+    stage.run_pass()
     assert "WAITING_FOR_ROLLBACK" in stage.codes
     assert (stage.image, stage.partition, stage.state.offered) == ("engine:a", None, None)
     assert stage.settle().through("complete").state.offered == stage.revision(C)
 
 
 def test_an_abort_of_the_third_goes_back_to_stable_from_the_second() -> None:
-    stage = third_offered_after("1", "50pct").order(Command.ABORT)
+    stage = third_offered_after("1", "50pct").run_command(Command.ABORT)
     assert (stage.image, stage.partition) == ("engine:a", None)
     assert stage.state.rejected is not None
     assert stage.state.rejected.revision == stage.revision(C)

@@ -39,10 +39,10 @@ class AutoscaledStage(ParallelStage):
         super().__init__(uncounted(OLD), policy)
         self.live, self.totals = {}, []
 
-    def scene(self, order=None):
+    def plan_input(self, command=None):
         head = self.head()
         if not isinstance(head, PublishedState) or not self.readable:
-            return super().scene(order)
+            return super().plan_input(command)
         self._follow(head.file.state)
         revisions = [revision.id for revision in head.history]
         facts = [Fact(about, subject) for about in FactType for subject in ("", *revisions)]
@@ -52,7 +52,7 @@ class AutoscaledStage(ParallelStage):
         }
         count = self.live[autoscaling.scaled_revision(head.file.state)]
         scale = LiveScale(count, self.has_autoscaler, 0, self.maximum)
-        return replace(super().scene(order), observation=Observation(answers, scales={WHOLE: scale}))
+        return replace(super().plan_input(command), observation=Observation(answers, scales={WHOLE: scale}))
 
     def _follow(self, state):
         written = {at(value, "metadata", "name"): at(value, "spec", "replicas") for value in self.objects}
@@ -73,12 +73,12 @@ class AutoscaledStage(ParallelStage):
 
     def run(self, passes=8):
         for _ in range(passes):
-            self.later(minutes=1).look()
+            self.later(minutes=1).run_pass()
         return self
 
     def advance(self):
         """Merge the open gate, or else run one pass."""
-        return self.merge(look=False).run(1) if self.gate else self.run(1)
+        return self.merge(settle=False).run(1) if self.gate else self.run(1)
 
     @property
     def counts(self):
@@ -112,7 +112,7 @@ def test_abort_at_any_point_returns_the_autoscaler_without_losing_capacity(passe
     for _ in range(passes):
         stage.advance()
     assert stage.state.stable == old
-    stage.look(Command.ABORT)
+    stage.run_pass(Command.ABORT)
     assert autoscaling.scaled_revision(stage.state) == old
     stage.run(4)
     assert (stage.live, stage.state.autoscaling, min(stage.totals)) == ({old: 8}, None, 8)
@@ -175,8 +175,8 @@ def test_rollout_says_so_if_no_autoscaler_names_the_workload(has_autoscaler):
 class AdaptedStage(ObservedStage):
     """The adapter of Decode has 6 replicas, where the source writes 4."""
 
-    def scene(self, order=None):
-        inputs = super().scene(order)
+    def plan_input(self, command=None):
+        inputs = super().plan_input(command)
         return replace(inputs, observation=replace(inputs.observation, scales={"Decode": LiveScale(6, True)}))
 
 
@@ -185,6 +185,6 @@ def test_count_of_the_source_never_returns_beside_a_scaling_adapter():
     stage = AdaptedStage(old, CLUSTER).settle().through("attach", "replicas").source(new).run(times=2)
     assert stage.gate.counts["Decode"] == 6
     for _ in range(3):
-        stage.merge(look=False).run(times=8)
+        stage.merge(settle=False).run(times=8)
         assert {sizes["Decode"] for sizes in stage.sizes.values()} == {None}
     assert (list(stage.sizes), stage.gate) == (["engine:2.0.0"], None)

@@ -26,9 +26,9 @@ def test_traffic_is_lowered_when_scaling_shrinks_the_candidates_share() -> None:
 def test_no_gate_opens_until_a_pending_scale_up_is_published() -> None:
     counted = policy(step(2, weight=25, name="two"), step("100%", weight=100, name="all"))
     stage = mid_rollout("two", terms=counted)
-    stage.merge(look=False).source(graph(NEW, {"Frontend": 20, "Decode": 4, "Prefill": 4})).look()
+    stage.merge(settle=False).source(graph(NEW, {"Frontend": 20, "Decode": 4, "Prefill": 4})).run_pass()
     assert stage.gate is None
-    stage.look()
+    stage.run_pass()
     assert stage.sizes[OLD]["Frontend"] == 20
 
 

@@ -43,7 +43,7 @@ def test_a_rollback_ends_on_stable_alone() -> None:
 
 
 def test_abort_rolls_back_and_opens_no_new_gate() -> None:
-    stage = mid_rollout("canary", "canary-traffic").order(Command.ABORT)
+    stage = mid_rollout("canary", "canary-traffic").run_command(Command.ABORT)
     stage.through("drained", "drained", "complete").settle()
     assert (stage.sizes, stage.gate) == ({OLD: SIZES}, None)
 
@@ -98,25 +98,25 @@ def test_manual_edit_of_a_graph_is_undone() -> None:
 
 @pytest.mark.parametrize("word", ["abort", "revert"])
 def test_candidate_abandoned_right_after_its_merge_is_scaled_down(word: str) -> None:
-    stage = mid_rollout().merge(look=False)
+    stage = mid_rollout().merge(settle=False)
     if word == "abort":
-        stage.order(Command.ABORT)
+        stage.run_command(Command.ABORT)
     else:
-        stage.source(graph(OLD)).look()
+        stage.source(graph(OLD)).run_pass()
     assert stage.sizes == {OLD: SIZES, NEW: {"Frontend": 0, "Decode": 0, "Prefill": 1}}
 
 
 def test_rollback_after_a_merge_moves_traffic_without_removing_replicas() -> None:
-    stage = mid_rollout("canary", "canary-traffic").merge(look=False)
+    stage = mid_rollout("canary", "canary-traffic").merge(settle=False)
     given = stage.sizes[NEW]
-    stage.source(graph(OLD)).look()
+    stage.source(graph(OLD)).run_pass()
     assert (stage.traffic, stage.sizes[NEW]) == (([], [(OLD, 100)]), given)
     assert given == {"Frontend": 1, "Decode": 2, "Prefill": 2}
 
 
 def test_candidate_replaced_right_after_a_merge_still_drains() -> None:
-    stage = mid_rollout("canary", "canary-traffic", "half").merge(look=False)
-    stage.source(graph("engine:3.0.0")).look()
+    stage = mid_rollout("canary", "canary-traffic", "half").merge(settle=False)
+    stage.source(graph("engine:3.0.0")).run_pass()
     assert (stage.traffic, stage.sizes[NEW]) == (
         ([], [(OLD, 100)]),
         {"Frontend": 1, "Decode": 2, "Prefill": 2},

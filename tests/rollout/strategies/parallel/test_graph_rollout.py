@@ -50,7 +50,7 @@ def test_a_merge_of_a_gate_never_takes_capacity_from_stable() -> None:
     stage = mid_rollout("canary", "canary-traffic", "half", "half-traffic")
     for _ in range(6):
         before = stage.sizes[OLD]
-        stage.merge(look=False)
+        stage.merge(settle=False)
         assert stage.sizes[OLD] == before
         stage.settle()
 

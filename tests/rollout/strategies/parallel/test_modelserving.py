@@ -104,14 +104,14 @@ def test_a_gate_says_what_stable_keeps_and_that_requests_follow() -> None:
 @pytest.mark.parametrize("word", ["abort", "revert"])
 def test_rollback_is_immediate_while_stable_has_all_groups(word: str) -> None:
     stage = rolling("1")
-    back = stage.look(Command.ABORT) if word == "abort" else stage.source(groups(OLD)).look()
+    back = stage.run_pass(Command.ABORT) if word == "abort" else stage.source(groups(OLD)).run_pass()
     assert back is not None
     assert stage.sizes == {OLD: 4, NEW: 0}
 
 
 def test_stable_has_its_groups_back_before_the_candidate_goes() -> None:
     stage = rolling("1", "50pct", "100pct")
-    stage.look(Command.ABORT)
+    stage.run_pass(Command.ABORT)
     assert stage.sizes == {OLD: 4, NEW: 4}
     assert stage.settle().through("stable-traffic").sizes == {OLD: 4, NEW: 0}
     assert stage.settle().through("complete").sizes == {OLD: 4}
@@ -119,7 +119,7 @@ def test_stable_has_its_groups_back_before_the_candidate_goes() -> None:
 
 def test_rollback_proceeds_at_the_deadline_without_confirmation() -> None:
     stage = rolling("1", "50pct", "100pct")
-    stage.look(Command.ABORT)
+    stage.run_pass(Command.ABORT)
     assert stage.later(minutes=11).settle().sizes == {OLD: 4, NEW: 0}
 
 
@@ -136,7 +136,7 @@ def test_without_surge_stable_loses_a_group_for_each_new_one() -> None:
 
 def test_without_surge_rollback_is_immediate() -> None:
     stage = rolling("1", "50pct", policy=NO_SURGE)
-    stage.look(Command.ABORT)
+    stage.run_pass(Command.ABORT)
     assert stage.sizes == {OLD: 4, NEW: 0}
     assert "BACK_AT_ONCE" in stage.codes
 

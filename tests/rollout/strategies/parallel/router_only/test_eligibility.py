@@ -242,10 +242,10 @@ def test_a_planner_that_did_not_change_keeps_routers_and_workers_together() -> N
 class Crowded(GraphStage):
     """A stage with a neighbour whose Dynamo namespace has this workload's namespace as a prefix."""
 
-    def scene(self, order: Command | None = None) -> PlanInput:
-        scene = super().scene(order)
+    def plan_input(self, command: Command | None = None) -> PlanInput:
+        inputs = super().plan_input(command)
         scopes = frozenset({"serving-chat", "serving-chat-eu"})
-        return replace(scene, desired=replace(scene.desired, other_dynamo_namespaces=scopes))
+        return replace(inputs, desired=replace(inputs.desired, other_dynamo_namespaces=scopes))
 
 
 def test_ambiguous_worker_namespace_forces_a_full_graph() -> None:

@@ -107,7 +107,7 @@ class RouterOnlySimulation:
         name, value = move
         match name:
             case "merge" if self.stage.gate is not None:
-                self.stage.merge(look=False)
+                self.stage.merge(settle=False)
             case "router" | "workers" | "sizes":
                 setattr(self, "span" if name == "sizes" else name, value)
                 self.stage.source(router_only.graph(self.router, self.workers, SPANS[self.span]))
@@ -118,7 +118,7 @@ class RouterOnlySimulation:
             case "revert":
                 self.stage.line.commit(revert_of_last_merge(self.stage.line.versions))
             case "abort" | "retry" if not self.stage.refusal(Command(CommandKind(name))):
-                self.stage.look(Command(CommandKind(name)))
+                self.stage.run_pass(Command(CommandKind(name)))
 
     def moments(self, moves: list[Move]) -> Iterator[Moment]:
         """Make each move, settle, and yield every commit except the reverts."""

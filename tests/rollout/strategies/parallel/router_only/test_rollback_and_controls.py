@@ -73,7 +73,7 @@ def test_rollback_of_a_full_revision_restores_workers_and_routers(gates: int) ->
 
 
 def test_abort_rolls_back_and_opens_no_new_gate() -> None:
-    stage = finish_rollback(mid_rollout("canary", "canary-traffic").order(Command.ABORT)).settle()
+    stage = finish_rollback(mid_rollout("canary", "canary-traffic").run_command(Command.ABORT)).settle()
     assert (stage.sizes, stage.gate) == ({OLD: SIZES}, None)
 
 
@@ -234,7 +234,7 @@ def test_under_cluster_proof_a_rollback_ends_automatically() -> None:
 
 
 def test_stable_can_be_scaled_after_an_abort_right_after_the_first_merge() -> None:
-    stage = mid_rollout().merge(look=False)
-    stage.look(Command.ABORT)
+    stage = mid_rollout().merge(settle=False)
+    stage.run_pass(Command.ABORT)
     stage.source(graph(OLD, sizes=SIZES | {"Frontend": 1})).settle()
     assert finish_rollback(stage).sizes == {OLD: SIZES | {"Frontend": 1}}

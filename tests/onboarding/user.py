@@ -9,7 +9,7 @@ from tests import gitrepo
 from tests.cli.shell import run
 
 
-class Desk:
+class User:
     def __init__(self, folder):
         self.folder = folder
         self.origin = gitrepo.make_bare(folder / "specs.git")

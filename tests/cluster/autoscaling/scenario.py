@@ -40,7 +40,7 @@ def image_of(serving):
     return serving["spec"]["template"]["roles"][0]["entryTemplate"]["spec"]["containers"][0]["image"]
 
 
-class AutoscaledScene:
+class AutoscaledScenario:
     """The load needs `demand` groups. The autoscaler gives its target those for its share of the traffic."""
 
     def __init__(self, stage, files=None, *, routed=False):

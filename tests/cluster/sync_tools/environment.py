@@ -25,7 +25,7 @@ def _shipped(folder):
 
 
 @dataclass
-class Scene:
+class Environment:
     tool: SyncTool
     pipeline: ApplyingPipeline
     git: git_http.GitServer
@@ -122,16 +122,16 @@ class Scene:
 
 
 @contextmanager
-def open_scene(tool, folder):
+def open_environment(tool, folder):
     server = tool.objects.server
     pipeline = create_applying_pipeline(server, folder)
     output = {"url": str(pipeline.team.output), "flux": tool.name == "flux"}
     pipeline.overrides.update(apply=False, output=output)
     with git_http.serve(folder) as git:
-        scene = Scene(tool, pipeline, git, KthenaPlayer(server, pipeline.namespace, "chat"))
-        scene.grant_access()
+        environment = Environment(tool, pipeline, git, KthenaPlayer(server, pipeline.namespace, "chat"))
+        environment.grant_access()
         try:
-            yield scene
+            yield environment
         finally:
             _remove_sync_objects(tool)
 

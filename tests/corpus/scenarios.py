@@ -1,6 +1,6 @@
 """The rollout states saved in the corpus, each reached by commits, merges and commands as a team would.
 
-The name of a function in `SCENES` is the name of its folder in the corpus.
+The name of a function in `SCENARIOS` is the name of its folder in the corpus.
 """
 
 from collections.abc import Callable, Mapping
@@ -8,7 +8,7 @@ from collections.abc import Callable, Mapping
 from gitops_rollout.documents.emit import emit
 from gitops_rollout.rollout.state.inputs import Command, CommandKind
 from tests import gitrepo
-from tests.reconcile.support.scenes import STEPS
+from tests.reconcile.support.scenarios import STEPS
 from tests.reconcile.support.specs import config, policy, routed, serving
 from tests.reconcile.support.world import World
 from tests.revision.support.graphs import chat_graph
@@ -42,9 +42,9 @@ def merged(world: World, *steps: str) -> None:
         world.settle()
 
 
-def ordered(world: World, order: Command) -> None:
+def ordered(world: World, command: Command) -> None:
     """Run a command and the passes that follow it."""
-    world.poll(order)
+    world.poll(command)
     world.settle()
 
 
@@ -194,9 +194,9 @@ def draining(world: World) -> None:
     world.settle()
 
 
-SCENES: Mapping[str, Callable[[World], None]] = {
-    scene.__name__: scene
-    for scene in (
+SCENARIOS: Mapping[str, Callable[[World], None]] = {
+    scenario.__name__: scenario
+    for scenario in (
         stable,
         offered,
         first_step,

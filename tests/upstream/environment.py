@@ -29,14 +29,14 @@ spec: {workload: ModelServing/chat, %s}
 
 
 @dataclass
-class Scene:
+class Environment:
     kthena: Kthena
     stage: Stage
     kubelet: Kubelet
     engines: Engines
 
     def commit(self, files: dict[str, str]) -> None:
-        """Commit source files, with `namespace: serving` replaced by the scene's namespace."""
+        """Commit source files, with `namespace: serving` replaced by the environment's namespace."""
         namespace = f"namespace: {self.stage.namespace}"
         self.stage.team.commit(
             {name: text.replace("namespace: serving", namespace) for name, text in files.items()}
@@ -85,7 +85,7 @@ class Scene:
 
 
 @contextmanager
-def open_scene(kthena: Kthena, folder: Path) -> Iterator[Scene]:
+def open_environment(kthena: Kthena, folder: Path) -> Iterator[Environment]:
     server, namespace = kthena.server, f"rolled-{secrets.token_hex(4)}"
     server.ask("POST", "/api/v1/namespaces", {"metadata": {"name": namespace}})
     team, kubeconfig = create_team(folder), folder / "kubeconfig"
@@ -103,6 +103,6 @@ def open_scene(kthena: Kthena, folder: Path) -> Iterator[Scene]:
         try:
             with running(Kubelet(server, namespace, engines)) as kubelet:
                 stage = Stage(team, server, namespace, settings, [RealController(server, namespace, kubelet)])
-                yield Scene(kthena, stage, kubelet, engines)
+                yield Environment(kthena, stage, kubelet, engines)
         finally:
             kthena.clear(namespace)

@@ -1,4 +1,4 @@
-"""Scenes: functions that bring a World to the point just before a pass with real work to do.
+"""Scenarios: functions that bring a World to the point just before a pass with real work to do.
 
 The crash, race and branch protection tests run against each of them.
 """
@@ -124,9 +124,9 @@ def hand_edits(world: World) -> None:
     )
 
 
-SCENES: Mapping[str, Callable[[World], None]] = {
-    scene.__name__: scene
-    for scene in (
+SCENARIOS: Mapping[str, Callable[[World], None]] = {
+    scenario.__name__: scenario
+    for scenario in (
         first_publication,
         two_changes,
         replaced_offer,
@@ -142,7 +142,9 @@ SCENES: Mapping[str, Callable[[World], None]] = {
 }
 
 
-def parametrize_scenes(*quick: str) -> pytest.MarkDecorator:
-    """Parametrize a test over all scenes, and mark those not named in `quick` as slow."""
-    others = (pytest.param(scene, marks=pytest.mark.slow) for scene in SCENES if scene not in quick)
-    return pytest.mark.parametrize("scene", [*quick, *others])
+def parametrize_scenarios(*quick: str) -> pytest.MarkDecorator:
+    """Parametrize a test over all scenarios, and mark those not named in `quick` as slow."""
+    others = (
+        pytest.param(scenario, marks=pytest.mark.slow) for scenario in SCENARIOS if scenario not in quick
+    )
+    return pytest.mark.parametrize("scenario", [*quick, *others])
