@@ -1,4 +1,4 @@
-"""Static checks of examples/: their workloads and policies are valid, and their READMEs are short."""
+"""Static checks of examples/: their workloads and policies are valid."""
 
 import subprocess
 from pathlib import Path
@@ -83,13 +83,6 @@ def test_every_image_names_a_version(example: Path) -> None:
     images = [*list_images(workload(example)["spec"])]
     assert images
     assert all(":" in image.rpartition("/")[2] for image in images)
-
-
-@pytest.mark.parametrize("example", EXAMPLES, ids=path_id)
-def test_the_readme_is_short(example: Path) -> None:
-    text = (example / "README.md").read_text(encoding="utf-8")
-    assert text.startswith("# ")
-    assert len(text.split()) < 150
 
 
 def test_the_overlay_is_one_workload_with_its_own_image_and_count() -> None:

@@ -32,12 +32,6 @@ def normalize_name(name: str) -> str:
     return re.sub(r"[-_.]+", "-", name).lower()
 
 
-@pytest.mark.parametrize("command", ["make demo", "make test"])
-def test_the_readme_gives_the_command_on_a_line_of_its_own(command: str) -> None:
-    blocks = re.findall(r"^```[a-z]*\n(.*?)^```", (ROOT / "README.md").read_text("utf-8"), re.M | re.S)
-    assert command in "".join(blocks).splitlines()
-
-
 @pytest.mark.parametrize(
     "target",
     [

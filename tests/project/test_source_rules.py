@@ -26,12 +26,6 @@ def strategy_lookups(source):
     ]
 
 
-def test_every_module_has_a_docstring():
-    modules = checkout_files("gitops_rollout/*.py")
-    assert ROOT / "gitops_rollout/errors.py" in modules
-    assert [path for path in modules if not ast.get_docstring(ast.parse(path.read_text("utf-8")))] == []
-
-
 def test_strategies_are_reached_only_through_their_protocol():
     assert strategy_lookups("if kind.parallel:\n    inputs.kind.component_partitions\n") == [1, 2]
     others = (

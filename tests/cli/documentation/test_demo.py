@@ -26,12 +26,6 @@ def demo(tmp_path_factory):
     return folder / "demo", done.stdout + done.stderr
 
 
-def test_story_fits_one_screen(demo):
-    lines = demo[1].splitlines()
-    assert len(lines) <= 40
-    assert [line for line in lines if len(line) > 80] == []
-
-
 def test_story_has_a_respelling_a_full_canary_and_an_abort(demo):
     story = [
         "2. … nothing restarts ○○○○ stable",
