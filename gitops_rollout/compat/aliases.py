@@ -37,6 +37,39 @@ def add_alias(module: ModuleType, old: str, entry: str) -> None:
     setattr(owner, old_name, alias)
 
 
+def link_subclasses(base: type[Any], renamed: Mapping[str, str]) -> None:
+    """Apply `link_methods` to a class, and to each subclass when it is defined."""
+
+    def init_subclass(subclass: type[Any], /, **options: Any) -> None:
+        super(base, subclass).__init_subclass__(**options)
+        link_methods(subclass, renamed)
+
+    if renamed:
+        link_methods(base, renamed)
+        base.__init_subclass__ = classmethod(init_subclass)  # type: ignore[assignment]
+
+
+def link_methods(cls: type, renamed: Mapping[str, str]) -> None:
+    """Make the old and the new name of each method run the same code, whichever of them a class overrides."""
+    for old, new in renamed.items():
+        members = next((vars(base) for base in cls.__mro__ if old in vars(base) or new in vars(base)), None)
+        if members and new not in members:
+            setattr(cls, new, members[old])
+        elif members and old not in members:
+            setattr(cls, old, _fixed_alias(old, new, members[new]))
+
+
+def _fixed_alias(old: str, new: str, method: Any) -> Callable[..., Any]:
+    """Call exactly this method. A lookup on `self` would loop when an override calls `super().old()`."""
+
+    @wraps(method)
+    def alias(self: object, *args: Any, **kwargs: Any) -> Any:
+        warn_deprecated(f"{type(self).__name__}.{old}", new, stacklevel=2)
+        return method.__get__(self, type(self))(*args, **kwargs)
+
+    return alias
+
+
 def accept_old_parameters(function: Callable[..., Any], renamed: Mapping[str, str]) -> Callable[..., Any]:
     """Wrap a function so that it also takes the old keywords in `renamed`, and shows its old signature."""
 

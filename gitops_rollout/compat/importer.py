@@ -14,10 +14,17 @@ from importlib.util import find_spec
 from types import ModuleType
 from typing import Any
 
-from gitops_rollout.compat.aliases import accept_old_parameters, add_alias, parse_entry, warn_deprecated
-from gitops_rollout.compat.table import MOVED, RENAMED_MEMBERS
+from gitops_rollout.compat.aliases import (
+    accept_old_parameters,
+    add_alias,
+    link_subclasses,
+    parse_entry,
+    warn_deprecated,
+)
+from gitops_rollout.compat.table import MOVED, RENAMED_MEMBERS, RENAMED_PROTOCOL_METHODS
 
 _PREFIX = "gitops_rollout."
+_LISTED_MODULES = {*MOVED, *RENAMED_MEMBERS, *RENAMED_PROTOCOL_METHODS}
 _REPLACED_VALUES: dict[tuple[str, str], list[Any]] = {}
 """For each old module and name that has been patched: the values to restore, newest last."""
 
@@ -34,7 +41,7 @@ class _Finder:
         fullname: str, path: Sequence[str] | None, target: ModuleType | None = None, /
     ) -> ModuleSpec | None:
         module = fullname.removeprefix(_PREFIX)
-        if module == fullname or (module not in MOVED and module not in RENAMED_MEMBERS):
+        if module == fullname or module not in _LISTED_MODULES:
             return None
         spec = PathFinder.find_spec(fullname, path, target)
         # A spec without a loader is a leftover folder, such as one that holds only __pycache__.
@@ -69,6 +76,10 @@ class _AliasingLoader:
         path = module.__name__.removeprefix(_PREFIX)
         for old, entry in RENAMED_MEMBERS.get(path, {}).items():
             add_alias(module, old, entry)
+        if renamed := RENAMED_PROTOCOL_METHODS.get(path):
+            for value in vars(module).values():
+                if isinstance(value, type) and value.__module__ == module.__name__:
+                    link_subclasses(value, {old: new for old, new in renamed.items() if new in vars(value)})
         if path in MOVED:
             module.__class__ = _ModuleWithOldNames
 

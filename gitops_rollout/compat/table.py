@@ -1208,8 +1208,9 @@ MOVED: dict[str, tuple[str, dict[str, str]]] = {
             "described": "crd_field_schema(definition=crd)",
         },
     ),
+    "kinds.mixins": ("compat.kinds", {}),
     "kinds.one_object": (
-        "kinds.mixins",
+        "compat.kinds",
         {"OneController": "SingleControllerDefaults", "OneObject": "SingleObjectDefaults"},
     ),
     "kinds.owners": ("kinds.protocol", {"DEFAULT": "DEFAULT_REPLICAS", "Owned": "ReplicaOwnership"}),
@@ -4935,3 +4936,36 @@ RENAMED_MEMBERS: dict[str, dict[str, str]] = {
     },
 }
 """Today's module: `Class.old_member` and its new name, or a function whose parameters alone changed."""
+
+RENAMED_PROTOCOL_METHODS: dict[str, dict[str, str]] = {
+    "kinds.protocol": {
+        "adapted": "adapter_components",
+        "answering": "entry_component",
+        "bound": "bind_routers",
+        "carried": "keep_spelling",
+        "emptied": "scale_to_zero",
+        "excused": "waives_errors",
+        "foreign": "autoscaled_components",
+        "heeds": "warning_applies",
+        "made": "child_names",
+        "midway": "mid_update_effects",
+        "mixed": "check_mixed_revisions",
+        "reach": "ordinal_scopes",
+        "remade": "recreated_text",
+        "respelled": "respelling_impact",
+        "restored": "restore_text",
+        "routers_alone": "plan_router_only_update",
+        "strategy_faults": "check_policy",
+        "turned": "reorder_components",
+    },
+    "kinds.observation.observer": {
+        "asked": "desired_replicas",
+        "door": "readiness_port",
+        "expected": "expected_models",
+        "kept_for": "protected_revision",
+        "lacks": "why_not_serving",
+        "serves_whole": "replica_spans_components",
+        "sizes": "pods_per_replica",
+    },
+}
+"""Today's module: the old and new names of methods that other programs implement, and not only call."""

@@ -433,4 +433,4 @@ def _router_only_change(kind: Kind, specs: tuple[Spec, Spec], before: Side, afte
         return RouterOnlyUpdate()
     old = TextWithContracts(was, parallel.router_contracts(was, declared))
     new = TextWithContracts(spec.text, parallel.router_contracts(spec.text, policy.contracts))
-    return parallel.routers_alone(old, new, spec.controls, policy.gateway.component)
+    return parallel.plan_router_only_update(old, new, spec.controls, policy.gateway.component)

@@ -2,7 +2,7 @@
 
 The rest of the program sees a kind only through the `Kind` protocol. Start with `protocol`, which also
 defines the terms "source text" (the fields that make a revision) and "controls" (replicas, partition and the
-like). `registry` looks kinds up, `guarantees` describes controller behaviour, `mixins` holds default methods
+like). `registry` looks kinds up, `guarantees` describes controller behaviour, `capabilities` checks policies
 and `values` reads manifests leniently. `chart_labels` keeps a Helm chart's version out of a revision, and
 `config_map_diff` adds the changed lines of ConfigMaps to a kind's diff. `accelerators` counts GPUs.
 

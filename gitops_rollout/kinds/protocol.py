@@ -1,21 +1,20 @@
 """The `Kind` protocol: everything that the rest of the program needs from a workload kind.
 
-Code outside a kind's package never tests which kind it is handling; it calls these methods. They share a few
-terms:
+A kind subclasses `Kind` and implements `KindCore`. The other base classes are optional capabilities, and
+`capabilities` refuses a policy that needs a missing one. In every class here, a member whose body is `...` is
+required, and any other body is the default.
 
-- The source text (`text`) is the part of a manifest that defines a revision, such as pod templates, exactly
-  as the user wrote it.
-- The controls (`controls`) are the remaining published fields, such as replicas, partition and update
-  strategy. Changing them creates no revision.
-- A component is a ModelServing role or a DynamoGraphDeployment component. The name "*" means the whole
-  workload.
-- `Thresholds` maps each unit that rolls on its own (a component, or "*") to a number.
-- Stable is the revision being replaced. A published object is one on the output branch.
-- The last accepted spec is the most recent one from the source repository that passed validation.
+`check` splits a manifest into two parts, and `render` joins them again:
 
-`Kind.check` splits a manifest into text and controls, and `Kind.render` joins them again. `ParallelObjects`
-and `ComponentPartitions` add the methods that only some rollout strategies need.
+- The source text (`text`) defines a revision, such as the pod templates, exactly as the user wrote it.
+- The controls (`controls`) are the remaining published fields, such as replicas and partition. Changing them
+  creates no revision. Their layout is up to the kind, but shared code reads `metadata`, `replicas`,
+  `components.NAME.replicas` and `restart` if they exist.
+
+`Thresholds` maps each unit that rolls on its own (a component, or "*" for the whole workload) to a number.
 """
+
+# ruff: noqa: ARG002 (most defaults ignore their arguments)
 
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass
@@ -26,11 +25,13 @@ from gitops_rollout.api.json_values import Json, Object
 from gitops_rollout.api.policy.policy import Policy
 from gitops_rollout.api.policy.strategy import Contract, Strategy
 from gitops_rollout.api.problems import Problem
-from gitops_rollout.api.workload import Spec, Thresholds, WorkloadKey
+from gitops_rollout.api.workload import WHOLE, Spec, Thresholds, WorkloadKey
 from gitops_rollout.kinds.guarantees import ControllerGuarantees, MidUpdateEffects, OrdinalScope
 from gitops_rollout.kinds.observation.endpoint import Endpoint
 from gitops_rollout.kinds.observation.observer import WorkloadObserver
 from gitops_rollout.kinds.rendering.injection import Injection
+from gitops_rollout.kinds.validation.policy_rules import check_basic_policy
+from gitops_rollout.kinds.values import read_count, without
 
 
 class ImpactAnalysis(Protocol):
@@ -44,51 +45,12 @@ class ImpactAnalysis(Protocol):
         """Describe a change: its verdict, the affected components and pods, changed paths and warnings."""
         ...
 
-    def respelled(self, old: Spec, new: Spec) -> tuple[ComponentImpact, ...]:
+    def respelling_impact(self, old: Spec, new: Spec) -> tuple[ComponentImpact, ...]:
         """Return the pods that the controller would restart if `new` were applied exactly as written.
 
         `old` and `new` mean the same but are spelled differently, for example `1000m` and `1`.
         """
-        ...
-
-
-DEFAULT_REPLICAS = 1
-"""The replica count that the API server fills in when none is written, for every kind."""
-
-
-class ReplicaOwnership(Protocol):
-    """The methods of `Kind` that hand replica counts between Git and an autoscaler.
-
-    Counts are keyed by component, or by "*" for the whole workload.
-    """
-
-    def without_replicas(self, controls: Object) -> Object:
-        """Return controls that leave the replicas to an autoscaler, so that they are never published.
-
-        For a ModelServing that rolls by groups within one object, `counts` then returns 100 and partitions
-        are percentages.
-        """
-        ...
-
-    def written_counts(self, controls: Object) -> Thresholds:
-        """Return the explicit counts of the units that an autoscaler could scale. Defaults are omitted."""
-        ...
-
-    def with_counts(self, controls: Object, counts: Thresholds) -> Object:
-        """Return the controls with these counts set and all other counts unchanged."""
-        ...
-
-    def without_counts(self, controls: Object, components: Collection[str]) -> Object:
-        """Return the controls with the counts of these components removed."""
-        ...
-
-    def adapted(self, controls: Object) -> frozenset[str]:
-        """Return the components whose count is owned by a scaling adapter from their creation on."""
-        ...
-
-    def always_written(self, controls: Object) -> Thresholds:
-        """Return the counts that Git owns even when an autoscaler scales the rest: the roles in a group."""
-        ...
+        return ()
 
 
 @dataclass(frozen=True, slots=True)
@@ -100,7 +62,94 @@ class CheckResult:
     """All validation errors of the document. Not empty when `spec` is None."""
     warnings: tuple[Problem, ...] = ()
     excusable: Spec | None = None
-    """The spec of a document whose only errors are ones that its policy may waive (see `Kind.excused`)."""
+    """The spec of a document whose only errors are ones that its policy may waive (`Kind.waives_errors`)."""
+
+
+class KindCore(ImpactAnalysis, Protocol):
+    """The members that every kind must implement, together with `footprint` and `impact`."""
+
+    @property
+    def kind(self) -> str:
+        """The Kubernetes kind, such as "ModelServing"."""
+        ...
+
+    @property
+    def short(self) -> str:
+        """The abbreviation used in branch names and on the command line, such as "ms"."""
+        ...
+
+    @property
+    def api_versions(self) -> Sequence[str]:
+        """The supported API versions, such as "workload.serving.volcano.sh/v1alpha1"."""
+        ...
+
+    @property
+    def observed(self) -> WorkloadObserver:
+        """The observer that finds and counts this kind's pods in a live cluster."""
+        ...
+
+    def check(self, value: Object, default_namespace: str) -> CheckResult:
+        """Validate one document and split it into source text and controls. `value` is not mutated."""
+        ...
+
+    def canonical(self, text: Object) -> Json:
+        """Return the canonical form of a source text. Two texts are one revision if their forms are equal."""
+        ...
+
+    def components(self, text: Object) -> Mapping[str, Json]:
+        """Return the canonical form of each component, by name."""
+        ...
+
+    def render(
+        self, text: Object, controls: Object, injection: Injection, partition: Thresholds | None
+    ) -> Object:
+        """Build the object to publish, without the gitops-rollout annotations.
+
+        If `partition` is None, the user's partition from `controls` is written; otherwise these numbers are.
+        A strategy or controller without partitions writes none, and an InPlace graph caps them at the
+        replicas and adds some to protect unchanged workers. The revisioned fields of the result equal `text`
+        plus `injection`, value for value.
+        """
+        ...
+
+
+DEFAULT_REPLICAS = 1
+"""The replica count that the API server fills in when none is written, for every kind."""
+
+
+class ReplicaOwnership(Protocol):
+    """Optional: hand replica counts from Git to an autoscaler. It needs `without_replicas`.
+
+    Counts are keyed by component, or by "*" for the whole workload. By default the only one is `replicas`.
+    """
+
+    def without_replicas(self, controls: Object) -> Object:
+        """Return controls that leave the replicas to an autoscaler, so that they are never published.
+
+        For a ModelServing that rolls by groups within one object, `counts` then returns 100 and partitions
+        are percentages.
+        """
+        return controls
+
+    def written_counts(self, controls: Object) -> Thresholds:
+        """Return the explicit counts of the units that an autoscaler could scale. Defaults are omitted."""
+        return {WHOLE: read_count(controls["replicas"], DEFAULT_REPLICAS)} if "replicas" in controls else {}
+
+    def with_counts(self, controls: Object, counts: Thresholds) -> Object:
+        """Return the controls with these counts set and all other counts unchanged."""
+        return {**controls, "replicas": counts[WHOLE]} if WHOLE in counts else controls
+
+    def without_counts(self, controls: Object, components: Collection[str]) -> Object:
+        """Return the controls with the counts of these components removed."""
+        return without(controls, ("replicas",)) if WHOLE in components else controls
+
+    def adapter_components(self, controls: Object) -> frozenset[str]:
+        """Return the components whose count is owned by a scaling adapter from their creation on."""
+        return frozenset()
+
+    def always_written(self, controls: Object) -> Thresholds:
+        """Return the counts that Git owns even when an autoscaler scales the rest: the roles in a group."""
+        return {}
 
 
 @dataclass(frozen=True, slots=True)
@@ -133,11 +182,11 @@ class GroupedComponents(Protocol):
 
     def groups(self, controls: Object) -> Mapping[str, frozenset[str]]:
         """Return the members of each release group: a set of components that must roll out together."""
-        ...
+        return {}
 
     def paused(self, controls: Object) -> frozenset[str]:
         """Return the components that the user has paused."""
-        ...
+        return frozenset()
 
 
 class ParallelObjects(GroupedComponents, Protocol):
@@ -159,9 +208,12 @@ class ParallelObjects(GroupedComponents, Protocol):
         """
         ...
 
-    def made(self, text: Object, name: str) -> frozenset[str]:
-        """Return the names of the child objects that the controller derives from the object `name`."""
-        ...
+    def child_names(self, text: Object, name: str) -> frozenset[str]:
+        """Return the names of the child objects that the controller derives from the object `name`.
+
+        They matter only if the scopes of two objects can overlap.
+        """
+        return frozenset()
 
     def with_replicas(self, controls: Object, replicas: Thresholds) -> Object:
         """Return the controls with the replicas of the given components set to these values."""
@@ -171,42 +223,42 @@ class ParallelObjects(GroupedComponents, Protocol):
         """Read the desired replicas from a published object. Malformed values count as the default."""
         ...
 
-    def emptied(self, published: Object) -> Object:
+    def scale_to_zero(self, published: Object) -> Object:
         """Return the object scaled to zero, except for components that an autoscaler owns."""
         ...
 
-    def foreign(self, text: Object, controls: Object) -> frozenset[str]:
+    def autoscaled_components(self, text: Object, controls: Object) -> frozenset[str]:
         """Return the components that an autoscaler owns. Their replicas are not changed after creation."""
-        ...
+        return frozenset()
 
     def last_down(self, text: Object) -> frozenset[str]:
         """Return the components to scale down last, because the others depend on them to the end."""
-        ...
+        return frozenset()
 
-    def routers_alone(
+    def plan_router_only_update(
         self, old: TextWithContracts, new: TextWithContracts, controls: Object, answers: str
     ) -> RouterOnlyUpdate:
         """Check whether only routers changed, and they keep the same contracts with the workers of `old`.
 
         `answers` is the component that receives the traffic.
         """
-        ...
+        return RouterOnlyUpdate()
 
     def router_contracts(self, text: Object, declared: Sequence[Contract]) -> tuple[Contract, ...]:
         """Return the contracts between routers and workers, from the text itself and from `declared`."""
-        ...
+        return ()
 
-    def bound(self, value: Object, components: Collection[str], scope: str) -> Object:
+    def bind_routers(self, value: Object, components: Collection[str], scope: str) -> Object:
         """Reduce a rendered object to the given routers, and point them at the workers in `scope`."""
-        ...
+        return value
 
     def restart(self, controls: Object) -> Json:
         """Return the restart request in the controls, if any. A new object must be created without it."""
-        ...
+        return None
 
     def without_restart(self, controls: Object) -> Object:
         """Return the controls without a restart request."""
-        ...
+        return controls
 
 
 class ComponentPartitions(GroupedComponents, Protocol):
@@ -224,7 +276,9 @@ class ComponentPartitions(GroupedComponents, Protocol):
         """Return the controls with no component paused."""
         ...
 
-    def mixed(self, stable: Spec, before: Policy, new: Spec, after: Policy) -> Iterator[Problem]:
+    def check_mixed_revisions(
+        self, stable: Spec, before: Policy, new: Spec, after: Policy
+    ) -> Iterator[Problem]:
         """Yield a problem where changed components of `new` would serve a request with ones of `stable`.
 
         `before` is the policy of stable and `after` the policy of `new`.
@@ -232,198 +286,20 @@ class ComponentPartitions(GroupedComponents, Protocol):
         ...
 
 
-class Kind(ReplicaOwnership, ImpactAnalysis, Protocol):
-    """One workload kind: how to validate, compare, render and observe its objects."""
+class Steps(Protocol):
+    """Optional: roll out in steps. It needs `splits`, `counts` and `read_partition`.
 
-    @property
-    def kind(self) -> str:
-        """The Kubernetes kind, such as "ModelServing"."""
-        ...
-
-    @property
-    def short(self) -> str:
-        """The abbreviation used in branch names and on the command line, such as "ms"."""
-        ...
-
-    @property
-    def api_versions(self) -> Sequence[str]:
-        """The supported API versions, such as "workload.serving.volcano.sh/v1alpha1"."""
-        ...
-
-    @property
-    def filename(self) -> str:
-        """The workload's file name under capacity/ on the output branch, such as "modelserving.yaml"."""
-        ...
+    By default the workload is a single unit, which one gate updates.
+    """
 
     @property
     def splits(self) -> bool:
         """Whether a new revision can roll out in steps, rather than only all at once."""
-        ...
-
-    @property
-    def parallel(
-        self,
-    ) -> ParallelObjects | None:
-        """The methods for one object per revision, or None if all revisions share one object."""
-        ...
-
-    @property
-    def component_partitions(
-        self,
-    ) -> ComponentPartitions | None:
-        """The methods for partitions that count replicas; None if they are ordinals or do not exist."""
-        ...
-
-    @property
-    def observed(self) -> WorkloadObserver:
-        """The observer that finds and counts this kind's pods in a live cluster."""
-        ...
-
-    def under(self, strategy: Strategy | None) -> "Kind":
-        """Return the variant of this kind that implements `strategy`. None selects the kind's default."""
-        ...
-
-    def check(self, value: Object, default_namespace: str) -> CheckResult:
-        """Validate one document and split it into source text and controls. `value` is not mutated."""
-        ...
-
-    def check_update(self, text: Object, controls: Object, new: Spec) -> tuple[Problem, ...]:
-        """Return the forbidden changes in `new`, compared with the last accepted text and controls."""
-        ...
-
-    def heeds(self, warning: Problem) -> bool:
-        """Return whether a warning from `check` applies under this strategy; `check` sees no policy."""
-        ...
-
-    def excused(self, spec: Spec, contracts: Sequence[Contract]) -> bool:
-        """Return whether the policy's contracts waive all errors of a `CheckResult.excusable` spec."""
-        ...
-
-    def strategy_faults(self, spec: Spec, policy: Policy) -> Iterator[Problem]:
-        """Yield the policy settings that this workload cannot follow.
-
-        Paths are relative to the RevisionRollout's `spec`. Settings common to all kinds are validated
-        elsewhere, and this is only called when the policy uses a feature that not every kind supports.
-        """
-        ...
-
-    def canonical(self, text: Object) -> Json:
-        """Return the canonical form of a source text. Two texts are one revision if their forms are equal."""
-        ...
-
-    def carried(self, known: Sequence[Object], new: Object) -> Object:
-        """Return `new` with its unchanged parts spelled as in the `known` texts, which come newest first.
-
-        This keeps a controller that hashes the spelling from restarting unchanged components.
-        """
-        ...
-
-    def components(self, text: Object) -> Mapping[str, Json]:
-        """Return the canonical form of each component, by name."""
-        ...
-
-    def roles(self, text: Object) -> Mapping[str, str]:
-        """Return each component's role in serving a request: router, worker, prefill or decode.
-
-        Components that handle no requests are omitted. The result is empty for a kind without routers.
-        """
-        ...
-
-    def endpoint(self, text: Object, name: str, component: str) -> Endpoint | None:
-        """Describe the serving pods of `component` in the object `name`, or return None."""
-        ...
-
-    def answering(self, text: Object) -> str:
-        """Return the only component that could receive the traffic; empty if there are none or several."""
-        ...
-
-    def by_component(self, controls: Object) -> bool:
-        """Return whether components roll independently (as with RoleRollingUpdate) or all together."""
-        ...
-
-    def labels_by_component(self, controls: Object) -> bool:
-        """Return whether only changed components get a new revision label, so the rest keep running."""
-        ...
+        return False
 
     def counts(self, controls: Object) -> Thresholds:
         """Return the desired replicas of each unit that rolls: {"*": groups}, or replicas by component."""
-        ...
-
-    def floors(self, controls: Object) -> Thresholds:
-        """Return the user's own partition for each unit, as a number. A rollout never goes below it."""
-        ...
-
-    def hold_loosening(self, old: Object, new: Object) -> Object:
-        """Return the controls `new`, with any change that would weaken protection reverted to `old`.
-
-        Used during a rollout, when such a change (a higher maxUnavailable, for example) could replace more
-        pods than a gate approved.
-        """
-        ...
-
-    def promises(self, controls: Object) -> ControllerGuarantees:
-        """Return what the cluster's controller guarantees for a rollout with these controls."""
-        ...
-
-    def midway(self, key: WorkloadKey, before: Object, after: Object, controls: Object) -> MidUpdateEffects:
-        """Describe the effects of rolling back in the middle of an update from `before` to `after`."""
-        ...
-
-    def parked(self, controls: Object) -> Object:
-        """Return the controls with a partition that protects every replica, if setting it restarts nothing.
-
-        This "parking" keeps an upgrade of the controller from restarting an idle workload.
-        """
-        ...
-
-    def remade(self, text: Object, published: Object) -> Object:
-        """Return the text from which a replica of `text` is re-created while `published` is applied."""
-        ...
-
-    def effective_controls(self, controls: Object) -> Object:
-        """Drop the values that are published only because another controller version needs them."""
-        ...
-
-    @property
-    def profile(self) -> str | None:
-        """The controller version or mode that rollouts are planned for, or None if there is none."""
-        ...
-
-    def possible_profiles(self, recorded: str | None) -> Sequence["Kind"]:
-        """Return this kind under each profile that a running rollout may have begun with, preferred first.
-
-        A profile is a controller version, and `recorded` is the one named in the rollout file. The result is
-        empty if the steps do not depend on the profile.
-        """
-        ...
-
-    def reach(self, controls: Object) -> Mapping[str, OrdinalScope]:
-        """Describe how many replicas one ordinal covers, for each unit that has ordinals."""
-        ...
-
-    def turned(self, text: Object, turns: int) -> Object:
-        """Return the text with its components in their `turns`-th order, which is still the same revision.
-
-        Some controllers roll back only when the order changes (see
-        `ControllerGuarantees.rollback_needs_reorder`).
-        """
-        ...
-
-    def retain(self, old: Object, new: Object, components: Collection[str]) -> Object:
-        """Return the controls `new` plus the entries for those `components` that only `old` still has."""
-        ...
-
-    def render(
-        self, text: Object, controls: Object, injection: Injection, partition: Thresholds | None
-    ) -> Object:
-        """Build the object to publish, without the gitops-rollout annotations.
-
-        If `partition` is None, the user's partition from `controls` is written; otherwise these numbers are.
-        A strategy or controller without partitions writes none, and an InPlace graph caps them at the
-        replicas and adds some to protect unchanged workers. The revisioned fields of the result equal `text`
-        plus `injection`, value for value.
-        """
-        ...
+        return {WHOLE: 1}
 
     def read_partition(self, published: Object, controls: Object) -> Thresholds:
         """Read from a published object how many replicas of each unit stay on stable.
@@ -431,12 +307,159 @@ class Kind(ReplicaOwnership, ImpactAnalysis, Protocol):
         That is its partition, or 0 if it has none. With one object per revision, it is the number of desired
         replicas that the new revision's object does not have yet.
         """
-        ...
+        return {WHOLE: 0}
 
-    def restored(self, data: Json, current: Object) -> Object | None:
+    def floors(self, controls: Object) -> Thresholds:
+        """Return the user's own partition for each unit, as a number. A rollout never goes below it."""
+        return dict.fromkeys(self.counts(controls), 0)
+
+    def ordinal_scopes(self, controls: Object) -> Mapping[str, OrdinalScope]:
+        """Describe how many replicas one ordinal covers, for each unit that has ordinals."""
+        return {}
+
+    def hold_loosening(self, old: Object, new: Object) -> Object:
+        """Return the controls `new`, with any change that would weaken protection reverted to `old`.
+
+        Used during a rollout, when such a change (a higher maxUnavailable, for example) could replace more
+        pods than a gate approved.
+        """
+        return new
+
+    def by_component(self, controls: Object) -> bool:
+        """Return whether components roll independently (as with RoleRollingUpdate) or all together."""
+        return False
+
+    def labels_by_component(self, controls: Object) -> bool:
+        """Return whether only changed components get a new revision label, so the rest keep running."""
+        return False
+
+    def retain(self, old: Object, new: Object, components: Collection[str]) -> Object:
+        """Return the controls `new` plus the entries for those `components` that only `old` still has."""
+        return new
+
+
+class Routing(Protocol):
+    """Optional: split traffic between revisions with a route. It needs `endpoint`."""
+
+    def endpoint(self, text: Object, name: str, component: str) -> Endpoint | None:
+        """Describe the serving pods of `component` in the object `name`, or return None."""
+        return None
+
+    def entry_component(self, text: Object) -> str:
+        """Return the only component that could receive the traffic; empty if there are none or several."""
+        return ""
+
+    def roles(self, text: Object) -> Mapping[str, str]:
+        """Return each component's role in serving a request: router, worker, prefill or decode.
+
+        Components that handle no requests are omitted. The result is empty for a kind without routers.
+        """
+        return {}
+
+
+class ControllerBehavior(Protocol):
+    """Optional: the limits and versions of the kind's controller. The defaults describe an ideal one."""
+
+    def promises(self, controls: Object) -> ControllerGuarantees:
+        """Return what the cluster's controller guarantees for a rollout with these controls."""
+        return ControllerGuarantees()
+
+    def check_update(self, text: Object, controls: Object, new: Spec) -> tuple[Problem, ...]:
+        """Return the forbidden changes in `new`, compared with the last accepted text and controls."""
+        return ()
+
+    def keep_spelling(self, known: Sequence[Object], new: Object) -> Object:
+        """Return `new` with its unchanged parts spelled as in the `known` texts, which come newest first.
+
+        This keeps a controller that hashes the spelling from restarting unchanged components.
+        """
+        return new
+
+    def mid_update_effects(
+        self, key: WorkloadKey, before: Object, after: Object, controls: Object
+    ) -> MidUpdateEffects:
+        """Describe the effects of rolling back in the middle of an update from `before` to `after`."""
+        return MidUpdateEffects()
+
+    def parked(self, controls: Object) -> Object:
+        """Return the controls with a partition that protects every replica, if setting it restarts nothing.
+
+        This "parking" keeps an upgrade of the controller from restarting an idle workload.
+        """
+        return controls
+
+    def recreated_text(self, text: Object, published: Object) -> Object:
+        """Return the text from which a replica of `text` is re-created while `published` is applied."""
+        return text
+
+    def reorder_components(self, text: Object, turns: int) -> Object:
+        """Return the text with its components in their `turns`-th order, which is still the same revision.
+
+        Some controllers roll back only when the order changes (see
+        `ControllerGuarantees.rollback_needs_reorder`).
+        """
+        return text
+
+    def restore_text(self, data: Json, current: Object) -> Object | None:
         """Rebuild a source text from the data of a ControllerRevision that the kind's own controller wrote.
 
         Fields missing from `data` are taken from `current`. Return None if the data is unreadable or the
         controller keeps no such history.
         """
-        ...
+        return None
+
+    @property
+    def profile(self) -> str | None:
+        """The controller version or mode that rollouts are planned for, or None if there is none."""
+        return None
+
+    def possible_profiles(self, recorded: str | None) -> Sequence["Kind"]:
+        """Return this kind under each profile that a running rollout may have begun with, preferred first.
+
+        A profile is a controller version, and `recorded` is the one named in the rollout file. The result is
+        empty if the steps do not depend on the profile.
+        """
+        return ()
+
+    def effective_controls(self, controls: Object) -> Object:
+        """Drop the values that are published only because another controller version needs them."""
+        return controls
+
+
+class Kind(KindCore, Steps, Routing, ReplicaOwnership, ControllerBehavior, Protocol):
+    """One workload kind. The members here are optional, and most serve a kind with several strategies."""
+
+    @property
+    def filename(self) -> str:
+        """The workload's file name under capacity/ on the output branch, such as "modelserving.yaml"."""
+        return f"{self.kind.lower()}.yaml"
+
+    def under(self, strategy: Strategy | None) -> "Kind":
+        """Return the variant of this kind that implements `strategy`. None selects the kind's default."""
+        return self
+
+    @property
+    def parallel(self) -> ParallelObjects | None:
+        """The methods for one object per revision, or None if all revisions share one object."""
+        return None
+
+    @property
+    def component_partitions(self) -> ComponentPartitions | None:
+        """The methods for partitions that count replicas; None if they are ordinals or do not exist."""
+        return None
+
+    def check_policy(self, spec: Spec, policy: Policy) -> Iterator[Problem]:
+        """Yield the policy settings that this workload cannot follow.
+
+        Paths are relative to the RevisionRollout's `spec`. Settings common to all kinds are validated
+        elsewhere, and this is only called when the policy uses a feature that not every kind supports.
+        """
+        return check_basic_policy(policy, splits=self.under(policy.strategy).splits)
+
+    def warning_applies(self, warning: Problem) -> bool:
+        """Return whether a warning from `check` applies under this strategy; `check` sees no policy."""
+        return True
+
+    def waives_errors(self, spec: Spec, contracts: Sequence[Contract]) -> bool:
+        """Return whether the policy's contracts waive all errors of a `CheckResult.excusable` spec."""
+        return False

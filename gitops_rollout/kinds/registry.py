@@ -18,6 +18,7 @@ from gitops_rollout.api.policy.strategy import Strategy
 from gitops_rollout.api.settings.relaxed_rules import RelaxedRule
 from gitops_rollout.api.settings.settings import Pipeline
 from gitops_rollout.api.workload import WorkloadKey
+from gitops_rollout.compat.kinds import adapt_kinds
 from gitops_rollout.kinds.dynamograph import schema as dynamograph
 from gitops_rollout.kinds.dynamograph.kind import DYNAMO_GRAPH, DynamoGraphKind
 from gitops_rollout.kinds.dynamograph.observation.metrics import list_graph_exporters
@@ -98,6 +99,7 @@ def known_kinds(
     decide. `known_fields` lists extra field paths that the cluster's CRDs have. Any other registered kind is
     returned unchanged.
     """
+    adapt_kinds(KINDS.values())
     extra_fields = tuple(sorted({strip_indices(path) for path in known_fields}))
     relaxed, installed = upstream.relaxed_rules, upstream.schemas
     serving_rules = UpstreamRules(relaxed, installed.get(MODEL_SERVING.kind, {}))

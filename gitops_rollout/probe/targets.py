@@ -86,7 +86,7 @@ class TargetFinder:
         if not serves or endpoint is None or not _has_labels(pod, endpoint.labels):
             return None
         main = [port for port, is_main in endpoint.ports.items() if is_main]
-        return self.kind.observed.door(pod, spec_text) or (main[0] if len(main) == 1 else None)
+        return self.kind.observed.readiness_port(pod, spec_text) or (main[0] if len(main) == 1 else None)
 
     def _target(self, revision: str, observed: ObservedPod, port: int) -> Target:
         pod, spec_text = self.live[observed.name], self.history[revision].text
@@ -97,7 +97,7 @@ class TargetFinder:
         # A sidecar's readiness says nothing about the model.
         engines = [container for container in containers if infer_engine(container)] or containers[:1]
         # A Dynamo frontend counts as ready once it has found its workers.
-        frontend_port = self.kind.observed.door(pod, spec_text)
+        frontend_port = self.kind.observed.readiness_port(pod, spec_text)
         declared = [
             at(entry, "containerPort") for part in containers for entry in sequence(part.get("ports"))
         ]

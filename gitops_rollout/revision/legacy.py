@@ -54,7 +54,7 @@ def read_legacy_revision(
     if not _is_labelled_for(key, manifest):
         return None
     name, number = text(at(manifest, "metadata", "name")), at(manifest, "revision")
-    restored = kind.restored(at(manifest, "data"), current_text)
+    restored = kind.restore_text(at(manifest, "data"), current_text)
     fault = _find_fault(key, manifest, restored) or _find_uid_mismatch(manifest, uid)
     if fault is not None or restored is None:
         code, why = fault or ("", "")

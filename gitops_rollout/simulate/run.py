@@ -77,7 +77,7 @@ def _unsupported_feature(source: SimulatedSource, name: str) -> str:
         (
             # Neither the adapter nor the autoscaler through which a rollout sizes it is simulated.
             strategy_kind.parallel is not None
-            and bool(strategy_kind.adapted(desired.spec.controls))
+            and bool(strategy_kind.adapter_components(desired.spec.controls))
             and len(_file_names_by_revision(source)) > 1,
             "a parallel rollout of a graph with a scalingAdapter",
         ),

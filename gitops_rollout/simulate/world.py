@@ -292,7 +292,7 @@ class World:
             worker_namespace = kind.parallel.scope(self.location.key.namespace, graph.workers)
             rendered = kind.render(published_text(revision.text, graph), {}, revision.injection, None)
             self._register_templates(
-                kind.parallel.bound(rendered, graph.holds, worker_namespace), revision.id
+                kind.parallel.bind_routers(rendered, graph.holds, worker_namespace), revision.id
             )
 
     def _register_omitted_labels(self, after: PublishedCommit) -> None:

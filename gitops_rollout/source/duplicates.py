@@ -254,7 +254,7 @@ def _accept_if_excused(
     if kind is None or not contracts or shared:
         return item
     text, controls = json.loads(load_content(item))
-    if not kind.excused(Spec(_workload_key(item), text, controls), contracts):
+    if not kind.waives_errors(Spec(_workload_key(item), text, controls), contracts):
         return item
     return replace(item, category=ItemCategory.SPEC, problems=())
 

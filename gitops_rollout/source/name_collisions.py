@@ -92,7 +92,7 @@ class _CollisionCheck:
         if item.category is not ItemCategory.SPEC:
             return frozenset()
         text, _ = json.loads(self.content(item))
-        return self.parallel.made(text, item.name)
+        return self.parallel.child_names(text, item.name)
 
 
 def _with_prefix_warning(item: SourceItem, others: Sequence[WorkloadKey]) -> SourceItem:

@@ -25,6 +25,7 @@ from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.text.wording import describe_absence
 from gitops_rollout.api.workload import Spec, WorkloadKey
 from gitops_rollout.documents.load import Limits, load
+from gitops_rollout.kinds.capabilities import check_capabilities
 from gitops_rollout.kinds.observation.pod_labels import PodLabels
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.kinds.registry import drop_default_strategy, exposure_of
@@ -289,11 +290,10 @@ class Source:
 
     def _is_warning_relevant(self, key: WorkloadKey, warning: Problem) -> bool:
         kind = self.kinds.get(key.kind)
-        # `under` selects the kind's variant for a strategy, and `heeds` tells whether a warning applies to
-        # it. The policy is merged only if the answer depends on the strategy.
-        if kind is None or all(kind.under(strategy).heeds(warning) for strategy in Strategy):
+        # The policy is merged only if the answer depends on the strategy.
+        if kind is None or all(kind.under(strategy).warning_applies(warning) for strategy in Strategy):
             return True
-        return kind.under(self.policy(key).policy.strategy).heeds(warning)
+        return kind.under(self.policy(key).policy.strategy).warning_applies(warning)
 
     def policy(self, key: WorkloadKey, default: str | None = None) -> MergedPolicy:
         """Merge and validate the policy of an accepted spec.
@@ -310,9 +310,11 @@ class Source:
             self.defaults_to_cluster_proof,
             self.unreadable_files,
         )
-        merged = self._resolve_route(
-            merge_policy(selection, self.policies.rollout_policies), key, revision_rollout
-        )
+        merged = merge_policy(selection, self.policies.rollout_policies)
+        if missing := self._find_missing_capabilities(merged, key, revision_rollout):
+            merged = replace(merged, problems=(*merged.problems, *missing))
+        else:
+            merged = self._resolve_route(merged, key, revision_rollout)
         problems = (
             *merged.problems,
             *self._find_unsupported(merged, key),
@@ -375,6 +377,14 @@ class Source:
         kind = replaced.kind if replaced is not None else HTTP_ROUTE
         return route_key(key.namespace, kind, route_name(key, revision_rollout.routing))
 
+    def _find_missing_capabilities(
+        self, merged: MergedPolicy, key: WorkloadKey, revision_rollout: RevisionRollout | None
+    ) -> list[Problem]:
+        kind, route_field = self.kinds.get(key.kind), ""
+        if revision_rollout is not None and revision_rollout.routing is not None:
+            route_field = "route" if revision_rollout.routing.route else "gateway"
+        return list(check_capabilities(kind, merged.policy, route_field)) if kind is not None else []
+
     def _find_unsupported(self, merged: MergedPolicy, key: WorkloadKey) -> Iterator[Problem]:
         """Yield a problem for each part of a policy that the workload or the pipeline cannot support."""
         policy, kind = merged.policy, self.kinds.get(key.kind)
@@ -392,7 +402,7 @@ class Source:
             yield Problem(path="parking", code="POLICY_INVALID", message=why)
         # A policy with problems has no resolved route, so its strategy cannot be checked.
         if kind is not None and policy.uses_optional_features and not merged.problems:
-            yield from kind.strategy_faults(self.specs[key], policy)
+            yield from kind.check_policy(self.specs[key], policy)
 
     def _find_missing_requests(self, merged: MergedPolicy, key: WorkloadKey) -> Iterator[Problem]:
         probes = (check.probe for step in merged.policy.steps for check in step.checks if check.probe)

@@ -62,7 +62,7 @@ class RouteInput:
     @property
     def component(self) -> str:
         """Return the component that serves requests, as configured or inferred, or "" if unknown."""
-        return self.routing.gateway.component or self.kind.answering(self.source_text)
+        return self.routing.gateway.component or self.kind.entry_component(self.source_text)
 
     @property
     def generated_name(self) -> str:

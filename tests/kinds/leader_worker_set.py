@@ -13,7 +13,6 @@ from gitops_rollout.api.policy.strategy import Strategy
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.workload import WHOLE, Spec, Thresholds, WorkloadKey
 from gitops_rollout.kinds.guarantees import OrdinalScope
-from gitops_rollout.kinds.mixins import SingleControllerDefaults, SingleObjectDefaults
 from gitops_rollout.kinds.observation.observer import (
     DesiredReplicas,
     PodMembership,
@@ -41,10 +40,10 @@ class LeaderWorkerSetObserver:
 
     definition = f"leaderworkersets.{GROUP}"
 
-    def door(self, pod: Object, published: Object) -> int | None:
+    def readiness_port(self, pod: Object, published: Object) -> int | None:
         return None
 
-    def lacks(self, ask: PodQuery) -> str:
+    def why_not_serving(self, ask: PodQuery) -> str:
         return ""
 
     def pods(self, name: str) -> Mapping[str, str]:
@@ -54,17 +53,17 @@ class LeaderWorkerSetObserver:
         group = at(pod, "metadata", "labels", f"{LABELS}/group-index")
         return PodMembership("group", str(group)) if group is not None else None
 
-    def asked(self, published: Object, live: Object) -> Mapping[str, DesiredReplicas]:
+    def desired_replicas(self, published: Object, live: Object) -> Mapping[str, DesiredReplicas]:
         groups = read_count(at(published, "spec", "replicas"), 1)
         return {"group": DesiredReplicas(groups, read_count(at(published, "spec", *PARTITION), 0))}
 
-    def sizes(self, text: Object, published: Object) -> Mapping[str, int]:
+    def pods_per_replica(self, text: Object, published: Object) -> Mapping[str, int]:
         return {"group": read_count(at(text, "spec", "leaderWorkerTemplate", "size"), 1)}
 
-    def serves_whole(self, published: Object) -> bool:
+    def replica_spans_components(self, published: Object) -> bool:
         return False
 
-    def kept_for(self, live: Object) -> str:
+    def protected_revision(self, live: Object) -> str:
         return ""
 
     def read(self, live: Object) -> Spec | None:
@@ -87,7 +86,7 @@ OBSERVED: WorkloadObserver = LeaderWorkerSetObserver()
 
 
 @dataclass(frozen=True, slots=True)
-class LeaderWorkerSetKind(SingleObjectDefaults, SingleControllerDefaults):
+class LeaderWorkerSetKind(Kind):
     kind: str = NAME
     short: str = "lws"
     api_versions: Sequence[str] = (f"{GROUP}/v1",)
@@ -147,7 +146,7 @@ class LeaderWorkerSetKind(SingleObjectDefaults, SingleControllerDefaults):
     def hold_loosening(self, old: Object, new: Object) -> Object:
         return new
 
-    def reach(self, controls: Object) -> Mapping[str, OrdinalScope]:
+    def ordinal_scopes(self, controls: Object) -> Mapping[str, OrdinalScope]:
         return {WHOLE: OrdinalScope()}
 
     def without_replicas(self, controls: Object) -> Object:

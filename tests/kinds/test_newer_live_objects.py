@@ -33,4 +33,4 @@ def test_snapshot_takes_a_new_field_of_a_role_from_the_current_spec():
     (role,) = current["spec"]["template"]["roles"]
     snapshot = {"data": [dict(role)]}
     role["fancy"] = "fast"
-    assert MODEL_SERVING.restored(snapshot, current) == current
+    assert MODEL_SERVING.restore_text(snapshot, current) == current

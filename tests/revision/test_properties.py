@@ -28,7 +28,11 @@ def revisions_matching_published(life: Lifecycle) -> list[str]:
     state, matching = life.stage.state, []
     for name in dict.fromkeys(revision_id for revision_id in (state.stable, state.candidate) if revision_id):
         revision = life.head.history[name]
-        text = life.kind.turned(revision.text, state.turns) if name == state.stable else revision.text
+        text = (
+            life.kind.reorder_components(revision.text, state.turns)
+            if name == state.stable
+            else revision.text
+        )
         rendered = life.kind.render(text, state.accepted.controls, revision.injection, state.partition)
         matching += [name] if at(rendered, "spec") == at(life.published, "spec") else []
     return matching

@@ -48,7 +48,7 @@ def test_model_serving_passes_at_every_number_of_groups(version, replicas, unava
     for count in range(replicas + 1):
         scaled = render(kind, manifest, kind.parallel.with_replicas(controls, {WHOLE: count}))
         assert list(model_serving_refusals(scaled, version)) == []
-        assert list(model_serving_refusals(kind.parallel.emptied(scaled), version)) == []
+        assert list(model_serving_refusals(kind.parallel.scale_to_zero(scaled), version)) == []
         assert scaled["spec"]["template"] == render(kind, manifest, controls)["spec"]["template"]
     assert controls_of(render(kind, manifest, controls)) == controls
 

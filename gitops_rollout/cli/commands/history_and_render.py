@@ -127,11 +127,11 @@ def render(
     )
     selected, controls = require_revision(published, name), controls_to_render(kind, state)
     # For `--ordinal`, show what Kthena would really create: most versions combine the ordinal's revision with
-    # the plugins of the published object (`remade`).
+    # the plugins of the published object.
     spec_text = (
         selected.text
         if revision is not None
-        else kind.remade(selected.text, _published_revision(published).text)
+        else kind.recreated_text(selected.text, _published_revision(published).text)
     )
     # `injection` holds the labels that were added to this revision's pod templates.
     manifest = kind.render(spec_text, controls, selected.injection, None)
@@ -180,7 +180,7 @@ def _revision_of_ordinal(kind: Kind, published: PublishedState, ordinal: int, co
     """
     state = published.file.state
     # `reach` has an entry for each part that has ordinals: each role, or `WHOLE` for the whole workload.
-    reach = kind.reach(state.accepted.controls)
+    reach = kind.ordinal_scopes(state.accepted.controls)
     if strategy_traits(kind).object_per_revision or not reach:
         raise BadSettings("its ordinals do not map to revisions: name a --revision")
     by_role = kind.by_component(state.accepted.controls)

@@ -543,12 +543,13 @@ class FactEvaluator:
                 return live
             if isinstance(pods, Unreadable):
                 return pods
-            # `asked` returns each component's desired replicas, and how many the partition protects.
-            desired_by_object[name] = workload_observer.asked(published, live or {})
+            desired_by_object[name] = workload_observer.desired_replicas(published, live or {})
             replicas += counter.replicas(published, pods)
         strategy = strategy_traits(self.kind)
         one_object = not strategy.object_per_revision
-        in_percent = any(scope.in_percent for scope in self.kind.reach(self.state.accepted.controls).values())
+        in_percent = any(
+            scope.in_percent for scope in self.kind.ordinal_scopes(self.state.accepted.controls).values()
+        )
         desired = published_replica_counts(
             self.state, desired_by_object, one_object=one_object, in_percent=in_percent
         )

@@ -422,8 +422,9 @@ class ClusterObserver:
     ) -> Listed:
         """List the controller's own ControllerRevisions, if it would re-create protected pods from them."""
         objects = [live for manifest, live in pairs if manifest.get("kind") == kind.kind and live]
-        # `kept_for` names the revision that pods below the partition are re-created from; empty if none.
-        needs = any(kind.observed.kept_for(live) for live in objects if not isinstance(live, Unreadable))
+        needs = any(
+            kind.observed.protected_revision(live) for live in objects if not isinstance(live, Unreadable)
+        )
         needs = needs or bool(revision_needed_next(kind, published.file.state, published.history, pairs))
         if not needs:
             return ()

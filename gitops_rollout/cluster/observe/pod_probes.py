@@ -40,9 +40,8 @@ def find_non_serving_pods(
         """Return why the pod cannot serve, or an empty string if it can."""
         get_from_pod = partial(cluster.said, pod, port)  # GETs a path, and returns the JSON response
         try:
-            expected_models = kind_observer.expected(pod, manifest, ready_pods)
-            # `lacks` queries the pod and describes what it still lacks to serve those models.
-            return kind_observer.lacks(get_from_pod, expected_models)
+            expected_models = kind_observer.expected_models(pod, manifest, ready_pods)
+            return kind_observer.why_not_serving(get_from_pod, expected_models)
         except ClusterUnavailable as error:
             return Unreadable(f"{text(at(pod, 'metadata', 'name'))} does not report it: {error}")
 
@@ -50,7 +49,6 @@ def find_non_serving_pods(
         probes = {
             text(at(pod, "metadata", "uid")): pool.submit(probe, manifest, pod, port)
             for manifest, pod in ready_pods
-            # `door` returns the port to probe, or None for a pod for which Ready is enough.
-            if (port := kind_observer.door(pod, manifest)) is not None
+            if (port := kind_observer.readiness_port(pod, manifest)) is not None
         }
         return {uid: reason for uid, future in probes.items() if (reason := future.result())}

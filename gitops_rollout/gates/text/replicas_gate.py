@@ -21,7 +21,9 @@ _HANDOVER = "handover-to-autoscaler"
 
 def replicas_gate_lines(key: WorkloadKey, context: GateContext, gate: Gate) -> list[str]:
     """Ask the reviewer to confirm that another field manager owns the replica counts."""
-    with_scaling_adapter = context.kind.adapted(context.state.accepted.controls) & gate.counts.keys()
+    with_scaling_adapter = (
+        context.kind.adapter_components(context.state.accepted.controls) & gate.counts.keys()
+    )
     managers = "(Flux: kustomize-controller, Argo CD: argocd-controller)"
     lines = [
         ChecklistHeading("By merging you confirm that another field manager owns these counts:"),

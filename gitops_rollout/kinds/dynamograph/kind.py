@@ -2,9 +2,7 @@
 
 `DynamoGraphKind` implements the default strategy, Whole, and `under` switches to `NewGraphKind` or
 `InPlaceKind`. The methods are documented on `Kind`; most delegate to the validation, revision, rendering and
-observation packages. `text` is the part of a manifest that defines a revision, and `controls` is the rest,
-such as replicas. A floor is the partition that the user wrote. A contract is a user's declaration that two
-components work together across revisions. An `Injection` holds the labels that we add to pod templates.
+observation packages.
 """
 
 from collections.abc import Collection, Iterator, Mapping, Sequence
@@ -36,7 +34,6 @@ from gitops_rollout.kinds.dynamograph.revision import controls as _controls
 from gitops_rollout.kinds.dynamograph.validation import check, immutable_fields, policy_rules
 from gitops_rollout.kinds.dynamograph.validation.versions import with_assumed_version
 from gitops_rollout.kinds.guarantees import ControllerGuarantees, MidUpdateEffects
-from gitops_rollout.kinds.mixins import SingleControllerDefaults
 from gitops_rollout.kinds.observation.endpoint import Endpoint
 from gitops_rollout.kinds.observation.observer import WorkloadObserver
 from gitops_rollout.kinds.protocol import CheckResult, ComponentPartitions, Kind, ParallelObjects
@@ -45,7 +42,7 @@ from gitops_rollout.kinds.validation.upstream import DEFAULT_RULES, UpstreamRule
 
 
 @dataclass(frozen=True, slots=True)
-class DynamoGraphKind(SingleControllerDefaults):
+class DynamoGraphKind(Kind):
     """Strategy Whole: one gate publishes the new spec, and the operator updates the entire graph."""
 
     operator_mode: Dynamo | None = None
@@ -65,14 +62,12 @@ class DynamoGraphKind(SingleControllerDefaults):
     """The operator's version, the installed CRD and the relaxed rules."""
 
     def under(self, strategy: Strategy | None) -> Kind:
-        """Return the variant of this kind that implements `strategy`. None selects the kind's default."""
         kind_class = _KIND_BY_STRATEGY.get(strategy, DynamoGraphKind)
         parallel = ParallelGraphs(self.operator_mode) if kind_class is NewGraphKind else None
         return kind_class(self.operator_mode, self.known_fields, parallel=parallel, upstream=self.upstream)
 
     @property
     def profile(self) -> str | None:
-        """The controller version or mode that rollouts are planned for, or None if there is none."""
         return self.operator_mode.value if self.operator_mode else None
 
     def check(self, value: Object, default_namespace: str) -> CheckResult:
@@ -84,16 +79,15 @@ class DynamoGraphKind(SingleControllerDefaults):
         problems = immutable_fields.check_update(text, controls, new)
         return with_assumed_version(self.upstream).resolve(problems).errors
 
-    def heeds(self, warning: Problem) -> bool:
+    def warning_applies(self, warning: Problem) -> bool:
         """Return whether a validation warning applies under this strategy."""
         # Validation assumes strategy Whole. The other strategies can honour pauses, partitions and affinity.
         return not (self.splits and _applies_only_to_whole(warning))
 
-    def excused(self, spec: Spec, contracts: Sequence[Contract]) -> bool:
-        """Return whether the policy's contracts waive all errors of a `CheckResult.excusable` spec."""
+    def waives_errors(self, spec: Spec, contracts: Sequence[Contract]) -> bool:
         return policy_rules.contracts_excuse_groups(spec, contracts)
 
-    def strategy_faults(self, spec: Spec, policy: Policy) -> Iterator[Problem]:
+    def check_policy(self, spec: Spec, policy: Policy) -> Iterator[Problem]:
         return policy_rules.check_policy(spec, policy, self.operator_mode, self.upstream.version)
 
     def promises(self, controls: Object) -> ControllerGuarantees:
@@ -104,7 +98,9 @@ class DynamoGraphKind(SingleControllerDefaults):
             else ControllerGuarantees(blocked_reason=_controls.describe_holds(controls))
         )
 
-    def midway(self, key: WorkloadKey, before: Object, after: Object, controls: Object) -> MidUpdateEffects:
+    def mid_update_effects(
+        self, key: WorkloadKey, before: Object, after: Object, controls: Object
+    ) -> MidUpdateEffects:
         """Describe a rollback in the middle of the operator's own update, which only strategy Whole uses."""
         return (
             MidUpdateEffects()
@@ -117,8 +113,7 @@ class DynamoGraphKind(SingleControllerDefaults):
     def canonical(self, text: Object) -> Json:
         return canonical_form.revision_form(text)
 
-    def carried(self, known: Sequence[Object], new: Object) -> Object:
-        """Return `new` with its unchanged parts spelled as in the `known` texts, which come newest first."""
+    def keep_spelling(self, known: Sequence[Object], new: Object) -> Object:
         return spelling.keep_previous_spelling(known, new)
 
     def components(self, text: Object) -> Mapping[str, Json]:
@@ -128,14 +123,12 @@ class DynamoGraphKind(SingleControllerDefaults):
         return manifest.request_roles(text)
 
     def endpoint(self, text: Object, name: str, component: str) -> Endpoint | None:  # noqa: ARG002
-        return None  # A graph that rolls as a whole has no traffic split.
+        return None  # A graph that rolls as a whole has no traffic split; `check_policy` explains that.
 
-    def answering(self, text: Object) -> str:
-        """Return the only component that could receive the traffic; empty if there are none or several."""
+    def entry_component(self, text: Object) -> str:
         return entry_component(text)
 
     def by_component(self, controls: Object) -> bool:
-        """Return whether components roll independently (as with RoleRollingUpdate) or all together."""
         return _controls.moves_by_component(controls)
 
     def labels_by_component(self, controls: Object) -> bool:  # noqa: ARG002
@@ -148,7 +141,6 @@ class DynamoGraphKind(SingleControllerDefaults):
         return _controls.whole_graph_floors(controls)
 
     def hold_loosening(self, old: Object, new: Object) -> Object:
-        """Return the controls `new`, with any change that would weaken protection reverted to `old`."""
         return _controls.defer_unsafe_changes(old, new)
 
     def without_replicas(self, controls: Object) -> Object:
@@ -163,16 +155,10 @@ class DynamoGraphKind(SingleControllerDefaults):
     def without_counts(self, controls: Object, components: Collection[str]) -> Object:
         return _controls.without_counts(controls, components)
 
-    def adapted(self, controls: Object) -> frozenset[str]:
-        """Return the components whose count is owned by a scaling adapter from their creation on."""
+    def adapter_components(self, controls: Object) -> frozenset[str]:
         return _controls.components_with_scaling_adapter(controls)
 
-    def always_written(self, controls: Object) -> Thresholds:  # noqa: ARG002
-        """Return no counts: components are keyed by name, so each count can be handed over on its own."""
-        return {}
-
     def retain(self, old: Object, new: Object, components: Collection[str]) -> Object:
-        """Return the controls `new` plus the entries for those `components` that only `old` still has."""
         return _controls.retain_removed_components(old, new, components)
 
     def render(
@@ -183,7 +169,7 @@ class DynamoGraphKind(SingleControllerDefaults):
     def read_partition(self, published: Object, controls: Object) -> Thresholds:
         return _controls.read_whole_graph_partition(published, controls)
 
-    def restored(self, data: Json, current: Object) -> Object | None:
+    def restore_text(self, data: Json, current: Object) -> Object | None:
         """Rebuild a source text from a ControllerRevision that the kind's own controller wrote."""
         return live_object.restore_source_text(data, current)
 

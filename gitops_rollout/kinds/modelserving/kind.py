@@ -4,9 +4,6 @@
 `ParallelServingKind` for one object per revision. Both adapt to the configured Kthena version, which `Kind`
 calls the profile. The methods are documented on `Kind`; most delegate to the validation, revision, rendering
 and observation packages.
-
-`text` is the part of a manifest that defines a revision, and `controls` is the rest, such as replicas. A
-floor is the partition that the user wrote.
 """
 
 from collections.abc import Collection, Iterator, Mapping, Sequence
@@ -21,7 +18,6 @@ from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.workload import Spec, Thresholds
 from gitops_rollout.kinds.autoscalers.counts import observed_counts
 from gitops_rollout.kinds.guarantees import ControllerGuarantees, OrdinalScope
-from gitops_rollout.kinds.mixins import SingleObjectDefaults
 from gitops_rollout.kinds.modelserving import guarantees, schema
 from gitops_rollout.kinds.modelserving.controllers import CONTROLLERS, KthenaBehavior
 from gitops_rollout.kinds.modelserving.observation import pod_labels
@@ -51,7 +47,7 @@ from gitops_rollout.kinds.values import without
 
 
 @dataclass(frozen=True, slots=True)
-class ModelServingKind(SingleObjectDefaults):
+class ModelServingKind(Kind):
     """The default strategy: one ModelServing, whose partition is lowered step by step."""
 
     controller: KthenaBehavior = CONTROLLERS[LATEST_KTHENA]
@@ -79,7 +75,6 @@ class ModelServingKind(SingleObjectDefaults):
         return self.upstream.for_version(self.controller.version)
 
     def under(self, strategy: Strategy | None) -> Kind:
-        """Return the variant of this kind that implements `strategy`. None selects the kind's default."""
         kind_class = ParallelServingKind if strategy is not None and strategy.parallel else ModelServingKind
         return kind_class(
             self.controller,
@@ -91,7 +86,6 @@ class ModelServingKind(SingleObjectDefaults):
 
     @property
     def profile(self) -> str:
-        """The controller version or mode that rollouts are planned for, or None if there is none."""
         return self.planned_version or self.controller.version.value
 
     @property
@@ -156,7 +150,7 @@ class ModelServingKind(SingleObjectDefaults):
             *immutable_fields.check_v1_1_update(text, new),
         )
 
-    def strategy_faults(self, spec: Spec, policy: Policy) -> Iterator[Problem]:
+    def check_policy(self, spec: Spec, policy: Policy) -> Iterator[Problem]:
         yield from policy_rules.check_policy(policy)
         if policy.strategy is Strategy.PARALLEL:
             yield from check_parallel_policy(spec, policy)
@@ -170,7 +164,7 @@ class ModelServingKind(SingleObjectDefaults):
     def canonical(self, text: Object) -> Json:
         return canonical_form.revision_form(text)
 
-    def carried(self, known: Sequence[Object], new: Object) -> Object:
+    def keep_spelling(self, known: Sequence[Object], new: Object) -> Object:
         return keep_previous_chart_labels(known, new)
 
     def components(self, text: Object) -> Mapping[str, Json]:
@@ -179,13 +173,12 @@ class ModelServingKind(SingleObjectDefaults):
     def endpoint(self, text: Object, name: str, component: str) -> Endpoint | None:
         return pod_labels.role_endpoint(text, name, component)
 
-    def answering(self, text: Object) -> str:
+    def entry_component(self, text: Object) -> str:
         """Return the role that receives traffic by default: the only one, or "" if there are several."""
         names = list(self.components(text))
         return names[0] if len(names) == 1 else ""
 
     def by_component(self, controls: Object) -> bool:
-        """Return whether components roll independently (as with RoleRollingUpdate) or all together."""
         return _controls.rolls_by_role(controls)
 
     def labels_by_component(self, controls: Object) -> bool:
@@ -214,7 +207,6 @@ class ModelServingKind(SingleObjectDefaults):
         return _controls.without_replicas(controls)
 
     def promises(self, controls: Object) -> ControllerGuarantees:
-        """Return what the cluster's controller guarantees for a rollout with these controls."""
         if self.planned_version is not None:
             return guarantees.guarantees_for_running_rollout(
                 controls, self.controller, self._planned_for, assumed=self.version_assumed
@@ -229,16 +221,14 @@ class ModelServingKind(SingleObjectDefaults):
             else {**controls, "floor": guarantees.PARKED_PARTITION}
         )
 
-    def remade(self, text: Object, published: Object) -> Object:
+    def recreated_text(self, text: Object, published: Object) -> Object:
         """Return the text from which a lost group is re-created. Most versions use the published plugins."""
         return text if self.controller.plugins_return else guarantees.with_plugins_from(text, published)
 
-    def reach(self, controls: Object) -> Mapping[str, OrdinalScope]:
-        """Describe how many replicas one ordinal covers, for each unit that has ordinals."""
+    def ordinal_scopes(self, controls: Object) -> Mapping[str, OrdinalScope]:
         return _controls.ordinal_scopes(controls, self.controller)
 
-    def turned(self, text: Object, turns: int) -> Object:
-        """Return the text with its components in their `turns`-th order, which is still the same revision."""
+    def reorder_components(self, text: Object, turns: int) -> Object:
         return guarantees.reorder_roles(text, turns)
 
     def written_counts(self, controls: Object) -> Thresholds:
@@ -254,7 +244,6 @@ class ModelServingKind(SingleObjectDefaults):
         return _controls.explicit_role_counts(controls)
 
     def retain(self, old: Object, new: Object, components: Collection[str]) -> Object:
-        """Return the controls `new` plus the entries for those `components` that only `old` still has."""
         return _controls.retain_removed_roles(old, new, components)
 
     def render(
@@ -283,7 +272,7 @@ class ModelServingKind(SingleObjectDefaults):
     def read_partition(self, published: Object, controls: Object) -> Thresholds:
         return _controls.read_partition(published, controls)
 
-    def restored(self, data: Json, current: Object) -> Object | None:
+    def restore_text(self, data: Json, current: Object) -> Object | None:
         """Rebuild a source text from a ControllerRevision that the kind's own controller wrote."""
         return kthena_history.restore_source_text(data, current)
 
@@ -302,7 +291,7 @@ class ModelServingKind(SingleObjectDefaults):
             return None
         return update_method.plan_image_update(old_text, new, self.controller)
 
-    def respelled(self, old: Spec, new: Spec) -> tuple[ComponentImpact, ...]:
+    def respelling_impact(self, old: Spec, new: Spec) -> tuple[ComponentImpact, ...]:
         return tuple(restarts.restarts_from_respelling(old, new)) if self.controller.spelling_hashed else ()
 
 
@@ -322,13 +311,13 @@ class ParallelServingKind(ModelServingKind):
         # No object is updated in place, so the Kthena version makes no difference.
         return _controls.without_defaults(controls)
 
-    def heeds(self, warning: Problem) -> bool:
+    def warning_applies(self, warning: Problem) -> bool:
         """Drop the warnings about partitions and surge, since no object updates its pods."""
         return warning.code not in ("PARTITION_RESTARTS", "SURGE")
 
     def impact(self, old: Spec, new: Spec) -> Impact:
         found = ModelServingKind.impact(self, old, new)
-        return replace(found, warnings=tuple(filter(self.heeds, found.warnings)))
+        return replace(found, warnings=tuple(filter(self.warning_applies, found.warnings)))
 
     def endpoint(self, text: Object, name: str, component: str) -> Endpoint | None:
         pods = pod_labels.role_endpoint(text, name, component)
@@ -351,7 +340,7 @@ class ParallelServingKind(ModelServingKind):
         counted = self._counted(controls)
         return parallel.parallel_floors(counted, _controls.resolve_floors(counted))
 
-    def reach(self, controls: Object) -> Mapping[str, OrdinalScope]:
+    def ordinal_scopes(self, controls: Object) -> Mapping[str, OrdinalScope]:
         return _controls.ordinal_scopes(self._counted(controls), self.controller)
 
     def _counted(self, controls: Object) -> Object:

@@ -5,6 +5,8 @@ objects; each kind's `WorkloadObserver` interprets them: which pods form a repli
 wanted, and whether a Ready pod can really serve. Nothing here does I/O.
 """
 
+# ruff: noqa: ARG002 (the defaults ignore their arguments)
+
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Protocol
@@ -61,6 +63,11 @@ class WorkloadObserver(Protocol):
     owns it and the live count applies.
     """
 
+    @property
+    def definition(self) -> str:
+        """The name of the kind's CustomResourceDefinition."""
+        ...
+
     def pods(self, name: str) -> Mapping[str, str]:
         """Return the labels that select exactly the pods of the object `name`."""
         ...
@@ -69,23 +76,12 @@ class WorkloadObserver(Protocol):
         """Return the component and replica of a pod, or None if its labels do not identify them."""
         ...
 
-    def asked(self, published: Object, live: Object) -> Mapping[str, DesiredReplicas]:
+    def desired_replicas(self, published: Object, live: Object) -> Mapping[str, DesiredReplicas]:
         """Return the desired replicas of each component."""
         ...
 
-    def sizes(self, text: Object, published: Object) -> Mapping[str, int]:
+    def pods_per_replica(self, text: Object, published: Object) -> Mapping[str, int]:
         """Return the number of pods per replica of each component in the revision `text`."""
-        ...
-
-    def serves_whole(self, published: Object) -> bool:
-        """Return whether a replica spans all components and serves only when all of them do."""
-        ...
-
-    def kept_for(self, live: Object) -> str:
-        """Return the controller's name for the revision from which it re-creates pods below the partition.
-
-        Return an empty string if it needs no such revision.
-        """
         ...
 
     def read(self, live: Object) -> Spec | None:
@@ -96,42 +92,50 @@ class WorkloadObserver(Protocol):
         """Explain why the status shows more than one revision running. Return "" if it shows one."""
         ...
 
-    def door(self, pod: Object, published: Object) -> int | None:
-        """Return the port on which to ask a pod whether it can serve, or None if Ready is enough."""
+    def template(self, text: Object, pod: Object) -> Object:
+        """Return the template for this pod in the revision `text`, or an empty mapping."""
         ...
 
-    def expected(
+    # The remaining methods are optional.
+
+    def replica_spans_components(self, published: Object) -> bool:
+        """Return whether a replica spans all components and serves only when all of them do."""
+        return False
+
+    def protected_revision(self, live: Object) -> str:
+        """Return the controller's name for the revision from which it re-creates pods below the partition.
+
+        Return an empty string if it needs no such revision.
+        """
+        return ""
+
+    def readiness_port(self, pod: Object, published: Object) -> int | None:
+        """Return the port on which to ask a pod whether it can serve, or None if Ready is enough."""
+        return None
+
+    def expected_models(
         self, pod: Object, published: Object, ready: Sequence[tuple[Object, Object]]
     ) -> ExpectedModels:
-        """Return the models that a pod must serve, if `door` returns a port for it.
+        """Return the models that a pod must serve, if `readiness_port` returns a port for it.
 
         `ready` holds a (published object, pod) pair for every Ready pod of the workload.
         """
-        ...
+        return NOTHING_EXPECTED
 
-    def lacks(self, ask: PodQuery, expected: ExpectedModels = NOTHING_EXPECTED) -> str:
+    def why_not_serving(self, ask: PodQuery, expected: ExpectedModels = NOTHING_EXPECTED) -> str:
         """Query a pod and explain why it cannot serve yet, or return "". Errors from `ask` propagate."""
-        ...
-
-    @property
-    def definition(self) -> str:
-        """The name of the kind's CustomResourceDefinition."""
-        ...
+        return ""
 
     def keeps_partitions(self, definition: Object, live: Object) -> bool:
         """Return whether the cluster's CRD stores per-component partitions and its controller obeys them.
 
         If the CRD pruned them, all replicas would update at once.
         """
-        ...
+        return False
 
     def versions(self, definition: Object) -> tuple[str, ...]:
         """Return the controller versions that ship such a CRD, most likely first; empty if unknown."""
-        ...
-
-    def template(self, text: Object, pod: Object) -> Object:
-        """Return the template for this pod in the revision `text`, or an empty mapping."""
-        ...
+        return ()
 
 
 def crd_field_schema(crd: Object, *path: str) -> Json:

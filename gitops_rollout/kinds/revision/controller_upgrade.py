@@ -45,7 +45,7 @@ def count_pods_at_risk(kind: Kind, manifest: Object) -> tuple[PodFootprint, PodF
     spec = kind.observed.read(manifest)
     if spec is None:
         return None
-    desired = kind.observed.asked(manifest, manifest)
+    desired = kind.observed.desired_replicas(manifest, manifest)
     # Pair each component's pod and GPU totals with its replica counts.
     parts = [
         (component, desired[component.name])

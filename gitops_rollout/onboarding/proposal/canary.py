@@ -261,7 +261,7 @@ def explain_limits(
         return reasons
     parallel = replace(BUILT_IN_POLICY, strategy=Strategy.PARALLEL, renames_graph=True)
     # A Gateway would not help a graph that cannot run twice. The first fault is always the missing route.
-    if faults := list(kind.strategy_faults(spec, parallel))[1:]:
+    if faults := list(kind.check_policy(spec, parallel))[1:]:
         return (_FALLBACK_REMEDY.sub("", faults[0].message),)
     gateways = ["/".join(name) for name in finder.gateways_for(key.namespace)]
     choice = f"Choose one of {first_few(gateways)}" if gateways else "Name one"

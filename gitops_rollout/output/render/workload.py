@@ -265,8 +265,8 @@ def _render_object(context: RenderContext, state: State, history: History, graph
         if revision is None:
             return None
         is_stable = revision.id == state.stable
-        # `turned` reorders stable's roles, which makes the controller notice a rollback.
-        text = kind.turned(revision.text, state.turns) if is_stable else revision.text
+        # Reordering stable's roles makes the controller notice a rollback.
+        text = kind.reorder_components(revision.text, state.turns) if is_stable else revision.text
         # `released` lists the components whose replica counts are left out because a scaling adapter owns
         # them.
         controls = kind.without_counts(partitions.controls_to_render(kind, state), graph.released)

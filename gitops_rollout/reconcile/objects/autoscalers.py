@@ -103,7 +103,7 @@ class AutoscalerRewriter:
             state = self._state(key)
             if state is None or not state.graphs:
                 return
-            adapted = self.snapshot.workload_kinds[key].adapted(state.accepted.controls)
+            adapted = self.snapshot.workload_kinds[key].adapter_components(state.accepted.controls)
             components = [name for name in adapted if name.lower() == suffix] if suffix else [WHOLE]
             if components:
                 yield key, state, components[0]

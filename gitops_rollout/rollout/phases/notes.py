@@ -84,7 +84,7 @@ def _warn_of_mid_update_rollback(inputs: PlanInput, builder: PlanBuilder) -> Pla
     begins = builder.rolling_back and previous is not None and previous.offered is not None
     if not begins or stable is None or candidate is None:
         return builder
-    midway = inputs.kind.midway(inputs.key, stable.text, candidate.text, state.accepted.controls)
+    midway = inputs.kind.mid_update_effects(inputs.key, stable.text, candidate.text, state.accepted.controls)
     return (
         builder.note("BACK_IN_MID_UPDATE", _MID_UPDATE_ROLLBACK.format(candidate.id, midway.rollback_effect))
         if midway.rollback_effect
@@ -106,7 +106,7 @@ def warn_of_downtime(inputs: PlanInput, builder: PlanBuilder, gate: Gate | None)
     if gate is None or gate.partition is None or strategy_traits(inputs.kind).object_per_revision:
         return builder
     controls = builder.state.accepted.controls
-    for warning in downtime_warnings(inputs.kind.reach(controls), builder.state.partition, gate):
+    for warning in downtime_warnings(inputs.kind.ordinal_scopes(controls), builder.state.partition, gate):
         builder = builder.note("NONE_READY", f"gate {gate.step}: {warning}")
     return builder
 

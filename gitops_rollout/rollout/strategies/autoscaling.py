@@ -57,8 +57,8 @@ def autoscaled_components(kind: Kind, history: History, state: State) -> frozens
         return frozenset()
     if WHOLE in kind.counts(controls):
         return frozenset({WHOLE} if policy.replicas_from is ReplicasFrom.CLUSTER else ())
-    # Without controls, `foreign` names the workers of a Dynamo planner, which scales each graph itself.
-    adapted = kind.adapted(controls) - kind.parallel.foreign(stable.text, {})
+    # Without controls, only the workers of a Dynamo planner count as autoscaled. It scales each graph itself.
+    adapted = kind.adapter_components(controls) - kind.parallel.autoscaled_components(stable.text, {})
     # A graph is created without a count, which Dynamo refuses if `minAvailable` is above the default.
     return frozenset(
         name

@@ -70,8 +70,8 @@ def _sizes_from_partition(kind: Kind, state: State, counts: Thresholds) -> dict[
     For example, the partition was 2 of 4 groups, and scaling to 8 raised it to 8. Any group from ordinal 2 up
     may run the candidate, so the result is "at most 6 of 8".
     """
-    # `reach` lists the components whose partition is an ordinal. Under InPlace it is a replica count instead.
-    partition, ordinal_scopes = state.partition or {}, kind.reach(state.accepted.controls)
+    # Under InPlace no component has an ordinal scope: its partition is a replica count.
+    partition, ordinal_scopes = state.partition or {}, kind.ordinal_scopes(state.accepted.controls)
     # Updated replicas stay updated when scaling raises the partition, which only protects new replicas.
     lowest_published = state.lowest_partition if ordinal_scopes else None
     result = {}
@@ -95,7 +95,7 @@ def _graph_replicas(kind: Kind, state: State, revision: str) -> Mapping[str, int
     if graph is None:
         return {}
     # A component that a scaling adapter owns is not split: each object has all of its replicas.
-    autoscaled = kind.adapted(state.accepted.controls) & counts.keys() if not graph.workers else ()
+    autoscaled = kind.adapter_components(state.accepted.controls) & counts.keys() if not graph.workers else ()
     return {**{name: counts[name] for name in autoscaled}, **(graph.replicas or counts)}
 
 
@@ -113,7 +113,7 @@ def describe_candidate_size(kind: Kind, state: State) -> str:
 
 def describe_size_at(kind: Kind, state: State, counts: Thresholds, partition: Thresholds) -> str:
     """Describe the size that the candidate would have at `partition`, in the same format."""
-    ordinal_scopes = kind.reach(state.accepted.controls)
+    ordinal_scopes = kind.ordinal_scopes(state.accepted.controls)
     moved = {name: count - min(partition.get(name, count), count) for name, count in counts.items()}
     if not kind.splits or all(moved[name] == count for name, count in counts.items()):
         return "everything"

@@ -204,7 +204,7 @@ def render_graph(kind: Kind, namespace: str, revision: Revision, controls: Objec
     rendered = kind.render(published_text(revision.text, graph), controls, revision.injection, None)
     if kind.parallel is None or not graph.workers:
         return rendered
-    return kind.parallel.bound(rendered, graph.holds, kind.parallel.scope(namespace, graph.workers))
+    return kind.parallel.bind_routers(rendered, graph.holds, kind.parallel.scope(namespace, graph.workers))
 
 
 def read_replicas(kind: Kind, manifest: Object) -> Thresholds:
@@ -214,7 +214,7 @@ def read_replicas(kind: Kind, manifest: Object) -> Thresholds:
 
 def with_components(kind: Kind, text: Object, components: Sequence[str]) -> Object:
     """Reduce a revision's text to the components that one of its graphs holds."""
-    return kind.parallel.bound(text, components, "") if kind.parallel is not None else text
+    return kind.parallel.bind_routers(text, components, "") if kind.parallel is not None else text
 
 
 def graph_controls(kind: Kind, controls: Object, graph: Graph) -> Object:

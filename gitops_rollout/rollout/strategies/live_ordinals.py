@@ -83,4 +83,8 @@ def first_candidates(inputs: PlanInput, builder: PlanBuilder) -> Thresholds:
 
 
 def _is_in_percent(inputs: PlanInput, builder: PlanBuilder, numbering: Numbering) -> bool:
-    return inputs.kind.reach(builder.state.accepted.controls).get(numbering.name, OrdinalScope()).in_percent
+    return (
+        inputs.kind.ordinal_scopes(builder.state.accepted.controls)
+        .get(numbering.name, OrdinalScope())
+        .in_percent
+    )

@@ -130,7 +130,7 @@ def _sends_canary_header(use: PolicyUse) -> bool:
 def _has_operator_pool(use: PolicyUse) -> bool:
     """Return whether requests go to an InferencePool that the workload's operator creates."""
     spec = use.load_spec(use.workloads[0])
-    component = (use.gateway and use.gateway.component) or use.kind.answering(spec.text)
+    component = (use.gateway and use.gateway.component) or use.kind.entry_component(spec.text)
     endpoint = use.kind.under(use.policy.strategy).endpoint(spec.text, spec.key.name, component)
     return endpoint is not None and bool(endpoint.pool)
 

@@ -75,4 +75,4 @@ def test_a_role_scaled_to_zero_is_not_required() -> None:
         ("decode", True),
         ("decode", True),
     ]
-    assert MODEL_SERVING.observed.asked(published, published)["prefill"].replicas == 0
+    assert MODEL_SERVING.observed.desired_replicas(published, published)["prefill"].replicas == 0

@@ -211,5 +211,5 @@ def test_all_pods_of_an_lpx_component_are_observed_as_one_replica():
         {"metadata": {"name": name, "labels": {"nvidia.com/dynamo-component": "decode"}}} for name in "ab"
     ]
     assert len({observer.member(live, manifest) for live in pods}) == 1
-    assert observer.asked(manifest, manifest)["decode"].replicas == 1
-    assert observer.sizes(accepted(manifest).text, manifest)["decode"] == 6
+    assert observer.desired_replicas(manifest, manifest)["decode"].replicas == 1
+    assert observer.pods_per_replica(accepted(manifest).text, manifest)["decode"] == 6

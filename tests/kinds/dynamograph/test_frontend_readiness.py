@@ -116,7 +116,7 @@ def pod(component: str) -> Any:
 )
 def test_expected_models_come_from_the_ready_workers(container: str, models: Any) -> None:
     chat = graph("chat", frontend="", worker=container, decode="args: [--model, not-started]")
-    assert GRAPH_OBSERVER.expected(pod("frontend"), chat, [(chat, pod("worker"))]) == ExpectedModels(
+    assert GRAPH_OBSERVER.expected_models(pod("frontend"), chat, [(chat, pod("worker"))]) == ExpectedModels(
         models, SCOPE
     )
 
@@ -127,6 +127,7 @@ def test_frontend_expects_the_models_of_the_graph_whose_workers_it_uses() -> Non
     routers = graph("r2-chat", frontend=f"env: [{{name: DYN_NAMESPACE_PREFIX, value: {SCOPE}}}]")
     ready = [(stable, pod("worker")), (renamed, pod("worker"))]
     models = [
-        GRAPH_OBSERVER.expected(pod("frontend"), owner, ready).models for owner in (stable, renamed, routers)
+        GRAPH_OBSERVER.expected_models(pod("frontend"), owner, ready).models
+        for owner in (stable, renamed, routers)
     ]
     assert models == [("old",), ("new",), ("old",)]

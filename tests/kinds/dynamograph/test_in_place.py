@@ -103,7 +103,7 @@ def test_changed_worker_does_not_restart_other_workers() -> None:
 
 
 def policy_problems(policy: Policy, value: Object) -> list[Problem]:
-    return [*DYNAMO_GRAPH.strategy_faults(accepted(value), policy)]
+    return [*DYNAMO_GRAPH.check_policy(accepted(value), policy)]
 
 
 ROUTE = Gateway(parents=(), rules=(), component="router", name="chat")
@@ -126,8 +126,8 @@ def test_traffic_splitting_is_accepted_with_a_router_policy() -> None:
 def test_holds_whole_graph_warning_does_not_apply_in_place() -> None:
     holds_graph = Problem(code="HOLDS_WHOLE_GRAPH", path="spec.rollout.components[0].paused", message="")
     other = Problem(code="NO_EFFECT", path="spec.replicas", message="")
-    assert [IN_PLACE.heeds(warning) for warning in (holds_graph, other)] == [False, True]
-    assert DYNAMO_GRAPH.under(Strategy.WHOLE).heeds(holds_graph)
+    assert [IN_PLACE.warning_applies(warning) for warning in (holds_graph, other)] == [False, True]
+    assert DYNAMO_GRAPH.under(Strategy.WHOLE).warning_applies(holds_graph)
 
 
 def test_pools_select_each_revisions_pods_by_the_component_label() -> None:

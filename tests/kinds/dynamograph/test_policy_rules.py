@@ -34,7 +34,7 @@ SERVING = ReleaseGroup("serving", ("router", "decode"))
 
 
 def policy_problems(policy: Policy, value: Object = CHAT) -> list[Problem]:
-    return [*DYNAMO_GRAPH.strategy_faults(accepted(value), policy)]
+    return [*DYNAMO_GRAPH.check_policy(accepted(value), policy)]
 
 
 def with_release_group(*components: str, name: str = "serving") -> Object:
@@ -168,10 +168,10 @@ GROUPS = [
 
 
 def test_in_place_is_refused_when_the_settings_select_grove() -> None:
-    (problem,) = DynamoGraphKind(Dynamo.GROVE).strategy_faults(accepted(CHAT), IN_PLACE)
+    (problem,) = DynamoGraphKind(Dynamo.GROVE).check_policy(accepted(CHAT), IN_PLACE)
     assert (problem.path, problem.message.split(":")[:2]) == ("strategy", ["dynamo", " grove"])
     own = accepted(annotated(CHAT, workload_provider="component"))
-    assert not [*DynamoGraphKind(Dynamo.GROVE).strategy_faults(own, IN_PLACE)]
+    assert not [*DynamoGraphKind(Dynamo.GROVE).check_policy(own, IN_PLACE)]
 
 
 @pytest.mark.parametrize(("policy", "path"), GROUPS)
@@ -222,9 +222,9 @@ def test_routed_component_must_be_in_a_release_group() -> None:
     ],
 )
 def test_routed_component_is_inferred_when_unambiguous(components: tuple[Object, ...], answers: str) -> None:
-    assert DYNAMO_GRAPH.answering(graph(*components)) == answers
+    assert DYNAMO_GRAPH.entry_component(graph(*components)) == answers
 
 
 def test_routed_component_is_inferred_in_v1alpha1_too() -> None:
     services: Object = {"router": service("frontend"), "decode": service()}
-    assert DYNAMO_GRAPH.answering(alpha_graph(services)) == "router"
+    assert DYNAMO_GRAPH.entry_component(alpha_graph(services)) == "router"

@@ -134,7 +134,8 @@ def test_revision_affinity_warns_under_the_whole_strategy() -> None:
     assert warned(value) == [(f"{PATH}.releaseGroups[0].revisionAffinity", "AFFINITY_NOT_KEPT")]
     (warning,) = checked(value).warnings
     heeds = [
-        DYNAMO_GRAPH.under(strategy).heeds(warning) for strategy in (None, Strategy.WHOLE, Strategy.NEW_GRAPH)
+        DYNAMO_GRAPH.under(strategy).warning_applies(warning)
+        for strategy in (None, Strategy.WHOLE, Strategy.NEW_GRAPH)
     ]
     assert heeds == [True, True, False]
 

@@ -85,7 +85,7 @@ def test_graph_that_cannot_run_twice_is_refused(policy, value, words):
     [(Dynamo.GROVE, "v1.2", 1), (Dynamo.GROVE, "v1.3", 0), (Dynamo.LWS, "v1.2", 0)],
 )
 def test_grove_needs_an_operator_that_scales_to_zero(mode, version, faults):
-    assert len(list(kind_of(mode, version).strategy_faults(accepted(MULTINODE), NEW_GRAPH))) == faults
+    assert len(list(kind_of(mode, version).check_policy(accepted(MULTINODE), NEW_GRAPH))) == faults
 
 
 def test_provider_of_the_running_graph_cannot_be_switched():
@@ -100,7 +100,10 @@ def test_new_routers_do_not_borrow_the_workers_of_a_gang(mode, alone):
     contracts = (Contract.between("router", "worker", "v1"),)
     old, new = (TextWithContracts(accepted(value).text, contracts) for value in (MULTINODE, changed))
     assert (
-        kind_of(mode).under(Strategy.PARALLEL).parallel.routers_alone(old, new, {}, "router").components
+        kind_of(mode)
+        .under(Strategy.PARALLEL)
+        .parallel.plan_router_only_update(old, new, {}, "router")
+        .components
         == alone
     )
 
@@ -111,7 +114,7 @@ def test_weight_server_and_standby_engines_belong_to_their_engines_replica():
     labels = {COMPONENT_LABEL: "decode", group: "chat-0-decode", f"{group}-replica-index": "0"}
     pods = [{"metadata": {"name": name, "labels": labels}} for name in ("engine", "weights")]
     assert len({DYNAMO_GRAPH.observed.member(pod, value) for pod in pods}) == 1
-    assert DYNAMO_GRAPH.observed.sizes(value, value) == {"decode": 4}
+    assert DYNAMO_GRAPH.observed.pods_per_replica(value, value) == {"decode": 4}
 
 
 @pytest.mark.parametrize(
@@ -119,7 +122,7 @@ def test_weight_server_and_standby_engines_belong_to_their_engines_replica():
 )
 def test_advice_for_aborting_a_whole_graph_follows_the_release(version, is_abrupt, asks):
     old, new = (accepted(graph(component(sharedMemorySize=size))) for size in ("1Gi", "2Gi"))
-    advice = kind_of(version=version).midway(old.key, old.text, new.text, {}).rollback_effect
+    advice = kind_of(version=version).mid_update_effects(old.key, old.text, new.text, {}).rollback_effect
     assert ("at once" in advice, "dynamoVersion" in advice) == (is_abrupt, asks)
 
 

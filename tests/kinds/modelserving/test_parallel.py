@@ -20,7 +20,7 @@ ACCEPTED = Policy(strategy=Strategy.PARALLEL, renames_graph=True)
 
 def faults(policy: Policy, name: str = "chat") -> list[str]:
     value: Object = {**serving(), "metadata": {"name": name, "namespace": "serving"}}
-    return [problem.path for problem in MODEL_SERVING.strategy_faults(accepted(value), policy)]
+    return [problem.path for problem in MODEL_SERVING.check_policy(accepted(value), policy)]
 
 
 @pytest.mark.parametrize("strategy", [Strategy.PARALLEL, Strategy.NEW_GRAPH])
@@ -46,7 +46,7 @@ def test_replicas_from_the_cluster_are_refused() -> None:
 def test_traffic_splitting_is_accepted_for_every_kthena_version(controller: object) -> None:
     kind = ModelServingKind(controller)  # type: ignore[arg-type]
     policy = routed_policy(strategy=Strategy.PARALLEL, renames_graph=True)
-    assert not [*kind.strategy_faults(accepted(serving()), policy)]
+    assert not [*kind.check_policy(accepted(serving()), policy)]
 
 
 @pytest.mark.parametrize("controller", CONTROLLERS.values(), ids=list(CONTROLLERS))

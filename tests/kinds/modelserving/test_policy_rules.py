@@ -26,14 +26,14 @@ REFUSED = [
 
 @pytest.mark.parametrize(("policy", "path"), REFUSED, ids=[path for _, path in REFUSED])
 def test_graph_only_policy_fields_are_refused(policy: Policy, path: str) -> None:
-    (problem,) = MODEL_SERVING.strategy_faults(accepted(serving()), policy)
+    (problem,) = MODEL_SERVING.check_policy(accepted(serving()), policy)
     assert (problem.path, problem.code) == (path, "POLICY_INVALID")
     assert policy.uses_optional_features
 
 
 @pytest.mark.parametrize("policy", [BUILT_IN_POLICY, Policy(strategy=Strategy.IN_PLACE)])
 def test_default_and_in_place_strategies_are_accepted(policy: Policy) -> None:
-    assert not [*MODEL_SERVING.strategy_faults(accepted(serving()), policy)]
+    assert not [*MODEL_SERVING.check_policy(accepted(serving()), policy)]
 
 
 RELEASES = [(Kthena.V1_0, True), (Kthena.V0_4, True), (Kthena.MAIN, False)]
@@ -42,5 +42,5 @@ RELEASES = [(Kthena.V1_0, True), (Kthena.V0_4, True), (Kthena.MAIN, False)]
 @pytest.mark.parametrize(("version", "refused"), RELEASES)
 def test_route_is_refused_for_kthena_versions_without_stable_ordinals(version: Kthena, refused: bool) -> None:
     kind = ModelServingKind(CONTROLLERS[version], version_assumed=False)
-    problems = [*kind.strategy_faults(accepted(serving()), routed_policy())]
+    problems = [*kind.check_policy(accepted(serving()), routed_policy())]
     assert [problem.path for problem in problems] == (["gateway"] if refused else [])

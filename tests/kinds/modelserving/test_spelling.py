@@ -31,7 +31,7 @@ def edited_spec(edit: Edit) -> Any:
 def restart_cost(edit: Edit, version: Kthena = Kthena.V1_0) -> tuple[int, int]:
     """Return the number of pods and GPUs that the edit would restart."""
     kind = ModelServingKind(CONTROLLERS[version])
-    effects = kind.respelled(edited_spec(lambda _: None), edited_spec(edit))
+    effects = kind.respelling_impact(edited_spec(lambda _: None), edited_spec(edit))
     return sum(effect.pods for effect in effects), sum(effect.gpus for effect in effects)
 
 

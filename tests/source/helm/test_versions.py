@@ -187,10 +187,10 @@ def test_a_version_label_that_a_container_reads_is_part_of_the_revision():
 
 def test_a_bump_that_changes_one_role_leaves_the_labels_of_the_other():
     old, new = two_roles({"helm.sh/chart": "llm-1"}), two_roles({"helm.sh/chart": "llm-2"}, "engine:2")
-    prefill, decode = kind_of(old).carried([old], new)["spec"]["template"]["roles"]
+    prefill, decode = kind_of(old).keep_spelling([old], new)["spec"]["template"]["roles"]
     assert (prefill, decode) == (old["spec"]["template"]["roles"][0], new["spec"]["template"]["roles"][1])
 
 
 def test_a_bump_that_changes_one_component_leaves_the_labels_of_the_graph():
     old, new = graph({"helm.sh/chart": "llm-1"}), graph({"helm.sh/chart": "llm-2"}, "engine:2")
-    assert kind_of(old).carried([old], new) == graph({"helm.sh/chart": "llm-1"}, "engine:2")
+    assert kind_of(old).keep_spelling([old], new) == graph({"helm.sh/chart": "llm-1"}, "engine:2")

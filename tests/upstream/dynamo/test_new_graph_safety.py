@@ -35,7 +35,7 @@ def test_graph_with_an_endpoint_picker_can_be_shut_down(dynamo):
     del component(graph, "Decode")["minAvailable"]  # it needs Grove, which is not installed
     controls = kind.parallel.with_replicas(controls_of(graph), {"Frontend": 0, "Decode": 0, "Epp": 0})
     assert refusal(dynamo, kind.render(graph, controls, Injection({}), None)) == ""
-    assert refusal(dynamo, kind.parallel.emptied(graph)) == ""
+    assert refusal(dynamo, kind.parallel.scale_to_zero(graph)) == ""
 
 
 def test_own_service_holds_a_new_graph_but_the_operators_do_not(graphs):

@@ -66,7 +66,7 @@ class ReplicaCounter:
             for member, member_pods in pods_by_member.items()
             if self._is_serving(member, member_pods, revisions, published)
         }
-        if self.kind.observed.serves_whole(published):
+        if self.kind.observed.replica_spans_components(published):
             # A replica is a ModelServing group, with pods of every role. It serves only if all of them do.
             serving = {
                 member
@@ -133,7 +133,7 @@ class ReplicaCounter:
 
         Revisions that produce the same pods agree on this, so `min` merely picks one of them.
         """
-        return self.kind.observed.sizes(self.history[min(revisions)].text, published)
+        return self.kind.observed.pods_per_replica(self.history[min(revisions)].text, published)
 
     def _components(self, revisions: Collection[str], published: Object) -> Collection[str]:
         """Return the components in which such a replica has pods."""

@@ -31,7 +31,7 @@ def _number_replicas(
 ) -> Iterator[Numbering]:
     """Yield the numbering of an object's groups or, if it rolls by role, of each role in each group."""
     kind = counter.kind
-    whole = kind.observed.serves_whole(published)
+    whole = kind.observed.replica_spans_components(published)
     lists: dict[tuple[str, str], dict[int, bool]] = {}
     for pod in pods:
         member = kind.observed.member(pod, published)
@@ -42,7 +42,7 @@ def _number_replicas(
         runs_candidate[member.ordinal] = runs_candidate.get(member.ordinal, False) or is_candidate
     sizes = kind.counts(counter.state.accepted.controls)
     if whole:  # an autoscaler may own this count
-        desired = kind.observed.asked(published, live).values()
+        desired = kind.observed.desired_replicas(published, live).values()
         sizes = {WHOLE: max((component.replicas for component in desired), default=0)}
     for (name, _), runs_candidate in sorted(lists.items()):
         yield _build_numbering(name, runs_candidate, sizes.get(name, 0))

@@ -53,7 +53,7 @@ def revision_needed_next(
     else:
         return ""
     partitioned = kind.render(stable.text, controls, stable.injection, partition)
-    return kind.observed.kept_for({**live, "spec": partitioned.get("spec")})
+    return kind.observed.protected_revision({**live, "spec": partitioned.get("spec")})
 
 
 def check_revision_recorded(name: str, namespace: str, controller_revisions: Listed) -> Finding:
@@ -81,7 +81,9 @@ def check_stable_restorable(
     It must also belong to the live object. `controller_revisions` are those labelled with the workload's
     name.
     """
-    current = kind.observed.kept_for(live)  # the revision from which protected groups are re-created
+    current = kind.observed.protected_revision(
+        live
+    )  # the revision from which protected groups are re-created
     if not current:
         return Finding(Answer.YES)
     command = _LIST_COMMAND.format(key.namespace)

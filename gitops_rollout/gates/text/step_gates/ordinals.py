@@ -30,7 +30,7 @@ def ordinal_lines(context: GateContext, gate: Gate) -> list[str]:
         lines.append(f"- {state.candidate} is abandoned: its pods restart")
     nothing = f"- no pod moves: {gate.revision} continues from its current step"
     lines = [STEP_HEADING, *(lines or [nothing])]
-    scopes = context.kind.reach(state.accepted.controls)
+    scopes = context.kind.ordinal_scopes(state.accepted.controls)
     lines += [
         f"- WARN NONE_READY: {warning}" for warning in downtime_warnings(scopes, partition_before, gate)
     ]
@@ -53,9 +53,8 @@ def _moved_lines(
     far. If that was 4, ordinals 4 and 5 may already run the candidate, and the line says so.
     """
     kind, controls, after = context.kind, context.state.accepted.controls, gate.partition or {}
-    # `reach` tells how many replicas one ordinal covers. `promises` returns the controller's guarantees: the
-    # partition can be raised safely only if a replaced group keeps its ordinal.
-    scopes, keeps_ordinals = kind.reach(controls), kind.promises(controls).can_raise_partition
+    # The partition can be raised safely only if a replaced group keeps its ordinal.
+    scopes, keeps_ordinals = kind.ordinal_scopes(controls), kind.promises(controls).can_raise_partition
     for name, partition in sorted(before.items()):
         count, first = gate.counts.get(name, partition), after.get(name, partition)
         end, scope = min(partition, count), scopes.get(name, OrdinalScope())
@@ -104,7 +103,7 @@ def _single_step_lines(context: GateContext) -> list[str]:
     why = context.kind.promises(state.accepted.controls).single_step_reason
     if not why:
         return []
-    scopes = context.kind.reach(state.accepted.controls)
+    scopes = context.kind.ordinal_scopes(state.accepted.controls)
     limits = sorted({_unavailability_limit(name, scope) for name, scope in scopes.items()})
     return ["", f"In one step: {_restart_total(context.impact)}, {'; '.join(limits)}.", f"{why}."]
 

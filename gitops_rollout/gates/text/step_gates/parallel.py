@@ -119,7 +119,7 @@ def _autoscaled_component_lines(context: GateContext, gate: Gate) -> list[str]:
         and (graph is None or not graph.workers or component.name in graph.holds)
     ]
     with_scaling_adapter = sorted(
-        component.name for component in components if component.name in kind.adapted(controls)
+        component.name for component in components if component.name in kind.adapter_components(controls)
     )
     lines = [
         f"- {component.name}: 0 → {component.pods} pods at once, {component.gpus} GPUs: "

@@ -65,4 +65,4 @@ def _mid_update_effects(key: WorkloadKey, context: GateContext) -> MidUpdateEffe
     stable, other = history.get(state.stable), history.get(state.candidate or state.offered)
     if stable is None or other is None:
         return MidUpdateEffects()
-    return context.kind.midway(key, stable.text, other.text, state.accepted.controls)
+    return context.kind.mid_update_effects(key, stable.text, other.text, state.accepted.controls)

@@ -44,13 +44,12 @@ _GROUP_LABELS = (
 _UPDATING_PHASES = ("Pending", "InProgress")
 
 
-class GraphObserver:
+class GraphObserver(WorkloadObserver):
     """The `WorkloadObserver` for DynamoGraphDeployment."""
 
-    __slots__ = ()
     definition = "dynamographdeployments.nvidia.com"
 
-    def door(self, pod: Object, published: Object) -> int | None:
+    def readiness_port(self, pod: Object, published: Object) -> int | None:
         """Return the port on which to ask a frontend pod whether it can serve; None for other pods."""
         component = GraphManifest(published).by_name().get(_component_name(pod))
         # In a graph with an endpoint picker, each worker has its own frontend sidecar.
@@ -59,7 +58,7 @@ class GraphObserver:
         )
         return FRONTEND_PORT if has_frontend else None
 
-    def expected(
+    def expected_models(
         self, pod: Object, published: Object, ready: Sequence[tuple[Object, Object]]
     ) -> ExpectedModels:
         """Return the models that a frontend pod must serve, given the `ready` (published graph,
@@ -77,7 +76,7 @@ class GraphObserver:
         own_graph, namespace = GraphManifest(published), as_string(at(pod, "metadata", "namespace"))
         return expected_models(namespace, own_graph, own_graph.by_name()[_component_name(pod)], components)
 
-    def lacks(self, ask: PodQuery, expected: ExpectedModels = NOTHING_EXPECTED) -> str:
+    def why_not_serving(self, ask: PodQuery, expected: ExpectedModels = NOTHING_EXPECTED) -> str:
         return why_frontend_cannot_serve(ask, expected)
 
     def pods(self, name: str) -> Mapping[str, str]:
@@ -102,7 +101,7 @@ class GraphObserver:
         group = next(groups, "")
         return PodMembership(component.name, group) if group else None
 
-    def asked(self, published: Object, live: Object) -> Mapping[str, DesiredReplicas]:
+    def desired_replicas(self, published: Object, live: Object) -> Mapping[str, DesiredReplicas]:
         """Return each component's desired replicas, and how many of them its partition protects."""
         live_components, partitions = GraphManifest(live).by_name(), _published_partitions(published)
         desired = {
@@ -114,7 +113,7 @@ class GraphObserver:
             for name, replicas in desired.items()
         }
 
-    def sizes(self, text: Object, published: Object) -> Mapping[str, int]:
+    def pods_per_replica(self, text: Object, published: Object) -> Mapping[str, int]:
         """Return the least number of pods in a replica of each component. See `member` for LPX."""
         lpx_replicas = {
             part.name: part.replicas for part in GraphManifest(published).components() if part.is_lpx
@@ -123,14 +122,6 @@ class GraphObserver:
             name: component.pods_per_replica * pods_per_node(component) * lpx_replicas.get(name, 1)
             for name, component in GraphManifest(text).by_name().items()
         }
-
-    def serves_whole(self, published: Object) -> bool:  # noqa: ARG002
-        """Return False: each component has its own replicas."""
-        return False
-
-    def kept_for(self, live: Object) -> str:  # noqa: ARG002
-        """Return "": the operator is not known to store any revision."""
-        return ""
 
     def read(self, live: Object) -> Spec | None:
         return read_live(live).spec
@@ -144,10 +135,6 @@ class GraphObserver:
         """Return whether the CRD has `spec.rollout` and the operator reports on it in the status."""
         rollout_fields = mapping(crd_field_schema(definition, "spec", "rollout")).get("properties")
         return bool(rollout_fields) and bool(at(live, "status", "rollout", "stableRevision"))
-
-    def versions(self, definition: Object) -> tuple[str, ...]:  # noqa: ARG002
-        """Return no versions: they are not inferred from the CRD, because the operator reports its own."""
-        return ()
 
     def template(self, text: Object, pod: Object) -> Object:
         component = GraphManifest(text).by_name().get(_component_name(pod))

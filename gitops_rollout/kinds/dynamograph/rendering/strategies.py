@@ -42,7 +42,7 @@ class GroupedGraph:
 
 
 @dataclass(frozen=True, slots=True)
-class ParallelGraphs(GroupedGraph):
+class ParallelGraphs(GroupedGraph, ParallelObjects):
     """The `ParallelObjects` implementation for strategy Parallel."""
 
     operator_mode: Dynamo | None = None
@@ -54,7 +54,7 @@ class ParallelGraphs(GroupedGraph):
     def scope(self, namespace: str, name: str) -> str:
         return parallel.dynamo_namespace(namespace, name)
 
-    def made(self, text: Object, name: str) -> frozenset[str]:
+    def child_names(self, text: Object, name: str) -> frozenset[str]:
         return names.child_object_names(text, name)
 
     def with_replicas(self, controls: Object, replicas: Thresholds) -> Object:
@@ -63,16 +63,16 @@ class ParallelGraphs(GroupedGraph):
     def replicas(self, published: Object) -> Thresholds:
         return parallel.component_counts(_controls.controls_of(published))
 
-    def emptied(self, published: Object) -> Object:
+    def scale_to_zero(self, published: Object) -> Object:
         return keep_endpoint_pickers(parallel.scale_to_zero(published))
 
-    def foreign(self, text: Object, controls: Object) -> frozenset[str]:
+    def autoscaled_components(self, text: Object, controls: Object) -> frozenset[str]:
         return parallel.autoscaled_components(text, controls)
 
     def last_down(self, text: Object) -> frozenset[str]:
         return parallel.components_scaled_down_last(text)
 
-    def routers_alone(
+    def plan_router_only_update(
         self, old: TextWithContracts, new: TextWithContracts, controls: Object, answers: str
     ) -> RouterOnlyUpdate:
         return router_only.detect_router_only_update(old, new, controls, answers, self.operator_mode)
@@ -80,7 +80,7 @@ class ParallelGraphs(GroupedGraph):
     def router_contracts(self, text: Object, declared: Sequence[Contract]) -> tuple[Contract, ...]:
         return router_only.router_contracts(text, declared)
 
-    def bound(self, value: Object, components: Collection[str], scope: str) -> Object:
+    def bind_routers(self, value: Object, components: Collection[str], scope: str) -> Object:
         return router_only.bind_routers(value, components, scope)
 
     def restart(self, controls: Object) -> Json:
@@ -91,7 +91,7 @@ class ParallelGraphs(GroupedGraph):
 
 
 @dataclass(frozen=True, slots=True)
-class PartitionedGraph(GroupedGraph):
+class PartitionedGraph(GroupedGraph, ComponentPartitions):
     """The `ComponentPartitions` implementation for strategy InPlace."""
 
     def with_groups(self, controls: Object, groups: Mapping[str, Collection[str]]) -> Object:
@@ -100,7 +100,9 @@ class PartitionedGraph(GroupedGraph):
     def without_pauses(self, controls: Object) -> Object:
         return in_place.without_pauses(controls)
 
-    def mixed(self, stable: Spec, before: Policy, new: Spec, after: Policy) -> Iterator[Problem]:
+    def check_mixed_revisions(
+        self, stable: Spec, before: Policy, new: Spec, after: Policy
+    ) -> Iterator[Problem]:
         return mixed_revisions.check_mixed_revisions(
             mixed_revisions.RevisionWithPolicy(stable, before), mixed_revisions.RevisionWithPolicy(new, after)
         )

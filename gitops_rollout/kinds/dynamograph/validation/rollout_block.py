@@ -146,7 +146,7 @@ def check_contracts(graph: GraphManifest) -> Iterator[Problem]:
 def warn_holds_whole_graph(graph: GraphManifest) -> Iterator[Problem]:
     """Warn that under strategy Whole, one component's partition or pause blocks the entire graph.
 
-    The policy is not known here, so `Kind.heeds` drops the warning under other strategies.
+    The policy is not known here, so `Kind.warning_applies` drops the warning under other strategies.
     """
     for path, entry in _entries(graph, "components"):
         for field in ("partition", "paused"):
@@ -159,7 +159,7 @@ def warn_holds_whole_graph(graph: GraphManifest) -> Iterator[Problem]:
 
 
 def warn_affinity_not_kept(graph: GraphManifest) -> Iterator[Problem]:
-    """Warn that strategy Whole cannot keep a request within one revision. `Kind.heeds` filters this too."""
+    """Warn that strategy Whole cannot keep a request within one revision. Other strategies drop this too."""
     for path, group in _entries(graph, "releaseGroups"):
         if group.get("revisionAffinity") == "required":
             message = (

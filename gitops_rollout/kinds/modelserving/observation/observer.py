@@ -9,7 +9,7 @@ manifest that defines a revision.
 """
 
 import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping
 
 from gitops_rollout.api.controllers import Kthena
 from gitops_rollout.api.json_values import Object, at, mapping
@@ -26,11 +26,8 @@ from gitops_rollout.kinds.modelserving.schema import (
     ROLE_ROLLING_UPDATE,
 )
 from gitops_rollout.kinds.observation.observer import (
-    NOTHING_EXPECTED,
     DesiredReplicas,
-    ExpectedModels,
     PodMembership,
-    PodQuery,
     WorkloadObserver,
     crd_field_schema,
 )
@@ -39,28 +36,10 @@ from gitops_rollout.kinds.values import read_count
 _ROLLING_CONFIG_PATH = ("spec", "rolloutStrategy", "rollingUpdateConfiguration")
 
 
-class ServingObserver:
-    """The `WorkloadObserver` for ModelServing."""
+class ServingObserver(WorkloadObserver):
+    """The `WorkloadObserver` for ModelServing. It queries no pod: the readiness probe asks the engine."""
 
-    __slots__ = ()
     definition = f"modelservings.{GROUP}"
-
-    def door(self, pod: Object, published: Object) -> int | None:  # noqa: ARG002
-        """Return no port to query: the pod's readiness probe already asks the engine whether it can serve."""
-        return None
-
-    def expected(
-        self,
-        pod: Object,  # noqa: ARG002
-        published: Object,  # noqa: ARG002
-        ready: Sequence[tuple[Object, Object]],  # noqa: ARG002
-    ) -> ExpectedModels:
-        """Expect no particular models, since pods are not queried."""
-        return NOTHING_EXPECTED
-
-    def lacks(self, ask: PodQuery, expected: ExpectedModels = NOTHING_EXPECTED) -> str:  # noqa: ARG002
-        """Return "": a Ready pod can serve."""
-        return ""
 
     def pods(self, name: str) -> Mapping[str, str]:
         return {f"{LABEL_DOMAIN}/name": name}
@@ -81,7 +60,7 @@ class ServingObserver:
             return PodMembership(role, f"{group}/{instance}", _ordinal(instance), group)
         return PodMembership(role, group, _ordinal(group))
 
-    def asked(self, published: Object, live: Object) -> Mapping[str, DesiredReplicas]:
+    def desired_replicas(self, published: Object, live: Object) -> Mapping[str, DesiredReplicas]:
         """Return each role's desired replicas, and how many of them the partition protects."""
         groups = _desired_groups(published, live)
         if not _rolls_by_role(published):
@@ -95,7 +74,7 @@ class ServingObserver:
             }
         return {role_name(role): _desired_role_replicas(role, groups) for role in roles_of(published)}
 
-    def sizes(self, text: Object, published: Object) -> Mapping[str, int]:
+    def pods_per_replica(self, text: Object, published: Object) -> Mapping[str, int]:
         """Return each role's pods per replica in the revision `text`."""
         instances = {role_name(role): _role_instances(role) for role in roles_of(published)}
         return {
@@ -104,16 +83,16 @@ class ServingObserver:
             for role in roles_of(text)
         }
 
-    def serves_whole(self, published: Object) -> bool:
+    def replica_spans_components(self, published: Object) -> bool:
         """Return whether a replica is a whole group, with pods of every role."""
         return not _rolls_by_role(published)
 
-    def kept_for(self, live: Object) -> str:
+    def protected_revision(self, live: Object) -> str:
         """Return Kthena's name for the revision from which it re-creates groups below the
         partition, or "".
         """
         # Under RoleRollingUpdate, Kthena uses each group's own revision, which the status does not name.
-        protects_replicas = any(desired.protected for desired in self.asked(live, live).values())
+        protects_replicas = any(desired.protected for desired in self.desired_replicas(live, live).values())
         partitioned = protects_replicas and not _rolls_by_role(live)
         return as_string(at(live, "status", "currentRevision")) if partitioned else ""
 

@@ -5,35 +5,26 @@ groups, and no partition is written. This works with every Kthena version, becau
 revisions. `controls` are the fields that create no revision, such as replicas.
 """
 
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Collection
 from dataclasses import dataclass
 
-from gitops_rollout.api.json_values import Json, Object, at, mapping
-from gitops_rollout.api.policy.strategy import Contract
+from gitops_rollout.api.json_values import Object, at, mapping
 from gitops_rollout.api.workload import WHOLE, Thresholds, WorkloadKey
 from gitops_rollout.kinds.autoscalers.counts import observed_counts
 from gitops_rollout.kinds.modelserving.rendering.limits import fit_limits
 from gitops_rollout.kinds.modelserving.revision.controls import group_count, is_autoscaled, rolls_by_role
 from gitops_rollout.kinds.modelserving.schema import DEFAULT_REPLICAS
-from gitops_rollout.kinds.protocol import ParallelObjects, RouterOnlyUpdate, TextWithContracts
+from gitops_rollout.kinds.protocol import ParallelObjects
 from gitops_rollout.kinds.validation.names import revision_object_name
 from gitops_rollout.kinds.values import read_count, without
 
 
 @dataclass(frozen=True, slots=True)
-class ParallelServings:
+class ParallelServings(ParallelObjects):
     """The `ParallelObjects` implementation for ModelServing.
 
-    A ModelServing has no release groups, pauses, routers or restart requests, and its groups scale as a
-    whole, so most methods are trivial.
+    It has no `autoscaled_components`: steps split autoscaled groups too, by their observed count.
     """
-
-    def groups(self, controls: Object) -> Mapping[str, frozenset[str]]:  # noqa: ARG002
-        """Return no release groups. These are unrelated to serving groups."""
-        return {}
-
-    def paused(self, controls: Object) -> frozenset[str]:  # noqa: ARG002
-        return frozenset()
 
     def name(self, key: WorkloadKey, digest: str, others: Collection[str], text: Object | None = None) -> str:  # noqa: ARG002
         return revision_object_name(key, digest, lambda name: self.scope(key.namespace, name) not in others)
@@ -43,51 +34,14 @@ class ParallelServings:
         # another.
         return f"{namespace}/{name}/"
 
-    def made(self, text: Object, name: str) -> frozenset[str]:  # noqa: ARG002
-        """Return no child object names: they matter only between overlapping scopes, which cannot
-        occur here.
-        """
-        return frozenset()
-
     def with_replicas(self, controls: Object, replicas: Thresholds) -> Object:
         return {**controls, "replicas": replicas[WHOLE]} if WHOLE in replicas else controls
 
     def replicas(self, published: Object) -> Thresholds:
         return {WHOLE: read_count(at(published, "spec", "replicas"), DEFAULT_REPLICAS)}
 
-    def emptied(self, published: Object) -> Object:
+    def scale_to_zero(self, published: Object) -> Object:
         return fit_limits({**published, "spec": {**mapping(published.get("spec")), "replicas": 0}})
-
-    def foreign(self, text: Object, controls: Object) -> frozenset[str]:  # noqa: ARG002
-        """Return no components: steps split autoscaled groups too, by their observed count."""
-        return frozenset()
-
-    def last_down(self, text: Object) -> frozenset[str]:  # noqa: ARG002
-        """Return no components to scale down last."""
-        return frozenset()
-
-    def routers_alone(
-        self,
-        old: TextWithContracts,  # noqa: ARG002
-        new: TextWithContracts,  # noqa: ARG002
-        controls: Object,  # noqa: ARG002
-        answers: str,  # noqa: ARG002
-    ) -> RouterOnlyUpdate:
-        """Never report a router-only update."""
-        return RouterOnlyUpdate()
-
-    def router_contracts(self, text: Object, declared: Sequence[Contract]) -> tuple[Contract, ...]:  # noqa: ARG002
-        return ()
-
-    def bound(self, value: Object, components: Collection[str], scope: str) -> Object:  # noqa: ARG002
-        """Return the object unchanged: it has no routers to point at other workers."""
-        return value
-
-    def restart(self, controls: Object) -> Json:  # noqa: ARG002
-        return None
-
-    def without_restart(self, controls: Object) -> Object:
-        return controls
 
 
 PARALLEL: ParallelObjects = ParallelServings()

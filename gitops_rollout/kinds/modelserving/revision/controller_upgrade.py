@@ -77,7 +77,9 @@ def _predict_restarts(old: Kthena, new: Kthena, kind: Kind, manifest: Object) ->
     # Each outcome is (whether it applies, the pods that may restart, advice). The first that applies wins.
     outcomes = (
         (
-            not kind.observed.serves_whole(manifest),  # Roles roll separately, not as whole groups.
+            not kind.observed.replica_spans_components(
+                manifest
+            ),  # Roles roll separately, not as whole groups.
             total,
             f"parking is untested under RoleRollingUpdate: {_QUIET_HOUR_ADVICE}",
         ),

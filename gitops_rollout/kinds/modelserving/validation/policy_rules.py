@@ -8,7 +8,7 @@ from collections.abc import Iterator
 
 from gitops_rollout.api.json_values import Object
 from gitops_rollout.api.policy.policy import Policy, Proof, ReplicasFrom
-from gitops_rollout.api.policy.strategy import UNLIMITED, Strategy
+from gitops_rollout.api.policy.strategy import Strategy
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.workload import Spec
 from gitops_rollout.kinds.autoscalers.counts import NEEDS_CLUSTER
@@ -16,33 +16,19 @@ from gitops_rollout.kinds.modelserving.manifest import ServingManifest
 from gitops_rollout.kinds.modelserving.validation.names import check_generated_name_length
 from gitops_rollout.kinds.modelserving.validation.own_labels import check_parallel_labels
 from gitops_rollout.kinds.validation.names import REVISION_PREFIX
+from gitops_rollout.kinds.validation.policy_rules import check_unused_settings
 from gitops_rollout.kinds.values import problem
 
 _UNSUPPORTED_STRATEGY = (
     "a ModelServing supports the strategies InPlace (the default) and Parallel; write one of them"
 )
-_GRAPHS_ONLY = "it applies only to Dynamo graphs; remove it"
-_PARALLEL_ONLY = "it applies only to parallel rollouts; write strategy: Parallel, or remove it"
 
 
 def check_policy(policy: Policy) -> Iterator[Problem]:
     """Reject strategies other than InPlace and Parallel, and settings that the chosen one cannot use."""
-    is_parallel = policy.strategy is Strategy.PARALLEL
-    # Each rule is (whether it is broken, the setting's path, the message).
-    rules = (
-        (
-            policy.strategy not in (None, Strategy.IN_PLACE, Strategy.PARALLEL),
-            "strategy",
-            _UNSUPPORTED_STRATEGY,
-        ),
-        (policy.renames_graph and not is_parallel, "renames", _PARALLEL_ONLY),
-        (policy.capacity != UNLIMITED and not is_parallel, "capacity", _PARALLEL_ONLY),
-        (bool(policy.release_groups), "releaseGroups", _GRAPHS_ONLY),
-        (bool(policy.contracts), "compatibility", _GRAPHS_ONLY),
-        (policy.retire_delay > 0 and not is_parallel, "retireDelay", _PARALLEL_ONLY),
-        (policy.router_policy.managed, "routerPolicy", _GRAPHS_ONLY),
-    )
-    yield from (problem(path, "POLICY_INVALID", message) for applies, path, message in rules if applies)
+    if policy.strategy not in (None, Strategy.IN_PLACE, Strategy.PARALLEL):
+        yield problem("strategy", "POLICY_INVALID", _UNSUPPORTED_STRATEGY)
+    yield from check_unused_settings(policy, is_parallel=policy.strategy is Strategy.PARALLEL)
 
 
 def check_parallel_policy(spec: Spec, policy: Policy) -> Iterator[Problem]:

@@ -55,7 +55,7 @@ def _matches_baseline(inputs: PlanInput, baseline: Revision, legacy: LegacyRevis
     at import time, and keeps them.
     """
     # `restored` is the legacy data, with the fields that it lacks filled in from the baseline.
-    kind, restored = inputs.kind, inputs.kind.restored(legacy.data, baseline.text)
+    kind, restored = inputs.kind, inputs.kind.restore_text(legacy.data, baseline.text)
     return restored is not None and forms_equal(kind.canonical(restored), kind.canonical(baseline.text))
 
 

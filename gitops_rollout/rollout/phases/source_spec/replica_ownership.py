@@ -14,7 +14,6 @@ The gate `replicas` opens between rollouts, or before the first step of a parall
 Terms:
 - `kind.written_counts`: the counts that the controls set explicitly, by component. The key `WHOLE` is the
   workload's own `replicas`.
-- `kind.adapted`: the components that have a scaling adapter.
 - `kind.always_written`: the counts of a ModelServing's roles, which Git owns under any policy.
 - `State.graphs`: the workload objects, if each revision has its own. Each then has its own `released` list,
   in place of `State.released`.
@@ -68,7 +67,7 @@ def _leaves_all_counts(kind: Kind, policy: Policy) -> bool:
 
 def retained_counts(kind: Kind, controls: Object, counts: Thresholds) -> dict[str, int]:
     """Return the `counts` that the controls no longer set but that must stay published."""
-    dropped, adapted = counts.keys() - kind.written_counts(controls).keys(), kind.adapted(controls)
+    dropped, adapted = counts.keys() - kind.written_counts(controls).keys(), kind.adapter_components(controls)
     return {
         name: counts[name] for name in sorted(dropped) if name in adapted or counts[name] != DEFAULT_REPLICAS
     }
@@ -77,7 +76,7 @@ def retained_counts(kind: Kind, controls: Object, counts: Thresholds) -> dict[st
 def describe_retained_counts(kind: Kind, policy: Policy, controls: Object, published_controls: Object) -> str:
     """Build a note on the counts that stay published although the source dropped them, or return ""."""
     counts = kind.written_counts(controls_with_retained_counts(kind, policy, controls, published_controls))
-    accounted_for = kind.written_counts(controls).keys() | kind.adapted(controls)
+    accounted_for = kind.written_counts(controls).keys() | kind.adapter_components(controls)
     retained = {name: count for name, count in counts.items() if name not in accounted_for}
     if _leaves_all_counts(kind, policy) or not retained:
         return ""
@@ -100,7 +99,7 @@ def warn_of_unknown_count(kind: Kind, policy: Policy, controls: Object, impact: 
     """Add a warning if an impact's pod and GPU totals depend on a count that the cluster owns."""
     written = kind.written_counts(controls)
     restart = {component.name for component in impact.components if component.verdict is Verdict.RESTART}
-    names = sorted((kind.adapted(controls) - written.keys()) & restart)
+    names = sorted((kind.adapter_components(controls) - written.keys()) & restart)
     all_unknown = _leaves_all_counts(kind, policy) and not written
     if not restart or not (names or all_unknown):
         return impact
@@ -126,7 +125,9 @@ def counts_to_release(kind: Kind, state: State) -> dict[str, int]:
     counts = kind.written_counts(controls)
     if _cluster_owns_replicas(kind, state):
         return dict(counts)
-    unreleased = {name for name in kind.adapted(controls) if name not in _released_components(state, name)}
+    unreleased = {
+        name for name in kind.adapter_components(controls) if name not in _released_components(state, name)
+    }
     return {name: count for name, count in counts.items() if name in unreleased}
 
 
@@ -177,7 +178,7 @@ def release_counts(kind: Kind, builder: PlanBuilder) -> PlanBuilder:
     """Apply the `replicas` gate: stop publishing the counts that the cluster owns."""
     state = builder.state
     releasing = counts_to_release(kind, state)
-    adapted = kind.adapted(state.accepted.controls) & releasing.keys()
+    adapted = kind.adapter_components(state.accepted.controls) & releasing.keys()
     if _cluster_owns_replicas(kind, state):
         controls = kind.without_replicas(state.accepted.controls)
         builder = builder.with_state(accepted=replace(state.accepted, controls=controls))
@@ -200,7 +201,7 @@ def _sorted_union(before: tuple[str, ...], more: frozenset[str] | set[str]) -> t
 
 def prune_released(kind: Kind, builder: PlanBuilder) -> PlanBuilder:
     """Clear the released mark of components that no longer have a scaling adapter."""
-    adapted, state = kind.adapted(builder.state.accepted.controls), builder.state
+    adapted, state = kind.adapter_components(builder.state.accepted.controls), builder.state
     if not state.released and not any(graph.released for graph in state.graphs):
         return builder
     graphs = tuple(

@@ -30,7 +30,7 @@ def detect_respelling(inputs: PlanInput, builder: PlanBuilder) -> Respelling | N
     recorded = builder.find_recorded(inputs.kind, spec.text) if spec is not None else None
     if spec is None or recorded is None or recorded.text == spec.text:
         return None
-    restarts = inputs.kind.respelled(Spec(inputs.key, recorded.text, spec.controls), spec)
+    restarts = inputs.kind.respelling_impact(Spec(inputs.key, recorded.text, spec.controls), spec)
     pods = sum(component.pods for component in restarts)
     if not pods:
         return None

@@ -345,7 +345,7 @@ def build_revision(inputs: PlanInput, builder: PlanBuilder, spec: Spec) -> Revis
     labels = add_release_group_label(labels, group_by_component(kind, policy, spec.controls), recorded)
     # Reuse the recorded text of unchanged parts, preferring stable's and then the newest, so that
     # reformatting restarts no pod.
-    text = kind.carried([revision.text for revision in recorded], spec.text)
+    text = kind.keep_spelling([revision.text for revision in recorded], spec.text)
     return Revision(
         revision_id, digest, history.next_number, text, labels, inputs.source_commit, spec.config_maps
     )

@@ -132,7 +132,9 @@ def mixed_revision_problems(
     """Yield a problem for each change in `new` that would serve requests together with stable's pods."""
     if kind.component_partitions is not None:
         stable = Spec(new.key, builder.history[builder.state.stable].text, builder.state.accepted.controls)
-        yield from kind.component_partitions.mixed(stable, builder.policy, new, new_policy or builder.policy)
+        yield from kind.component_partitions.check_mixed_revisions(
+            stable, builder.policy, new, new_policy or builder.policy
+        )
 
 
 def why_revisions_mix(kind: Kind, key: WorkloadKey, builder: PlanBuilder, revision: str) -> str:

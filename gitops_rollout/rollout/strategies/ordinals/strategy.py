@@ -79,7 +79,7 @@ class Ordinals:
         return builder
 
     def emptied(self, kind: Kind, orphan: Object) -> Object:
-        return orphan if kind.parallel is None else kind.parallel.emptied(orphan)
+        return orphan if kind.parallel is None else kind.parallel.scale_to_zero(orphan)
 
     def kept(self, _seen: Observation) -> bool:
         return True

@@ -218,7 +218,7 @@ def _check_router_only(
         TextWithContracts(workers_revision.text, own_graph.contracts),
         TextWithContracts(offered.text, contracts),
     )
-    decision = parallel.routers_alone(old, new, state.accepted.controls, gateway.component)
+    decision = parallel.plan_router_only_update(old, new, state.accepted.controls, gateway.component)
     worker_scope = parallel.scope(inputs.key.namespace, workers_graph.name)
     overlapping_scopes = sorted(
         scope

@@ -111,7 +111,7 @@ def restart_shutdown(inputs: PlanInput, published: PublishedState, builder: Plan
 
 def _stoppable_replicas(parallel: ParallelObjects, manifest: Object) -> Thresholds:
     """Read an object's replicas, without those that it keeps when it is shut down, such as a picker's."""
-    kept = parallel.replicas(parallel.emptied(manifest))
+    kept = parallel.replicas(parallel.scale_to_zero(manifest))
     return {name: count for name, count in parallel.replicas(manifest).items() if count > kept.get(name, 0)}
 
 

@@ -53,7 +53,7 @@ def cluster_scaled_components(kind: Kind, text: Object, controls: Object) -> fro
     """Return the components that steps do not split, because their replica counts are unknown."""
     if kind.parallel is None:
         return frozenset()
-    return kind.parallel.foreign(text, controls).difference(observed_counts(controls))
+    return kind.parallel.autoscaled_components(text, controls).difference(observed_counts(controls))
 
 
 def full_replicas(kind: Kind, history: History, state: State, revision: str | None) -> dict[str, int]:
