@@ -58,6 +58,6 @@ SingleObjectDefaults = _build_mixin(
     "SingleObjectDefaults",
     "warning_applies waives_errors check_update keep_spelling roles endpoint entry_component "
     "by_component labels_by_component adapter_components always_written mid_update_effects retain "
-    "restore_text",
+    "restore_text exporters exposure deletion_labels",
     check_policy=lambda self, spec, policy: iter(()),  # noqa: ARG005
 )

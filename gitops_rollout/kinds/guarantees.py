@@ -64,6 +64,17 @@ class ControllerGuarantees:
 
 
 @dataclass(frozen=True, slots=True)
+class ControllerSetting:
+    """The pipeline setting that names a controller's version or mode, and two texts for when it is unset."""
+
+    name: str
+    fallback: str
+    """The text that `adopt` shows in place of the value."""
+    assumption: str
+    """The note with which `init` explains its guess."""
+
+
+@dataclass(frozen=True, slots=True)
 class OrdinalScope:
     """How many replicas move when the partition is lowered by one ordinal."""
 

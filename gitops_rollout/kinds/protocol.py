@@ -22,16 +22,25 @@ from typing import Protocol
 
 from gitops_rollout.api.impact import ComponentImpact, Impact, Verdict
 from gitops_rollout.api.json_values import Json, Object
+from gitops_rollout.api.metrics.pod_selectors import Exporter
 from gitops_rollout.api.policy.policy import Policy
 from gitops_rollout.api.policy.strategy import Contract, Strategy
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.workload import WHOLE, Spec, Thresholds, WorkloadKey
-from gitops_rollout.kinds.guarantees import ControllerGuarantees, MidUpdateEffects, OrdinalScope
+from gitops_rollout.kinds.guarantees import (
+    ControllerGuarantees,
+    ControllerSetting,
+    MidUpdateEffects,
+    OrdinalScope,
+)
 from gitops_rollout.kinds.observation.endpoint import Endpoint
 from gitops_rollout.kinds.observation.observer import WorkloadObserver
+from gitops_rollout.kinds.observation.pod_labels import Exposure, template_labels
 from gitops_rollout.kinds.rendering.injection import Injection
 from gitops_rollout.kinds.validation.policy_rules import check_basic_policy
 from gitops_rollout.kinds.values import read_count, without
+from gitops_rollout.semantics.crd_schema import Schema
+from gitops_rollout.semantics.go_types import Table, core_types
 
 
 class ImpactAnalysis(Protocol):
@@ -408,6 +417,10 @@ class ControllerBehavior(Protocol):
         """
         return None
 
+    def controller_setting(self) -> ControllerSetting | None:
+        """Describe the pipeline setting that selects the `profile`, if there is one."""
+        return None
+
     @property
     def profile(self) -> str | None:
         """The controller version or mode that rollouts are planned for, or None if there is none."""
@@ -426,7 +439,42 @@ class ControllerBehavior(Protocol):
         return controls
 
 
-class Kind(KindCore, Steps, Routing, ReplicaOwnership, ControllerBehavior, Protocol):
+class PodDetails(Protocol):
+    """Optional: the names and labels that the controller gives to pods, for checks and selectors."""
+
+    def exporters(self, text: Object, name: str) -> Iterator[tuple[str, Exporter]]:
+        """Describe each component of the object `name` as a metrics source.
+
+        Without any, `init` proposes no checks, and checks select pods by revision label alone.
+        """
+        return iter(())
+
+    def exposure(self, text: Object, key: WorkloadKey, injection: Injection) -> Exposure:
+        """Describe how other objects can select a workload."""
+        return Exposure(template_labels(text))
+
+    def component_labels(self) -> Sequence[str]:
+        """Return the pod labels that tell the templates of one workload apart."""
+        return ()
+
+    def deletion_labels(self, text: Object) -> frozenset[tuple[str, str]]:
+        """Return the labels in the pod templates by which the controller deletes the pods of any object."""
+        return frozenset()
+
+
+class Schemas(Protocol):
+    """Optional: the types of the kind's own fields."""
+
+    def type_table(self) -> Table:
+        """Return the Go types, from which drift detection learns the quantities and optional scalars."""
+        return core_types()
+
+    def spec_schemas(self) -> Sequence[Schema]:
+        """Return the bundled and installed schemas of `spec`, whose rules the settings may relax."""
+        return ()
+
+
+class Kind(KindCore, Steps, Routing, ReplicaOwnership, ControllerBehavior, PodDetails, Schemas, Protocol):
     """One workload kind. The members here are optional, and most serve a kind with several strategies."""
 
     @property

@@ -19,16 +19,9 @@ from gitops_rollout.api.settings.relaxed_rules import RelaxedRule
 from gitops_rollout.api.settings.settings import Pipeline
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.compat.kinds import adapt_kinds
-from gitops_rollout.kinds.dynamograph import schema as dynamograph
 from gitops_rollout.kinds.dynamograph.kind import DYNAMO_GRAPH, DynamoGraphKind
-from gitops_rollout.kinds.dynamograph.observation.metrics import list_graph_exporters
-from gitops_rollout.kinds.dynamograph.observation.pod_labels import COMPONENT_LABEL, graph_exposure
-from gitops_rollout.kinds.modelserving import schema as modelserving
 from gitops_rollout.kinds.modelserving.controllers import CONTROLLERS
 from gitops_rollout.kinds.modelserving.kind import MODEL_SERVING, ModelServingKind
-from gitops_rollout.kinds.modelserving.observation.metrics import list_serving_exporters
-from gitops_rollout.kinds.modelserving.observation.pod_labels import LABEL_DOMAIN, serving_exposure
-from gitops_rollout.kinds.modelserving.validation.own_labels import written_groups
 from gitops_rollout.kinds.observation.pod_labels import Exposure, template_labels
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.kinds.rendering.injection import Injection
@@ -41,31 +34,32 @@ from gitops_rollout.semantics.paths import strip_indices
 InstalledSchemas = Mapping[str, Mapping[str, Schema]]
 """The schemas of the installed CRDs, by kind and API version."""
 
-KINDS: Mapping[tuple[str, str], Kind] = {
-    (kind.api_versions[0].partition("/")[0], kind.kind): kind for kind in (MODEL_SERVING, DYNAMO_GRAPH)
-}
+KINDS: dict[tuple[str, str], Kind] = {}
 """Every supported kind, keyed by (API group, kind)."""
-_EXPORTERS = {MODEL_SERVING.kind: list_serving_exporters, DYNAMO_GRAPH.kind: list_graph_exporters}
-_EXPOSURES = {MODEL_SERVING.kind: serving_exposure, DYNAMO_GRAPH.kind: graph_exposure}
-COMPONENT_LABELS = (f"{LABEL_DOMAIN}/role", f"{LABEL_DOMAIN}/entry", COMPONENT_LABEL)
-"""The pod labels that tell the templates of one workload apart."""
+KINDS_BY_ALIAS: dict[str, Kind] = {}
+
+
+def register_kind(kind: Kind) -> None:
+    """Make every command support a kind. Call it before the first pipeline is opened."""
+    KINDS[kind.api_versions[0].partition("/")[0], kind.kind] = kind
+    KINDS_BY_ALIAS.update(index_kinds_by_alias([kind]))
 
 
 def list_exporters(kind: Kind, spec: Object, name: str) -> list[tuple[str, Exporter]]:
-    """Describe each component of the object `name` as a metrics source; empty for an unknown kind."""
-    return list(_EXPORTERS[kind.kind](spec, name)) if kind.kind in _EXPORTERS else []
+    """Describe each component of the object `name` as a metrics source."""
+    return list(kind.exporters(spec, name))
 
 
 def exposure_of(spec: Object, key: WorkloadKey, injection: Injection) -> Exposure:
     """Describe how other objects can select a workload. For an unknown kind, use its pod templates alone."""
-    if key.kind in _EXPOSURES:
-        return _EXPOSURES[key.kind](spec, key, injection)
-    return Exposure(template_labels(spec))
+    kind = kind_named(key.kind)
+    return kind.exposure(spec, key, injection) if kind else Exposure(template_labels(spec))
 
 
 def deletion_labels(spec: Object) -> frozenset[tuple[str, str]]:
-    """Return the labels in a spec's pod templates by which its controller deletes the pods of any object."""
-    return written_groups(spec) if spec.get("kind") == MODEL_SERVING.kind else frozenset()
+    """Return the `Kind.deletion_labels` of a spec of any kind."""
+    kind = kind_named(text(spec.get("kind")))
+    return kind.deletion_labels(spec) if kind else frozenset()
 
 
 def renamed_exposure(spec: Object, key: WorkloadKey, name: str) -> Exposure:
@@ -122,9 +116,7 @@ def kinds_of(pipeline: Pipeline, schemas: InstalledSchemas | None = None) -> Map
 
 def list_spec_schemas(kinds: Iterable[Kind]) -> list[Schema]:
     """Return the bundled schemas of `spec`, and the installed ones that these kinds are configured with."""
-    rules = (kind.upstream for kind in kinds if isinstance(kind, ModelServingKind | DynamoGraphKind))
-    installed = [schema for upstream in rules for schema in upstream.schemas.values()]
-    return [modelserving.crd_schema(), *map(dynamograph.crd_schema, DYNAMO_GRAPH.api_versions), *installed]
+    return [schema for kind in list(kinds) or known_kinds().values() for schema in kind.spec_schemas()]
 
 
 def index_kinds_by_alias(kinds: Iterable[Kind]) -> dict[str, Kind]:
@@ -132,15 +124,11 @@ def index_kinds_by_alias(kinds: Iterable[Kind]) -> dict[str, Kind]:
     return {alias.lower(): kind for kind in kinds for alias in (kind.short, kind.kind, f"{kind.kind}s")}
 
 
-KINDS_BY_ALIAS: Mapping[str, Kind] = index_kinds_by_alias(KINDS.values())
-
-
 @cache
 def quantity_fields() -> frozenset[str]:
     """Return the names of the fields that hold Kubernetes quantities, across all kinds."""
-    return go_types.quantity_fields(modelserving.type_table()) | go_types.quantity_fields(
-        dynamograph.type_table()
-    )
+    tables = (kind.type_table() for kind in known_kinds().values())
+    return frozenset(name for table in tables for name in go_types.quantity_fields(table))
 
 
 def kind_of(document: Object) -> Kind | None:
@@ -187,8 +175,12 @@ def drop_default_strategy(policy: Policy, kind: Kind | None) -> Policy:
 @cache
 def optional_scalar_fields() -> frozenset[str]:
     """Return the names of the fields in which `0` or `false` differs from an absent value."""
-    structs = (*modelserving.type_table().values(), *dynamograph.type_table().values())
+    structs = (struct for kind in known_kinds().values() for struct in kind.type_table().values())
     fields = (entry for struct in structs for entry in struct.items())
     # A type such as ["*", "i32"] is a Go pointer to a scalar.
     pointers = {name for name, type_ in fields if type_[0] == "*" and isinstance(type_[1], str)}
     return frozenset({*pointers, "weight"})  # the weight of a route's backend defaults to 1
+
+
+register_kind(MODEL_SERVING)
+register_kind(DYNAMO_GRAPH)

@@ -19,7 +19,6 @@ from gitops_rollout.traffic.kthena import objects as router
 from gitops_rollout.traffic.pools import INFERENCE_GROUP
 
 _LISTED = {
-    **{kind.kind: kind.api_versions for kind in KINDS.values()},
     **{kind: (version,) for kind, version in (*API_VERSIONS.items(), *LIVE_KINDS.items())},
     **dict.fromkeys(("Gateway", "GatewayClass", "HTTPRoute"), (f"{GATEWAY_GROUP}/v1",)),
     **dict.fromkeys(("ModelRoute", "ModelServer"), (router.API_VERSION,)),
@@ -28,7 +27,7 @@ _LISTED = {
     "Service": ("v1",),
     "Deployment": ("apps/v1",),
 }
-"""The kinds to list, each with the API versions to try."""
+"""The kinds to list besides the workloads, each with the API versions to try."""
 _CRD = "CustomResourceDefinition"
 
 
@@ -49,12 +48,13 @@ def read_cluster(
     settings: ClusterSettings, more_kinds: Mapping[str, Sequence[str]] | None = None
 ) -> ClusterFacts:
     """Read a cluster, leaving out the kinds that the user may not list. Raises ClusterUnavailable."""
+    workloads = {kind.kind: kind.api_versions for kind in KINDS.values()}
     with (
         TemporaryDirectory() as folder,
         closing(open_cluster(settings, Path(folder), MAX_CLUSTER_TIMEOUT)) as cluster,
     ):
         try:
-            return _read(cluster, {**_LISTED, **(more_kinds or {})})
+            return _read(cluster, {**workloads, **_LISTED, **(more_kinds or {})})
         except ClusterUnavailable as error:
             failure = ClusterUnavailable(f"the cluster of context {settings.context} cannot be read: {error}")
             failure.add_note("nothing was written. Try again, or leave out --context and --kubeconfig")

@@ -13,7 +13,7 @@ from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.kinds.dynamograph.rendering.own_name import with_own_name
 from gitops_rollout.kinds.dynamograph.schema import KIND as GRAPH
 from gitops_rollout.kinds.observation.pod_labels import Exposure, PodLabels
-from gitops_rollout.kinds.registry import COMPONENT_LABELS, exposure_of, renamed_exposure
+from gitops_rollout.kinds.registry import exposure_of, renamed_exposure
 from gitops_rollout.passthrough import selectors
 from gitops_rollout.passthrough.pod_selectors import PodSelector, read_selectors, satisfies
 from gitops_rollout.revision.record import NO_INJECTION
@@ -100,7 +100,7 @@ def find_stale(
     pod_selectors: Sequence[PodSelector], key: WorkloadKey, before: Exposure, after: Exposure, source: Source
 ) -> Iterator[StaleSelector]:
     """Yield each selector that is stale for at least one component."""
-    replacements = _pair_components(before, after)
+    replacements = _pair_components(before, after, source.kinds[key.kind].component_labels())
     changed = _changed_labels(replacements)
     for selector in pod_selectors:
         if not any(entry["key"] in changed for entry in selector.requirements):
@@ -125,11 +125,11 @@ def find_stale(
                 break
 
 
-def _pair_components(before: Exposure, after: Exposure) -> list[tuple[_Pods, _Pods]]:
+def _pair_components(before: Exposure, after: Exposure, labels: Sequence[str]) -> list[tuple[_Pods, _Pods]]:
     """Pair the old and new pods of each component. Added components are taken to replace removed ones."""
 
     def component(pod: PodLabels) -> tuple[str, ...]:
-        return tuple(text(pod.fixed.get(label)) for label in COMPONENT_LABELS)
+        return tuple(text(pod.fixed.get(label)) for label in labels)
 
     kept = set(map(component, before.pods)) & set(map(component, after.pods))
     pairs: dict[tuple[str, ...], tuple[list[PodLabels], list[PodLabels]]] = {}

@@ -14,7 +14,6 @@ from typing import TYPE_CHECKING, Annotated
 import typer
 from rich.markup import escape
 
-from gitops_rollout.api.controllers import LATEST_KTHENA
 from gitops_rollout.api.json_values import Object, text
 from gitops_rollout.api.settings.settings import ClusterSettings, Pipeline
 from gitops_rollout.api.text.wording import first_few
@@ -35,6 +34,7 @@ from gitops_rollout.cluster.sync_tools.hand_over import HandOver, Survey
 from gitops_rollout.cluster.sync_tools.messages import describe_next_step, describe_owner
 from gitops_rollout.cluster.sync_tools.owners import OldOwner, OwnerState
 from gitops_rollout.errors import Refused
+from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.kinds.registry import workload_ref
 from gitops_rollout.output.listing import Output, read_output
 from gitops_rollout.output.manifests import manifest_folders, read_manifests
@@ -237,7 +237,7 @@ def _table_row(report: WorkloadReport, adoption: Adoption | None, runner: Pipeli
         "CLUSTER": adoption.effect.value if adoption is not None else "not published",
         "REVISION": report.state.stable if report.state is not None else "",
         "STRATEGY": escape(_describe_strategy(report, runner)),
-        "CONTROLLER": _describe_controller(report, runner.pipeline),
+        "CONTROLLER": _describe_controller(runner.kinds.get(report.key.kind), runner.pipeline),
         "REPLICAS BY": escape(sanitize_cluster_text(", ".join(adoption.replica_managers)))
         if adoption is not None
         else "",
@@ -256,8 +256,7 @@ def _describe_strategy(report: WorkloadReport, runner: PipelineRunner) -> str:
     return f"as a whole: {one_step_reason}" if one_step_reason else "in place, by steps"
 
 
-def _describe_controller(report: WorkloadReport, pipeline: Pipeline) -> str:
+def _describe_controller(kind: Kind | None, pipeline: Pipeline) -> str:
     """Return the controller version that planning uses, marked as assumed if the settings name none."""
-    if report.key.kind != "ModelServing":
-        return str(pipeline.dynamo or "what the graph says")
-    return str(pipeline.kthena) if pipeline.kthena is not None else f"{LATEST_KTHENA} (assumed)"
+    setting = kind.controller_setting() if kind else None
+    return str(getattr(pipeline, setting.name) or setting.fallback) if setting else ""

@@ -16,7 +16,6 @@ from gitops_rollout.traffic.pools import INFERENCE_GROUP
 
 UNRESTRICTED = Restriction()
 _GENERATED_KINDS = {
-    *KINDS,
     ("", "ConfigMap"),
     ("", "Service"),
     ("apps", "ControllerRevision"),
@@ -25,7 +24,7 @@ _GENERATED_KINDS = {
     (MODEL_ROUTE_GROUP, "ModelRoute"),
     (MODEL_ROUTE_GROUP, "ModelServer"),
 }
-"""The API groups and kinds that the service itself writes to a workload's folder, in its namespace."""
+"""The API groups and kinds that the service itself writes beside a workload, in its namespace."""
 
 
 def restriction_violation(
@@ -49,9 +48,8 @@ def restriction_violation(
     # A workload's folder is `<namespace>/<name>`, such as `serving/chat`. All other objects are in
     # `<namespace>/_others` or, if cluster-scoped, in `_cluster`, and are never exempt.
     is_workload = record.folder != CLUSTER and not record.folder.endswith(f"/{OTHERS}")
-    is_generated = (name.group, name.kind) in _GENERATED_KINDS and namespace == record.folder.partition("/")[
-        0
-    ]
+    own_kinds = {*KINDS, *_GENERATED_KINDS}
+    is_generated = (name.group, name.kind) in own_kinds and namespace == record.folder.partition("/")[0]
     if is_workload and applied and (name in applied or is_generated):
         return ""
     return restriction.violation(name.group, name.kind, namespace, name.name)

@@ -10,7 +10,8 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
-from gitops_rollout.api.workload import WHOLE
+from gitops_rollout.api.workload import WHOLE, WorkloadKey
+from gitops_rollout.kinds.dynamograph.schema import KIND as GRAPH
 from gitops_rollout.kinds.rendering.prune_protection import with_annotations
 from gitops_rollout.kinds.values import read_count, without
 
@@ -149,3 +150,12 @@ def _replace_at(value: Json, path: Path, new: Json) -> Json:
     if isinstance(step, str):
         return {**mapping(value), step: _replace_at(at(value, step), rest, new)}
     return [_replace_at(item, rest, new) if i == step else item for i, item in enumerate(sequence(value))]
+
+
+def possible_owners(namespace: str, kind: str, name: str) -> Iterator[tuple[WorkloadKey, str]]:
+    """Yield each workload and component that a scale target may belong to. An adapter is GRAPH-COMPONENT."""
+    if kind != ADAPTER:
+        yield WorkloadKey(namespace, kind, name), ""
+        return
+    for dash in reversed([index for index, letter in enumerate(name) if letter == "-"]):
+        yield WorkloadKey(namespace, GRAPH, name[:dash]), name[dash + 1 :]

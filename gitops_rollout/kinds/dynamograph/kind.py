@@ -11,6 +11,7 @@ from dataclasses import dataclass
 from gitops_rollout.api.controllers import Dynamo
 from gitops_rollout.api.impact import ComponentImpact, Impact, Verdict
 from gitops_rollout.api.json_values import Json, Object, at
+from gitops_rollout.api.metrics.pod_selectors import Exporter
 from gitops_rollout.api.policy.policy import Policy
 from gitops_rollout.api.policy.strategy import Contract, Strategy
 from gitops_rollout.api.problems import Problem
@@ -18,9 +19,9 @@ from gitops_rollout.api.workload import Spec, Thresholds, WorkloadKey
 from gitops_rollout.kinds.autoscalers.counts import observed_counts
 from gitops_rollout.kinds.dynamograph import manifest, schema
 from gitops_rollout.kinds.dynamograph.constants import WORKLOAD_PROVIDER
-from gitops_rollout.kinds.dynamograph.observation import live_object
+from gitops_rollout.kinds.dynamograph.observation import live_object, pod_labels
+from gitops_rollout.kinds.dynamograph.observation.metrics import list_graph_exporters
 from gitops_rollout.kinds.dynamograph.observation.observer import GRAPH_OBSERVER
-from gitops_rollout.kinds.dynamograph.observation.pod_labels import component_endpoint, entry_component
 from gitops_rollout.kinds.dynamograph.rendering import in_place, workload
 from gitops_rollout.kinds.dynamograph.rendering import parallel as _parallel
 from gitops_rollout.kinds.dynamograph.rendering.strategies import (
@@ -33,12 +34,15 @@ from gitops_rollout.kinds.dynamograph.revision import canonical_form, impact, mi
 from gitops_rollout.kinds.dynamograph.revision import controls as _controls
 from gitops_rollout.kinds.dynamograph.validation import check, immutable_fields, policy_rules
 from gitops_rollout.kinds.dynamograph.validation.versions import with_assumed_version
-from gitops_rollout.kinds.guarantees import ControllerGuarantees, MidUpdateEffects
+from gitops_rollout.kinds.guarantees import ControllerGuarantees, ControllerSetting, MidUpdateEffects
 from gitops_rollout.kinds.observation.endpoint import Endpoint
 from gitops_rollout.kinds.observation.observer import WorkloadObserver
+from gitops_rollout.kinds.observation.pod_labels import Exposure
 from gitops_rollout.kinds.protocol import CheckResult, ComponentPartitions, Kind, ParallelObjects
 from gitops_rollout.kinds.rendering.injection import Injection
 from gitops_rollout.kinds.validation.upstream import DEFAULT_RULES, UpstreamRules
+from gitops_rollout.semantics.crd_schema import Schema
+from gitops_rollout.semantics.go_types import Table
 
 
 @dataclass(frozen=True, slots=True)
@@ -126,7 +130,7 @@ class DynamoGraphKind(Kind):
         return None  # A graph that rolls as a whole has no traffic split; `check_policy` explains that.
 
     def entry_component(self, text: Object) -> str:
-        return entry_component(text)
+        return pod_labels.entry_component(text)
 
     def by_component(self, controls: Object) -> bool:
         return _controls.moves_by_component(controls)
@@ -173,6 +177,28 @@ class DynamoGraphKind(Kind):
         """Rebuild a source text from a ControllerRevision that the kind's own controller wrote."""
         return live_object.restore_source_text(data, current)
 
+    def exporters(self, text: Object, name: str) -> Iterator[tuple[str, Exporter]]:
+        return list_graph_exporters(text, name)
+
+    def exposure(self, text: Object, key: WorkloadKey, injection: Injection) -> Exposure:
+        return pod_labels.graph_exposure(text, key, injection)
+
+    def component_labels(self) -> Sequence[str]:
+        return (pod_labels.COMPONENT_LABEL,)
+
+    def type_table(self) -> Table:
+        return schema.type_table()
+
+    def spec_schemas(self) -> Sequence[Schema]:
+        return [*map(schema.crd_schema, (schema.BETA, schema.ALPHA)), *self.upstream.schemas.values()]
+
+    def controller_setting(self) -> ControllerSetting:
+        return ControllerSetting(
+            "dynamo",
+            "what the graph says",
+            "Dynamo uses Grove only where a graph asks for it. If Grove is installed, use --dynamo grove.",
+        )
+
     def footprint(self, spec: Spec, verdict: Verdict) -> tuple[ComponentImpact, ...]:
         return tuple(impact.footprint(spec, verdict))
 
@@ -198,7 +224,7 @@ class NewGraphKind(DynamoGraphKind):
         )
 
     def endpoint(self, text: Object, name: str, component: str) -> Endpoint | None:
-        return component_endpoint(text, name, component)
+        return pod_labels.component_endpoint(text, name, component)
 
     def labels_by_component(self, controls: Object) -> bool:  # noqa: ARG002
         """Return False: every pod of a new graph is new anyway."""

@@ -9,19 +9,27 @@ and observation packages.
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 
-from gitops_rollout.api.controllers import FORMER_DEFAULT, LATEST_KTHENA, Kthena, parse_kthena_version
+from gitops_rollout.api.controllers import (
+    FORMER_DEFAULT,
+    LATEST_KTHENA,
+    NEWEST_KTHENA,
+    Kthena,
+    parse_kthena_version,
+)
 from gitops_rollout.api.impact import ComponentImpact, Impact, Verdict
 from gitops_rollout.api.json_values import Json, Object
+from gitops_rollout.api.metrics.pod_selectors import Exporter
 from gitops_rollout.api.policy.policy import Policy
 from gitops_rollout.api.policy.strategy import Strategy
 from gitops_rollout.api.problems import Problem
-from gitops_rollout.api.workload import Spec, Thresholds
+from gitops_rollout.api.workload import Spec, Thresholds, WorkloadKey
 from gitops_rollout.kinds.autoscalers.counts import observed_counts
-from gitops_rollout.kinds.guarantees import ControllerGuarantees, OrdinalScope
+from gitops_rollout.kinds.guarantees import ControllerGuarantees, ControllerSetting, OrdinalScope
 from gitops_rollout.kinds.modelserving import guarantees, schema
 from gitops_rollout.kinds.modelserving.controllers import CONTROLLERS, KthenaBehavior
 from gitops_rollout.kinds.modelserving.observation import pod_labels
 from gitops_rollout.kinds.modelserving.observation.growth import RoleRecord
+from gitops_rollout.kinds.modelserving.observation.metrics import list_serving_exporters
 from gitops_rollout.kinds.modelserving.observation.observer import SERVING_OBSERVER
 from gitops_rollout.kinds.modelserving.rendering import parallel, workload
 from gitops_rollout.kinds.modelserving.rendering.limits import fit_limits
@@ -36,14 +44,18 @@ from gitops_rollout.kinds.modelserving.revision import controls as _controls
 from gitops_rollout.kinds.modelserving.revision.coordination import coordination_in, without_coordination
 from gitops_rollout.kinds.modelserving.revision.spelling import keep_previous_chart_labels
 from gitops_rollout.kinds.modelserving.validation import check, immutable_fields, kthena_version, policy_rules
+from gitops_rollout.kinds.modelserving.validation.own_labels import written_groups
 from gitops_rollout.kinds.modelserving.validation.policy_rules import check_parallel_policy
 from gitops_rollout.kinds.observation.endpoint import Endpoint
 from gitops_rollout.kinds.observation.observer import WorkloadObserver
+from gitops_rollout.kinds.observation.pod_labels import Exposure
 from gitops_rollout.kinds.protocol import CheckResult, Kind, ParallelObjects
 from gitops_rollout.kinds.rendering.injection import Injection
 from gitops_rollout.kinds.revision.in_place_images import ImageUpdate
 from gitops_rollout.kinds.validation.upstream import DEFAULT_RULES, UpstreamRules
 from gitops_rollout.kinds.values import without
+from gitops_rollout.semantics.crd_schema import Schema
+from gitops_rollout.semantics.go_types import Table
 
 
 @dataclass(frozen=True, slots=True)
@@ -275,6 +287,31 @@ class ModelServingKind(Kind):
     def restore_text(self, data: Json, current: Object) -> Object | None:
         """Rebuild a source text from a ControllerRevision that the kind's own controller wrote."""
         return kthena_history.restore_source_text(data, current)
+
+    def exporters(self, text: Object, name: str) -> Iterator[tuple[str, Exporter]]:
+        return list_serving_exporters(text, name)
+
+    def exposure(self, text: Object, key: WorkloadKey, injection: Injection) -> Exposure:
+        return pod_labels.serving_exposure(text, key, injection)
+
+    def component_labels(self) -> Sequence[str]:
+        return f"{pod_labels.LABEL_DOMAIN}/role", f"{pod_labels.LABEL_DOMAIN}/entry"
+
+    def deletion_labels(self, text: Object) -> frozenset[tuple[str, str]]:
+        return written_groups(text)
+
+    def type_table(self) -> Table:
+        return schema.type_table()
+
+    def spec_schemas(self) -> Sequence[Schema]:
+        return [schema.crd_schema(), *self.upstream.schemas.values()]
+
+    def controller_setting(self) -> ControllerSetting:
+        return ControllerSetting(
+            "kthena",
+            f"{LATEST_KTHENA} (assumed)",
+            f"Kthena {LATEST_KTHENA}. For another, such as {NEWEST_KTHENA}, use --kthena.",
+        )
 
     def footprint(self, spec: Spec, verdict: Verdict) -> tuple[ComponentImpact, ...]:
         return tuple(restarts.footprint(spec, verdict))

@@ -134,7 +134,7 @@ class WorkloadObserver(Protocol):
         return False
 
     def versions(self, definition: Object) -> tuple[str, ...]:
-        """Return the controller versions that ship such a CRD, most likely first; empty if unknown."""
+        """Return the Kthena versions that ship such a CRD, most likely first; empty for other controllers."""
         return ()
 
 

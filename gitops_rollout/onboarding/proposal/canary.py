@@ -257,8 +257,8 @@ def explain_limits(
     kind, spec = finder.source.kinds[key.kind], finder.source.specs[key]
     if any(frontend.with_frontend(route, spec, frontends) is None for route in finder.find(spec)):
         return (frontend.explain_missing_frontend(spec), *reasons)
-    if reasons:
-        return reasons
+    if reasons or kind.under(Strategy.PARALLEL).parallel is None:
+        return reasons or (f"a {key.kind} cannot run a second revision as a separate object",)
     parallel = replace(BUILT_IN_POLICY, strategy=Strategy.PARALLEL, renames_graph=True)
     # A Gateway would not help a graph that cannot run twice. The first fault is always the missing route.
     if faults := list(kind.check_policy(spec, parallel))[1:]:

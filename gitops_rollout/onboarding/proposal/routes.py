@@ -10,7 +10,6 @@ from gitops_rollout.api.policy.gateway import HTTP_ROUTE, MODEL_ROUTE, Backend
 from gitops_rollout.api.policy.strategy import Strategy
 from gitops_rollout.api.workload import Spec, WorkloadKey
 from gitops_rollout.cluster.observe.traffic.route_acceptance import ParentRef
-from gitops_rollout.kinds.dynamograph.kind import DYNAMO_GRAPH
 from gitops_rollout.kinds.observation.endpoint import Endpoint
 from gitops_rollout.kinds.protocol import ROUTER
 from gitops_rollout.kinds.registry import exposure_of
@@ -66,8 +65,8 @@ class RouteFinder:
     def find(self, spec: Spec) -> list[Route]:
         """Return the candidates, best first. A new route is offered only if the source has none."""
         existing = [*self._model_routes(spec), *self._http_routes(spec)]
-        # Without a route, a ModelServing's traffic follows its replicas. A graph cannot do without one.
-        wants_route = spec.key.kind == DYNAMO_GRAPH.kind or bool(self.choice.name)
+        # Without a route, traffic follows the replicas. A kind that cannot split them needs one.
+        wants_route = not self.source.kinds[spec.key.kind].splits or bool(self.choice.name)
         return existing or (list(self._new_route(spec)) if wants_route else [])
 
     def model_servers(self, spec: Spec) -> list[NamespacedName]:
@@ -179,7 +178,7 @@ class RouteFinder:
         if len(pickers or endpoints) == 1:
             fields |= _backend_fields(*next(iter((pickers or endpoints).items())))
         notes = [f"The new route takes {description}. Send your clients there before the first rollout."]
-        if key.kind == DYNAMO_GRAPH.kind:
+        if exposure_of(spec.text, key, NO_INJECTION).generated:
             notes[0] += " The operator's Services are renamed with each revision."
         pool = self._own_pool(spec)
         picker = self._picker(spec, pool)

@@ -3,16 +3,14 @@
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 
-from gitops_rollout.api.controllers import LATEST_KTHENA, NEWEST_KTHENA
+from gitops_rollout.api.controllers import LATEST_KTHENA
 from gitops_rollout.api.impact import Verdict
 from gitops_rollout.api.json_values import Object, at, mapping, text
 from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.api.workload import Spec, WorkloadKey
 from gitops_rollout.errors import BadSettings
-from gitops_rollout.kinds.dynamograph.kind import DYNAMO_GRAPH
-from gitops_rollout.kinds.modelserving.kind import MODEL_SERVING
 from gitops_rollout.kinds.protocol import Kind
-from gitops_rollout.kinds.registry import workload_ref
+from gitops_rollout.kinds.registry import known_kinds, workload_ref
 from gitops_rollout.onboarding.proposal.cluster_facts import ClusterFacts
 from gitops_rollout.onboarding.proposal.layout import Environment
 
@@ -58,7 +56,8 @@ def complete_pipeline(
     pipeline["source"] = {**mapping(chosen["source"]), "paths": [path or "." for path in environment.paths]}
     if environment.after:
         pipeline["after"] = [*environment.after]
-    kinds = {key.kind for key in environment.workloads}
+    registered, used = list(known_kinds().values()), {key.kind for key in environment.workloads}
+    kinds = [kind for kind in registered if kind.kind in used]
     detected = {
         "kthena": cluster.kthena,
         "dynamo": cluster.dynamo,
@@ -69,24 +68,19 @@ def complete_pipeline(
             overridden = f"; you chose {chosen[name]}" if chosen.get(name, value) != value else ""
             notes.found.append(f"The cluster has {name}: {value}{overridden}.")
             pipeline.setdefault(name, str(value))
-    if "kthena" not in pipeline and kinds != {DYNAMO_GRAPH.kind}:
-        notes.assumed.append(f"Kthena {LATEST_KTHENA}. For another, such as {NEWEST_KTHENA}, use --kthena.")
-    pipeline.setdefault("kthena", str(LATEST_KTHENA))
-    if "dynamo" not in pipeline and DYNAMO_GRAPH.kind in kinds:
-        notes.assumed.append(
-            "Dynamo uses Grove only where a graph asks for it. If Grove is installed, use --dynamo grove."
-        )
+    # A source without workloads is set up for the first kind.
+    for kind in kinds or registered[:1]:
+        if setting := kind.controller_setting():
+            if setting.name not in pipeline:
+                notes.assumed.append(setting.assumption)
+            pipeline.setdefault("kthena", str(LATEST_KTHENA))
     if cluster.forbidden:
         notes.assumed.append(
             f"No {first_few(cluster.forbidden)} matters: you may not list them in all namespaces."
         )
     if cluster.crds:
-        missing = [
-            kind.kind
-            for kind in (MODEL_SERVING, DYNAMO_GRAPH)
-            if kind.observed.definition not in cluster.crds
-        ]
-        notes.to_do += [f"Install the CRD and controller of {kind}." for kind in missing if kind in kinds]
+        missing = [kind.kind for kind in kinds if kind.observed.definition not in cluster.crds]
+        notes.to_do += [f"Install the CRD and controller of {kind}." for kind in missing]
     return pipeline | _namespace(chosen, environment, cluster, notes) | _metrics(chosen, cluster, notes)
 
 

@@ -14,8 +14,7 @@ from gitops_rollout.api.workload import WHOLE, WorkloadKey
 from gitops_rollout.documents.emit import emit
 from gitops_rollout.kinds.autoscalers import targets
 from gitops_rollout.kinds.autoscalers.metric_selectors import Rename
-from gitops_rollout.kinds.autoscalers.targets import ADAPTER, Target, scale_target_name
-from gitops_rollout.kinds.dynamograph.schema import KIND as GRAPH
+from gitops_rollout.kinds.autoscalers.targets import Target, scale_target_name
 from gitops_rollout.output.render.root import OTHERS
 from gitops_rollout.reconcile.objects.passthrough import PassThrough, read_object
 from gitops_rollout.reconcile.snapshot import Snapshot
@@ -124,11 +123,7 @@ def _possible_workloads(namespace: str, target: Target) -> Iterator[tuple[Worklo
     A name may be that of a revision's object, which users of earlier releases had to write.
     """
     for name in dict.fromkeys((target.name, _REVISION_PREFIX.sub("", target.name))):
-        if target.kind != ADAPTER:
-            yield WorkloadKey(namespace, target.kind, name), ""
-            continue
-        for dash in reversed([index for index, letter in enumerate(name) if letter == "-"]):
-            yield WorkloadKey(namespace, GRAPH, name[:dash]), name[dash + 1 :]
+        yield from targets.possible_owners(namespace, target.kind, name)
 
 
 def _target_names(autoscalers: Iterable[Object]) -> frozenset[str]:

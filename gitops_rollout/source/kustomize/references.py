@@ -9,7 +9,7 @@ from gitops_rollout.api.kind_names import names_kind
 from gitops_rollout.api.policy import probe_requests
 from gitops_rollout.api.policy.gateway import ROUTE_GROUPS
 from gitops_rollout.api.policy.parsing import POLICY_ANNOTATION
-from gitops_rollout.kinds.registry import kind_named
+from gitops_rollout.kinds.registry import KINDS, kind_named
 from gitops_rollout.kinds.revision.references import find_references
 
 Location: TypeAlias = tuple[str | int, ...]
@@ -31,11 +31,6 @@ _DEFAULT_KINDS = {
     "poolRef": "InferencePool",
 }
 """The kind of a reference that names none."""
-_NAMING_KEYS = {
-    "modelServerName": "ModelServer",
-    "modelserving.volcano.sh/name": "ModelServing",
-    "nvidia.com/dynamo-graph-deployment-name": "DynamoGraphDeployment",
-}
 
 
 @dataclass(frozen=True, slots=True, order=True)
@@ -166,10 +161,16 @@ def _is_name_in(location: Location, list_field: str) -> bool:
 def _typed_references(manifest: Object) -> Iterator[Reference]:
     """Yield the references of the form `somethingRef: {kind, name}` within the document's namespace."""
     namespace = at(manifest, "metadata", "namespace")
+    naming_keys = {"modelServerName": "ModelServer"}
+    # The pod label that holds the name of a workload refers to it.
+    for workload in KINDS.values():
+        naming_keys |= {
+            label: workload.kind for label, value in workload.observed.pods("").items() if not value
+        }
     for location, parent, name in _walk_strings(manifest):
         *_, field, key = ("", *(step for step in location if isinstance(step, str)))
-        if key in _NAMING_KEYS:
-            yield Reference(location, _NAMING_KEYS[key], name)
+        if key in naming_keys:
+            yield Reference(location, naming_keys[key], name)
         elif key == "name" and field.endswith(("Ref", "Refs")):
             kind = text(parent.get("kind")) or _DEFAULT_KINDS.get(field)
             if kind and parent.get("namespace") in (None, namespace):
