@@ -1,25 +1,27 @@
-"""A minimal third workload kind, to test that a kind can be added without changing other packages.
+"""An example of a third workload kind: LeaderWorkerSet, whose groups are updated by partition.
 
-It models only the fields of a LeaderWorkerSet (leaderworkerset.x-k8s.io/v1) that a rollout needs: groups of a
-leader and its workers, updated by partition.
+`python tests/kinds/leader_worker_set.py ARGUMENTS` is gitops-rollout with this kind added. It implements the
+core, steps and metrics, so policies with routes, Parallel or autoscaling are refused. It validates only the
+fields that a rollout needs, and has not been run against the real controller.
 """
 
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 
+from gitops_rollout.__main__ import main
 from gitops_rollout.api.impact import ComponentImpact, FieldChange, Impact, Verdict
 from gitops_rollout.api.json_values import Json, Object, at, mapping, text
-from gitops_rollout.api.policy.strategy import Strategy
-from gitops_rollout.api.problems import Problem
+from gitops_rollout.api.metrics.engines import infer_engine
+from gitops_rollout.api.metrics.pod_selectors import Exporter, name_pattern
 from gitops_rollout.api.workload import WHOLE, Spec, Thresholds, WorkloadKey
 from gitops_rollout.kinds.guarantees import OrdinalScope
 from gitops_rollout.kinds.observation.observer import (
     DesiredReplicas,
     PodMembership,
-    PodQuery,
     WorkloadObserver,
 )
 from gitops_rollout.kinds.protocol import CheckResult, Kind
+from gitops_rollout.kinds.registry import register_kind
 from gitops_rollout.kinds.rendering.injection import Injection
 from gitops_rollout.kinds.rendering.metadata import publishable_metadata, with_labels
 from gitops_rollout.kinds.revision.diff import diff_leaves
@@ -31,55 +33,48 @@ from gitops_rollout.semantics.go_types import POD_TEMPLATE, core_types
 LABELS = "leaderworkerset.sigs.k8s.io"
 GROUP, NAME = "leaderworkerset.x-k8s.io", "LeaderWorkerSet"
 PARTITION = ("rolloutStrategy", "rollingUpdateConfiguration", "partition")
-TEMPLATES = {"leader": "leaderTemplate", "worker": "workerTemplate"}
+TEMPLATES = ("leaderTemplate", "workerTemplate")
+COMPONENT = "group"
 CONTROLS = ("replicas", "rolloutStrategy", "startupPolicy")
 
 
-class LeaderWorkerSetObserver:
+class LeaderWorkerSetObserver(WorkloadObserver):
     """Finds a LeaderWorkerSet's groups by the pod labels that its controller documents."""
 
     definition = f"leaderworkersets.{GROUP}"
-
-    def readiness_port(self, pod: Object, published: Object) -> int | None:
-        return None
-
-    def why_not_serving(self, ask: PodQuery) -> str:
-        return ""
 
     def pods(self, name: str) -> Mapping[str, str]:
         return {f"{LABELS}/name": name}
 
     def member(self, pod: Object, published: Object) -> PodMembership | None:
-        group = at(pod, "metadata", "labels", f"{LABELS}/group-index")
-        return PodMembership("group", str(group)) if group is not None else None
+        group = text(at(pod, "metadata", "labels", f"{LABELS}/group-index"))
+        return PodMembership(COMPONENT, group, int(group)) if group.isdecimal() else None
 
     def desired_replicas(self, published: Object, live: Object) -> Mapping[str, DesiredReplicas]:
         groups = read_count(at(published, "spec", "replicas"), 1)
-        return {"group": DesiredReplicas(groups, read_count(at(published, "spec", *PARTITION), 0))}
+        return {
+            COMPONENT: DesiredReplicas(groups, min(groups, read_count(at(published, "spec", *PARTITION), 0)))
+        }
 
     def pods_per_replica(self, text: Object, published: Object) -> Mapping[str, int]:
-        return {"group": read_count(at(text, "spec", "leaderWorkerTemplate", "size"), 1)}
+        return {COMPONENT: read_count(at(text, "spec", "leaderWorkerTemplate", "size"), 1)}
 
     def replica_spans_components(self, published: Object) -> bool:
-        return False
-
-    def protected_revision(self, live: Object) -> str:
-        return ""
+        return True
 
     def read(self, live: Object) -> Spec | None:
         return LEADER_WORKER_SET.check(live, "").spec
 
     def unsettled(self, live: Object) -> str:
-        return ""
-
-    def keeps_partitions(self, definition: Object, live: Object) -> bool:
-        return True
-
-    def versions(self, definition: Object) -> tuple[str, ...]:
-        return ()
+        groups, updated = (
+            read_count(at(live, "status", name), 0) for name in ("replicas", "updatedReplicas")
+        )
+        return "" if updated == groups else f"{updated} of its {groups} groups are updated"
 
     def template(self, text: Object, pod: Object) -> Object:
-        return mapping(at(text, "spec", "leaderWorkerTemplate", "workerTemplate"))
+        group = mapping(at(text, "spec", "leaderWorkerTemplate"))
+        is_leader = at(pod, "metadata", "labels", f"{LABELS}/worker-index") == "0"
+        return mapping((is_leader and group.get("leaderTemplate")) or group.get("workerTemplate"))
 
 
 OBSERVED: WorkloadObserver = LeaderWorkerSetObserver()
@@ -91,13 +86,7 @@ class LeaderWorkerSetKind(Kind):
     short: str = "lws"
     api_versions: Sequence[str] = (f"{GROUP}/v1",)
     splits: bool = True
-    filename: str = "leaderworkerset.yaml"
-    parallel: None = None
-    component_partitions: None = None
     observed: WorkloadObserver = OBSERVED
-
-    def under(self, strategy: Strategy | None) -> Kind:
-        return self
 
     def check(self, value: Object, default_namespace: str) -> CheckResult:
         problems = [*check_object_identity(value, "a LeaderWorkerSet", text(at(value, "metadata", "name")))]
@@ -122,20 +111,20 @@ class LeaderWorkerSetKind(Kind):
         controls: Object = {**written, "metadata": publishable_metadata(mapping(value.get("metadata")))}
         return {name: part for name, part in controls.items() if part}
 
-    def check_update(self, text: Object, controls: Object, new: Spec) -> tuple[Problem, ...]:
-        return ()
-
     def canonical(self, text: Object) -> Json:
-        rest = without(mapping(at(text, "spec", "leaderWorkerTemplate")), (*TEMPLATES.values(),))
-        return [*self.components(text).values(), rest]
+        spec = mapping(text.get("spec"))
+        group = {
+            name: canonicalize(part, POD_TEMPLATE, core_types()).form if name in TEMPLATES else part
+            for name, part in mapping(spec.get("leaderWorkerTemplate")).items()
+        }
+        return {**spec, "leaderWorkerTemplate": group}
 
     def components(self, text: Object) -> Mapping[str, Json]:
-        written = mapping(at(text, "spec", "leaderWorkerTemplate"))
-        templates = {name: written.get(field) for name, field in TEMPLATES.items() if written.get(field)}
-        return {
-            name: canonicalize(template, POD_TEMPLATE, core_types()).form
-            for name, template in templates.items()
-        }
+        return {COMPONENT: self.canonical(text)}
+
+    def exporters(self, text: Object, name: str) -> Iterator[tuple[str, Exporter]]:
+        # Only leaders serve requests, and they are named NAME-GROUP.
+        yield COMPONENT, Exporter(f"{name_pattern(name)}-[0-9]+", infer_engine(text))
 
     def counts(self, controls: Object) -> Thresholds:
         return {WHOLE: read_count(controls.get("replicas"), 1)}
@@ -143,38 +132,25 @@ class LeaderWorkerSetKind(Kind):
     def floors(self, controls: Object) -> Thresholds:
         return {WHOLE: read_count(at(controls, *PARTITION), 0)}
 
-    def hold_loosening(self, old: Object, new: Object) -> Object:
-        return new
-
     def ordinal_scopes(self, controls: Object) -> Mapping[str, OrdinalScope]:
         return {WHOLE: OrdinalScope()}
-
-    def without_replicas(self, controls: Object) -> Object:
-        return without(controls, ("replicas",))
-
-    def written_counts(self, controls: Object) -> Thresholds:
-        return self.counts(controls) if "replicas" in controls else {}
-
-    def with_counts(self, controls: Object, counts: Thresholds) -> Object:
-        return {**controls, "replicas": counts[WHOLE]} if WHOLE in counts else controls
-
-    def without_counts(self, controls: Object, components: Collection[str]) -> Object:
-        return self.without_replicas(controls) if WHOLE in components else controls
 
     def render(
         self, text: Object, controls: Object, injection: Injection, partition: Thresholds | None
     ) -> Object:
         spec = {**mapping(text.get("spec")), **without(controls, ("metadata",))}
         template = mapping(spec.get("leaderWorkerTemplate"))
-        labels = injection.labels.get(WHOLE, {})
+        labels = injection.labels_for(COMPONENT)
         pods: Object = {
             field: {**pod_template, "metadata": with_labels(pod_template.get("metadata"), labels)}
-            for field in TEMPLATES.values()
+            for field in TEMPLATES
             if labels and (pod_template := mapping(template.get(field)))
         }
         spec["leaderWorkerTemplate"] = {**template, **pods}
         if partition is not None:
-            spec["rolloutStrategy"] = {"rollingUpdateConfiguration": {"partition": partition[WHOLE]}}
+            strategy = mapping(spec.get("rolloutStrategy"))
+            rolling = {**mapping(strategy.get("rollingUpdateConfiguration")), "partition": partition[WHOLE]}
+            spec["rolloutStrategy"] = {**strategy, "rollingUpdateConfiguration": rolling}
         metadata: Object = {"metadata": controls["metadata"]} if "metadata" in controls else {}
         return {**text, **metadata, "spec": spec}
 
@@ -185,7 +161,7 @@ class LeaderWorkerSetKind(Kind):
         template = mapping(at(spec.text, "spec", "leaderWorkerTemplate"))
         size, groups = read_count(template.get("size"), 1), self.counts(spec.controls)[WHOLE]
         devices = count_pod_gpus(template.get("workerTemplate")) * size
-        return (ComponentImpact("group", verdict, groups * size, groups * devices),)
+        return (ComponentImpact(COMPONENT, verdict, groups * size, groups * devices),)
 
     def impact(self, old: Spec, new: Spec) -> Impact:
         if not forms_equal(self.canonical(old.text), self.canonical(new.text)):
@@ -203,3 +179,7 @@ class LeaderWorkerSetKind(Kind):
 
 
 LEADER_WORKER_SET: Kind = LeaderWorkerSetKind()
+
+if __name__ == "__main__":
+    register_kind(LEADER_WORKER_SET)
+    main()

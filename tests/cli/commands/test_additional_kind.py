@@ -3,15 +3,13 @@ support it.
 """
 
 from pathlib import Path
-from typing import cast
 
 import pytest
 import yaml
 
-from gitops_rollout.kinds.protocol import Kind
-from gitops_rollout.kinds.registry import KINDS, KINDS_BY_ALIAS, index_kinds_by_alias
 from tests.cli.shell import Team, create_team, run
 from tests.kinds.leader_worker_set import GROUP, LEADER_WORKER_SET, NAME
+from tests.kinds.registration import load_released_kind, registered
 from tests.reconcile.support.specs import policy
 
 FILE = "capacity/leaderworkerset.yaml"
@@ -39,12 +37,19 @@ spec:
 """
 
 
+@pytest.fixture(params=["example", "released", "released-without-bases"])
+def kind(request):
+    """The example, and the same kind as it was written for earlier releases."""
+    kind = (
+        LEADER_WORKER_SET if request.param == "example" else load_released_kind(request.param == "released")
+    )
+    with registered(kind):
+        yield
+
+
 @pytest.fixture
-def team(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Team:
-    """A team with a published LeaderWorkerSet, whose kind is registered for the duration of the test."""
-    monkeypatch.setitem(cast("dict[tuple[str, str], Kind]", KINDS), (GROUP, NAME), LEADER_WORKER_SET)
-    for word, kind in index_kinds_by_alias([LEADER_WORKER_SET]).items():
-        monkeypatch.setitem(cast("dict[str, Kind]", KINDS_BY_ALIAS), word, kind)
+def team(tmp_path: Path, kind) -> Team:
+    """A team with a published LeaderWorkerSet."""
     team = create_team(tmp_path)
     team.commit({"chat.yaml": leader_worker_set("engine:1"), "policy.yaml": policy()})
     assert team("once").code == 0
