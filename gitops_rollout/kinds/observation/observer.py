@@ -137,6 +137,10 @@ class WorkloadObserver(Protocol):
         """Return the Kthena versions that ship such a CRD, most likely first; empty for other controllers."""
         return ()
 
+    def __repr__(self) -> str:
+        # A kind's repr is part of the parser's cache keys, so it must not contain a memory address.
+        return f"{type(self).__name__}()"
+
 
 def crd_field_schema(crd: Object, *path: str) -> Json:
     """Return a field's schema in a CRD's storage version, or None if the CRD lacks the field."""
