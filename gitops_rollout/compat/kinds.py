@@ -51,13 +51,13 @@ def _build_mixin(name: str, members: str, **overrides: object) -> Any:
 
 SingleControllerDefaults = _build_mixin(
     "SingleControllerDefaults",
-    "promises parked recreated_text effective_controls profile possible_profiles ordinal_scopes "
+    "guarantees parked recreated_text effective_controls profile possible_profiles ordinal_scopes "
     "reorder_components respelling_impact",
 )
 SingleObjectDefaults = _build_mixin(
     "SingleObjectDefaults",
     "warning_applies waives_errors check_update keep_spelling roles endpoint entry_component "
-    "by_component labels_by_component adapter_components always_written mid_update_effects retain "
+    "by_component labels_by_component adapter_components git_owned_counts mid_update_effects retain "
     "restore_text exporters exposure deletion_labels",
     check_policy=lambda self, spec, policy: iter(()),  # noqa: ARG005
 )

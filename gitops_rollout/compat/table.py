@@ -4957,6 +4957,9 @@ RENAMED_PROTOCOL_METHODS: dict[str, dict[str, str]] = {
         "routers_alone": "plan_router_only_update",
         "strategy_faults": "check_policy",
         "turned": "reorder_components",
+        "promises": "guarantees",
+        "last_down": "components_stopped_last",
+        "always_written": "git_owned_counts",
     },
     "kinds.observation.observer": {
         "asked": "desired_replicas",
@@ -4966,6 +4969,7 @@ RENAMED_PROTOCOL_METHODS: dict[str, dict[str, str]] = {
         "lacks": "why_not_serving",
         "serves_whole": "replica_spans_components",
         "sizes": "pods_per_replica",
+        "unsettled": "describe_update",
     },
 }
 """Today's module: the old and new names of methods that other programs implement, and not only call."""

@@ -156,7 +156,7 @@ class ReplicaOwnership(Protocol):
         """Return the components whose count is owned by a scaling adapter from their creation on."""
         return frozenset()
 
-    def always_written(self, controls: Object) -> Thresholds:
+    def git_owned_counts(self, controls: Object) -> Thresholds:
         """Return the counts that Git owns even when an autoscaler scales the rest: the roles in a group."""
         return {}
 
@@ -240,7 +240,7 @@ class ParallelObjects(GroupedComponents, Protocol):
         """Return the components that an autoscaler owns. Their replicas are not changed after creation."""
         return frozenset()
 
-    def last_down(self, text: Object) -> frozenset[str]:
+    def components_stopped_last(self, text: Object) -> frozenset[str]:
         """Return the components to scale down last, because the others depend on them to the end."""
         return frozenset()
 
@@ -369,7 +369,7 @@ class Routing(Protocol):
 class ControllerBehavior(Protocol):
     """Optional: the limits and versions of the kind's controller. The defaults describe an ideal one."""
 
-    def promises(self, controls: Object) -> ControllerGuarantees:
+    def guarantees(self, controls: Object) -> ControllerGuarantees:
         """Return what the cluster's controller guarantees for a rollout with these controls."""
         return ControllerGuarantees()
 

@@ -127,7 +127,7 @@ def _outline_components(
     kind: Kind, key: WorkloadKey, revision: Revision, controls: Object, claims: DeviceClaims
 ) -> Iterator[ComponentOutline]:
     # Without controls every count is 1. Only a group keeps the counts of the roles within it.
-    is_grouped = WHOLE in kind.counts(controls) and kind.always_written(controls)
+    is_grouped = WHOLE in kind.counts(controls) and kind.git_owned_counts(controls)
     single = kind.with_counts(controls, {WHOLE: 1}) if is_grouped else {}
     full, one = (
         kind.footprint(Spec(key, revision.text, size, claims=claims), Verdict.NEW)

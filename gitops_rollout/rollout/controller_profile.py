@@ -43,7 +43,9 @@ def select_profile(kind: Kind, published: PublishedState, gate_refs: Collection[
     # A step is published, or a gate was merged since the service's last commit (`last_written`).
     approved = state.candidate is not None or published.file.approved != published.last_written.approved
     # If nothing is approved yet, a single all-at-once gate may be replaced by smaller steps.
-    return best if approved or not best.promises(state.accepted.controls).single_step_reason else profiles[0]
+    return (
+        best if approved or not best.guarantees(state.accepted.controls).single_step_reason else profiles[0]
+    )
 
 
 def _count_conflicts(kind: Kind, published: PublishedState, gate_refs: Collection[str]) -> int:
@@ -55,7 +57,7 @@ def _count_conflicts(kind: Kind, published: PublishedState, gate_refs: Collectio
         state.published.step not in {None, *(step.name for step in rollout_steps(kind, state))},
         # The policy has a route, but under this profile raising the partition would restart pods.
         state.accepted.parsed_policy.gateway is not None
-        and not kind.promises(state.accepted.controls).can_raise_partition,
+        and not kind.guarantees(state.accepted.controls).can_raise_partition,
         # A gate was merged that this profile would not have opened.
         approval is not None
         and approval != published.last_written.approved

@@ -397,7 +397,7 @@ class Source:
         # Parking keeps the partition at 100% between rollouts, which not every controller can honour.
         strategy_kind = kind.under(policy.strategy) if kind is not None and policy.parking else None
         if strategy_kind is not None and (
-            why := strategy_kind.promises(self.specs[key].controls).no_parking_reason
+            why := strategy_kind.guarantees(self.specs[key].controls).no_parking_reason
         ):
             yield Problem(path="parking", code="POLICY_INVALID", message=why)
         # A policy with problems has no resolved route, so its strategy cannot be checked.

@@ -65,7 +65,7 @@ class LeaderWorkerSetObserver(WorkloadObserver):
     def read(self, live: Object) -> Spec | None:
         return LEADER_WORKER_SET.check(live, "").spec
 
-    def unsettled(self, live: Object) -> str:
+    def describe_update(self, live: Object) -> str:
         groups, updated = (
             read_count(at(live, "status", name), 0) for name in ("replicas", "updatedReplicas")
         )

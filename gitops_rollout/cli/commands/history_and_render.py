@@ -196,8 +196,7 @@ def _revision_of_ordinal(kind: Kind, published: PublishedState, ordinal: int, co
             f"there is no ordinal {ordinal}: {counts[scope]} are wanted, from 0 to {counts[scope] - 1}"
         )
     partition = (state.partition or {}).get(scope, 0)
-    # `promises` describes the guarantees of the cluster's Kthena version.
-    if partition and not kind.promises(state.accepted.controls).can_raise_partition:
+    if partition and not kind.guarantees(state.accepted.controls).can_raise_partition:
         raise BadSettings("this Kthena makes a replaced group past the last ordinal: name a --revision")
     # `offered` is the revision that the rollout is heading for. A rollback has none, and publishes stable.
     candidate = state.candidate if state.offered is not None else None

@@ -32,7 +32,7 @@ def inspect_running_workload(
         return _blocked(f"cannot check whether it already runs: {live.why}")
     if live is None:
         return LiveWorkload()
-    spec, mid_update = kind.observed.read(live), kind.observed.unsettled(live)
+    spec, mid_update = kind.observed.read(live), kind.observed.describe_update(live)
     # Only objects from an output branch have `seq`. Ours has no folder for this workload.
     change_number = text(at(live, "metadata", "annotations", f"{LABEL_DOMAIN}/seq"))
     scaler = _scaler(live) if spec is not None and _counts_differ(kind, spec, desired) else ""

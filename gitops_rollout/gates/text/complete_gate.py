@@ -27,8 +27,8 @@ def leftover_pod_commands(key: WorkloadKey, context: GateContext) -> list[str]:
     Return none if the workload's status reliably shows which revision runs.
     """
     state, history = context.state, context.history
-    # `promises` returns the controller's guarantees. `count_labels` is set if pods have to be counted.
-    count_labels = context.kind.promises(state.accepted.controls).count_labels
+    # `count_labels` is set if pods have to be counted.
+    count_labels = context.kind.guarantees(state.accepted.controls).count_labels
     stable, candidate = history.get(state.stable), history.get(state.candidate)
     if count_labels is None or stable is None or candidate is None:
         return []
@@ -78,7 +78,7 @@ def complete_gate_lines(key: WorkloadKey, context: GateContext, gate: Gate) -> l
 def _compare_images_lines(key: WorkloadKey, context: GateContext) -> list[str]:
     """Explain how to identify the revisions after an in-place update, where their labels are equal."""
     state, history = context.state, context.history
-    count_labels = context.kind.promises(state.accepted.controls).count_labels
+    count_labels = context.kind.guarantees(state.accepted.controls).count_labels
     stable, candidate = history.get(state.stable), history.get(state.candidate)
     if count_labels is None or stable is None or candidate is None:
         return []
@@ -95,7 +95,7 @@ def _compare_images_lines(key: WorkloadKey, context: GateContext) -> list[str]:
 
 def _complete_by_pod_count(context: GateContext, pod_commands: list[str]) -> list[str]:
     """Ask the reviewer to count pods, because the workload's status does not show which revision runs."""
-    state, guarantees = context.state, context.kind.promises(context.state.accepted.controls)
+    state, guarantees = context.state, context.kind.guarantees(context.state.accepted.controls)
     is_rollback = state.offered is None
     retired = state.candidate if is_rollback else state.stable
     abort_again = f"run `gitops-rollout abort {context.cli_target}` again"

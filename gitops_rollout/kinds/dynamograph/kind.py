@@ -94,7 +94,7 @@ class DynamoGraphKind(Kind):
     def check_policy(self, spec: Spec, policy: Policy) -> Iterator[Problem]:
         return policy_rules.check_policy(spec, policy, self.operator_mode, self.upstream.version)
 
-    def promises(self, controls: Object) -> ControllerGuarantees:
+    def guarantees(self, controls: Object) -> ControllerGuarantees:
         """Report the pauses and partitions that block the graph, which they do only under strategy Whole."""
         return (
             ControllerGuarantees()
@@ -236,7 +236,7 @@ class NewGraphKind(DynamoGraphKind):
     def floors(self, controls: Object) -> Thresholds:
         return _parallel.parallel_floors(self.with_counts(controls, observed_counts(controls)))
 
-    def promises(self, controls: Object) -> ControllerGuarantees:
+    def guarantees(self, controls: Object) -> ControllerGuarantees:
         return ControllerGuarantees(min_replicas=min_replicas(controls))
 
     def render(

@@ -218,7 +218,7 @@ class ModelServingKind(Kind):
     def without_replicas(self, controls: Object) -> Object:
         return _controls.without_replicas(controls)
 
-    def promises(self, controls: Object) -> ControllerGuarantees:
+    def guarantees(self, controls: Object) -> ControllerGuarantees:
         if self.planned_version is not None:
             return guarantees.guarantees_for_running_rollout(
                 controls, self.controller, self._planned_for, assumed=self.version_assumed
@@ -229,7 +229,7 @@ class ModelServingKind(Kind):
         """Set the partition to 100% if that restarts nothing, so that a Kthena upgrade replaces no group."""
         return (
             controls
-            if self.promises(controls).no_parking_reason
+            if self.guarantees(controls).no_parking_reason
             else {**controls, "floor": guarantees.PARKED_PARTITION}
         )
 
@@ -252,7 +252,7 @@ class ModelServingKind(Kind):
     def without_counts(self, controls: Object, components: Collection[str]) -> Object:
         return _controls.without_counts(controls, components)
 
-    def always_written(self, controls: Object) -> Thresholds:
+    def git_owned_counts(self, controls: Object) -> Thresholds:
         return _controls.explicit_role_counts(controls)
 
     def retain(self, old: Object, new: Object, components: Collection[str]) -> Object:
@@ -392,16 +392,16 @@ class ParallelServingKind(ModelServingKind):
             else _controls.defer_role_scaling(old, deferred)
         )
 
-    def promises(self, controls: Object) -> ControllerGuarantees:
+    def guarantees(self, controls: Object) -> ControllerGuarantees:
         """Return the guarantees for objects that run one revision each, and only have to scale."""
         return ControllerGuarantees(
-            no_parking_reason=ModelServingKind.promises(self, controls).no_parking_reason,
+            no_parking_reason=ModelServingKind.guarantees(self, controls).no_parking_reason,
             growth_record=None if self.controller.role_replicas_recorded else RoleRecord(),
         )
 
     def parked(self, controls: Object) -> Object:
         """Mark the controls for `render`, which writes no other partition."""
-        return controls if self.promises(controls).no_parking_reason else {**controls, "parked": True}
+        return controls if self.guarantees(controls).no_parking_reason else {**controls, "parked": True}
 
     def render(
         self,

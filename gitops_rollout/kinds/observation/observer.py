@@ -88,7 +88,7 @@ class WorkloadObserver(Protocol):
         """Parse a live object, ignoring fields written by the API server or controller; None if invalid."""
         ...
 
-    def unsettled(self, live: Object) -> str:
+    def describe_update(self, live: Object) -> str:
         """Explain why the status shows more than one revision running. Return "" if it shows one."""
         ...
 

@@ -102,7 +102,7 @@ def list_options(finder: RouteFinder, key: WorkloadKey, capabilities: Capabiliti
         options = [replace(option, has_probe=True, notes=notes) for option in options]
     if kind.splits:
         own_count = None if single.is_autoscaled else max(kind.counts(spec.controls).values(), default=0)
-        moves_together = kind.promises(spec.controls).single_step_reason or deletion_labels(spec.text)
+        moves_together = kind.guarantees(spec.controls).single_step_reason or deletion_labels(spec.text)
         if own_count != 1 and not moves_together:
             options.append(replace(single, steps=steps.replica_steps(own_count)))
         options.append(parallel(steps.replica_steps(count)))

@@ -111,7 +111,7 @@ def describe_live(kind: Kind, spec: Spec, cluster: ClusterFacts) -> str:
     live = cluster.workloads.get(spec.key)
     if live is None:
         return ""
-    if unsettled := kind.observed.unsettled(live):
+    if unsettled := kind.observed.describe_update(live):
         return f"It runs, and is adopted once its update has ended: {unsettled}."
     running = kind.observed.read(live)
     if running is None or kind.impact(running, spec).verdict in (

@@ -35,7 +35,7 @@ def hold_for_profile(
     Example: a rollout began with steps of 25 % and 50 %, and the controller was then replaced by a version
     that cannot take partial steps safely. The 50 % gate stays closed, with the warning CONTROLLER_CHANGED.
     """
-    guarantees = inputs.kind.promises(published.file.state.accepted.controls)
+    guarantees = inputs.kind.guarantees(published.file.state.accepted.controls)
     # `awaited_setting` is set if the version is only a guess, until the settings confirm it.
     reason = guarantees.awaited_setting or guarantees.unsafe_steps_reason
     if not reason:

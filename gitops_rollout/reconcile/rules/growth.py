@@ -47,7 +47,9 @@ class StalledObject:
 def growth_record_of(kind: Kind, plan: Plan) -> GrowthRecord | None:
     """Return the record that can stop this rollout's objects from growing; None at rest, or without one."""
     state = plan.state
-    return kind.promises(state.accepted.controls).growth_record if state.offered or state.candidate else None
+    return (
+        kind.guarantees(state.accepted.controls).growth_record if state.offered or state.candidate else None
+    )
 
 
 def find_stalled_objects(

@@ -50,7 +50,7 @@ def update_parking(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
     """Set or clear `State.unparked`, and tell the user what the parking partition is waiting for or risks."""
     if not builder.policy.parking:
         return builder.with_state(unparked=False) if builder.state.unparked else builder
-    keeps_ordinals = inputs.kind.under(None).promises(builder.state.accepted.controls).can_raise_partition
+    keeps_ordinals = inputs.kind.under(None).guarantees(builder.state.accepted.controls).can_raise_partition
     if builder.state.candidate is not None:
         return builder.with_state(unparked=not keeps_ordinals)
     if not keeps_ordinals and _is_scaled_up(inputs, builder):

@@ -15,7 +15,7 @@ Terms:
 - former stable: a revision that was stable earlier (`state.stables`, newest first). Rolling one out again is
   what "rollback" means here. Abandoning a candidate for the current stable is an abort.
 - router policy: the document that tells Dynamo routers which workers each revision may use.
-- `kind.promises(controls)`: what the workload's controller guarantees, given the spec's replicas and update
+- `kind.guarantees(controls)`: what the workload's controller guarantees, given the spec's replicas and update
   strategy. Its `single_step_reason` is non-empty if the controller can only update everything at once.
 """
 
@@ -202,7 +202,7 @@ def rollout_steps(kind: Kind, state: State) -> tuple[Step, ...]:
     traffic = None if policy.gateway is None else Traffic(weight=100)
     if targets_former_stable(state):
         recent = (state.offered or state.candidate) in state.stables[: policy.rollback_window]
-        canary_first = not recent and not kind.promises(state.accepted.controls).single_step_reason
+        canary_first = not recent and not kind.guarantees(state.accepted.controls).single_step_reason
         return (*((ROLLBACK_CANARY_STEP,) if canary_first else ()), replace(STEP_ALL, traffic=traffic))
     if why_steps_collapse(kind, state):
         return (replace(policy.steps[-1], name=STEP_ALL.name, replicas=STEP_ALL.replicas, traffic=traffic),)
@@ -234,7 +234,7 @@ def unconfirmed_candidate(kind: Kind, state: State) -> str:
 def why_steps_collapse(kind: Kind, state: State) -> str:
     """Explain why the controller cannot follow the policy's steps. Empty if it can, or there is only one."""
     several = len(state.accepted.parsed_policy.steps) > 1
-    return kind.promises(state.accepted.controls).single_step_reason if several else ""
+    return kind.guarantees(state.accepted.controls).single_step_reason if several else ""
 
 
 def is_automatic(kind: Kind, state: State, gate: Gate) -> bool:

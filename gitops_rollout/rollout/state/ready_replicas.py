@@ -17,7 +17,7 @@ def ready_units(kind: Kind, controls: Object, observation: Observation, revision
         return ready
     instances, per_group = (
         ready_instances(kind, controls, observation, revision),
-        kind.always_written(controls),
+        kind.git_owned_counts(controls),
     )
     groups = (count // per_group.get(role, 1) for role, count in instances.items() if per_group.get(role, 1))
     # Observed groups serve as a whole, so a role that has none is one that the revision does not run.
@@ -29,7 +29,7 @@ def ready_instances(kind: Kind, controls: Object, observation: Observation, revi
     """Count a revision's serving instances by component. A group can hold several instances of a role."""
     ready = observation.serving_replicas.get(revision, {})
     counts_groups = WHOLE in kind.counts(controls) and not _observes_instances(kind, controls)
-    per_group = kind.always_written(controls) if counts_groups else {}
+    per_group = kind.git_owned_counts(controls) if counts_groups else {}
     return {name: count * per_group.get(name, 1) for name, count in ready.items()}
 
 

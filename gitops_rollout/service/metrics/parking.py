@@ -71,6 +71,6 @@ class ParkingMonitor:
         """Record the live status, and return whether it shows a new revision for the same generation."""
         generation: Json = [at(live, "metadata", "uid"), at(live, "status", "observedGeneration")]
         previous_generation, previous_update = self.last_readings[key]
-        update = kind.observed.unsettled(live)  # empty unless the status shows several revisions
+        update = kind.observed.describe_update(live)  # empty unless the status shows several revisions
         self.last_readings[key] = generation, update
         return generation == previous_generation and update not in ("", previous_update)

@@ -132,7 +132,7 @@ def candidate_grows_by_merge(change: CommitChange) -> str:
             name: step.replicas.count_out_of(count) for name, count in _by_component(counts, grown).items()
         }
         # A gang cannot be smaller than its minimum.
-        for name, minimum in change.kind.promises(new.accepted.controls).min_replicas.items():
+        for name, minimum in change.kind.guarantees(new.accepted.controls).min_replicas.items():
             allowed[name] = max(allowed.get(name, 0), minimum)
         # A planner's workers start at full size.
         allowed |= _by_component(counts, autoscaled_components(change.revision_specs.get(revision, {}), {}))
@@ -151,7 +151,9 @@ def prefill_is_removed_last(change: CommitChange) -> str:
     desired = change.kind.counts(new.accepted.controls)
     for revision in sorted(before.keys() - _idle_orphans(change)):
         # The components that must be scaled down last: the prefill workers.
-        last_components = change.kind.parallel.last_down(change.revision_specs.get(revision, {}))
+        last_components = change.kind.parallel.components_stopped_last(
+            change.revision_specs.get(revision, {})
+        )
         gone = [
             name
             for name in last_components
@@ -213,7 +215,7 @@ def components_grow_in_proportion(change: CommitChange) -> str:
     ]
     # A pause or a partition in the source (its "floor") holds a component back on purpose.
     proportional = [name for name in workers if not floors.get(name) and name not in paused]
-    actual, minimums = graph.replicas, kind.promises(state.accepted.controls).min_replicas
+    actual, minimums = graph.replicas, kind.guarantees(state.accepted.controls).min_replicas
     # A gang at its minimum may be ahead of its step.
     proportional = [name for name in proportional if not 1 < minimums.get(name, 0) == actual.get(name)]
     for a, b in combinations(sorted(proportional), 2):

@@ -36,7 +36,7 @@ def unsupported_policy_warnings(policy: Policy, kind: Kind, controls: Object) ->
         yield Problem(path="steps", code="STEPS_NOT_KEPT", message=message + describe_losses(skipped, last))
     for path in unsupported_affinity_fields(policy, kind):
         yield Problem(path=path, code="AFFINITY_NOT_KEPT", message=NO_AFFINITY_MESSAGE)
-    if policy.replicas_from is ReplicasFrom.CLUSTER and (risk := kind.promises(controls).autoscaling_risk):
+    if policy.replicas_from is ReplicasFrom.CLUSTER and (risk := kind.guarantees(controls).autoscaling_risk):
         yield Problem(path="replicasFrom", code="AUTOSCALER_LIMITS", message=risk)
 
 

@@ -34,7 +34,7 @@ _WHOLE_GRAPH = (
 def why_one_step(kind: Kind, controls: Object) -> str:
     """Explain why a workload is updated in one step under any policy, with the remedy; empty if it is not."""
     # `splits`: the kind can roll out in steps at all. If so, the controller's version may still prevent it.
-    return kind.promises(controls).single_step_reason if kind.splits else _WHOLE_GRAPH
+    return kind.guarantees(controls).single_step_reason if kind.splits else _WHOLE_GRAPH
 
 
 @dataclass(frozen=True)

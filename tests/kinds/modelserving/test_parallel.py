@@ -52,7 +52,7 @@ def test_traffic_splitting_is_accepted_for_every_kthena_version(controller: obje
 @pytest.mark.parametrize("controller", CONTROLLERS.values(), ids=list(CONTROLLERS))
 def test_steps_are_guaranteed_for_every_kthena_version(controller: object) -> None:
     kind = ModelServingKind(controller).under(Strategy.PARALLEL)  # type: ignore[arg-type]
-    assert kind.promises(accepted(serving()).controls).single_step_reason == ""
+    assert kind.guarantees(accepted(serving()).controls).single_step_reason == ""
 
 
 @pytest.mark.parametrize(

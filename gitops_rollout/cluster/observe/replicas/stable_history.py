@@ -122,12 +122,12 @@ def _is_stable(kind: Kind, stored: Object, stable: Revision, live: Object) -> bo
         return True
     # The controller stores the template as webhooks left it, so `stored` may be stable plus an injected
     # variable. But a candidate that only adds a variable looks the same. So the status must also show more
-    # than one revision running (`unsettled`), which means that `stored` is not the current template.
+    # than one revision running, which means that `stored` is not the current template.
     differs_only_by_webhooks = (
         next(find_drift({"spec": kind.canonical(stable.text)}, {"spec": kind.canonical(stored)}), None)
         is None
     )
-    return differs_only_by_webhooks and bool(kind.observed.unsettled(live))
+    return differs_only_by_webhooks and bool(kind.observed.describe_update(live))
 
 
 _RISK = "a protected group that dies would come back on the candidate"

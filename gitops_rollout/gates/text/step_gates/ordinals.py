@@ -36,7 +36,7 @@ def ordinal_lines(context: GateContext, gate: Gate) -> list[str]:
     ]
     lines += [f"- WARN ORDINAL_GAPS: {warning}" for warning in describe_renumbering(gate)]
     if state.is_parked:
-        returns = context.kind.promises(state.accepted.controls).can_raise_partition
+        returns = context.kind.guarantees(state.accepted.controls).can_raise_partition
         lines.append(_UNPARKED.format(" until the rollout ends" if returns else ""))
     return [*lines, *_single_step_lines(context)]
 
@@ -54,7 +54,7 @@ def _moved_lines(
     """
     kind, controls, after = context.kind, context.state.accepted.controls, gate.partition or {}
     # The partition can be raised safely only if a replaced group keeps its ordinal.
-    scopes, keeps_ordinals = kind.ordinal_scopes(controls), kind.promises(controls).can_raise_partition
+    scopes, keeps_ordinals = kind.ordinal_scopes(controls), kind.guarantees(controls).can_raise_partition
     for name, partition in sorted(before.items()):
         count, first = gate.counts.get(name, partition), after.get(name, partition)
         end, scope = min(partition, count), scopes.get(name, OrdinalScope())
@@ -100,7 +100,7 @@ def _percent_range(first: int, end: int) -> str:
 def _single_step_lines(context: GateContext) -> list[str]:
     """Explain why the rollout has a single step, if the controller cannot do partial steps."""
     state = context.state
-    why = context.kind.promises(state.accepted.controls).single_step_reason
+    why = context.kind.guarantees(state.accepted.controls).single_step_reason
     if not why:
         return []
     scopes = context.kind.ordinal_scopes(state.accepted.controls)

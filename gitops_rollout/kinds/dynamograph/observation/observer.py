@@ -126,7 +126,7 @@ class GraphObserver(WorkloadObserver):
     def read(self, live: Object) -> Spec | None:
         return read_live(live).spec
 
-    def unsettled(self, live: Object) -> str:
+    def describe_update(self, live: Object) -> str:
         """Describe the operator's running update, or return "" if there is none."""
         phase = as_string(at(live, "status", "rollingUpdate", "phase"))
         return f"its workers are in the middle of an update ({phase})" if phase in _UPDATING_PHASES else ""

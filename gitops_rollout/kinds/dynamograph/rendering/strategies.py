@@ -69,7 +69,7 @@ class ParallelGraphs(GroupedGraph, ParallelObjects):
     def autoscaled_components(self, text: Object, controls: Object) -> frozenset[str]:
         return parallel.autoscaled_components(text, controls)
 
-    def last_down(self, text: Object) -> frozenset[str]:
+    def components_stopped_last(self, text: Object) -> frozenset[str]:
         return parallel.components_scaled_down_last(text)
 
     def plan_router_only_update(

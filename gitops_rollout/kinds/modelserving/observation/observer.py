@@ -99,7 +99,7 @@ class ServingObserver(WorkloadObserver):
     def read(self, live: Object) -> Spec | None:
         return read_live(live).spec
 
-    def unsettled(self, live: Object) -> str:
+    def describe_update(self, live: Object) -> str:
         """Describe Kthena's running update, or return "" if there is none."""
         current, update = (
             as_string(at(live, "status", field)) for field in ("currentRevision", "updateRevision")

@@ -65,7 +65,8 @@ def _abort(inputs: PlanInput, builder: PlanBuilder, _command: Command) -> PlanBu
 def _abort_reorders_roles(inputs: PlanInput, builder: PlanBuilder) -> bool:
     """Return whether another abort reorders the roles: a restarted controller may have missed the first."""
     return (
-        builder.rolling_back and inputs.kind.promises(builder.state.accepted.controls).rollback_needs_reorder
+        builder.rolling_back
+        and inputs.kind.guarantees(builder.state.accepted.controls).rollback_needs_reorder
     )
 
 

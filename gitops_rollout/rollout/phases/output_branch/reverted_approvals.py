@@ -84,7 +84,7 @@ def fall_back_to_approval(inputs: PlanInput, builder: PlanBuilder, approval: App
     if not strategy_of(inputs.kind).one_object:
         return _fall_back_parallel(inputs, replace(builder, approved=approval), approval, step)
     # Under some controllers, raising a partition restarts pods. The partition then stays where it is.
-    cannot_raise = not inputs.kind.promises(builder.state.accepted.controls).can_raise_partition
+    cannot_raise = not inputs.kind.guarantees(builder.state.accepted.controls).can_raise_partition
     raised = (
         current
         if cannot_raise

@@ -14,7 +14,7 @@ The gate `replicas` opens between rollouts, or before the first step of a parall
 Terms:
 - `kind.written_counts`: the counts that the controls set explicitly, by component. The key `WHOLE` is the
   workload's own `replicas`.
-- `kind.always_written`: the counts of a ModelServing's roles, which Git owns under any policy.
+- `kind.git_owned_counts`: the counts of a ModelServing's roles, which Git owns under any policy.
 - `State.graphs`: the workload objects, if each revision has its own. Each then has its own `released` list,
   in place of `State.released`.
 """
@@ -237,7 +237,7 @@ def _note_cluster_ownership(kind: Kind, builder: PlanBuilder) -> PlanBuilder:
         else f"no count is written: without an autoscaler the API server's default is {DEFAULT_REPLICAS}"
     )
     builder = builder.note("REPLICAS_UNSEEN", f"its policy leaves the replicas to the cluster: {consequence}")
-    roles = kind.always_written(builder.state.accepted.controls)
+    roles = kind.git_owned_counts(builder.state.accepted.controls)
     fixed = {name: count for name, count in roles.items() if count != DEFAULT_REPLICAS}
     if not fixed:
         return builder
@@ -261,7 +261,7 @@ def _note_source_ownership(kind: Kind, builder: PlanBuilder) -> PlanBuilder:
 
 def _note_defaulted_counts(kind: Kind, builder: PlanBuilder, previous: State) -> PlanBuilder:
     before, after = (
-        {**kind.written_counts(state.accepted.controls), **kind.always_written(state.accepted.controls)}
+        {**kind.written_counts(state.accepted.controls), **kind.git_owned_counts(state.accepted.controls)}
         for state in (previous, builder.state)
     )
     gone = {name: count for name, count in before.items() if name not in after and count != DEFAULT_REPLICAS}

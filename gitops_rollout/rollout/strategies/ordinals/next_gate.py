@@ -60,7 +60,7 @@ class OrdinalGates:
         # The offered revision has no approved step yet. A pause or partition in the source holds back its
         # first gate, unless the rollout returns to a former stable revision.
         if state.published.step is None or state.offered != state.candidate:
-            paused_by_user = kind.promises(
+            paused_by_user = kind.guarantees(
                 state.accepted.controls
             ).blocked_reason and not targets_former_stable(state)
             return None if paused_by_user else self._first_gate()

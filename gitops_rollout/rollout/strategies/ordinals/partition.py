@@ -13,7 +13,6 @@ Terms:
 - Floor: a partition that the user wrote in the source.
 - `state.since.drain`: set while a wait, such as for requests to drain, is running.
 - `builder.previous`: the state as it was read, before this run changed it.
-- `kind.promises`: what the cluster's controller, such as Kthena, guarantees.
 """
 
 from dataclasses import replace
@@ -42,7 +41,7 @@ def _omits_partition(inputs: PlanInput, builder: PlanBuilder) -> bool:
     candidate. A rollback that already reverts replicas with a partition keeps it to the end. A partition of
     `{}` records that it was omitted.
     """
-    previous, guarantees = builder.previous, inputs.kind.promises(builder.state.accepted.controls)
+    previous, guarantees = builder.previous, inputs.kind.guarantees(builder.state.accepted.controls)
     reverts_with_partition = (
         previous is not None and routing.is_reverting_replicas(previous) and previous.partition != {}
     )
@@ -63,7 +62,7 @@ def _reorder_roles_for_rollback(inputs: PlanInput, builder: PlanBuilder) -> Plan
         or (previous.candidate is not None and previous.offered is None)
     ):
         return builder  # not the first commit of a rollback
-    if not inputs.kind.promises(builder.state.accepted.controls).rollback_needs_reorder:
+    if not inputs.kind.guarantees(builder.state.accepted.controls).rollback_needs_reorder:
         return builder
     return builder.with_state(turns=previous.turns + 1)
 

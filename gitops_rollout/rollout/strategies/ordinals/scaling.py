@@ -16,7 +16,6 @@ Terms:
 - `state.published`: what the output branch gives the candidate. `weight` is its percentage of traffic, and
   `header` is whether it gets the requests with the canary header.
 - `state.since.drain`: set while a wait, such as for requests to drain, is running.
-- `kind.promises`: what the cluster's controller guarantees.
 """
 
 from collections.abc import Callable
@@ -144,7 +143,7 @@ def rescale_ordinals(
     approved, added replicas run the candidate instead.
     """
     state, partition = builder.state, builder.state.partition or {}
-    guarantees = kind.promises(state.accepted.controls)
+    guarantees = kind.guarantees(state.accepted.controls)
     if not guarantees.can_raise_partition:
         return _keep_partition(builder, before, after)
     on_candidate_until = f"on the candidate {guarantees.candidate_lifetime}"

@@ -88,7 +88,7 @@ class Ordinals:
         return ""
 
     def taken_back(self, kind: Kind, controls: Object) -> str:
-        return f"updated replicas stay on the candidate {kind.promises(controls).candidate_lifetime}"
+        return f"updated replicas stay on the candidate {kind.guarantees(controls).candidate_lifetime}"
 
     def mixed(
         self, _kind: Kind, _builder: PlanBuilder, _new: Spec, _after: Policy | None

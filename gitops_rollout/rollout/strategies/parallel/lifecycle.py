@@ -239,7 +239,11 @@ def components_stopped_last(inputs: PlanInput, builder: PlanBuilder, graph: Grap
     For example, decode workers need prefill to finish their requests, so prefill stops last.
     """
     parallel, recorded = inputs.kind.parallel, builder.history.get(graph.revision)
-    last = parallel.last_down(recorded.text) if parallel is not None and recorded is not None else frozenset()
+    last = (
+        parallel.components_stopped_last(recorded.text)
+        if parallel is not None and recorded is not None
+        else frozenset()
+    )
     return last if _replicas_in_use(builder.state, graph).keys() - last else frozenset()
 
 

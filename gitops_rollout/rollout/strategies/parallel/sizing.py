@@ -45,7 +45,7 @@ def parallel_bounds(kind: Kind, history: History, state: State, revision: str | 
     full_size, floors = full_replicas(kind, history, state, revision), kind.floors(state.accepted.controls)
     unshared = graphs.unshared_components(state, full_size)
     counts = {name: count for name, count in full_size.items() if name in unshared}
-    smallest = kind.promises(state.accepted.controls).min_replicas
+    smallest = kind.guarantees(state.accepted.controls).min_replicas
     return ReplicaBounds(counts, {name: floors.get(name, 0) for name in counts}, min_candidate=smallest)
 
 
@@ -86,7 +86,7 @@ def stable_replicas_needed(
     """
     full_size, weight = full_replicas(kind, history, state, state.stable), state.published.traffic_percent
     floors, policy = kind.floors(state.accepted.controls), state.accepted.parsed_policy
-    smallest = kind.promises(state.accepted.controls).min_replicas
+    smallest = kind.guarantees(state.accepted.controls).min_replicas
     result, unshared = {}, graphs.unshared_components(state, full_size)
     for name, count in full_size.items():
         if name not in unshared:
@@ -203,7 +203,7 @@ def limit_to_surge(kind: Kind, history: History, state: State, partition: Thresh
         )
         running = {name: min(count, needed.get(name, count)) for name, count in running.items()}
     counts = kind.counts(state.accepted.controls)
-    raised, smallest = {}, kind.promises(state.accepted.controls).min_replicas
+    raised, smallest = {}, kind.guarantees(state.accepted.controls).min_replicas
     for name, number in partition.items():
         count = counts.get(name, 0)
         max_surge, stable_count = allowed_surge(kind, state, count), running.get(name, count)
