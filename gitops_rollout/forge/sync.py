@@ -9,7 +9,6 @@ new round. Anything that can stop a rollout thus takes effect before anything is
 on one pull request holds only that gate's workloads (`isolation`).
 
 Terms:
-- The forge is GitHub, GitLab or Gitea. A gate is a branch whose merge approves a rollout step.
 - A pass is one run of the reconciler. `executor` runs another one for each command or merge, and keeps the
   latest `report` or the `failure`. So `executor.report is not before` means that a pass has run since.
 - A command is a comment such as `/rollout abort`. `promote` advances a rollout, so it is handled last.

@@ -18,7 +18,6 @@ Terms:
 - The "own" commit or file is the service's last one, and `later` are the versions on top of it.
 - Objects carry the sequence number of their last change in an annotation. A "stale" file must get a new
   number even if its content stays the same.
-- The candidate is the revision that has replicas next to the stable one during a rollout.
 
 Results are first built with an empty `History()`. `_with_history` then fills in the revisions.
 """

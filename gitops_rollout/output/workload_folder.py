@@ -6,8 +6,6 @@ parsed rollout file if that is valid.
 Terms:
 - The rollout file, `rollout.yaml`, holds the workload's state. `capacity/` holds its objects and revisions,
   and `traffic/` its route.
-- A gate is a branch whose merge approves a rollout step. The candidate is the revision being rolled out.
-- The fence is a line in the rollout file with a sequence number and a digest of the folder.
 - Prune protection is a set of annotations that keep Argo CD or Flux from deleting an object, so such an
   object stays in the cluster after its file is gone.
 """

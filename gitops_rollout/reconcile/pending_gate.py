@@ -4,7 +4,6 @@ A gate is the branch whose merge approves the next rollout step. It may still be
 or a check. With a forge, it is then shown as a draft pull request that says what it is waiting for.
 
 Terms:
-- A soak is the time for which a step must stay in force. A freeze is a period in which no rollout advances.
 - `plan.unproven` lists the facts that the gate still needs: observations of the cluster, and verdicts (pass
   or fail) of external checks. `plan.seen` is the observation of the cluster.
 - `plan.follows` means that the step needs no merge: the service takes it once its facts are observed.

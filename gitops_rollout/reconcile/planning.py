@@ -7,7 +7,6 @@ Terms:
 - A gate is a branch whose merge approves a rollout step. Under the policy's `proof: Cluster`, it opens only
   after the service has observed the previous step in the cluster.
 - A trial plan is a run of the planner without the user's command, to see what the workload needs next.
-- A router policy tells each revision's routers which workers they may use. Routers acknowledge its version.
 """
 
 from dataclasses import replace

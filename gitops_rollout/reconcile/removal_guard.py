@@ -12,7 +12,6 @@ pass-through object. The warnings are:
 
 Terms:
 - A removal is "held" if the manifest has left the source but stays published on the output branch.
-- Pass-through objects are the source's manifests other than workloads and policies, such as ConfigMaps.
 - An "item" is a workload or a pass-through object, as (namespace, name or file).
 - The guard (`why_deletions_held`) triggers if the removals cover everything, a whole namespace, or more than
   one item and more than a fifth of all.

@@ -10,9 +10,6 @@ except the rollout file, and waiting is an ordinary result.
 
 Terms:
 
-- source: the repository with the users' specs. The service publishes (commits) to the output branch.
-- proof: who establishes facts: the service by observing (Cluster), or the user by merging (Manual).
-- controls: the fields of a spec that are not part of a revision, such as replicas.
 - rollback: here the rollout of a former stable revision, as opposed to an abort.
 """
 

@@ -7,9 +7,6 @@ docs/internals/planner.md is generated from these tables.
 
 Terms:
 
-- offered: the revision that the rollout is heading for. Its first step makes it the candidate.
-- rollback: the return from a candidate to stable, during which nothing is offered.
-- router policy: the versioned document that tells Dynamo routers which workers each revision may use.
 - `LIVE`: the cluster has applied the output. `ACCEPTED`: the Gateway has accepted the route. `OWNED`: an
   autoscaler owns the replica counts. `FactType` defines the other facts.
 """

@@ -15,7 +15,6 @@ Terms:
   migrated.
 - Earlier release: a version of gitops-rollout that set no owner id. All installations share one field manager
   name, so that name alone does not tell whose an object is.
-- Pass-through object: one that is copied from the source without a rollout, such as a ConfigMap.
 """
 
 import hashlib

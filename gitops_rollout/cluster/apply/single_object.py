@@ -10,7 +10,6 @@ Terms:
 - Item: the object's entry in the inventory of applied objects. `oid` is the manifest's Git blob id, and
   `fingerprint` the object's UID and a hash of its writes; None until it is applied.
 - Claim: our owner id and the other data that decide whether a live object is ours.
-- Candidate: a workload's new revision, published beside stable.
 - Rollback: any return to an earlier revision, whether by an abort, a revert or the `rollback` command.
 - `cluster.tried` is a dry run, and `cluster.tried_over` one that forces conflicts.
 """

@@ -5,10 +5,6 @@ explanation. `ClusterObserver` reads the objects; this module does no I/O. The f
 the output branch whose objects were compared.
 
 Terms:
-- Published: on the output branch. Live: in the cluster.
-- Candidate: the revision that has published replicas beside stable.
-- Offered: the revision that the rollout is heading for. While it advances, that is the candidate.
-- Abort: a candidate is still published, but nothing is offered, so its replicas return to stable.
 - Partition: how many replicas of an object are kept ("protected") on stable during a rollout.
 - Probe: an HTTP request that asks a Ready pod whether it can really serve.
 

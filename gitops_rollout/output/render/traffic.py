@@ -4,10 +4,7 @@ The files are derived from the state alone, so weights are never read back from 
 objects that the service owns are rendered; a pool that the user provides is merely referenced.
 
 Terms:
-- A pool is the backend, such as an InferencePool, for the pods of one revision: stable, or the candidate
-  that is being rolled out.
 - `state.routed` records the published route and pools, and `state.withdraw` the workload's deletion.
-- Prune protection is a set of annotations that keep Argo CD or Flux from deleting an object.
 - `seq` is this commit's sequence number, which is stamped on the objects that change.
 """
 

@@ -20,7 +20,6 @@ Terms:
 - "Rollback" here means leaving the candidate for stable: there is a candidate, but nothing is offered.
 - A gate is a branch whose merge approves a step. The fence is a line in `rollout.yaml` with a sequence number
   (`seq`) and a digest of the folder. Every commit and gate changes it, so an outdated gate conflicts.
-- Prune protection is a set of annotations that keep Argo CD or Flux from deleting an object.
 - `state.withdraw` tracks the workload's deletion. `state.bindings` is the content of the router policy, and
   `state.routerPolicy` its version.
 - A revision's `injection` is what the service adds to its spec, such as the revision label.

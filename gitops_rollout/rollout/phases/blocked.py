@@ -4,10 +4,7 @@ Only changes that are safe without the history are made: scaling down, and rolli
 No scale-up is accepted and nothing is pruned. Normal planning resumes once the history is readable again.
 
 Terms:
-- Offered: the revision that the rollout is heading for. It is the candidate once it has replicas.
-- Rollback: here, abandoning the candidate for stable, which ends the attempt (that offer and its approvals).
 - `State.graphs`: the workload objects, if each revision has its own.
-- Router policy: the workers that each revision's routers may use.
 """
 
 from gitops_rollout.rollout.phases.commands import dispatch

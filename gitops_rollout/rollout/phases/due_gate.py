@@ -7,9 +7,6 @@ drain, and then the strategy's next step. That step belongs to the offered revis
 candidate once it has replicas.
 
 Terms:
-- Route: the HTTPRoute that splits traffic between stable and the candidate.
-- Router policy: the workers that each revision's routers may use.
-- Drain: the wait for requests in flight to finish before replicas are removed.
 - Partition: the number of replicas that stay on stable. A gate without one changes no workload file.
 - `State.withdraw`: set during a deletion. Its stages `delete` and `unprotected` wait for the gates of those
   names; `remove` needs none.

@@ -16,11 +16,9 @@ policy even after the output branch was rewound.
 
 Terms:
 
-- gate: the next change of the rollout, usually a pull request. Router policy changes need no approval.
 - `state.offered`: the revision that the rollout is heading for. The candidate is abandoned if they differ.
 - `state.published`: the candidate's step and traffic weight, as committed to the output branch.
 - `state.withdraw`: set while the workload is being deleted.
-- graph: a revision's own workload object, under the parallel strategy.
 """
 
 from collections.abc import Mapping

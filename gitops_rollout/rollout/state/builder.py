@@ -1,14 +1,4 @@
-"""The immutable builder that the planning phases pass from one to the next.
-
-Terms:
-
-- offered: the revision that the rollout is heading for. It becomes the candidate once its first replicas are
-  published, that is, committed to the output branch.
-- gate: a proposed change, usually a pull request. Merging it records an approval in the rollout file.
-- attempt: a counter that rises whenever a revision is offered or abandoned. An approval is valid for one.
-- fence: a line in the rollout file that identifies the version of the workload's folder.
-- partition: the number of replicas that stay on stable, by component.
-"""
+"""The immutable builder that the planning phases pass from one to the next."""
 
 from dataclasses import dataclass, replace
 

@@ -19,11 +19,8 @@ Waiting for a merge has no deadline. But a gate that is older than the progress 
 
 Terms:
 
-- offered: the revision that the rollout is heading for. It is the candidate once it has published replicas.
-- attempt: a counter that rises whenever a revision is offered or abandoned.
 - published: committed to the output branch. `state.published` holds the candidate's step, its traffic
   (`header`, `weight`) and the partition, which is the number of replicas that stay on stable.
-- soak: the time for which a step must run before the next gate (approval) opens.
 """
 
 from dataclasses import replace

@@ -12,10 +12,7 @@ Terms:
 
 - gate: a proposed change, usually a pull request. A step may have two: `half` for replicas and `half-traffic`
   for traffic. `base_step` is `half` for both.
-- offered: the revision that the rollout is heading for. It is the candidate once it has published replicas.
 - `state.published`: the candidate's step and traffic, as committed to the output branch.
-- canary header: a request header that routes to the candidate, so that an evaluation can reach it at weight
-  0.
 - `state.rejected`: the revision that was declined, aborted or failed.
 """
 

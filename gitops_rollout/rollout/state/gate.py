@@ -6,15 +6,8 @@ the reserved names below. The planner also uses `Gate` for transitions that it t
 
 Terms:
 
-- offered: the revision that the rollout is heading for. It becomes the candidate when its first step is
-  published, that is, committed to the output branch.
-- partition: the number of replicas that stay on stable, by component. A step gate lowers it, but never below
-  the partition that the user wrote in the source.
-- attempt: a counter that rises whenever a revision is offered or abandoned, so that older approvals expire.
-- fence: a line in the rollout file that changes with every commit, so that an outdated gate cannot merge.
 - former stable: a revision that was stable earlier (`state.stables`, newest first). Rolling one out again is
   what "rollback" means here. Abandoning a candidate for the current stable is an abort.
-- router policy: the document that tells Dynamo routers which workers each revision may use.
 - `kind.guarantees(controls)`: what the workload's controller guarantees, given the spec's replicas and update
   strategy. Its `single_step_reason` is non-empty if the controller can only update everything at once.
 """

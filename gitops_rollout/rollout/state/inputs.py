@@ -6,9 +6,6 @@ workload's folder on the output branch, which is the branch that Argo CD or Flux
 
 Terms:
 
-- gate: a proposed change to the output branch, usually a pull request. Merging it is the approval.
-- fence: a line in the rollout file with a sequence number and a digest of the folder. A folder that does not
-  match its fence was edited by someone else.
 - baseline: a revision imported from the history of the workload's own controller.
 - rollback: here the command that rolls out a former stable revision again, as opposed to `abort`.
 """

@@ -10,7 +10,6 @@ changed workers. The presets `itl` and `truncated` skip prefill.
 
 Terms:
 
-- graph: a revision's own workload object, under the parallel strategy. Otherwise both revisions share one.
 - router-only graph: a graph that runs just the components in `holds`, and uses the workers of the graph named
   in `workers`.
 - `revision.injection`: the revision labels that the service adds to each component's pods. A component with

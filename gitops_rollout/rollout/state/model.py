@@ -6,10 +6,6 @@ names here are the keys of the file, so they cannot be renamed. Start with `Stat
 
 Terms:
 
-- source: the Git repository in which users write specs and rollout policies.
-- gate: a proposed change to the output branch, usually a pull request. Merging it is the approval.
-- partition: the number of replicas that stay on stable, as in a StatefulSet.
-- attempt: a counter that rises whenever a revision is offered for rollout or abandoned.
 - seal: a checksum of `State` that reveals manual edits.
 - rollback: the return from a candidate to stable. The `rollback` command and the rollback window are about
   something else: rolling out a former stable revision again.

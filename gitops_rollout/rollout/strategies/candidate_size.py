@@ -6,11 +6,9 @@ descriptions. The component name `WHOLE` stands for a workload that is partition
 
 Terms:
 
-- Stable: the revision being replaced. Replicas below the partition stay on it.
 - `state.offered`: the revision that the rollout is heading for. It is None in a rollback, which here means
   returning an unfinished rollout to stable.
 - `state.since.drain`: set while a wait, such as for requests to drain, is running.
-- Controls: the fields of the spec that restart no pod, such as replicas.
 - Graph: the workload object of one revision under the parallel (blue/green) strategy. A router-only graph
   (`Graph.workers` is set) uses the workers of another graph.
 """

@@ -13,14 +13,11 @@ pods while the live route is not the published one, nor sends traffic to a stabl
 
 Terms:
 
-- Rollback: the candidate is abandoned and no revision is offered, so everything returns to stable.
-- Gate: a pull request whose merge is an approval.
 - Bound: if routers are managed, a revision is bound while the router policy lets its routers serve requests.
 - `state.published`: what the output branch gives the candidate. That is `weight` (percent of the route),
   `header` (requests with the canary header) or, without a route, `split` (percent, by replica counts). Its
   `step` doubles as a flag: `RESTORING_STEP` marks the first wait, since both waits use `since.drain`.
 - `builder.previous`: the state as it was read, before this run changed it.
-- Graph: the workload object of one revision under the parallel (blue/green) strategy.
 """
 
 from dataclasses import replace

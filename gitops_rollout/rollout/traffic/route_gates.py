@@ -10,12 +10,8 @@ afterwards, in separate commits.
 
 Terms:
 
-- Candidate: the revision with replicas next to stable. A rollback here returns its replicas and traffic to
-  stable, as after an abort.
-- Pool: the InferencePool, Service or ModelServer that selects one revision's pods.
 - `routed.stage`: `beside` while the user's own route still exists, then `alone`, and `leaving` once the
   generated route is being removed.
-- Header rule: sends requests with the canary header to the candidate, whatever its weight.
 - `state.since.drain`: set while a wait is running, for stable to recover or for requests to drain.
 - `state.attempt`: the number of this offer. A gate is valid for one attempt only.
 - `allows`: a gate's summary of the change that it approves.

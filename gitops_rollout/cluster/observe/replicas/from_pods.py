@@ -5,10 +5,8 @@ adoption has none, since adding them would restart its pods. If several revision
 containers' images, commands and arguments tell them apart.
 
 Terms:
-- Component: a role of a ModelServing, or a service of a graph (a DynamoGraphDeployment).
 - Member (`PodMembership`): one replica of one component, such as "decode in group 2". It may have several
   pods.
-- Router: a component that passes requests on to the workers. A router policy tells it which ones it may use.
 - `published`: the workload's manifest on the output branch.
 - `revision.text`: the fields that shape its pods. `revision.injection`: the labels that we add to its pods.
 - `kind.observed`: the adapter that interprets the live objects of the workload's kind.

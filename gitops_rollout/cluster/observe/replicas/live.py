@@ -4,11 +4,6 @@ The predicates here define when a revision is routable, registered, updated or g
 the simulator share them, so both judge a rollout by the same rules.
 
 Terms:
-- Published: on the output branch.
-- Component: a role of a ModelServing, or a service of a Dynamo graph. Routers pass requests on to workers.
-- Candidate: the revision that has published replicas beside stable.
-- Offered: the revision that the rollout is heading for; None after an abort.
-- Partition: how many replicas stay on stable when both revisions share one object.
 - A count's `existing` is all live replicas, and its `ready` those that are serving.
 """
 

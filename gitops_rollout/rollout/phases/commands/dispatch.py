@@ -5,7 +5,6 @@ completely or is refused with a message that suggests an alternative. Most comma
 revision, which is the one that the rollout is heading for.
 
 Terms:
-- Gate: a proposed change, usually a pull request. The due gate is the next one.
 - `rolling_back`: the offer was withdrawn, and its replicas are returning to stable.
 - Hold (`State.held`): the target of a `rollback` command, which is offered in place of the source's revision.
 - `State.rejected`: a declined, aborted or failed revision. It stays blocked until `retry`, or until another

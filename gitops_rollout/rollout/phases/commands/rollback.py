@@ -9,8 +9,6 @@ The hold is stored in `State.held`, together with the digest of the source's rev
 (`insteadOf`). It ends when the source changes to another revision, or with `resume`.
 
 Terms:
-- Gate: a proposed change, usually a pull request. To take it is to apply it as if it had been merged.
-- Offered: the revision that the rollout is heading for. It is the candidate once it has replicas.
 - `State.stables`: former stable revisions, newest first. `rollbackWindow` is how many of them count as
   recent.
 - `State.rejected`: a revision that was declined, was aborted or failed.

@@ -8,12 +8,7 @@ loses ready replicas, its traffic may be lowered here, but it only rises again t
 Terms:
 - Gate: the next proposed change. To take it is to apply it to the state, with or without a merge.
   `Transition` classifies gates; `REQUESTS` is a step's traffic gate.
-- Stable and candidate: the old revision, and the one being rolled out. Rolling back means returning to
-  stable.
-- Weight: the candidate's percentage of the traffic.
 - Soak: the time for which the candidate must serve a step. `since.proven` is its start.
-- Router policy: the workers that each revision's routers may use. Its changes are gates that need no
-  approval.
 - Waived fact: one that a gate does not wait for, so that a corrected revision can replace a broken one.
 """
 

@@ -7,11 +7,6 @@ stable. Any commit may already have been applied, so it cannot simply be ignored
 - Every other edit is reverted.
 
 Terms:
-- Offered: the revision that the rollout is heading for. It differs from the candidate while a newer revision
-  waits to replace it, and is None during a rollback to stable.
-- Controls: the fields of a spec that are not part of a revision, such as replicas.
-- Graph: a revision's own workload object, if stable and the candidate do not share one.
-- Stage: a step of the policy, with the partition that it leads to.
 - `State.held`: the target of a `rollback` command.
 - `recovery_reason`: set if the state had to be recovered from an earlier commit.
 """

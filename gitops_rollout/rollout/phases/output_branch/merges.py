@@ -10,13 +10,10 @@ Terms:
   An approval's `base` is the fence that its gate was built on.
 - `published.file` is the rollout file with any merge since, and `published.last_written` the one that the
   service last committed.
-- Offered: the revision that the rollout is heading for. It is the candidate once it has replicas.
-- Partition: the number of replicas that stay on stable.
 - `State.routed`: the published route. `terms` is its configuration, and `retiring` lists InferencePools that
   are about to be deleted.
 - `State.withdraw`: set while the workload is being deleted.
 - `since.proven`: the start of the soak, the time for which a step must run before the next gate.
-- Prune protection: annotations that keep Argo CD or Flux from deleting an object.
 """
 
 from collections.abc import Callable

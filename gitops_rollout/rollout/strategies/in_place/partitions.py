@@ -13,13 +13,10 @@ then has less than half of any component, it first gets half of every component 
 
 Terms:
 
-- Gate: a pull request that approves a step.
 - `state.offered`: the revision that the rollout is heading for. It becomes the candidate when its first gate
   is merged. It is None in a rollback, which here means returning an unfinished rollout to stable.
 - Controls: the fields of the spec that restart no pod, such as replicas. `state.accepted` holds the last
   valid controls and policy from the source (the user's repository).
-- Floor: a partition that the user wrote in the source. Steps do not go below it.
-- Release group: a set of components that serve a request together.
 - `kind.component_partitions`: the InPlace methods of the kind. It is None under other strategies.
 """
 

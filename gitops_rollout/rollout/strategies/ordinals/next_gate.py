@@ -7,12 +7,7 @@ Terms:
 
 - Partition: for each component, the number below which replicas stay on stable, the revision being replaced.
   `state.lowest_partition` is the lowest one that this rollout has published.
-- Offered: the revision that the rollout is heading for.
-- Candidate: the revision that has replicas next to stable. The offered revision becomes the candidate when
-  its first gate is merged, so the two differ while a newer revision waits to replace it.
-- Attempt: one offer of a revision. Approvals from earlier attempts do not count.
 - `state.published.step`: the step in force on the output branch, or None if there is none yet.
-- Stage: a step together with its partition.
 - Floor: a partition that the user wrote in the source. `bounds.clamp` raises a partition to the floors, and
   for paused components and replicas that stable needs for its traffic.
 """

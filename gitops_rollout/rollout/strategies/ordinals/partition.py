@@ -8,9 +8,6 @@ Terms:
 
 - `state.offered`: the revision that the rollout is heading for. It differs from the candidate while a newer
   revision waits for its first gate, the pull request that approves a step.
-- Rollback: returning an unfinished rollout to stable, as after an abort. There is a candidate, but no offered
-  revision.
-- Floor: a partition that the user wrote in the source.
 - `state.since.drain`: set while a wait, such as for requests to drain, is running.
 - `builder.previous`: the state as it was read, before this run changed it.
 """

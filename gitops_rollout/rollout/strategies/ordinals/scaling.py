@@ -9,10 +9,8 @@ Terms:
 - Partition: replicas below it stay on stable. `state.lowest_partition` is the lowest one published so far.
 - Controls: the fields of the spec that restart no pod, such as replicas. `state.accepted` holds those in
   force.
-- Floor: a partition that the user wrote in the source (the user's repository).
 - `state.offered`: the revision that the rollout is heading for. It differs from the candidate while a newer
   revision waits to replace it.
-- Rollback: returning an unfinished rollout to stable, as after an abort.
 - `state.published`: what the output branch gives the candidate. `weight` is its percentage of traffic, and
   `header` is whether it gets the requests with the canary header.
 - `state.since.drain`: set while a wait, such as for requests to drain, is running.

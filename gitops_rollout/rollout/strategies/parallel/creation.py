@@ -14,7 +14,6 @@ The module also describes the result in notes and in the impact of a change.
 
 Other terms:
 
-- Stable: the revision being replaced. A gate is a pull request that approves a step.
 - `Graph.stage`: `named` until the graph is written to the output branch, then `serving`.
 - `Graph.replicas`: None while the counts in the source apply.
 - `Graph.restart`: the source's restart request when the graph was named. A new graph is rendered without it.

@@ -16,15 +16,12 @@ Terms:
   `state.published.step` is the step in force on the output branch.
 - `state.offered`: the revision that the rollout is heading for. It becomes the candidate when its first gate
   is merged. A candidate that is no longer offered is abandoned.
-- Rollback: returning an unfinished rollout to stable, as after an abort. No revision is offered then.
 - Controls: the fields of the spec that restart no pod, such as replicas. `state.accepted` holds those in
   force.
-- Floor: a partition that the user wrote in the source. Steps do not go below it.
 - `state.since.drain`: set while a wait, such as for requests to drain, is running.
 - `Graph.stage`: `named` (not yet published), `serving`, or `leaving` (without prune protection).
 - Shared graph: one that both revisions use. If only routers changed, the new graph `holds` just those, and
   its `workers` field names the older graph.
-- Route: the generated HTTPRoute. Without one, traffic follows the replica counts.
 """
 
 from collections.abc import Collection

@@ -11,11 +11,8 @@ Terms:
 
 - `state.accepted`: the last valid policy and controls (replica counts, partitions, pauses) from the source,
   which is the user's repository.
-- The source's partition, or floor: a partition that the user wrote in the spec. Stable keeps that many
-  replicas.
 - `state.offered`: the revision that the rollout is heading for. It becomes the candidate when its first gate
   (a pull request that approves a step) is merged.
-- Release group: a set of components that serve a request together.
 - Shared component: one whose pods both revisions use, such as the workers if only routers changed.
 - Route: the generated HTTPRoute. The policy's `gateway` asks for it, and `state.routed` records what is
   published for it.
