@@ -41,27 +41,27 @@ def open_gates(repository):
 
 
 @pytest.mark.parametrize(("kind", "gates"), [(EXAMPLE, 4), (CORE_ONLY, 2)])
-def test_init_proposes_a_policy_that_rolls_out(desk, kind, gates):
-    desk.has({"specs/chat.yaml": SPEC})
+def test_init_proposes_a_policy_that_rolls_out(user, kind, gates):
+    user.has({"specs/chat.yaml": SPEC})
     with registered(kind):
-        (workload,) = desk.init()["workloads"]
-        assert "kthena" not in desk.pipelines[0]
+        (workload,) = user.init()["workloads"]
+        assert "kthena" not in user.pipelines[0]
         assert workload["engine"] == ("VLLM" if kind is EXAMPLE else None)
         assert "graph" not in " ".join(workload["notes"])
-        desk.push()
-        desk("once")
-        desk.change_image("specs/chat.yaml")
-        desk.push()
-        settings, start, merged = read_settings({"pipelines": desk.pipelines}), datetime.now(UTC), 0
+        user.push()
+        user("once")
+        user.change_image("specs/chat.yaml")
+        user.push()
+        settings, start, merged = read_settings({"pipelines": user.pipelines}), datetime.now(UTC), 0
         with open_pipeline(settings, settings.pipelines[0]) as runner:
             for hour in range(2 * gates):  # the proposed steps soak
                 runner.run_pass(start + timedelta(hours=hour))
-                for branch in open_gates(desk.origin):
-                    gitrepo.merge(desk.origin, "rollouts", branch)
+                for branch in open_gates(user.origin):
+                    gitrepo.merge(user.origin, "rollouts", branch)
                     merged += 1
         assert merged == gates
-        assert "✔ lws/chat  stable" in desk("status").out
-        assert "vllm-openai:1.9.9" in desk("render", *CHAT).out
+        assert "✔ lws/chat  stable" in user("status").out
+        assert "vllm-openai:1.9.9" in user("render", *CHAT).out
 
 
 @pytest.mark.parametrize(
