@@ -10,10 +10,11 @@ Terms:
 - `kind.under(strategy)` is the variant of a workload kind that implements that rollout strategy.
 """
 
-from collections.abc import Collection, Iterable, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
-from functools import cached_property
+from functools import cached_property, lru_cache, partial
 
+from gitops_rollout.api.policy.merge import MergedPolicy
 from gitops_rollout.api.policy.policy import Policy
 from gitops_rollout.api.policy.strategy import Strategy
 from gitops_rollout.api.problems import Problem
@@ -63,6 +64,11 @@ class DesiredState:
         """
         return frozenset(_scopes(self.source.kinds, {*self.source.specs, *self.published_workloads}))
 
+    @cached_property
+    def _policy_of(self) -> Callable[[WorkloadKey], MergedPolicy]:
+        """Merge and lint a policy once for both the plan and the warnings that follow it."""
+        return lru_cache(maxsize=1)(partial(self.source.policy, default=self.pipeline.default_policy))
+
     def for_workload(self, key: WorkloadKey) -> Desired:
         """Return the desired state of one workload."""
         source = self.source
@@ -70,7 +76,7 @@ class DesiredState:
             # The source could not be read at all, so nothing is known about the spec.
             return Desired(Presence.UNSEEN)
         if key in source.specs:
-            merged_policy = source.policy(key, self.pipeline.default_policy)
+            merged_policy = self._policy_of(key)
             # The policy is passed as None (unknown) if it is invalid, or if an unreadable file may hold part
             # of it.
             policy_is_known = not merged_policy.problems and not source.partly_unreadable
@@ -104,7 +110,7 @@ class DesiredState:
             policies.rollout_policies or key in policies.revision_rollouts
         ):
             return ()
-        return self.source.policy(key, self.pipeline.default_policy).warnings
+        return self._policy_of(key).warnings
 
 
 def workload_item(key: WorkloadKey) -> NamespacedName:
