@@ -34,6 +34,8 @@ _FIXED_VARIABLES = {
     "GIT_OPTIONAL_LOCKS": "0",
     "GIT_NO_REPLACE_OBJECTS": "1",
     "GIT_ALLOW_PROTOCOL": "",
+    # Otherwise glibc returns zlib's buffers to the kernel after each object, which can double git's CPU time.
+    "MALLOC_TOP_PAD_": str(2**20),
 }
 
 _OPTIONS = (
