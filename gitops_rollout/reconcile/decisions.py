@@ -5,7 +5,7 @@ the local Git object store as soon as it is made, and only a summary is kept unt
 """
 
 from collections.abc import Iterable, Iterator
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.workload import WorkloadKey
@@ -37,8 +37,8 @@ class PassDecisions:
     """Warnings already collected. Workloads that share a policy would otherwise repeat its warnings."""
     reused_reports: list[WorkloadReport] = field(default_factory=list)
     """Reports of the rollouts that wait as they did in the last pass."""
-    _unchanged: dict[WorkloadKey, tuple[tuple[Problem, ...], tuple[str, ...]]] = field(default_factory=dict)
-    """The warnings and the ConfigMaps of each workload that has a gate, and whose folder stays as it is."""
+    _unchanged: dict[WorkloadKey, WaitingRollout] = field(default_factory=dict)
+    """Each workload that has a gate, and whose folder stays as it is."""
 
     @property
     def states(self) -> dict[WorkloadKey, State | None]:
@@ -66,7 +66,8 @@ class PassDecisions:
         warnings = tuple(_plan_warnings(snapshot, location, decision))
         self.warn(warnings)
         if not staged.has_changes and decision.plan.gate is not None:
-            self._unchanged[decision.key] = warnings, _config_map_names(decision)
+            config_maps, valid_until = _config_map_names(decision), decision.plan.valid_until
+            self._unchanged[decision.key] = WaitingRollout(staged.report, warnings, config_maps, valid_until)
         if staged.has_changes or decision.plan.deletes_folder:
             self.needs[decision.key] = (
                 None
@@ -86,7 +87,7 @@ class PassDecisions:
         """
         for staged, report in zip(self.staged, gate_reports, strict=True):
             if report.key in self._unchanged and report.notes == staged.report.notes:
-                yield WaitingRollout(report, *self._unchanged[report.key])
+                yield replace(self._unchanged[report.key], report=report)
 
     def warn(self, warnings: Iterable[Problem]) -> None:
         for warning in warnings:

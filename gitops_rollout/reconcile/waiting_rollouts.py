@@ -2,14 +2,11 @@
 
 A plan is a function of Git, the cluster, metrics and the time. A pass that planned a rollout and left its
 folder alone stores the report with a fingerprint of the inputs from Git, the versions of everything that it
-read from the cluster, and the period in which the time makes no difference. The next pass repeats those
-reads. It plans the rollout again unless all three still match.
-
-A reused report writes nothing: no commit, and no gate. Rollouts that depend on metrics, probes or routers,
-and those for which a deadline is running, are planned in every pass.
+read from the cluster, and the plan's `valid_until`. The next pass repeats those reads. It plans the rollout
+again unless all three still match. A reused report writes nothing: no commit, and no gate.
 """
 
-from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterable, Mapping
 from contextlib import AbstractContextManager, nullcontext
 from dataclasses import dataclass, field, replace
 from datetime import datetime, timedelta
@@ -27,14 +24,10 @@ from gitops_rollout.output.render.root import OTHERS
 from gitops_rollout.reconcile.pass_cache import fingerprint
 from gitops_rollout.reconcile.snapshot import Snapshot
 from gitops_rollout.report.pass_report import WorkloadReport
-from gitops_rollout.rollout.state.external_checks import due_probes
-from gitops_rollout.rollout.state.facts import Answer, Fact, FactType, Finding
-from gitops_rollout.rollout.state.model import State
-from gitops_rollout.rollout.state.timestamps import parse_timestamp
-from gitops_rollout.rollout.transitions import required_facts
+from gitops_rollout.rollout.state.facts import Answer, Fact, Finding
 
 MAX_AGE = timedelta(hours=1)
-"""A report is not reused for longer. That bounds the delay of a timer that `_timers` does not know."""
+"""A report is not reused for longer, whatever its plan says."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -46,6 +39,7 @@ class WaitingRollout:
     """The warnings that the pass reported on its behalf, before duplicates were removed."""
     config_maps: tuple[str, ...]
     """The names of the ConfigMaps that its revisions use. No other ConfigMap changes its plan."""
+    valid_until: datetime | None = None
 
 
 @dataclass(frozen=True)
@@ -95,11 +89,9 @@ class ReportStore:
     def load(self, key: WorkloadKey) -> _Entry | None:
         stored = self.cache.get(f"waiting/{key}")
         try:
-            entry = _parse_entry(stored) if stored else None
+            return _parse_entry(stored) if stored else None
         except ValueError:
             return None
-        # An earlier release stored only the text of a hold.
-        return None if entry and entry.report.closed and entry.report.hold is None else entry
 
     def save(self, key: WorkloadKey, entry: _Entry) -> None:
         """Store an entry, unless it would not be read back exactly as it is."""
@@ -167,7 +159,7 @@ class WaitingRollouts:
     def remember(
         self, rollouts: Iterable[WaitingRollout], gate_refs: Mapping[str, Mapping[str, str]]
     ) -> None:
-        """Store those of the unchanged `rollouts` that only wait.
+        """Store those of the unchanged `rollouts` whose plans stay valid.
 
         `gate_refs` are the gate branches as the pass meant to leave them. If a push failed, the next pass
         finds others, and plans again.
@@ -177,13 +169,17 @@ class WaitingRollouts:
         after_pass = replace(self.snapshot, gate_refs=gate_refs)
         for rollout in rollouts:
             report, seen = rollout.report, rollout.report.seen
-            if report.state is None or not self._may_reuse(report.key) or not self._only_waits(report):
+            if not rollout.valid_until or not report.state or report.is_skippable or report.problems:
+                continue
+            # The slot of a rollout that has not started depends on the other rollouts.
+            may_be_queued = self.pipeline.max_concurrent is not None and report.state.candidate is None
+            if may_be_queued or not self._may_reuse(report.key):
                 continue
             entry = _Entry(
                 self._git_inputs(after_pass, rollout),
                 self._reads.get(report.key, []),
                 self.now,
-                min([self.now + MAX_AGE, *_timers(report, report.state, self.now)]),
+                min(rollout.valid_until, self.now + MAX_AGE),
                 replace(report, seen=replace(seen, answers={}, findings={})),
                 tuple((fact, seen.answer_to(fact), finding) for fact, finding in seen.findings.items()),
                 rollout.warnings,
@@ -199,26 +195,6 @@ class WaitingRollouts:
         has_spec = key in self.snapshot.source.specs
         return has_spec and not (key in self.commanded or has_routers or in_trouble or self.pipeline.after)
 
-    def _only_waits(self, report: WorkloadReport) -> bool:
-        """Return whether a healthy rollout waits for a merge, a verdict, or one of its `_timers`."""
-        state, gate = report.state, report.gate
-        if state is None or gate is None or report.is_skippable or report.problems or report.blocked:
-            return False
-        advances = state.offered and state.candidate in (None, state.offered) and state.withdraw is None
-        # A progress deadline runs while a fact is missing, or while the candidate does not serve.
-        has_deadline = any(fact.type is not FactType.VERDICT for fact in report.unproven) or (
-            state.health is not None and state.health.notServingSince
-        )
-        # An automatic step that nothing holds back waits only for `timeouts.settle`.
-        settles = report.follows and report.gate_from is None and not report.closed
-        needs_metrics = report.metric_checks or any(
-            fact.type is FactType.DRAINED for fact in required_facts(state, gate)
-        )
-        # The slot of a rollout that has not started depends on the other rollouts.
-        may_be_queued = self.pipeline.max_concurrent is not None and state.candidate is None
-        probes = due_probes(state, lambda: gate)
-        return bool(advances) and not (has_deadline or settles or needs_metrics or may_be_queued or probes)
-
     def _git_inputs(self, snapshot: Snapshot, rollout: WaitingRollout) -> str:
         """Hash a workload's own inputs, and the other objects that its plan and warnings may mention."""
         key, state, source = rollout.report.key, rollout.report.state, snapshot.source
@@ -227,7 +203,6 @@ class WaitingRollouts:
         is_parallel = state is not None and (state.graphs or (state.strategy and state.strategy.parallel))
         return fingerprint(
             self.store and self.store.settings_digest,
-            self._active_freezes,
             snapshot.fingerprint_of(key),
             snapshot.config_maps.versions_of(key.namespace, rollout.config_maps),
             source.followed_renames.get(f"{key.namespace}/{key.name}"),
@@ -255,20 +230,3 @@ class WaitingRollouts:
             [(key, objects.digest(key)) for key in sorted(objects)],
             sorted(self.snapshot.desired_state.discovery_scopes),
         )
-
-    @cached_property
-    def _active_freezes(self) -> list[str]:
-        freezes = self.snapshot.source.policies.freezes
-        return [repr(freeze) for freeze in freezes if freeze.is_active(self.now)]
-
-
-def _timers(report: WorkloadReport, state: State, now: datetime) -> Iterator[datetime]:
-    """Yield the times at which the report of a waiting rollout changes by itself."""
-    yield from filter(None, (report.gate_from, report.look_again))
-    # A window that opens or closes during a soak or a freeze changes the reason for waiting.
-    for window in state.accepted.parsed_policy.windows:
-        yield from filter(None, (window.next_start(now), window.end(now)))
-    for fact, finding in report.seen.findings.items():
-        if fact.type is FactType.DRAINED and finding.answer is Answer.NO:
-            drain = timedelta(seconds=state.accepted.parsed_policy.timeouts.drain)
-            yield parse_timestamp(finding.since) + drain

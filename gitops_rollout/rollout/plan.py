@@ -15,7 +15,7 @@ Terms:
 
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, replace
-from datetime import datetime
+from datetime import UTC, datetime
 
 from gitops_rollout.api.hold import Hold, HoldKind
 from gitops_rollout.api.policy.policy import BUILT_IN_POLICY, Proof
@@ -39,7 +39,7 @@ from gitops_rollout.rollout.phases.source_spec.sync import sync_with_source
 from gitops_rollout.rollout.state import clocks
 from gitops_rollout.rollout.state.builder import PlanBuilder
 from gitops_rollout.rollout.state.external_checks import due_probes
-from gitops_rollout.rollout.state.facts import EMPTY_OBSERVATION, Fact, Observation
+from gitops_rollout.rollout.state.facts import EMPTY_OBSERVATION, Fact, FactType, Observation
 from gitops_rollout.rollout.state.gate import Gate, advances_former_stable
 from gitops_rollout.rollout.state.inputs import (
     CommandKind,
@@ -53,6 +53,7 @@ from gitops_rollout.rollout.state.retention import prune_history
 from gitops_rollout.rollout.state.timestamps import format_timestamp
 from gitops_rollout.rollout.strategies import live_ordinals
 from gitops_rollout.rollout.traffic import pool_lifecycle
+from gitops_rollout.rollout.transitions import required_facts
 from gitops_rollout.semantics.memoize import shared_copy
 
 Phase = Callable[[PublishedPlanInput, PlanBuilder], PlanBuilder]
@@ -127,6 +128,16 @@ class Plan(Progress):
     """Whether a change in the cluster can hold the rollout, whatever its proof."""
     takes_proven_gate: bool = False
     """Whether `state` results from a gate that was taken without a merge, because the cluster proves it."""
+    timers: tuple[datetime, ...] | None = None
+    """The times, besides `gate_from` and `look_again`, at which this plan may change. None for any time."""
+
+    @property
+    def valid_until(self) -> datetime | None:
+        """Return until when this plan holds if Git and the cluster stay the same; None if only for now."""
+        if self.timers is None:
+            return None
+        times = filter(None, (self.gate_from, self.look_again, *self.timers))
+        return min(times, default=datetime.max.replace(tzinfo=UTC))
 
     @property
     def needs_observation(self) -> bool:
@@ -216,6 +227,8 @@ def plan(inputs: PlanInput, published: PublishedState) -> Plan:
         )
     else:
         planned = _finish_plan(plan_inputs, builder)
+        if not changed and _is_only_waiting(plan_inputs, planned):
+            planned = replace(planned, timers=timing.upcoming_timers(plan_inputs, builder))
     return replace(planned, seen=observation.for_report, spelling=detect_respelling(plan_inputs, builder))
 
 
@@ -300,6 +313,24 @@ def _finish_plan(inputs: PlanInput, builder: PlanBuilder) -> Plan:
         stuck=advance.describe_stuck(inputs, builder, gate),
         waits_for_scaling=builder.waits_for_scaling and gate is not None and timing.is_advancing(gate),
         takes_proven_gate=builder.takes_proven_gate,
+    )
+
+
+def _is_only_waiting(inputs: PlanInput, planned: Plan) -> bool:
+    """Return whether a healthy rollout waits for a merge, a verdict or a known time. An abort never does."""
+    state, gate = planned.state, planned.gate
+    if gate is None or not state.offered or state.candidate not in (None, state.offered) or state.withdraw:
+        return False
+    return not (
+        # A progress deadline runs while a fact is missing, or while the candidate does not serve.
+        any(fact.type is not FactType.VERDICT for fact in planned.unproven)
+        or (state.health is not None and state.health.notServingSince)
+        # An automatic step that nothing holds back waits only for `timeouts.settle`.
+        or (planned.follows and planned.gate_from is None and planned.hold is None)
+        # Metrics and probes can give another answer at any time.
+        or any(fact.type is FactType.PASSED for fact in inputs.observation.findings)
+        or any(fact.type is FactType.DRAINED for fact in required_facts(state, gate))
+        or due_probes(state, lambda: gate)
     )
 
 

@@ -27,6 +27,7 @@ from gitops_rollout.rollout.routers import router_policy
 from gitops_rollout.rollout.state import clocks
 from gitops_rollout.rollout.state import gate as gates
 from gitops_rollout.rollout.state.builder import PlanBuilder
+from gitops_rollout.rollout.state.facts import Answer, FactType
 from gitops_rollout.rollout.state.gate import Gate
 from gitops_rollout.rollout.state.inputs import PlanInput, Presence
 from gitops_rollout.rollout.state.metric_window import soak_seconds
@@ -99,6 +100,17 @@ def gate_timing(inputs: PlanInput, builder: PlanBuilder, gate: Gate | None) -> G
         waits_since = calendar_block.since
     still_ahead = opens_at is not None and opens_at > inputs.now
     return GateTiming(opens_at if still_ahead else None, str(hold or ""), replan_at, waits_since, hold)
+
+
+def upcoming_timers(inputs: PlanInput, builder: PlanBuilder) -> tuple[datetime, ...]:
+    """Return when a freeze, window or drain starts or ends. That changes a plan even if no gate opens."""
+    times = [time for freeze in inputs.desired.freezes for time in (freeze.start, freeze.end)]
+    for window in builder.policy.windows:
+        times += [window.next_start(inputs.now), window.end(inputs.now)]
+    for fact, finding in inputs.observation.findings.items():
+        if fact.type is FactType.DRAINED and finding.answer is Answer.NO and finding.since:
+            times.append(parse_timestamp(finding.since) + timedelta(seconds=builder.policy.timeouts.drain))
+    return tuple(time for time in times if time is not None and time > inputs.now)
 
 
 def _without_overridden(
