@@ -92,3 +92,12 @@ def test_abort_sends_no_dry_run_and_opens_no_unchecked_gate(world):
         aborted = runner.run_urgent_pass(world.now, {world.workload: Command(CommandKind.ABORT)})
     assert (outcomes(aborted), world.asked) == ([(False, [])], [])
     assert (outcomes(world.poll())[-1], world.asked) == ((True, []), ["other"])
+
+
+def test_skipped_dry_run_is_repeated_while_the_gate_waits(world):
+    world.answers["chat"] = ClusterUnavailable("it answers with 500")
+    for _ in range(2):
+        world.poll()
+    world.answers["chat"] = "no"
+    world.commit({"README.md": "unrelated"})
+    assert outcomes(world.poll()) == [(True, ["DRY_RUN_REFUSED"]), (True, [])]

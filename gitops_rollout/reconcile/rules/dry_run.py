@@ -90,7 +90,7 @@ def hold_refused_step(  # noqa: PLR0913, PLR0917
     if verdict.refusal:
         held = rendered if step.is_open else plan_with_hold(_REFUSED)
         return _look_again(_with_refusal(held, verdict.refusal), verdict.expires_at)
-    return _with_warning(rendered, verdict.error) if verdict.error else rendered
+    return _with_warning(rendered, verdict.error, verdict.expires_at) if verdict.error else rendered
 
 
 def _changed_workloads(
@@ -112,9 +112,11 @@ def _with_refusal(rendered: RenderedPlan, refusal: str) -> RenderedPlan:
     return replace(rendered, plan=replace(rendered.plan, problems=problems))
 
 
-def _with_warning(rendered: RenderedPlan, error: str) -> RenderedPlan:
+def _with_warning(rendered: RenderedPlan, error: str, retry_at: datetime) -> RenderedPlan:
     warning = Problem(code=DRY_RUN_SKIPPED, message=f"its step goes ahead without a dry run: {error}")
-    return replace(rendered, plan=replace(rendered.plan, notes=(*rendered.plan.notes, warning)))
+    plan = rendered.plan
+    timers = None if plan.timers is None else (*plan.timers, retry_at)
+    return replace(rendered, plan=replace(plan, notes=(*plan.notes, warning), timers=timers))
 
 
 def _look_again(rendered: RenderedPlan, time: datetime) -> RenderedPlan:
