@@ -1,13 +1,49 @@
-"""Write JSON cache files atomically."""
+"""Load and save the JSON files in the cache folder."""
 
 import json
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
+from contextlib import suppress
+from dataclasses import dataclass
+from datetime import datetime
+from functools import cache
 from pathlib import Path
+from typing import Any, Generic, TypeVar
+
+from pydantic import TypeAdapter
+
+_Content = TypeVar("_Content")
+_adapter: Callable[..., TypeAdapter[Any]] = cache(TypeAdapter)
+
+
+@dataclass(frozen=True)
+class CacheFile(Generic[_Content]):
+    """A JSON file that is safe to lose. Neither reading nor writing it fails a pass."""
+
+    path: Path
+    shape: type[_Content]
+    """A `dict` type or a flat dataclass. A new field needs a default, so that older files still load."""
+
+    def load(self) -> _Content | None:
+        """Return the content, or None if the file is missing, damaged or of another shape."""
+        adapter: TypeAdapter[_Content] = _adapter(self.shape)
+        with suppress(OSError, ValueError, RecursionError):
+            return adapter.validate_python(json.loads(self.path.read_bytes()))
+        return None
+
+    def save(self, content: _Content | None) -> bool:
+        """Replace the file, or remove it if `content` is None. Return whether that worked."""
+        with suppress(OSError):
+            if content is None:
+                self.path.unlink(missing_ok=True)
+            else:
+                write_json_atomically(self.path, content if isinstance(content, dict) else vars(content))
+            return True
+        return False
 
 
 def write_json_atomically(path: Path, content: Mapping[str, object]) -> None:
     """Write a JSON cache file atomically, so that a crash leaves the old file intact. Raises OSError."""
     path.parent.mkdir(parents=True, exist_ok=True)
     temporary = path.with_suffix(".new")
-    temporary.write_text(json.dumps(content), encoding="utf-8")
+    temporary.write_text(json.dumps(content, default=datetime.isoformat), encoding="utf-8")
     temporary.replace(path)

@@ -4,13 +4,11 @@ It saves API requests, supplies pull request links for reports, and holds replie
 yet. Nothing in it can authorize an action, so it is safe to lose.
 """
 
-import json
-from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 from gitops_rollout.api.pull_request import PullRequest, parse_time
-from gitops_rollout.cache.files import write_json_atomically
+from gitops_rollout.cache.files import CacheFile
 from gitops_rollout.forge.commands.comments import Reply, ReplyResult
 from gitops_rollout.report.pass_report import Report
 
@@ -21,6 +19,17 @@ Only a read that starts this long after an update time was first seen is sure to
 """
 CLOCK_SKEW = 60.0
 """The assumed maximum difference between the forge's clock and the local one, in seconds."""
+
+
+@dataclass(frozen=True)
+class _Stored:
+    seen: dict[int, tuple[str, float, float]]
+    pages: dict[str, str]
+    reminded: list[int]
+    scanned: float = 0.0
+    unposted: dict[str, tuple[ReplyResult, str]] = field(default_factory=dict)
+    locked: list[int] = field(default_factory=list)
+    refused: dict[str, tuple[float, str]] = field(default_factory=dict)
 
 
 @dataclass
@@ -46,21 +55,12 @@ class ForgeCache:
     @classmethod
     def read(cls, path: Path) -> "ForgeCache":
         """Read the cache file. A missing or damaged file is treated as empty."""
-        with suppress(OSError, ValueError, KeyError, TypeError, AttributeError, RecursionError):
-            data = json.loads(path.read_text(encoding="utf-8"))
-            seen = {
-                int(number): (str(updated), float(first), float(last))
-                for number, (updated, first, last) in data["seen"].items()
-            }
-            pages = {str(branch): str(url) for branch, url in data["pages"].items()}
-            unposted = {
-                str(key): Reply(ReplyResult(result), str(message))
-                for key, (result, message) in data.get("unposted", {}).items()
-            }
-            reminded, locked = set(map(int, data["reminded"])), set(map(int, data.get("locked", ())))
-            refused = {name: (float(at), str(why)) for name, (at, why) in data.get("refused", {}).items()}
-            return cls(path, seen, pages, reminded, float(data.get("scanned", 0)), unposted, locked, refused)
-        return cls(path)
+        stored = CacheFile(path, _Stored).load() or _Stored({}, {}, [])
+        unposted = {key: Reply(*reply) for key, reply in stored.unposted.items()}
+        reminded, locked = set(stored.reminded), set(stored.locked)
+        return cls(
+            path, stored.seen, stored.pages, reminded, stored.scanned, unposted, locked, stored.refused
+        )
 
     def is_up_to_date(self, request: PullRequest) -> bool:
         """Check whether the pull request's update time rules out new comments since it was last read."""
@@ -98,16 +98,13 @@ class ForgeCache:
 
     def write(self) -> None:
         """Write the cache file. A failure is ignored: the next pass then reads from the forge again."""
-        data = {
-            "seen": self.reads,
-            "pages": self.urls_by_branch,
-            "reminded": sorted(self.reminded),
-            "scanned": self.last_scan_time,
-            "unposted": {
-                key: (reply.result.value, reply.message) for key, reply in self.unposted_replies.items()
-            },
-            "locked": sorted(self.locked),
-            "refused": self.refused_writes,
-        }
-        with suppress(OSError):
-            write_json_atomically(self.path, data)
+        stored = _Stored(
+            seen=self.reads,
+            pages=self.urls_by_branch,
+            reminded=sorted(self.reminded),
+            scanned=self.last_scan_time,
+            unposted={key: (reply.result, reply.message) for key, reply in self.unposted_replies.items()},
+            locked=sorted(self.locked),
+            refused=self.refused_writes,
+        )
+        CacheFile(self.path, _Stored).save(stored)

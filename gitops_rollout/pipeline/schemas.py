@@ -7,9 +7,7 @@ Only validation uses these schemas. Revisions are always identified with the bun
 defaults or list keys cannot create a revision.
 """
 
-import json
 from collections.abc import Mapping
-from contextlib import suppress
 from dataclasses import dataclass, field
 from pathlib import Path
 
@@ -17,7 +15,7 @@ from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.settings.settings import Pipeline
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.cache.content_cache import Cache
-from gitops_rollout.cache.files import write_json_atomically
+from gitops_rollout.cache.files import CacheFile
 from gitops_rollout.cluster.observe.observer import ClusterObserver
 from gitops_rollout.cluster.observe.read_log import Read, version_of
 from gitops_rollout.cluster.observe.read_results import Unreadable
@@ -28,6 +26,7 @@ from gitops_rollout.semantics.crd_definition import CrdSchemas, extract_schemas
 
 CRD_UNREADABLE = "CRD_UNREADABLE"
 _CRD = "CustomResourceDefinition"
+_Stored = dict[str, tuple[dict[str, str], str, str]]
 
 
 @dataclass(frozen=True, slots=True)
@@ -56,7 +55,10 @@ class PipelineSchemas:
     @classmethod
     def open(cls, path: Path, pipeline: Pipeline, cache: Cache) -> "PipelineSchemas":
         """Read the named files, and the last known CRDs of the cluster. This sends no request."""
-        stored = _read_stored(path)
+        rows = CacheFile(path, _Stored).load() or {}
+        stored = {
+            kind: InstalledCrd(CrdSchemas(compact), *origin) for kind, (compact, *origin) in rows.items()
+        }
         installed = {kind: crd for kind, crd in stored.items() if not crd.file and pipeline.uses_cluster}
         problems: tuple[Problem, ...] = ()
         try:
@@ -93,8 +95,7 @@ class PipelineSchemas:
             rows = {
                 kind: (crd.schemas.compact, crd.file, crd.version) for kind, crd in self.installed.items()
             }
-            with suppress(OSError):
-                write_json_atomically(self.path, rows)
+            CacheFile(self.path, _Stored).save(rows)
 
 
 def _is_current(observer: ClusterObserver, name: str, version: str) -> bool:
@@ -108,14 +109,3 @@ def _download(observer: ClusterObserver, name: str) -> InstalledCrd:
     if definition is None or isinstance(definition, Unreadable):
         raise ValueError(definition.why if definition else f"the cluster has no CRD {name}")
     return InstalledCrd(extract_schemas(definition), version=version_of(definition))
-
-
-def _read_stored(path: Path) -> dict[str, InstalledCrd]:
-    """Read the stored CRDs. A missing or damaged file counts as empty."""
-    with suppress(OSError, ValueError, KeyError, TypeError, AttributeError, RecursionError):
-        rows = json.loads(path.read_text(encoding="utf-8"))
-        return {
-            kind: InstalledCrd(CrdSchemas(compact), file, version)
-            for kind, (compact, file, version) in rows.items()
-        }
-    return {}

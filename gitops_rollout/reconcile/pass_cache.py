@@ -9,28 +9,23 @@ is written last, and only marks the refs as idle after a pass that had nothing t
 """
 
 import hashlib
-import json
 import re
 from collections.abc import Callable, Mapping
-from contextlib import suppress
 from dataclasses import dataclass
 from datetime import datetime
 from functools import partial
 from pathlib import Path
-from typing import Any
+
+from pydantic import AwareDatetime
 
 from gitops_rollout import __version__
 from gitops_rollout.api.settings.settings import Pipeline, Settings
-from gitops_rollout.cache.files import write_json_atomically
+from gitops_rollout.cache.files import CacheFile
 from gitops_rollout.source.kustomize.kustomization_file import NotBuilt
 from gitops_rollout.source.kustomize.runner import KustomizeRunner
 
 WorkloadFingerprints = Mapping[str, str]
 """The input fingerprint of each workload that has nothing left to do, by workload key."""
-
-
-_READ_ERRORS = (OSError, ValueError, KeyError, TypeError, RecursionError)
-"""The errors that reading a missing or corrupt cache file can raise."""
 _COMMIT_ID = re.compile(r"[0-9a-f]{40}", re.ASCII)
 
 
@@ -80,78 +75,50 @@ def settings_fingerprint(settings: Settings, pipeline: Pipeline, kustomize: Kust
     return fingerprint(__version__, pipeline, limits, binary)
 
 
+@dataclass(frozen=True)
+class _StoredPass:
+    settings: str
+    heads: str
+    since: AwareDatetime | None
+    wake: AwareDatetime | None
+    refused: bool
+    source: str
+    output: str
+
+
+@dataclass(frozen=True)
+class _StoredFingerprints:
+    settings: str
+    quiet: dict[str, str]
+
+
 def read_pass_cache(path: Path, settings_digest: str) -> PassCache:
     """Read the cache. It is empty if the file is damaged or has another `settings_fingerprint`."""
-    try:
-        stored = _read_file(path, settings_digest)
-        since, wake = _parse_time(stored["since"]), _parse_time(stored["wake"])
-        refs_fingerprint, refused = str(stored["heads"]), bool(stored["refused"])
-        load_fingerprints = partial(_read_workload_fingerprints, _fingerprints_file(path), settings_digest)
-        last_commits = (_parse_commit(stored["source"]), _parse_commit(stored["output"]))
-        return PassCache(refs_fingerprint, since, wake, refused, load_fingerprints, *last_commits)
-    except _READ_ERRORS:
+    stored = CacheFile(path, _StoredPass).load()
+    if stored is None or stored.settings != settings_digest:
         return PassCache()
+    load_fingerprints = partial(_read_workload_fingerprints, path, settings_digest)
+    commits = (commit if _COMMIT_ID.fullmatch(commit) else "" for commit in (stored.source, stored.output))
+    return PassCache(stored.heads, stored.since, stored.wake, stored.refused, load_fingerprints, *commits)
 
 
-def _read_file(path: Path, settings_digest: str) -> dict[str, Any]:
-    """Read one of the two cache files. Raises ValueError if it was written under other settings."""
-    stored: dict[str, Any] = json.loads(path.read_text(encoding="utf-8"))
-    if stored["settings"] != settings_digest:
-        raise ValueError(path)
-    return stored
-
-
-def _parse_commit(value: object) -> str:
-    """Return the value if it is a valid commit id, otherwise an empty string."""
-    return value if isinstance(value, str) and _COMMIT_ID.fullmatch(value) else ""
-
-
-def _fingerprints_file(path: Path) -> Path:
-    return path.with_name(f"quiet-{path.name}")
+def _fingerprints_file(path: Path) -> CacheFile[_StoredFingerprints]:
+    return CacheFile(path.with_name(f"quiet-{path.name}"), _StoredFingerprints)
 
 
 def _read_workload_fingerprints(path: Path, settings_digest: str) -> WorkloadFingerprints:
     """Read the per-workload fingerprints. An outdated file is harmless: its entries just do not match."""
-    try:
-        return dict(_read_file(path, settings_digest)["quiet"])
-    except _READ_ERRORS:
-        return {}
-
-
-def _parse_time(value: str | None) -> datetime | None:
-    """Parse a timestamp. Raises ValueError if it has no time zone, since it could not be compared."""
-    if not value:
-        return None
-    instant = datetime.fromisoformat(value)
-    if instant.tzinfo is None:
-        raise ValueError(value)
-    return instant
+    stored = _fingerprints_file(path).load()
+    return stored.quiet if stored and stored.settings == settings_digest else {}
 
 
 def write_pass_cache(
     path: Path, settings_digest: str, cache: PassCache, workload_fingerprints: WorkloadFingerprints
 ) -> None:
     """Write both cache files, each atomically. A failure only makes the next pass slower."""
-    _write_or_remove(
-        _fingerprints_file(path), {"settings": settings_digest, "quiet": dict(workload_fingerprints)}
-    )
-    _write_or_remove(
-        path,
-        {
-            "settings": settings_digest,
-            "heads": cache.refs_fingerprint,
-            "since": cache.written_at.isoformat() if cache.written_at else None,
-            "wake": cache.wake_at.isoformat() if cache.wake_at else None,
-            "refused": cache.refused,
-            "source": cache.source_commit,
-            "output": cache.output_commit,
-        },
-    )
-
-
-def _write_or_remove(path: Path, content: Mapping[str, object]) -> None:
-    try:
-        write_json_atomically(path, content)
-    except OSError:
-        with suppress(OSError):
-            path.unlink()
+    file, fingerprints_file = CacheFile(path, _StoredPass), _fingerprints_file(path)
+    if not fingerprints_file.save(_StoredFingerprints(settings_digest, dict(workload_fingerprints))):
+        fingerprints_file.save(None)
+    times, commits = (cache.written_at, cache.wake_at), (cache.source_commit, cache.output_commit)
+    if not file.save(_StoredPass(settings_digest, cache.refs_fingerprint, *times, cache.refused, *commits)):
+        file.save(None)

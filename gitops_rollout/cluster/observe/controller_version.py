@@ -5,19 +5,19 @@ cached in a file. If the CRD changes to another version later, the pass that not
 as unknown and advances nothing on them, and the next pass plans with the new version.
 """
 
-import json
-from contextlib import suppress
 from dataclasses import dataclass, replace
 from pathlib import Path
 
 from gitops_rollout.api.controllers import LATEST_KTHENA, Kthena
 from gitops_rollout.api.json_values import Object
 from gitops_rollout.api.settings.settings import Pipeline
-from gitops_rollout.cache.files import write_json_atomically
+from gitops_rollout.cache.files import CacheFile
 from gitops_rollout.cluster.observe.observer import ClusterObserver
 from gitops_rollout.errors import BadSettings
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.kinds.registry import kind_named
+
+_Stored = dict[str, tuple[Kthena, ...]]
 
 
 @dataclass
@@ -32,10 +32,8 @@ class ControllerVersions:
     @classmethod
     def read(cls, path: Path) -> "ControllerVersions":
         """Load the cache file. A missing or damaged file counts as empty."""
-        with suppress(OSError, ValueError, KeyError, TypeError, RecursionError):
-            cached = json.loads(path.read_text(encoding="utf-8"))
-            return cls(path, tuple(Kthena(version) for version in cached["kthena"]), is_cached=True)
-        return cls(path)
+        stored = CacheFile(path, _Stored).load() or {}
+        return cls(path, stored.get("kthena", ()), is_cached="kthena" in stored)
 
     def detect(self, pipeline: Pipeline, observer: ClusterObserver) -> "ControllerVersions":
         """Read the live CRD unless a result is cached, so that losing the cache changes no plan."""
@@ -73,8 +71,7 @@ class ControllerVersions:
         )
 
     def _save(self, detected: tuple[Kthena, ...]) -> None:
-        with suppress(OSError):
-            write_json_atomically(self.path, {"kthena": detected})
+        CacheFile(self.path, _Stored).save({"kthena": detected})
 
 
 def _other_versions(pipeline: Pipeline, kind: Kind, crd: Object) -> tuple[Kthena, ...]:

@@ -5,18 +5,17 @@ checked only every five minutes, to restore objects that were deleted. Each stat
 compare-and-swap, so only one of two service replicas emits the Event.
 """
 
-import json
 from collections.abc import Callable, Collection, Iterator, Sequence
-from contextlib import closing, suppress
+from contextlib import closing
 from dataclasses import dataclass
 from datetime import datetime
 from pathlib import Path
-from typing import Protocol
+from typing import Any, Protocol
 
 from gitops_rollout.api.json_values import Object, at, mapping, text
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.workload import WorkloadKey
-from gitops_rollout.cache.files import write_json_atomically
+from gitops_rollout.cache.files import CacheFile
 from gitops_rollout.cluster.apply.inventory_config_maps import status_owner
 from gitops_rollout.cluster.apply.ownership import Owner
 from gitops_rollout.cluster.status.revision_rollout import (
@@ -46,6 +45,16 @@ class Rollouts(Protocol):
     def close(self) -> None: ...
 
 
+@dataclass(frozen=True)
+class _Stored:
+    heads: list[str | None]
+    quiet: dict[str, str] | None
+    """The input fingerprint of each workload that a pass may skip as unchanged."""
+    statuses: dict[str, Any]
+    synced: int | None
+    """The number of the five-minute period in which the statuses were last written without a failure."""
+
+
 @dataclass(frozen=True, slots=True)
 class StatusMirror:
     """Keeps a pipeline's RevisionRollouts in line with its reports."""
@@ -60,21 +69,15 @@ class StatusMirror:
 
     def update_after_pass(self, report: Report, now: datetime) -> tuple[Problem, ...]:
         """Update the RevisionRollouts after a pass, and return the problems that prevented a write."""
-        # The cache holds the last pass's commits ("heads") and statuses. "synced" is the number of the
-        # five-minute period in which they were last written without a failure.
-        cached, heads = self._read_cache(), [report.source_commit, report.output_commit]
+        file, heads = CacheFile(self.cache_file, _Stored), [report.source_commit, report.output_commit]
+        cached = file.load() or _Stored([], None, {}, None)
         wanted, period = self._desired_statuses(report, cached), int(now.timestamp()) // RESYNC_SECONDS
-        up_to_date = (wanted, period) == (cached.get("statuses"), cached.get("synced"))
-        if up_to_date and report.idle and cached.get("heads") == heads:
+        up_to_date = (wanted, period) == (cached.statuses, cached.synced)
+        if up_to_date and report.idle and cached.heads == heads:
             return ()
-        failures = [] if up_to_date else list(self._sync(wanted, mapping(cached.get("statuses")), now))
-        # "quiet" holds a fingerprint of the inputs of each workload that a pass may skip as unchanged.
-        quiet = cached.get("quiet") if report.idle else dict(report.skippable_workloads)
-        with suppress(OSError):
-            synced = None if failures else period
-            write_json_atomically(
-                self.cache_file, {"heads": heads, "quiet": quiet, "statuses": wanted, "synced": synced}
-            )
+        failures = [] if up_to_date else list(self._sync(wanted, cached.statuses, now))
+        quiet = cached.quiet if report.idle else dict(report.skippable_workloads)
+        file.save(_Stored(heads, quiet, wanted, None if failures else period))
         template = (
             "cannot write the rollout status to the cluster: {}. Rollouts continue; run `gitops-rollout "
             "doctor`"
@@ -84,23 +87,18 @@ class StatusMirror:
             for failure in sorted({*failures})
         )
 
-    def _desired_statuses(self, report: Report, cached: Object) -> Object:
+    def _desired_statuses(self, report: Report, cached: _Stored) -> Object:
         """Return the status of every workload. A cached status is reused if its inputs are unchanged."""
-        known = mapping(cached.get("statuses"))
+        known, quiet = cached.statuses, cached.quiet or {}
         # An idle pass reports no workloads. The cache is valid if it is from the same commits.
         if report.idle:
-            return (
-                known
-                if cached.get("heads") == [report.source_commit, report.output_commit]
-                else _statuses_of(self.full_report())
-            )
+            is_current = cached.heads == [report.source_commit, report.output_commit]
+            return known if is_current else _statuses_of(self.full_report())
         fresh = _statuses_of(report)
         # The report omits the workloads that the pass skipped. Their cached statuses are valid only if the
         # cached fingerprints of their inputs ("quiet") still match.
         skipped = report.skippable_workloads.keys() - fresh.keys()
-        if any(
-            key not in known or at(cached, "quiet", key) != report.skippable_workloads[key] for key in skipped
-        ):
+        if any(key not in known or quiet.get(key) != report.skippable_workloads[key] for key in skipped):
             return _statuses_of(self.full_report())
         return {key: known[key] for key in skipped} | fresh
 
@@ -135,12 +133,6 @@ class StatusMirror:
         """
         owner = status_owner(live)
         return _workload_key(live) in workloads if owner is None else self.is_ours(owner)
-
-    def _read_cache(self) -> Object:
-        """Read the cache file; empty if it is missing or damaged."""
-        with suppress(OSError, ValueError, RecursionError):
-            return mapping(json.loads(self.cache_file.read_text(encoding="utf-8")))
-        return {}
 
 
 def _statuses_of(report: Report) -> Object:

@@ -4,16 +4,15 @@ Refusals are kept in a cache file. An unchanged pull request is retried after ex
 changed one at once.
 """
 
-import json
 from collections.abc import Collection
-from contextlib import suppress
-from dataclasses import dataclass, field
+from dataclasses import astuple, dataclass, field
 from pathlib import Path
 
-from gitops_rollout.cache.files import write_json_atomically
+from gitops_rollout.cache.files import CacheFile
 
 _MAX_BACKOFF_PASSES = 32
 """Retries are kept rare because each costs a simulation and one of the forge's rate-limited writes."""
+_Stored = dict[int, tuple[str, str, int]]
 
 
 @dataclass
@@ -36,16 +35,8 @@ class PreviewBackoff:
     @classmethod
     def read(cls, path: Path) -> "PreviewBackoff":
         """Read the cache file. A missing or damaged file is treated as empty."""
-        with suppress(OSError, ValueError, TypeError, AttributeError, RecursionError):
-            rows = json.loads(path.read_text(encoding="utf-8")).items()
-            return cls(
-                path,
-                {
-                    int(number): PreviewFailure(str(message), str(version), int(passes))
-                    for number, (message, version, passes) in rows
-                },
-            )
-        return cls(path)
+        rows = CacheFile(path, _Stored).load() or {}
+        return cls(path, {number: PreviewFailure(*row) for number, row in rows.items()})
 
     def begin_pass(self, unfinished: Collection[int]) -> None:
         """Count a pass, and forget the pull requests that need no preview any more."""
@@ -79,12 +70,5 @@ class PreviewBackoff:
 
     def write(self) -> None:
         """Write the cache file; if that fails, the next pass retries everything."""
-        rows = {
-            str(number): [failure.message, failure.request_version, failure.passes_since]
-            for number, failure in self.by_number.items()
-        }
-        with suppress(OSError):
-            if rows:
-                write_json_atomically(self.path, rows)
-            else:
-                self.path.unlink(missing_ok=True)
+        rows = {number: astuple(failure) for number, failure in self.by_number.items()}
+        CacheFile(self.path, _Stored).save(rows or None)

@@ -8,7 +8,6 @@ Previews run after the pass, and neither change nor block a rollout. Anyone may 
 so its files are only read in the way that the source is.
 """
 
-import json
 import shlex
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import suppress
@@ -21,7 +20,7 @@ from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.pull_request import PullRequest, PullRequestState
 from gitops_rollout.api.settings.settings import Pipeline
 from gitops_rollout.api.workload import WorkloadKey
-from gitops_rollout.cache.files import write_json_atomically
+from gitops_rollout.cache.files import CacheFile
 from gitops_rollout.diff.objects import compare_objects, note_versioned
 from gitops_rollout.diff.workloads import Side, compare_workloads, new_policy_problems, source_warnings
 from gitops_rollout.documents.line_numbers import line_of
@@ -80,7 +79,8 @@ class PreviewPublisher:
 
     def publish(self, report: Report) -> Iterator[Problem]:
         """Update the previews that are out of date, and yield the problems that prevented an update."""
-        self.fingerprints = self._load_fingerprints()
+        file = CacheFile(self.cache_file, dict[str, list[str]])
+        self.fingerprints = file.load() or {}
         failures = PreviewBackoff.read(self.cache_file.with_name("preview-failures.json"))
         try:
             self.source.fetch({f"refs/heads/{self.pipeline.source.branch}": report.source_commit})
@@ -102,7 +102,7 @@ class PreviewPublisher:
             yield Problem(code="FORGE_UNAVAILABLE", message=f"the forge of the source: {error}")
         except ForgeRefused as error:
             yield Problem(code="FORGE_REFUSED", message=f"the forge of the source: {error}")
-        self._save_fingerprints(self.fingerprints)
+        file.save(self.fingerprints)
         failures.write()
         yield from (Problem(code="FORGE_REFUSED", message=message) for message in failures.messages)
 
@@ -150,7 +150,7 @@ class PreviewPublisher:
         """Check whether the pull request, the specs or the workloads' output changed since the last
         preview.
         """
-        previous, *folders = self.fingerprints.get(str(request.number), [""])
+        previous, *folders = self.fingerprints.get(str(request.number)) or [""]
         return previous != self._fingerprint(request, report, folders)
 
     def _changes_source(self, merged: str, base: str) -> bool:
@@ -312,17 +312,6 @@ class PreviewPublisher:
             [self.output.tree(report.output_commit, path) for path in folders] if report.output_commit else []
         )
         return fingerprint(request.commit, specs, trees)
-
-    def _load_fingerprints(self) -> dict[str, list[str]]:
-        """Read the cache file. If it is missing or damaged, every pull request is previewed again."""
-        with suppress(OSError, ValueError, TypeError, AttributeError, RecursionError):
-            cached = json.loads(self.cache_file.read_text(encoding="utf-8"))
-            return {str(number): [str(value) for value in entry] or [""] for number, entry in cached.items()}
-        return {}
-
-    def _save_fingerprints(self, fingerprints: Mapping[str, list[str]]) -> None:
-        with suppress(OSError):
-            write_json_atomically(self.cache_file, fingerprints)
 
 
 def _request_version(request: PullRequest) -> str:

@@ -5,9 +5,7 @@ author of a change from approving its rollout. This check finds the authors in t
 compares them with the approvers. Rollbacks are exempt, and so are automatic steps of an approved rollout.
 """
 
-import json
 from collections.abc import Collection, Iterator, Mapping
-from contextlib import suppress
 from dataclasses import dataclass
 from functools import cached_property
 from pathlib import Path
@@ -16,7 +14,7 @@ from gitops_rollout.api.pull_request import PullRequest
 from gitops_rollout.api.settings.settings import Pipeline
 from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.api.workload import WorkloadKey
-from gitops_rollout.cache.files import write_json_atomically
+from gitops_rollout.cache.files import CacheFile
 from gitops_rollout.errors import Refused
 from gitops_rollout.forge.pull_requests.change_authors import Authors, ChangeAuthors, SourceChange
 from gitops_rollout.gates.metadata import GateBranch
@@ -33,6 +31,7 @@ from gitops_rollout.source.parsed_source import Source
 
 _ROUTE_STEPS = frozenset({ATTACH, TAKE_OVER, DETACH, UNPROTECTED})
 _CACHED_GATES = 500
+_Logins = dict[str, list[str]]
 
 
 @dataclass
@@ -74,8 +73,7 @@ class IndependentApproval:
             authors |= self.author_finder.find(change)
         if not authors.unknown_addresses:  # an unknown address may yet be added to an account
             self._cached[open_gate.commit] = sorted(authors.logins)
-            with suppress(OSError):
-                write_json_atomically(self.cache_file, dict(list(self._cached.items())[-_CACHED_GATES:]))
+            CacheFile(self.cache_file, _Logins).save(dict(list(self._cached.items())[-_CACHED_GATES:]))
         return authors
 
     def _changes(self, key: WorkloadKey, open_gate: GateBranch) -> Iterator[SourceChange]:
@@ -111,11 +109,9 @@ class IndependentApproval:
         return (policy.replicas_from, source.specs[key].controls) if step == REPLICAS else (policy.gateway,)
 
     @cached_property
-    def _cached(self) -> dict[str, list[str]]:
-        with suppress(OSError, ValueError, TypeError, AttributeError, RecursionError):
-            rows = json.loads(self.cache_file.read_text(encoding="utf-8")).items()
-            return {commit: [login.lower() for login in logins] for commit, logins in rows if logins}
-        return {}
+    def _cached(self) -> _Logins:
+        stored = CacheFile(self.cache_file, _Logins).load() or {}
+        return {commit: [login.lower() for login in logins] for commit, logins in stored.items() if logins}
 
 
 def missing_approval(authors: Authors, approvers: Collection[str], *, comparable: bool = True) -> str:
