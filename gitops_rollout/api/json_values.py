@@ -40,5 +40,5 @@ def parse_natural(digits: str) -> int | None:
 def at(value: Json, *path: str) -> Json:
     """Return the value at `path` in nested mappings; None if any key is missing."""
     for name in path:
-        value = mapping(value).get(name)
+        value = value.get(name) if isinstance(value, dict) else None
     return value

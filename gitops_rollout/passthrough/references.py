@@ -153,7 +153,15 @@ def read_links(key: ObjectKey, manifest: Object) -> Links:
 
 def called_services(value: Json, namespace: str, field: str = "") -> Iterator[Ref]:
     """Yield the Services whose DNS names appear in a value: `redis:6379`, `http://nats.infra`."""
-    if isinstance(value, str):
+    if isinstance(value, dict):
+        for key, member in value.items():
+            if key != "image":
+                label = text(value.get("name")) if key == "value" else key
+                yield from called_services(member, namespace, label)
+    elif isinstance(value, list):
+        for element in value:
+            yield from called_services(element, namespace)
+    elif isinstance(value, str):
         for match in _ADDRESS.finditer(value):
             in_url = value.endswith(("://", "@"), 0, match.start())
             if (
@@ -163,11 +171,6 @@ def called_services(value: Json, namespace: str, field: str = "") -> Iterator[Re
                 or (match[0] == value and _HOST_VARIABLE.search(field))
             ):
                 yield Ref("Service", match["namespace"] or namespace, match["name"])
-    for element in sequence(value):
-        yield from called_services(element, namespace)
-    for key, member in mapping(value).items():
-        if key != "image":
-            yield from called_services(member, namespace, text(at(value, "name")) if key == "value" else key)
 
 
 def _refs(value: Json, fields: Mapping[str, str], namespace: str) -> Iterator[Ref]:

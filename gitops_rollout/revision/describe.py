@@ -20,10 +20,10 @@ def list_images(text: Object) -> tuple[str, ...]:
 def _find_images(value: Json) -> Iterator[str]:
     if isinstance(value, dict):
         for name, member in value.items():
-            if name == "image" and isinstance(member, str):
-                yield member
-            else:
+            if not isinstance(member, str):
                 yield from _find_images(member)
+            elif name == "image":
+                yield member
     elif isinstance(value, list):
         for member in value:
             yield from _find_images(member)
