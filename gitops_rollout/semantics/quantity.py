@@ -1,6 +1,7 @@
 """Parse quantities such as `500m` and `1Gi` exactly as Kubernetes' resource.Quantity does."""
 
 import re
+from functools import lru_cache
 from typing import TypeAlias
 
 RawQuantity: TypeAlias = "str | int | float"
@@ -19,6 +20,7 @@ _BINARY_CAP = (2**63 - 1) * _UNIT
 _MAX_EXPONENT, _MAX_DIGITS = 64, 1_000
 
 
+@lru_cache(maxsize=256, typed=True)  # validation, hashing and reports each parse the quantities of a spec
 def quantity_to_nano(quantity: RawQuantity) -> int:
     """Return a quantity in units of 10⁻⁹, rounded away from zero. Raises ValueError if it is invalid.
 
