@@ -5,6 +5,7 @@ a thousand. Numbers that JSON cannot represent exactly are rejected rather than 
 """
 
 import re
+from functools import lru_cache
 
 from gitops_rollout.api.json_values import Json
 
@@ -43,6 +44,7 @@ def parse_scalar(word: str) -> Json:
     return _parse_number(word) if word[:1] in _NUMBER_STARTS else WORDS.get(word, word)
 
 
+@lru_cache(maxsize=1024)  # so that the states of all workloads share the strings of their keys
 def parse_key(word: str) -> str:
     """Convert an unquoted key to a string as Go does: `0x10` → `16`, `y` → `true`.
 

@@ -106,7 +106,7 @@ class Output:
         return {name: self.repository.read(self.head, self.path(name)) for name in free}
 
     def _namespaces(self, head: str) -> Iterator[str]:
-        return (_basename(entry) for entry in _folders(self.repository.folder(head, self.root)))
+        return (name for name, _ in _folders(self.repository.folder(head, self.root)))
 
 
 def read_output(repository: Repository, head: str | None, root: str) -> Output:
@@ -114,9 +114,9 @@ def read_output(repository: Repository, head: str | None, root: str) -> Output:
     if head is None:
         return Output(repository, None, root)
     folders = {
-        (_basename(namespace), _basename(workload)): workload.oid
-        for namespace in _folders(repository.folder(head, root))
-        for workload in _folders(repository.folder(head, namespace.path))
+        (namespace, name): workload.oid
+        for namespace, parent in _folders(repository.folder(head, root))
+        for name, workload in _folders(repository.folder(head, parent.path))
     }
     return Output(repository, head, root, folders)
 
@@ -144,10 +144,9 @@ def _read_raw_state(output: Output, namespace: str, name: str) -> Object | None:
     return mapping(at(documents[0].value, "state")) if documents else {}
 
 
-def _folders(entries: Iterable[Entry]) -> Iterator[Entry]:
-    """Yield the subfolders, except the generated ones whose names start with an underscore."""
-    return (entry for entry in entries if entry.is_folder and not _basename(entry).startswith("_"))
-
-
-def _basename(entry: Entry) -> str:
-    return entry.path.rpartition("/")[2]
+def _folders(entries: Iterable[Entry]) -> Iterator[tuple[str, Entry]]:
+    """Yield the subfolders with their names, except the generated ones, which start with an underscore."""
+    for entry in entries:
+        name = entry.path.rpartition("/")[2]
+        if entry.is_folder and not name.startswith("_"):
+            yield name, entry

@@ -5,6 +5,7 @@ source can thus be checked for duplicates without loading every spec.
 """
 
 import json
+import sys
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from enum import StrEnum
@@ -149,6 +150,7 @@ def _encode_item(item: SourceItem, file: str) -> list[Json]:
 
 def _decode_item(row: Sequence[Any], file: str) -> SourceItem:
     category, document, group, kind, namespace, name, other_file, content_digest, *rest = row
+    group, kind, namespace = sys.intern(group), sys.intern(kind), sys.intern(namespace)
     item = SourceItem(
         _CATEGORIES[category], document, group, kind, namespace, name, other_file or file, content_digest
     )
