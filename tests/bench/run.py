@@ -1,10 +1,12 @@
-"""Compare passes with bare git, and watch their memory: `python -m tests.bench.run [SPECS]`."""
+"""Measure passes, their memory and commands in a large fleet: `python -m tests.bench.run [SPECS]`."""
 
+import json
 import subprocess
 import sys
 import tempfile
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime
+from functools import partial
 from pathlib import Path
 
 from gitops_rollout.api.settings.schema import settings_from_urls
@@ -21,10 +23,12 @@ from tests.bench.measuring import (
     print_row,
     watch_memory,
 )
+from tests.cli.shell import start_process
 from tests.gitrepo import commit_files, git, make_bare
 
 NOW = datetime(2026, 1, 1, tzinfo=UTC)
 RUNS = 5
+SMALL_FLEET = 10
 
 
 @dataclass(frozen=True, slots=True)
@@ -64,6 +68,15 @@ class Bench:
         """Run a pass that must open a gate."""
         report = self.once()
         assert report.gate_branch_updates, report
+
+    def run_command(self, *words: str) -> None:
+        """Run a command in a new process, with the cache of the passes."""
+        pipeline = {"source": {"url": str(self.source)}, "output": {"url": str(self.output)}}
+        config = self.place / "settings.yaml"
+        config.write_text(json.dumps({"cache": self.settings.cache, "pipelines": [pipeline]}))
+        with start_process(*words, "--config", config) as command:
+            errors = command.communicate()[1]
+        assert command.returncode == 0, errors
 
 
 def spec(number: int, tag: str) -> str:
@@ -178,6 +191,23 @@ def run_first_passes(place: str, size: str) -> None:
     bench.publish_change()
 
 
+def print_command_rows(large: Bench) -> None:
+    """Compare commands on a workload whose first gate is open with the same in a small fleet."""
+    (large.place / "small").mkdir()
+    small = build(large.place / "small", SMALL_FLEET)
+    small.settle()
+    for bench in (large, small):
+        commit_files(bench.source, "main", {spec_path(i): spec(i, "3.0") for i in range(SMALL_FLEET)})
+        bench.settle()
+    for command in ("status", "abort"):
+        many, few = [], []
+        for number in range(RUNS):
+            many.append(measure(partial(large.run_command, command, f"model-{number}")))
+            few.append(measure(partial(small.run_command, command, f"model-{number}")))
+        subject = f"`{command} NAME`, {large.size:,} specs"
+        print_comparison(subject, lowest(many), f"{SMALL_FLEET} specs", lowest(few), 1.5)
+
+
 def print_rows(size: int = 10_000) -> None:
     with tempfile.TemporaryDirectory() as folder:
         bench = build(Path(folder), size)
@@ -194,6 +224,7 @@ def print_rows(size: int = 10_000) -> None:
             )
             commit_files(bench.source, "main", {spec_path(number): spec(number, "2.0")})
             changed.append(measure(bench.publish_change))
+        print_command_rows(bench)
     specs = f"{size:,} specs"
     print_comparison(f"an idle pass, {specs}", lowest(idle), "two `git ls-remote`", lowest(listings), 1.5)
     print_comparison(f"a pass, one change among {specs}", lowest(changed), "bare git", lowest(bare), 2)
