@@ -301,6 +301,13 @@ class PipelineRunner(PipelineParts):
         """Report like `preview`, but name only the gates that are open now."""
         return self._with_open_gates(self.preview(now))
 
+    def workload_status(self, now: datetime, key: WorkloadKey) -> Report:
+        """Report like `status`, but without the other workloads that are unchanged and at rest."""
+        cache = self._refresh_schemas_and_cache(self._read_pass_cache(), {})
+        cache = replace(cache.with_commits_only, load_workload_fingerprints=cache.load_workload_fingerprints)
+        report = replace(self._dry_run(cache), shown=key).reconcile(now)
+        return self._with_open_gates(self._with_settings_problems(report))
+
     def standby_status(self, now: datetime) -> Report:
         """Report like `status`, but skip unchanged work as a pass does.
 

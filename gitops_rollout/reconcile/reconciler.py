@@ -137,6 +137,8 @@ class Reconciler:
     """Runs the probes that are due. Without it, none is started and none is collected."""
     reader: SourceReader | None = None
     """The reader behind `read_source`. Without it, a folder that has lost its last reference is built."""
+    shown: WorkloadKey | None = None
+    """The workload that a dry run is for. Others are skipped only if the report loses no warning by it."""
     _last_attempt: list[tuple[Snapshot, PassDecisions]] = field(default_factory=list, init=False)
     """During `reconcile`, the inputs and decisions of the attempt that lost its race, if any."""
 
@@ -425,9 +427,18 @@ class Reconciler:
                 and cached == snapshot.fingerprint_of(key)
                 and key not in self.commands
                 and key not in decided
+                and not self._is_needed_for_display(snapshot, key)
                 and snapshot.own_commits.is_untouched(snapshot.output.path(key.namespace, key.name))
             ):
                 yield name, cached
+
+    def _is_needed_for_display(self, snapshot: Snapshot, key: WorkloadKey) -> bool:
+        if self.shown is None:
+            return False
+        # An unknown name is answered with the similar ones.
+        if key == self.shown or self.shown not in snapshot.workload_kinds:
+            return True
+        return bool(snapshot.gates_of(key) or snapshot.desired_state.policy_warnings(key))
 
     def _idle_report(self, remote_refs: RemoteRefs) -> Report:
         return Report(

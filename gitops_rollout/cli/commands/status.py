@@ -111,7 +111,7 @@ def _read_all(request: _Request) -> tuple[list[PipelineStatus], dict[str, Rollou
 def _read_report(selected: SelectedPipeline, key: WorkloadKey | None, namespace: str | None) -> Report:
     now = datetime.now(UTC)
     with open_pipeline(selected.settings, selected.pipeline) as runner:
-        report = runner.status(now)
+        report = runner.status(now) if key is None else runner.workload_status(now, key)
         if key is not None:
             workloads: tuple[WorkloadReport, ...] = (find_workload(report, SelectedWorkload(selected, key)),)
         else:
