@@ -5,16 +5,16 @@ The stored record is only informational: no decision reads it, and losing it onl
 failures began.
 """
 
-import json
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from datetime import datetime, timedelta
 from pathlib import Path
+from typing import Any
 
 from gitops_rollout.api.failures import Component, Failure, with_start_times
 from gitops_rollout.api.problems import Problem
-from gitops_rollout.cache.files import write_json_atomically
+from gitops_rollout.cache.files import CacheFile
 from gitops_rollout.cluster.apply.results import ApplyResult
 from gitops_rollout.errors import RolloutError
 from gitops_rollout.output.manifests import WORKLOAD_SUBFOLDERS
@@ -72,8 +72,8 @@ class FailureRecord:
 
     def read(self, now: datetime) -> tuple[Failure, ...]:
         """Return the recorded failures; none if the record is missing, damaged or too old."""
-        with suppress(OSError, ValueError, KeyError, TypeError, RecursionError):
-            record = json.loads(self.path.read_text(encoding="utf-8"))
+        record = CacheFile(self.path, dict[str, Any]).load() or {}
+        with suppress(ValueError, KeyError, TypeError):
             if (
                 abs(now - parse_timestamp(record["time"]))
                 <= timedelta(seconds=self.interval) + _RECORD_GRACE_PERIOD
@@ -96,14 +96,8 @@ class FailureRecord:
         )
 
     def _write(self, failures: Sequence[Failure], now: datetime) -> None:
-        with suppress(OSError):
-            if failures:
-                write_json_atomically(
-                    self.path,
-                    {"time": format_timestamp(now), "failures": [failure.to_json() for failure in failures]},
-                )
-            elif self.path.exists():
-                self.path.unlink()
+        record = {"time": format_timestamp(now), "failures": [failure.to_json() for failure in failures]}
+        CacheFile(self.path, dict[str, Any]).save(record if failures else None)
 
 
 def _from_json(stored: Mapping[str, object]) -> Failure:

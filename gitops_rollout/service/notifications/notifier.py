@@ -7,7 +7,6 @@ The record holds a stamp, a short summary of the state last reported, for each r
 component of a pipeline.
 """
 
-import json
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from datetime import datetime
@@ -17,7 +16,7 @@ from typing import Protocol
 
 from gitops_rollout.api.failures import Failure
 from gitops_rollout.api.settings.settings import NotificationFormat
-from gitops_rollout.cache.files import write_json_atomically
+from gitops_rollout.cache.files import CacheFile, write_json_atomically
 from gitops_rollout.service.dashboard.rows import Row
 from gitops_rollout.service.notifications.messages import (
     CONTENT_TYPES,
@@ -64,11 +63,7 @@ class FileDeliveryRecord:
 
     def read(self) -> dict[str, str] | None:
         """Return the stored stamps, or None if the file is missing or damaged."""
-        try:
-            stored = json.loads(self.path.read_text(encoding="utf-8"))
-            return {str(name): str(value) for name, value in stored.items()}
-        except (OSError, ValueError, AttributeError):
-            return None
+        return CacheFile(self.path, dict[str, str]).load()
 
     def keep(self, note: Mapping[str, str]) -> None:
         """Replace the stored stamps. Raises OSError."""
