@@ -1,6 +1,6 @@
 """Kinds and callers that use the released method names. test_additional_kind.py rolls such kinds out."""
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 import pytest
 
@@ -10,6 +10,7 @@ from gitops_rollout.kinds.dynamograph.kind import DYNAMO_GRAPH
 from gitops_rollout.kinds.modelserving.kind import MODEL_SERVING, ModelServingKind
 from gitops_rollout.kinds.observation.observer import NOTHING_EXPECTED
 from gitops_rollout.source.classify.classification import ParseOptions
+from tests.rollout.support.stage import idle_workload
 
 pytestmark = pytest.mark.filterwarnings("ignore:.* is deprecated:DeprecationWarning")
 
@@ -71,3 +72,15 @@ def test_a_wrapper_keeps_its_overrides_and_its_delegation():
     (kind,) = ParseOptions({("example.test", "Wrapper"): Wrapper()}).kinds.values()
     assert (kind.entry_component(ONE_ROLE), kind.splits) == ("proxy", True)
     assert kind.observed.why_not_serving(lambda path: "no model", NOTHING_EXPECTED) == "no model"
+
+
+def test_the_planner_adapts_a_kind_that_was_never_registered():
+    class Wrapper:
+        def answering(self, text):
+            return "proxy"
+
+        def __getattr__(self, name):
+            return getattr(MODEL_SERVING, name)
+
+    inputs = replace(idle_workload().plan_input(), kind=Wrapper())
+    assert inputs.kind.entry_component(ONE_ROLE) == "proxy"

@@ -23,6 +23,7 @@ from gitops_rollout.api.policy.calendar import Freeze
 from gitops_rollout.api.policy.policy import Policy
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.workload import Spec, WorkloadKey
+from gitops_rollout.compat.kinds import adapt_kinds
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.revision.history import History
 from gitops_rollout.revision.legacy import LegacyRevision
@@ -246,6 +247,10 @@ class PlanInput:
     """Whether the pipeline applies the output to the cluster itself."""
     probe_results: Mapping[str, Finding] = field(default_factory=dict)
     """The results of probes of the published candidate, by the name of the check."""
+
+    def __post_init__(self) -> None:
+        if Kind not in type(self.kind).__mro__:
+            adapt_kinds([self.kind])
 
     def with_holds(self, *holds: Hold) -> "PlanInput":
         return replace(self, desired=replace(self.desired, holds=(*self.desired.holds, *holds)))
