@@ -12,6 +12,7 @@ from gitops_rollout.git.remote import Remote
 from gitops_rollout.git.repository import GitRepository
 from gitops_rollout.ports import NewCommit, RefUpdate
 from tests import gitrepo
+from tests.forge.support.testbed import eventually
 from tests.git.conftest import OpenRepository
 
 MAIN = "refs/heads/main"
@@ -197,6 +198,8 @@ def test_lost_blobs_fail_the_commit_and_can_be_stored_again(
 ) -> None:
     repository = opened(Remote(str(bare)))
     stored = repository.store(b"new\n")
+    # Until git has opened its pack file, it would create the folder again and lose nothing.
+    eventually(lambda: any((tmp_path / "clone/objects/pack").iterdir()))
     shutil.rmtree(tmp_path / "clone")
     with pytest.raises(CloneDamaged):
         repository.write(NewCommit((), {"a": stored}, "x", 1))
