@@ -21,7 +21,7 @@ from gitops_rollout.documents.load import Limits, load
 from gitops_rollout.kinds.dynamograph import schema as dynamograph
 from gitops_rollout.kinds.modelserving import schema as modelserving
 from gitops_rollout.kinds.protocol import Kind
-from gitops_rollout.kinds.registry import UpstreamSettings, kind_of, known_kinds
+from gitops_rollout.kinds.registry import KINDS, UpstreamSettings, kind_of, known_kinds
 from gitops_rollout.kinds.values import read_count
 from gitops_rollout.ports import NewCommit
 from gitops_rollout.rollout.state.inputs import Desired, Presence
@@ -34,7 +34,8 @@ from gitops_rollout.source.reader import SourceReader
 from gitops_rollout.source.unversioned_config import warn_of_unversioned_config
 
 BEFORE, AFTER, THIRD = "before", "after", "third"
-_NO_OTHER_OBJECTS = replace(unreachable_source("", {}), warnings=(), partly_unreadable=False)
+SIMULATED_KINDS = {kind.kind: kind for kind in KINDS.values()}
+_NO_OTHER_OBJECTS = replace(unreachable_source("", SIMULATED_KINDS), warnings=(), partly_unreadable=False)
 
 
 class NotPlayable(Exception):

@@ -32,7 +32,7 @@ from gitops_rollout.simulate.repository import (
     DeferredPushRepository,
     MemoryRepository,
 )
-from gitops_rollout.simulate.source import SourceState
+from gitops_rollout.simulate.source import SIMULATED_KINDS, SourceState
 from gitops_rollout.source.parsed_source import unreachable_source
 
 ROOT = "rollouts"
@@ -40,7 +40,10 @@ POLL_INTERVAL = timedelta(minutes=2)
 """The interval at which the service polls the cluster."""
 PIPELINE = Pipeline("simulated", SourceSettings("source"), OutputSettings("output", root=ROOT))
 _UNREADABLE_SOURCE = SourceState(
-    "unreadable", "", Desired(Presence.UNSEEN), parsed=unreachable_source("the source does not answer", {})
+    "unreadable",
+    "",
+    Desired(Presence.UNSEEN),
+    parsed=unreachable_source("the source does not answer", SIMULATED_KINDS),
 )
 
 
