@@ -90,8 +90,12 @@ def _compare_tails(work: EqualWork, ratio: float, tolerated_share: float) -> Ite
         limit = Limit(tolerated_share, ratio, Tally(stable.slower_than(edge), stable.total), work.concurrent)
         label, own_edge = f"share slower than {edge:g} s", edge
         if work.candidate_works_more:
+            explained = edge * max(block.factor for block in work.expectations)
             # The share of a tail is too sensitive for an estimate, so the ratio stretches the edge as well.
-            own_edge *= ratio * max(block.factor for block in work.expectations)
+            own_edge = ratio * explained
+            # All requests in the bucket of `explained` may be on time, so it must not be interpolated.
+            bucket_end = min((end for end in counts.buckets if explained < end < inf), default=0)
+            own_edge = max(own_edge, bucket_end)
             label = f"share slower than {own_edge:.3g} s, which is {edge:g} s at stable's work,"
         yield compare_shares(label, Tally(counts.slower_than(own_edge), counts.total), limit)
 

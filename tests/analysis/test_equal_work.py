@@ -1,5 +1,7 @@
 """A comparison with stable must allow for a colder cache and a higher load, and for nothing else."""
 
+from dataclasses import replace
+
 import pytest
 
 from gitops_rollout.analysis.check_series import CheckRun, measure_check
@@ -31,6 +33,8 @@ REVISIONS = {
     "coldslow": (1, 1, 0.15, {1.1: 0.95, 2.2: 0.05}),
     "warmslow": (1, 1, 0.6, {0.4: 0.95, 0.8: 0.05}),
     "loaded": (2, 1, 0.6, {0.35: 0.95, 0.7: 0.05}),
+    "quick": (9, 9, 0.6, {0.068: 1}),
+    "pastedge": (1.3, 1, 0.6, {0.068: 0.55, 0.102: 0.45}),
     "uncached": (1, 1, 0, {0.2: 0.95, 0.4: 0.05}),
     "tail": (1, 1, 0.6, {0.15: 0.7, 0.45: 0.3}),
     "coldtail": (1, 1, 0.15, {0.2: 0.7, 1.3: 0.3}),
@@ -99,6 +103,13 @@ def test_only_the_latency_that_more_work_explains_is_allowed(query, engine, revi
     soak = Soak(subject(engine, revision), (), 600, START + 15, START + 15, START + MINUTES * 60)
     finding = evaluate_check(parse_check(TTFT), soak, query)
     assert (finding.answer, words in finding.description) == (answer, True), finding
+
+
+def test_requests_just_past_a_bucket_edge_do_not_count_as_much_slower(query):
+    revisions = replace(subject(Engine.DYNAMO, "pastedge"), stable=subject(Engine.DYNAMO, "quick"))
+    soak = Soak(revisions, (), 600, START + 15, START + 15, START + MINUTES * 60)
+    finding = evaluate_check(parse_check(TTFT), soak, query)
+    assert finding.answer is Answer.YES, finding.description
 
 
 @pytest.mark.parametrize(
