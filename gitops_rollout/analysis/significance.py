@@ -1,7 +1,7 @@
 """The statistical test that decides whether the share of bad requests is within a limit.
 
-Requests are counted in slices of equal time, and every `start`, `end` and length here is in slices. The soak
-is the time for which a rollout step is observed. The answer is YES (passed), NO (failed) or UNKNOWN.
+Requests are counted in slices of equal time, and every `start`, `end` and length here is in slices. The
+answer is YES (passed), NO (failed) or UNKNOWN.
 
 The test keeps no state. Each time, it replays the time since the warm-up in rounds. A round lasts one soak,
 or longer while its evidence is inconclusive. Its verdict holds until a later round overturns it. Overturning

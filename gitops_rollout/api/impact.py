@@ -1,7 +1,6 @@
 """The result of comparing two specs: which fields changed, and what that does to running pods.
 
-A component is a role of a ModelServing, or a component of a DynamoGraphDeployment. The same `Impact` is
-rendered as text, JSON, JSON Patch and Markdown.
+The same `Impact` is rendered as text, JSON, JSON Patch and Markdown.
 """
 
 import re

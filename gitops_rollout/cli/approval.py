@@ -1,8 +1,7 @@
 """Approve a gate or promote a rollout from the command line.
 
-A gate is the branch that proposes the next rollout step, and merging it is the approval. Without a forge
-(GitHub, GitLab or Gitea), the branch is merged with Git. With one, its pull request is merged through the
-forge's API, so that neither command can get around branch protection.
+Without a forge (GitHub, GitLab or Gitea), the branch is merged with Git. With one, its pull request is merged
+through the forge's API, so that neither command can get around branch protection.
 """
 
 from dataclasses import replace

@@ -4,8 +4,7 @@ Controller versions differ in what they can do safely, such as holding a partiti
 Each kind reports this through the types here, so that the planner proposes only steps that the controller can
 carry out, and gates (the pull requests that approve steps) describe their real effect.
 
-Stable is the revision being replaced and the candidate is the new one. As in a StatefulSet, replicas are
-numbered by ordinal, and those below the partition stay on stable.
+As in a StatefulSet, replicas are numbered by ordinal, and those below the partition stay on stable.
 """
 
 from collections.abc import Iterable

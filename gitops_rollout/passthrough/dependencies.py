@@ -1,8 +1,7 @@
 """Find the pass-through objects that a workload still needs, so that they are not deleted too early.
 
-Pass-through objects are the ConfigMaps, Services and other manifests beside the workloads. One that was
-removed from the source is "leaving". It is held, which means that it stays on the output branch, while a
-workload needs it and no object in the source replaces it. The search has three steps:
+An object removed from the source is "leaving". It is held, which means that it stays on the output branch,
+while a workload needs it and no object in the source replaces it. The search has three steps:
 
 1. Find the request path: the objects that select the workload's pods, and the routes that lead to those.
 2. Follow everything that the pods and the request path use.

@@ -3,10 +3,9 @@
 A rollout occupies a slot from the moment its first gate can be merged until it completes or is aborted. Other
 rollouts queue for a slot, longest waiting first. Rollbacks neither wait for a slot nor occupy one.
 
-A gate is a branch whose merge approves a rollout step. A new revision is `offered` first, and also becomes
-the `candidate` once a step of it is published. "Rollback" covers both leaving the candidate (nothing is
-offered) and offering a revision that was stable before. The queue is ordered by `since.changed`, the time of
-the service's last commit for the workload.
+A new revision is `offered` first, and also becomes the `candidate` once a step of it is published. "Rollback"
+covers both leaving the candidate (nothing is offered) and offering a revision that was stable before. The
+queue is ordered by `since.changed`, the time of the service's last commit for the workload.
 """
 
 from collections.abc import Callable, Collection, Iterator, Sequence

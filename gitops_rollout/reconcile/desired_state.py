@@ -7,7 +7,6 @@ holds its removal, the workload stays published, that is, on the output branch.
 Terms:
 - The guard against mass deletion holds (postpones) removals if too much leaves the source at once. It counts
   "items": workloads, and pass-through objects, which are the source's other manifests, such as ConfigMaps.
-- `kind.under(strategy)` is the variant of a workload kind that implements that rollout strategy.
 """
 
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping

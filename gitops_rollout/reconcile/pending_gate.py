@@ -1,7 +1,7 @@
 """Choose the gate that a workload should have open, and gather the details for its description.
 
-A gate is the branch whose merge approves the next rollout step. It may still be waiting for a soak, a freeze
-or a check. With a forge, it is then shown as a draft pull request that says what it is waiting for.
+A gate may still be waiting for a soak, a freeze or a check. With a forge, it is then shown as a draft pull
+request that says what it is waiting for.
 
 Terms:
 - `plan.unproven` lists the facts that the gate still needs: observations of the cluster, and verdicts (pass
@@ -9,8 +9,6 @@ Terms:
 - `plan.follows` means that the step needs no merge: the service takes it once its facts are observed.
 - "Rollback" covers both abandoning the candidate (the revision being rolled out) for stable, and rolling out
   a revision that was stable before. The `rollback` command is only one of its causes.
-- `state.held` is the revision with which that command overrides the source. `state.rejected` is a revision
-  that was declined, was aborted or failed.
 """
 
 from collections.abc import Iterator

@@ -4,8 +4,6 @@ The planner is pure, so observations must be collected before it runs. Most work
 This module decides which ones do.
 
 Terms:
-- A gate is a branch whose merge approves a rollout step. Under the policy's `proof: Cluster`, it opens only
-  after the service has observed the previous step in the cluster.
 - A trial plan is a run of the planner without the user's command, to see what the workload needs next.
 """
 

@@ -4,10 +4,9 @@ The changes of all workloads reach the output branch in one compare-and-swap pus
 head afterwards, and each gate ref is pushed with its own lease. If the process dies in between, the next pass
 creates the missing gates.
 
-A gate is a branch whose merge approves a workload's next rollout step. A gate that must still wait, for
-example for a freeze to end, can be shown as a draft pull request; it then has a `wait_reason`. A lease makes
-a push fail unless the ref is still at the expected commit. To "stage" is to store file contents in the local
-Git object store, without committing them.
+A gate that must still wait, for example for a freeze to end, can be shown as a draft pull request; it then
+has a `wait_reason`. A lease makes a push fail unless the ref is still at the expected commit. To "stage" is
+to store file contents in the local Git object store, without committing them.
 """
 
 import sys

@@ -6,9 +6,6 @@ effects is safe to repeat, so the next pass finishes whatever an error or a cras
 Terms:
 - A pass is one run of `Reconciler.reconcile`. An "attempt" here is one try at it, repeated if the push loses
   a race. The next attempt keeps the staged changes of the workloads that the winner left alone.
-- The rollout file, `rollout.yaml`, holds a workload's state on the output branch. Its sequence number rises
-  with each commit for the workload, and is also stamped on the objects that change.
-- A fingerprint is a hash of inputs. If it equals the cached one, the pass or the workload is skipped.
 """
 
 from collections.abc import Callable, Collection, Iterator, Mapping

@@ -16,8 +16,6 @@ Terms:
 - The guard (`why_deletions_held`) triggers if the removals cover everything, a whole namespace, or more than
   one item and more than a fifth of all.
 - A "move" is a workload that a new spec replaces with the `moved-from` annotation.
-- A workload is deleted through gates, that is, branches that a reviewer merges. It stays published until
-  then.
 """
 
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence

@@ -5,14 +5,7 @@ the output branch, and splits the difference into up to three commits: the main 
 old revisions, and the next gate (the branch whose merge approves a step). `Publisher` writes and pushes them.
 
 Terms:
-- `stable` is the revision that a workload runs, `offered` the one that it is heading for, and `candidate` the
-  one with replicas next to stable. `rejected` is one that was declined, was aborted or failed.
-- `seq`, the sequence number, rises with each commit for the workload. The fence is a line in `rollout.yaml`
-  with that number and a digest of the folder.
 - `plan.history` holds the recorded revisions, and `plan.pruned_history` those that remain after the cleanup.
-- `kind.under(strategy)` is the variant of the workload's kind for a rollout strategy. It `splits` if it can
-  roll out in steps, rather than only all at once.
-- A profile describes how one version of the workload's controller behaves. A running rollout records it.
 """
 
 from collections.abc import Collection, Mapping

@@ -4,10 +4,10 @@ A pass first lists the refs (`RemoteRefs`), which is enough to notice that nothi
 reads a `Snapshot`. All workloads are planned against that snapshot, so a push that arrives in the meantime
 cannot give them inconsistent views.
 
-A gate is a branch whose merge approves a rollout step. The rollout file, `rollout.yaml`, holds a workload's
-state; its `installation` field names the pipeline that writes it, and its sequence number rises with each
-commit for the workload. A branch is "rewound" if its head no longer descends from the one that the last pass
-saw. A fingerprint is a hash of inputs, which the next pass compares to skip unchanged work.
+The rollout file, `rollout.yaml`, holds a workload's state; its `installation` field names the pipeline that
+writes it, and its sequence number rises with each commit for the workload. A branch is "rewound" if its head
+no longer descends from the one that the last pass saw. A fingerprint is a hash of inputs, which the next pass
+compares to skip unchanged work.
 """
 
 from collections.abc import Callable, Mapping, Sequence

@@ -3,7 +3,7 @@
 A revision's content is its `text`: a mapping of the spec's fields that shape pods. Revisions are looked up by
 content, so a respelled spec or a return to an earlier one reuses the recorded revision. A recorded revision
 is never overwritten; only its number rises when it is used again. Pruning never removes a revision that is
-still in use. `stable` is the revision that the workload runs outside a rollout.
+still in use.
 """
 
 from collections.abc import Collection, Iterator, Sequence

@@ -4,11 +4,6 @@ Every gate (a proposed change, usually a pull request) maps to one `Transition`.
 facts (conditions in the cluster, such as "the candidate serves requests") that must hold before it is taken,
 and `NEEDS_APPROVAL` lists the transitions that wait for a user even when those facts are observed.
 docs/internals/planner.md is generated from these tables.
-
-Terms:
-
-- `LIVE`: the cluster has applied the output. `ACCEPTED`: the Gateway has accepted the route. `OWNED`: an
-  autoscaler owns the replica counts. `FactType` defines the other facts.
 """
 
 from collections.abc import Mapping

@@ -7,6 +7,4 @@ file, and `liveness` tracks the running passes.
 
 The results are served by `dashboard` and `metrics` through the listeners in `http`, and sent out by
 `notifications`. `trigger`, `liveness` and `sharding` do no I/O of their own.
-
-A pass is one poll-and-reconcile run of a pipeline, which is a pair of source and output repositories.
 """

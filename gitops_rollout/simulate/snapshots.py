@@ -2,9 +2,6 @@
 
 After every step the world produces a `WorldSnapshot`: pods, traffic, live objects, the head of the output
 branch (`PublishedCommit`), and the earlier events that relax some invariants (`Ledger`).
-
-The candidate is the revision being rolled out, a gate is the pull request of a rollout step, and a graph is
-one workload object.
 """
 
 from collections.abc import Callable, Iterable, Mapping

@@ -6,8 +6,7 @@ It walks the new commits, checks those of the service, updates the `Ledger` of p
 `WorldSnapshot` and checks the invariants against the previous one.
 
 Pods are attributed to revisions by their templates, which the world learns by rendering every
-ControllerRevision that appears on the branch. A graph is one workload object, and the candidate is the
-revision being rolled out.
+ControllerRevision that appears on the branch.
 """
 
 from collections.abc import Mapping

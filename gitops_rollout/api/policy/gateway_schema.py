@@ -1,8 +1,7 @@
 """Validate the traffic fields of a policy: `gateway`, `adopt` and a step's `traffic`.
 
-The candidate is the revision being rolled out. An endpoint picker chooses the pod for each request to an
-InferencePool; both are defined by the Gateway API Inference Extension (GAIE). Class docstrings and field
-descriptions are copied into the CRDs.
+An endpoint picker chooses the pod for each request to an InferencePool; both are defined by the Gateway API
+Inference Extension (GAIE). Class docstrings and field descriptions are copied into the CRDs.
 """
 
 from typing import Annotated, Literal, Self

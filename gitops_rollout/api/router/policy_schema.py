@@ -1,8 +1,7 @@
 """Validate a router policy: the body of a PUT to a router's management API (docs/experimental/router-api.md).
 
-A router is the frontend of a DynamoGraphDeployment, which forwards requests to workers. A router policy
-defines which revisions of workers the routers of each revision may choose. Unknown fields are rejected,
-because a router that ignored one would acknowledge a policy that it does not enforce.
+A router policy defines which revisions of workers the routers of each revision may choose. Unknown fields are
+rejected, because a router that ignored one would acknowledge a policy that it does not enforce.
 """
 
 from collections.abc import Sequence

@@ -1,8 +1,7 @@
 """Validate the settings for external systems: the cluster, the forge, Prometheus and notifications.
 
-The forge is the Git hosting service: GitHub, GitLab or Gitea. Each pydantic model is followed by the function
-that converts it to its frozen settings type. Secrets never appear in the settings file; it only names the
-file or environment variable that holds them.
+Each pydantic model is followed by the function that converts it to its frozen settings type. Secrets never
+appear in the settings file; it only names the file or environment variable that holds them.
 """
 
 import re

@@ -1,9 +1,8 @@
 """The settings of an installation, as frozen values.
 
 `Settings` is the root. It holds one `Pipeline` for each pair of a source (the branch in which users keep
-their specs) and an output (the branch that the service writes for Argo CD or Flux). A gate is the pull
-request that approves one rollout step, and a forge is the service that hosts it: GitHub, GitLab or Gitea.
-`read_settings` builds these values from the settings file.
+their specs) and an output (the branch that the service writes for Argo CD or Flux). `read_settings` builds
+these values from the settings file.
 """
 
 import re

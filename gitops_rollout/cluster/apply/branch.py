@@ -6,7 +6,6 @@ withdrawn. Objects whose files were removed are pruned last.
 
 Terms:
 - Inventory: one record per folder, with the Git tree id that was fully applied and an item for each object.
-- Fingerprint: an object's UID and a hash that changes when it is written to.
 - Folders: `serving/chat` holds a workload, `serving/_others` the pass-through objects of that namespace
   (copied from the source without a rollout), and `_cluster` the cluster-scoped objects.
 """

@@ -7,7 +7,6 @@ deletes them later.
 
 Terms:
 - `oid`: the Git blob id of a manifest; in an item, that of the manifest applied last.
-- Fingerprint: an object's UID and a hash of its writes, taken after the apply. A pending item has none yet.
 - Fallback: the revision that would be stable after a rollback, that is, a return to an earlier revision.
 - Restriction: the namespaces and cluster-scoped kinds that the pipeline may write to.
 - Pass-through object: one that is copied from the source without a rollout. It is in no sub-folder.

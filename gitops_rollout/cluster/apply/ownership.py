@@ -8,9 +8,6 @@ An owner survives a lost inventory if its URL is still the first one. RevisionRo
 owned in the same way. An existing Namespace with the labels of the source is used as it is.
 
 Terms:
-- Inventory: the lists, stored in the cluster, of the objects that were applied. An item is one entry.
-- Fingerprint: an object's UID and a hash of its `managedFields`. If it still matches, nobody has written
-  since.
 - `item.owned`: False if the item proves no ownership, because the object already existed or the item was
   migrated.
 - Earlier release: a version of gitops-rollout that set no owner id. All installations share one field manager

@@ -5,7 +5,6 @@ explanation. `ClusterObserver` reads the objects; this module does no I/O. The f
 the output branch whose objects were compared.
 
 Terms:
-- Partition: how many replicas of an object are kept ("protected") on stable during a rollout.
 - Probe: an HTTP request that asks a Ready pod whether it can really serve.
 
 Facts about one revision:

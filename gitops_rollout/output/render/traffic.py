@@ -4,7 +4,6 @@ The files are derived from the state alone, so weights are never read back from 
 objects that the service owns are rendered; a pool that the user provides is merely referenced.
 
 Terms:
-- `state.routed` records the published route and pools, and `state.withdraw` the workload's deletion.
 - `seq` is this commit's sequence number, which is stamped on the objects that change.
 """
 

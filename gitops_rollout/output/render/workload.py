@@ -7,21 +7,13 @@ The folder consists of:
   ConfigMaps. A copy is thus published when its revision is offered, and is applied together with its pods.
 - `traffic/`: the pools, the route and the router policy, if traffic is managed.
 
-A workload is one Kubernetes object or, under the Parallel strategy, one object (a `Graph`) per revision. Each
-is rendered from its revision's spec text plus the controls: the fields that restart nothing, such as replica
-counts.
+Each is rendered from its revision's spec text plus the controls: the fields that restart nothing, such as
+replica counts.
 
 The published files are not an input, so manual edits are reverted. They are only reused where they are
 equivalent, or where a damaged revision makes rendering impossible.
 
 Terms:
-- `stable` is the revision that the workload runs, `offered` the one that it is heading for, and `candidate`
-  the one with replicas next to stable. A partition says how many replicas stay on stable.
-- "Rollback" here means leaving the candidate for stable: there is a candidate, but nothing is offered.
-- A gate is a branch whose merge approves a step. The fence is a line in `rollout.yaml` with a sequence number
-  (`seq`) and a digest of the folder. Every commit and gate changes it, so an outdated gate conflicts.
-- `state.withdraw` tracks the workload's deletion. `state.bindings` is the content of the router policy, and
-  `state.routerPolicy` its version.
 - A revision's `injection` is what the service adds to its spec, such as the revision label.
 """
 

@@ -12,9 +12,6 @@ old pods still mount it, so it stays until their revision can neither run nor be
 
 Terms:
 - A workload's "needs" are the objects that its revisions and its route reference.
-- `stable` is the revision that a workload runs, `offered` the one that it is heading for, and `candidate` the
-  one with replicas next to stable. `graphs` are its objects if each revision has its own. `withdraw` is set
-  while it is being deleted.
 - An object is "confirmed" if `confirmDeletion` in the settings lists it. An object of a kind that holds data,
   such as a PersistentVolumeClaim, is only removed if it is confirmed.
 """

@@ -1,8 +1,8 @@
 """Choose the first revision of a workload without restarting anything that already runs.
 
 If the workload may already be running, its revision gets no revision labels and keeps the live object's spec
-exactly as it is spelled (its `text`), because Kthena hashes that spelling. Controls are the fields outside a
-revision, such as replicas. Only a workload that is known not to exist yet is labelled from the start.
+exactly as it is spelled (its `text`), because Kthena hashes that spelling. Only a workload that is known not
+to exist yet is labelled from the start.
 """
 
 from collections.abc import Iterator

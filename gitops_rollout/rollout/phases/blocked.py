@@ -2,9 +2,6 @@
 
 Only changes that are safe without the history are made: scaling down, and rolling back to a known revision.
 No scale-up is accepted and nothing is pruned. Normal planning resumes once the history is readable again.
-
-Terms:
-- `State.graphs`: the workload objects, if each revision has its own.
 """
 
 from gitops_rollout.rollout.phases.commands import dispatch

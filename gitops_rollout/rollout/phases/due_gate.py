@@ -8,9 +8,6 @@ candidate once it has replicas.
 
 Terms:
 - Partition: the number of replicas that stay on stable. A gate without one changes no workload file.
-- `State.withdraw`: set during a deletion. Its stages `delete` and `unprotected` wait for the gates of those
-  names; `remove` needs none.
-- `State.rejected`: a revision that was declined, was aborted or failed.
 """
 
 from gitops_rollout.kinds.protocol import Kind

@@ -1,8 +1,7 @@
 """Make traffic, partitions and pools consistent with the rest of the state.
 
 Phases record decisions, such as "this revision is no longer offered". They then call `settle`, which works
-out what must be committed to the output branch as a result. Pools are the InferencePools that the route
-points at.
+out what must be committed to the output branch as a result.
 """
 
 from dataclasses import replace

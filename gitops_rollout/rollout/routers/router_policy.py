@@ -13,12 +13,6 @@ contract covers that edge. Stable shrinks once the routers acknowledge the candi
 abort finds that the policy no longer names stable, stable is bound again first, and its traffic waits at most
 `timeouts.rollback` for that. Each version exceeds every version that a router reports, so routers accept the
 policy even after the output branch was rewound.
-
-Terms:
-
-- `state.offered`: the revision that the rollout is heading for. The candidate is abandoned if they differ.
-- `state.published`: the candidate's step and traffic weight, as committed to the output branch.
-- `state.withdraw`: set while the workload is being deleted.
 """
 
 from collections.abc import Mapping

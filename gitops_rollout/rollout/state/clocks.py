@@ -16,11 +16,6 @@ missing.
 
 Waiting for a merge has no deadline. But a gate that is older than the progress deadline shows
 `ProgressDeadlineExceeded` while the API server or Prometheus is unreachable.
-
-Terms:
-
-- published: committed to the output branch. `state.published` holds the candidate's step, its traffic
-  (`header`, `weight`) and the partition, which is the number of replicas that stay on stable.
 """
 
 from dataclasses import replace

@@ -12,8 +12,6 @@ Terms:
 
 - gate: a proposed change, usually a pull request. A step may have two: `half` for replicas and `half-traffic`
   for traffic. `base_step` is `half` for both.
-- `state.published`: the candidate's step and traffic, as committed to the output branch.
-- `state.rejected`: the revision that was declined, aborted or failed.
 """
 
 from collections.abc import Callable, Iterable, Sequence

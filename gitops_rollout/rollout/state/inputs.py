@@ -6,7 +6,6 @@ workload's folder on the output branch, which is the branch that Argo CD or Flux
 
 Terms:
 
-- baseline: a revision imported from the history of the workload's own controller.
 - rollback: here the command that rolls out a former stable revision again, as opposed to `abort`.
 """
 

@@ -3,12 +3,6 @@
 Each workload has one rollout file on the output branch. It records the last approval and everything that the
 service has published (committed to that branch), and it is the only persistent state of a rollout. The field
 names here are the keys of the file, so they cannot be renamed. Start with `State`.
-
-Terms:
-
-- seal: a checksum of `State` that reveals manual edits.
-- rollback: the return from a candidate to stable. The `rollback` command and the rollback window are about
-  something else: rolling out a former stable revision again.
 """
 
 import json

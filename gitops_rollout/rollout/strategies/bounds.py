@@ -3,10 +3,6 @@
 A component's partition is the number of its replicas that stay on stable. It starts at the replica count and
 falls step by step, but never below the floor, which is the partition that the user wrote in the source.
 Counts and floors come from the controls: the fields of the spec that restart no pod.
-
-Stable is the revision being replaced, the offered revision is the one that the rollout is heading for, and
-the candidate is the one that already has replicas next to stable. A gate is a pull request that approves a
-step, and a stage is a step together with its partition.
 """
 
 from gitops_rollout.api.workload import Thresholds

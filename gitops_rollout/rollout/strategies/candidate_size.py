@@ -1,16 +1,7 @@
 """Count and describe how much of a workload is published as the candidate, such as "2 of 4 groups".
 
-The candidate is the revision being rolled out, and published means written to the output branch. So the
-numbers come from the rollout file, not from observed pods. They are used in status output and gate
+So the numbers come from the rollout file, not from observed pods. They are used in status output and gate
 descriptions. The component name `WHOLE` stands for a workload that is partitioned by whole ServingGroups.
-
-Terms:
-
-- `state.offered`: the revision that the rollout is heading for. It is None in a rollback, which here means
-  returning an unfinished rollout to stable.
-- `state.since.drain`: set while a wait, such as for requests to drain, is running.
-- Graph: the workload object of one revision under the parallel (blue/green) strategy. A router-only graph
-  (`Graph.workers` is set) uses the workers of another graph.
 """
 
 from collections.abc import Mapping

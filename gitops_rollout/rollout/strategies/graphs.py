@@ -13,8 +13,7 @@ frontend. B's graph holds just the new frontend, and `workers` names A's graph, 
 
 `Graph.stage` goes from `named` (not yet on the output branch) to `serving` to `leaving` (about to be removed,
 so without the prune protection that keeps Argo CD or Flux from deleting it). `Graph.replicas` is None while
-the counts in the source apply. The offered revision is the one that the rollout is heading for. It becomes
-the candidate when its first step is approved.
+the counts in the source apply.
 """
 
 from collections.abc import Iterable, Mapping, Sequence

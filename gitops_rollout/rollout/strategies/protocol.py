@@ -3,13 +3,7 @@
 Phases never check which strategy is in use. Everything that differs between strategies is a method here.
 `Ordinals` implements all methods, and `InPlace` and `Parallel` override some of them.
 
-The candidate is the revision being rolled out, and the partition is the number of replicas that stay on
-stable. A gate is a request to approve a step. The controls are the fields of the spec that restart no pod,
-such as replicas. The parameter `land` holds the replica counts and the limits on the partition.
-
-A rollback here returns an unfinished rollout to stable, as after an abort. To publish is to write to the
-output branch, which Argo CD or Flux applies. A pass is one run of the planner, and `promote` is the command
-that advances to a step without its gates.
+The parameter `land` holds the replica counts and the limits on the partition.
 """
 
 from collections.abc import Iterator

@@ -17,7 +17,6 @@ Terms:
 - `state.published`: what the output branch gives the candidate. That is `weight` (percent of the route),
   `header` (requests with the canary header) or, without a route, `split` (percent, by replica counts). Its
   `step` doubles as a flag: `RESTORING_STEP` marks the first wait, since both waits use `since.drain`.
-- `builder.previous`: the state as it was read, before this run changed it.
 """
 
 from dataclasses import replace

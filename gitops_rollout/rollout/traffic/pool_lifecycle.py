@@ -1,16 +1,14 @@
 """Create each revision's pool before a route references it, and remove it after no route does.
 
-A pool is the InferencePool, Service or ModelServer for one revision's pods. The published route is the one on
-the output branch, and the wanted route is the one that the policy asks for.
+The published route is the one on the output branch, and the wanted route is the one that the policy asks for.
 
 Creating a pool needs no approval, because it gets no traffic until a gate changes the route. Removal takes
 two commits. An unreferenced pool first loses its prune protection, the annotations that keep Argo CD or Flux
 from deleting it. It is deleted when the next gate is taken, which confirms that the earlier commit was
 applied. An endpoint picker that the service publishes comes with its pool, and leaves one commit after it.
 
-A gate is a pull request that approves a step. Stable is the revision being replaced, and the candidate is the
-one being rolled out. `state.routed` records the published route's configuration (`terms`, a `Gateway` as
-JSON), the `pools` in use, and the `retiring` pools, which have lost their prune protection.
+`state.routed` records the published route's configuration (`terms`, a `Gateway` as JSON), the `pools` in use,
+and the `retiring` pools, which have lost their prune protection.
 """
 
 from dataclasses import replace

@@ -12,10 +12,7 @@ Terms:
 
 - `routed.stage`: `beside` while the user's own route still exists, then `alone`, and `leaving` once the
   generated route is being removed.
-- `state.since.drain`: set while a wait is running, for stable to recover or for requests to drain.
-- `state.attempt`: the number of this offer. A gate is valid for one attempt only.
 - `allows`: a gate's summary of the change that it approves.
-- `bounds.floors`: the partitions that the user wrote in the source. That many replicas stay on stable.
 """
 
 import hashlib

@@ -2,8 +2,7 @@
 split.
 
 Replicas are added before traffic and removed after it. A weight is limited by the replicas that are certain
-to run the candidate, so that it never overloads them. A floor is a partition that the user wrote in the
-source: that many replicas stay on stable.
+to run the candidate, so that it never overloads them.
 
 The module also has the accessors for a workload's route configuration and pools (the backends of its
 revisions). The published route is the one on the output branch, and the wanted route is the one in the last
@@ -11,16 +10,8 @@ valid policy.
 
 Other terms:
 
-- Partition: replicas below it stay on stable. `state.lowest_partition` is the lowest one published so far.
-- `state.offered`: the revision that the rollout is heading for. It becomes the candidate when its first step
-  is approved.
-- Rollback: returning an unfinished rollout to stable, as after an abort. No revision is offered then, and
-  `state.since.drain` is set while it waits for stable to recover or for requests to drain.
-- Strategies: Ordinals and InPlace run both revisions in one object, with a partition that is an ordinal or a
-  replica count. The parallel strategy has one object ("graph") per revision.
 - Router policy: which workers the routers of each revision may choose. A binding is one revision's entry. A
   contract is the user's declaration that routers and workers of different revisions are compatible.
-- `WHOLE`: the component name for a workload that is counted in whole ServingGroups.
 """
 
 from collections.abc import Collection

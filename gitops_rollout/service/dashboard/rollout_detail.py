@@ -1,8 +1,4 @@
-"""Read the data for the page of one rollout from the output branch: steps, timeline, revisions and events.
-
-The offered revision is the one that the open gate proposes; it becomes the candidate once its first step is
-merged.
-"""
+"""Read the data for the page of one rollout from the output branch: steps, timeline, revisions and events."""
 
 from dataclasses import dataclass
 

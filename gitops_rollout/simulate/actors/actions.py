@@ -5,8 +5,7 @@ policy clients, the users, or a fault. The function performs one small action an
 the timeline, or an empty string if there was nothing to do. Without faults the actors take turns. With faults
 the next one is picked at random, which produces the interleavings that a real cluster could see.
 
-A gate is a branch whose merge approves one rollout step. The invariants of a whole pass (one
-poll-and-reconcile run) are checked here, as the service plans and pushes.
+The invariants of a whole pass (one poll-and-reconcile run) are checked here, as the service plans and pushes.
 """
 
 from collections.abc import Callable, Mapping, Sequence

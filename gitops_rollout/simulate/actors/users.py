@@ -1,7 +1,6 @@
 """Git operations of simulated users on the output branch: merges, reverts, edits and force pushes.
 
-A gate is a branch whose merge approves one rollout step. This module only performs the operations; `Actors`
-decides when they happen.
+This module only performs the operations; `Actors` decides when they happen.
 """
 
 from collections.abc import Mapping

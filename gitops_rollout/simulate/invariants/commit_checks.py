@@ -5,8 +5,8 @@ violation, or an empty string. Commits by users are not checked, and several che
 edit or a force push, because the service then starts from a state that it did not write.
 
 A new revision is "offered" once its first gate (the pull request of a rollout step) is open, and is the
-"candidate" once a step of it is merged. A candidate that is no longer offered is being rolled back. The
-partition is the number of replicas that stay on the stable revision, and `seq` counts the service's commits.
+"candidate" once a step of it is merged. A candidate that is no longer offered is being rolled back. `seq`
+counts the service's commits.
 """
 
 from collections.abc import Callable, Mapping

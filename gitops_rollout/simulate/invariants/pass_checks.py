@@ -1,7 +1,7 @@
 """Invariants of a whole pass of the service: which gates it opens, and when it may be idle.
 
-A pass is one poll-and-reconcile run, and a gate is the pull request of a rollout step. Under Cluster proof
-the service observes a gate's preconditions (its facts) itself, instead of leaving them to the reviewer.
+Under Cluster proof the service observes a gate's preconditions (its facts) itself, instead of leaving them to
+the reviewer.
 
 Each check inspects the last plan of a `SimulatedService` and returns a description of the violation, or an
 empty string. The tables at the end group the checks by when they run.

@@ -5,8 +5,8 @@ empty string. They judge the live cluster, not the published files. They excuse 
 cannot prevent, such as pod deaths, scaling in mid-rollout, or a deadline that passed while it could not see
 the cluster; the snapshot's `Ledger` records most of them.
 
-The candidate is the revision being rolled out. As in a StatefulSet, a pod has an index (its ordinal,
-`Pod.place`), and those below the partition stay on the stable revision.
+As in a StatefulSet, a pod has an index (its ordinal, `Pod.place`), and those below the partition stay on the
+stable revision.
 """
 
 from fractions import Fraction

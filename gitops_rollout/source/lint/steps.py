@@ -4,8 +4,7 @@ With few replicas, several steps can round to the same count, and the rollout sk
 prediction uses the planner's own arithmetic, for a revision that changes every component. A partition or a
 pause in the source is a deliberate hold, and is ignored.
 
-A partition is the number of replicas that stay on stable, and a weight is the candidate's percentage of the
-traffic. Both replica counts and partitions are kept by component, or under `WHOLE` for the whole workload.
+Both replica counts and partitions are kept by component, or under `WHOLE` for the whole workload.
 """
 
 from collections.abc import Iterator, Sequence

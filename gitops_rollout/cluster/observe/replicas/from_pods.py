@@ -9,7 +9,6 @@ Terms:
   pods.
 - `published`: the workload's manifest on the output branch.
 - `revision.text`: the fields that shape its pods. `revision.injection`: the labels that we add to its pods.
-- `kind.observed`: the adapter that interprets the live objects of the workload's kind.
 """
 
 from collections.abc import Callable, Collection, Iterator, Mapping

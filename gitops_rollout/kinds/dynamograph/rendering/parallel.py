@@ -5,7 +5,6 @@ therefore reach only its own workers, with no further configuration. This module
 their replicas.
 
 `source_text` is the part of a manifest that defines a revision, and `controls` is the rest, such as replicas.
-Stable is the revision being replaced and the candidate is the new one.
 """
 
 from collections.abc import Collection

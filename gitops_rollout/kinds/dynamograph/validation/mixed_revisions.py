@@ -1,9 +1,9 @@
 """Reject in-place updates in which two revisions of a DynamoGraphDeployment would serve one request together.
 
-A release group is a set of components that must serve in a single revision. If some of its members change and
-others do not, a request would pass between pods of the new (candidate) and the old (stable) revision. That is
-reported as MIXED_REVISIONS, unless both revisions have the same compatibility contract for that pair of
-components: the user's declaration that they work together across revisions.
+If some of its members change and others do not, a request would pass between pods of the new (candidate) and
+the old (stable) revision. That is reported as MIXED_REVISIONS, unless both revisions have the same
+compatibility contract for that pair of components: the user's declaration that they work together across
+revisions.
 """
 
 from collections.abc import Collection, Iterator

@@ -11,8 +11,8 @@ Problem paths are relative to the RevisionRollout's `spec`, and each message sug
 `policy.gateway` is the route. Users write it as `route` if it `replaces` an HTTPRoute of the source, and
 otherwise as `gateway`; problems use the same name.
 
-A release group is a set of components that roll out together. A contract declares that two components are
-compatible across revisions. A router policy tells each revision's routers which workers they may use.
+A contract declares that two components are compatible across revisions. A router policy tells each revision's
+routers which workers they may use.
 """
 
 from collections.abc import Callable, Iterator, Mapping, Sequence

@@ -2,7 +2,7 @@
 
 A step scales the new (candidate) revision's object up and the old (stable) one's down by whole serving
 groups, and no partition is written. This works with every Kthena version, because no object ever runs two
-revisions. `controls` are the fields that create no revision, such as replicas.
+revisions.
 """
 
 from collections.abc import Collection

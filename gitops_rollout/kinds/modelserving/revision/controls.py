@@ -2,8 +2,7 @@
 
 `controls_of` extracts them into one normal form, so that equal controls compare equal. The other functions
 read or edit that form. Its keys are `metadata`, `replicas`, `rolloutStrategy`, `recoveryPolicy`,
-`revisionHistoryLimit`, `template`, `roles` (by name) and `floor`. The floor is the partition that the user
-wrote, either one value or one per role; a rollout never goes below it.
+`revisionHistoryLimit`, `template`, `roles` (by name) and `floor`.
 
 Values that equal the CRD's default are omitted. The exceptions are replicas, and values whose absence means
 different things in different Kthena versions (a role's maxUnavailable and the strategy's type). These are

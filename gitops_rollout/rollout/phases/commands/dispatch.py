@@ -3,15 +3,6 @@
 Each command has a validator and a handler, listed in the two tables at the end. A command either runs
 completely or is refused with a message that suggests an alternative. Most commands act on the offered
 revision, which is the one that the rollout is heading for.
-
-Terms:
-- `rolling_back`: the offer was withdrawn, and its replicas are returning to stable.
-- Hold (`State.held`): the target of a `rollback` command, which is offered in place of the source's revision.
-- `State.rejected`: a declined, aborted or failed revision. It stays blocked until `retry`, or until another
-  is wanted.
-- `State.stables`: former stable revisions, newest first.
-- `State.withdraw`: set while the workload is being deleted.
-- Baseline: a revision that `import-history` copied from the controller's own (legacy) ControllerRevisions.
 """
 
 from collections.abc import Callable, Mapping

@@ -7,12 +7,6 @@ deadline.
 
 The hold is stored in `State.held`, together with the digest of the source's revision that it overrides
 (`insteadOf`). It ends when the source changes to another revision, or with `resume`.
-
-Terms:
-- `State.stables`: former stable revisions, newest first. `rollbackWindow` is how many of them count as
-  recent.
-- `State.rejected`: a revision that was declined, was aborted or failed.
-- `rolling_back`: a candidate is being abandoned for stable, by this command or otherwise.
 """
 
 from gitops_rollout.api.workload import Spec

@@ -3,9 +3,9 @@
 An external check is an evaluation that a team runs itself. Its verdict counts only for the revision and the
 attempt that are being rolled out.
 
-An attempt is one numbered offer of a revision; offering it again starts a new one. `State.published` is the
-traffic that the new revision gets: a `weight` in percent, and with `header` the requests that carry the
-canary header. Merging a traffic gate only approves these values. The next pass writes them to the route.
+`State.published` is the traffic that the new revision gets: a `weight` in percent, and with `header` the
+requests that carry the canary header. Merging a traffic gate only approves these values. The next pass writes
+them to the route.
 """
 
 from collections.abc import Iterable

@@ -8,7 +8,6 @@ loses ready replicas, its traffic may be lowered here, but it only rises again t
 Terms:
 - Gate: the next proposed change. To take it is to apply it to the state, with or without a merge.
   `Transition` classifies gates; `REQUESTS` is a step's traffic gate.
-- Soak: the time for which the candidate must serve a step. `since.proven` is its start.
 - Waived fact: one that a gate does not wait for, so that a corrected revision can replace a broken one.
 """
 

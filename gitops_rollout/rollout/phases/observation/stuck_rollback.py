@@ -10,8 +10,8 @@ revision's partition would then protect the bad pods. A person decides that with
 
 Here a rollback is always the return to stable, and its last gate is `complete`. That gate waits for three
 facts (observed conditions): `LIVE`, the cluster has applied the output; `UPDATED`, all replicas run stable;
-and `GONE`, no candidate pod is left. An attempt is one numbered offer of a revision. `State.held` is the
-target of a `rollback` command, and `State.rejected` a revision that is not offered again.
+and `GONE`, no candidate pod is left. `State.held` is the target of a `rollback` command, and `State.rejected`
+a revision that is not offered again.
 """
 
 from datetime import timedelta

@@ -7,7 +7,6 @@ stable. Any commit may already have been applied, so it cannot simply be ignored
 - Every other edit is reverted.
 
 Terms:
-- `State.held`: the target of a `rollback` command.
 - `recovery_reason`: set if the state had to be recovered from an earlier commit.
 """
 

@@ -12,8 +12,6 @@ Terms:
   service last committed.
 - `State.routed`: the published route. `terms` is its configuration, and `retiring` lists InferencePools that
   are about to be deleted.
-- `State.withdraw`: set while the workload is being deleted.
-- `since.proven`: the start of the soak, the time for which a step must run before the next gate.
 """
 
 from collections.abc import Callable

@@ -9,8 +9,8 @@ With a route, a step can have up to three gates, in this order: `half` starts th
 replicas. An approval's `step` is the gate's name. Its `allows` holds the details: the `weight` and canary
 `header` of a traffic gate, or the `step` that a `drained` gate belongs to.
 
-An attempt is one numbered offer of a revision. Under the parallel strategy, each revision has its own object.
-The router policy lists the workers that each revision's routers may use.
+Under the parallel strategy, each revision has its own object. The router policy lists the workers that each
+revision's routers may use.
 """
 
 from dataclasses import replace

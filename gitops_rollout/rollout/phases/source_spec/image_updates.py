@@ -5,8 +5,7 @@ Every revision normally has its own pod label, and a changed label makes Kthena 
 recognised by their images. Routes and metric checks can select pods only by label. With those, the revision
 gets its own label, its pods are re-created, and `validate`, `diff` and the gate say so.
 
-`text` holds the fields of a spec that make up a revision. The offered revision is the one that the rollout is
-heading for; it becomes the candidate when its first gate is merged.
+`text` holds the fields of a spec that make up a revision.
 """
 
 from collections.abc import Collection, Iterator

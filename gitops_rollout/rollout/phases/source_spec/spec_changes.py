@@ -9,15 +9,8 @@ Under strategy `Whole`, a new revision may arrive before the previous `complete`
 shows what is still unconfirmed, and merging it confirms that the update has ended or may be interrupted.
 
 Terms:
-- Attempt: one numbered offer of a revision. Ending it voids its approvals and rolls any candidate back to
-  stable (`rolling_back`).
 - `State.held`: the target of a `rollback` command. Held controls are unrelated: they are changes that have to
   wait.
-- `State.rejected`: a revision that was declined, was aborted or failed.
-- `State.accepted`: the controls and policy that were last taken from the source.
-- `State.stables`: former stable revisions.
-- `State.withdraw`: set while the workload is being deleted.
-- `one_object`: stable and the candidate share one workload object.
 - A revision's `text`: its fields, exactly as they are spelled.
 """
 

@@ -1,8 +1,8 @@
 """Bring the state in line with the source: the policy first, then the revision, then the controls.
 
-Controls are the fields that are not part of a revision, such as replicas. To accept something is to record it
-in the rollout file. One commit may move traffic or change replicas, but never both, because the cluster
-applies the two independently. If both are due, the replicas wait for the next pass.
+To accept something is to record it in the rollout file. One commit may move traffic or change replicas, but
+never both, because the cluster applies the two independently. If both are due, the replicas wait for the next
+pass.
 """
 
 from dataclasses import replace

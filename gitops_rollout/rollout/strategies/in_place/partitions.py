@@ -10,14 +10,6 @@ otherwise update everything at once. A premature merge is reverted (`NOT_KEPT`, 
 
 During an abort, `paused` is not published and no partition rises above its lowest published value. If stable
 then has less than half of any component, it first gets half of every component back.
-
-Terms:
-
-- `state.offered`: the revision that the rollout is heading for. It becomes the candidate when its first gate
-  is merged. It is None in a rollback, which here means returning an unfinished rollout to stable.
-- Controls: the fields of the spec that restart no pod, such as replicas. `state.accepted` holds the last
-  valid controls and policy from the source (the user's repository).
-- `kind.component_partitions`: the InPlace methods of the kind. It is None under other strategies.
 """
 
 from collections.abc import Iterator, Mapping

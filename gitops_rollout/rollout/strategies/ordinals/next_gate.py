@@ -2,14 +2,6 @@
 
 Each step has a gate that lowers the partition and, with a route, one that moves traffic. After the last step,
 `drained` updates the replicas that stable kept for its traffic, and `complete` ends the rollout.
-
-Terms:
-
-- Partition: for each component, the number below which replicas stay on stable, the revision being replaced.
-  `state.lowest_partition` is the lowest one that this rollout has published.
-- `state.published.step`: the step in force on the output branch, or None if there is none yet.
-- Floor: a partition that the user wrote in the source. `bounds.clamp` raises a partition to the floors, and
-  for paused components and replicas that stable needs for its traffic.
 """
 
 from dataclasses import dataclass

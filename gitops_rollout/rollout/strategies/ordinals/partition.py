@@ -3,13 +3,6 @@
 Replicas below the partition stay on stable, and the others run the candidate: the revision being rolled out.
 The rollout file also records the lowest partition published so far, because replicas above it may still run
 the candidate after the partition has risen again.
-
-Terms:
-
-- `state.offered`: the revision that the rollout is heading for. It differs from the candidate while a newer
-  revision waits for its first gate, the pull request that approves a step.
-- `state.since.drain`: set while a wait, such as for requests to drain, is running.
-- `builder.previous`: the state as it was read, before this run changed it.
 """
 
 from dataclasses import replace

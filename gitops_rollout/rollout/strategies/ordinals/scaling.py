@@ -3,17 +3,6 @@
 Scaling changes the share of the replicas that run the candidate (the revision being rolled out): Kthena
 deletes the replicas above the partition first, and new replicas start on stable. So the candidate's traffic
 is lowered first, and the new counts and the adjusted partition are published in a later commit.
-
-Terms:
-
-- Partition: replicas below it stay on stable. `state.lowest_partition` is the lowest one published so far.
-- Controls: the fields of the spec that restart no pod, such as replicas. `state.accepted` holds those in
-  force.
-- `state.offered`: the revision that the rollout is heading for. It differs from the candidate while a newer
-  revision waits to replace it.
-- `state.published`: what the output branch gives the candidate. `weight` is its percentage of traffic, and
-  `header` is whether it gets the requests with the canary header.
-- `state.since.drain`: set while a wait, such as for requests to drain, is running.
 """
 
 from collections.abc import Callable

@@ -1,8 +1,8 @@
 """Decide which workload objects the parallel (blue/green) strategy uses, before a rollout's first step.
 
 Each revision runs in an object of its own, called its "graph" whether it is a DynamoGraphDeployment or a
-ModelServing. The offered revision is the one whose first gate is due. Two things are decided for its graph,
-and fixed before it is published, because changing them later would re-create its pods:
+ModelServing. Two things are decided for its graph, and fixed before it is published, because changing them
+later would re-create its pods:
 
 - Its name. Dynamo derives a discovery scope (a Dynamo namespace) from the name, and no scope may be a prefix
   of another, or the components of two graphs would find each other.
@@ -14,11 +14,8 @@ The module also describes the result in notes and in the impact of a change.
 
 Other terms:
 
-- `Graph.stage`: `named` until the graph is written to the output branch, then `serving`.
-- `Graph.replicas`: None while the counts in the source apply.
 - `Graph.restart`: the source's restart request when the graph was named. A new graph is rendered without it.
 - `released`: the components whose replica counts a scaling adapter owns.
-- `kind.parallel`: the kind's methods for this strategy. It is None under other strategies.
 """
 
 from collections.abc import Collection

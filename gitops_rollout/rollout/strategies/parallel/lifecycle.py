@@ -12,14 +12,6 @@ rollout and the candidate in a rollback. It is shut down in this order:
 
 Terms:
 
-- Gate: a pull request that approves a step. `builder.approved` is the last merged one, and
-  `state.published.step` is the step in force on the output branch.
-- `state.offered`: the revision that the rollout is heading for. It becomes the candidate when its first gate
-  is merged. A candidate that is no longer offered is abandoned.
-- Controls: the fields of the spec that restart no pod, such as replicas. `state.accepted` holds those in
-  force.
-- `state.since.drain`: set while a wait, such as for requests to drain, is running.
-- `Graph.stage`: `named` (not yet published), `serving`, or `leaving` (without prune protection).
 - Shared graph: one that both revisions use. If only routers changed, the new graph `holds` just those, and
   its `workers` field names the older graph.
 """

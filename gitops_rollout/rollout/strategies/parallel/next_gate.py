@@ -9,10 +9,6 @@ partition, and a graph is the workload object of one revision.
 
 Other terms:
 
-- Route: the generated HTTPRoute. Without one ("unrouted"), traffic follows the replica counts.
-- `state.published`: the step and the traffic that are in force on the output branch.
-- `state.attempt`: the number of this offer. A gate is valid for one attempt only.
-- `bounds.clamp`: raises a partition to its lowest allowed value, such as a partition in the user's own spec.
 - `maxSurge`: how many replicas both graphs together may have beyond the desired count.
 """
 

@@ -9,16 +9,9 @@ A graph's endpoint picker keeps one replica until the graph is deleted.
 
 Terms:
 
-- `state.accepted`: the last valid policy and controls (replica counts, partitions, pauses) from the source,
-  which is the user's repository.
-- `state.offered`: the revision that the rollout is heading for. It becomes the candidate when its first gate
-  (a pull request that approves a step) is merged.
 - Shared component: one whose pods both revisions use, such as the workers if only routers changed.
-- Route: the generated HTTPRoute. The policy's `gateway` asks for it, and `state.routed` records what is
-  published for it.
 - `published.split`: without a route, the candidate's share of the traffic. It counts only replicas that are
   confirmed to serve, which the approval of the following gate does.
-- `WHOLE`: the component name for a workload that is counted in whole ServingGroups.
 """
 
 from collections.abc import Mapping
