@@ -14,7 +14,7 @@ from gitops_rollout.api.impact import FieldChange, Impact, Verdict
 from gitops_rollout.api.policy.merge import MergedPolicy
 from gitops_rollout.api.policy.parsing import RolloutPolicy
 from gitops_rollout.api.policy.policy import ReplicasFrom
-from gitops_rollout.api.policy.strategy import Strategy
+from gitops_rollout.api.policy.strategy import Strategy, is_parallel
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.workload import Spec, WorkloadKey
 from gitops_rollout.diff.locations import display_name
@@ -128,8 +128,7 @@ class Side:
 
     def stranded_warnings(self, key: WorkloadKey, earlier: "Side") -> Iterator[Problem]:
         """Warn of the objects that a rollout from `earlier` to this side would leave without pods."""
-        strategy = self.strategy(key)
-        renames = strategy is not None and strategy.parallel
+        renames = is_parallel(self.strategy(key))
         yield from self.selector_forecast.warnings(key, earlier.source, renames=renames)
         for stale in forecast_stale(self.pod_selectors, key, earlier.source, self.source, renames=renames):
             yield stale.problem

@@ -3,7 +3,7 @@
 from collections.abc import Iterator
 
 from gitops_rollout.api.policy.policy import Policy, ReplicasFrom
-from gitops_rollout.api.policy.strategy import Strategy
+from gitops_rollout.api.policy.strategy import Strategy, is_parallel
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.kinds.values import problem
@@ -19,7 +19,7 @@ def check_capabilities(kind: Kind, policy: Policy, route_field: str) -> Iterator
         missing["steps"] = "rollouts in steps"
     if strategy is Strategy.IN_PLACE and not variant.splits:
         missing["strategy"] = "two revisions in one object"
-    if strategy and strategy.parallel and variant.parallel is None:
+    if is_parallel(strategy) and variant.parallel is None:
         missing["strategy"] = "a separate object for each revision"
     if route_field and not _implements(variant, "endpoint"):
         missing[route_field] = "traffic splitting"

@@ -165,7 +165,7 @@ def _describe_route_sync(state: State) -> str:
 
 
 def _requests_restart(before: State, after: State) -> bool:
-    """Check whether the commit publishes a new Dynamo `spec.restart` request, which restarts pods at once."""
+    """Check whether the commit publishes a new `restart` control, which restarts pods at once."""
     old_request, new_request = (state.accepted.controls.get("restart") for state in (before, after))
     return new_request is not None and old_request != new_request
 

@@ -14,8 +14,7 @@ from dataclasses import dataclass, field
 from functools import cached_property, lru_cache, partial
 
 from gitops_rollout.api.policy.merge import MergedPolicy
-from gitops_rollout.api.policy.policy import Policy
-from gitops_rollout.api.policy.strategy import Strategy
+from gitops_rollout.api.policy.strategy import Strategy, is_parallel
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.settings.settings import Pipeline
 from gitops_rollout.api.workload import WorkloadKey
@@ -86,7 +85,7 @@ class DesiredState:
                 merged_policy.problems,
                 freezes=source.policies.freezes,
                 other_dynamo_namespaces=self.discovery_scopes
-                if _is_parallel(merged_policy.policy)
+                if is_parallel(merged_policy.policy.strategy)
                 else frozenset(),
             )
         if key in source.refused:
@@ -152,10 +151,6 @@ def _scopes(kinds: Mapping[str, Kind], keys: Iterable[WorkloadKey]) -> Iterator[
         parallel = kind.under(Strategy.PARALLEL).parallel if kind is not None else None
         if parallel is not None:
             yield parallel.scope(key.namespace, key.name)
-
-
-def _is_parallel(policy: Policy) -> bool:
-    return policy.strategy is not None and policy.strategy.parallel
 
 
 def _moves(source: Source) -> Iterator[tuple[WorkloadKey, WorkloadKey]]:

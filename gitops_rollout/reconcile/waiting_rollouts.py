@@ -14,6 +14,7 @@ from functools import cache, cached_property, lru_cache
 
 from pydantic import TypeAdapter
 
+from gitops_rollout.api.policy.strategy import is_parallel
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.settings.settings import Pipeline
 from gitops_rollout.api.workload import WorkloadKey
@@ -200,14 +201,14 @@ class WaitingRollouts:
         key, state, source = rollout.report.key, rollout.report.state, snapshot.source
         # An object for each revision needs a name that no other workload has, and retires a name that any
         # object may mention.
-        is_parallel = state is not None and (state.graphs or (state.strategy and state.strategy.parallel))
+        has_own_objects = state is not None and (state.graphs or is_parallel(state.strategy))
         return fingerprint(
             self.store and self.store.settings_digest,
             snapshot.fingerprint_of(key),
             snapshot.config_maps.versions_of(key.namespace, rollout.config_maps),
             source.followed_renames.get(f"{key.namespace}/{key.name}"),
             self._published_routes(key.namespace) if source.generated_route_key(key) else None,
-            self._all_names if is_parallel else None,
+            self._all_names if has_own_objects else None,
         )
 
     @cached_property

@@ -10,7 +10,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 
 from gitops_rollout.api.policy.policy import Proof
-from gitops_rollout.api.policy.strategy import Strategy
+from gitops_rollout.api.policy.strategy import uses_component_partitions
 from gitops_rollout.report.pass_report import WorkloadReport
 from gitops_rollout.rollout.routers import router_policy
 from gitops_rollout.rollout.state.facts import Answer, FactType, Finding
@@ -117,7 +117,7 @@ def _fact_conditions(report: WorkloadReport, state: State) -> Iterator[Condition
             yield _fact_condition(report, state, FactType.ACKNOWLEDGED, "PolicyAcknowledged")
     if routing.published_route(state) is not None:
         yield _fact_condition(report, state, FactType.ACCEPTED, "RouteAccepted")
-    if state.strategy is Strategy.IN_PLACE:
+    if uses_component_partitions(state.strategy):
         yield _field_kept_condition(report)
 
 

@@ -9,7 +9,7 @@ docs/internals/planner.md is generated from these tables.
 from collections.abc import Mapping
 from enum import StrEnum
 
-from gitops_rollout.api.policy.strategy import Strategy
+from gitops_rollout.api.policy.strategy import uses_component_partitions
 from gitops_rollout.rollout.routers.router_policy import manages_routers
 from gitops_rollout.rollout.state import gate as gates
 from gitops_rollout.rollout.state.facts import ACCEPTED, LIVE, OWNED, ROLLOUT_FIELD_KEPT, Fact, FactType
@@ -46,7 +46,7 @@ def _facts_for(state: State, transition: "Transition", candidate: str) -> tuple[
     required = [
         fact for fact in REQUIRED_FACTS[transition] if fact.type not in (*without_route, *without_policy)
     ]
-    if state.strategy is Strategy.IN_PLACE and transition in ADVANCING:
+    if uses_component_partitions(state.strategy) and transition in ADVANCING:
         required.append(ROLLOUT_FIELD_KEPT)
     return tuple(dict.fromkeys(_resolve_placeholder(fact, state, candidate) for fact in required))
 

@@ -7,7 +7,7 @@ from typing import TypeVar
 from gitops_rollout.api.controllers import LATEST_KTHENA, Kthena, parse_dynamo_mode, parse_kthena_version
 from gitops_rollout.api.controllers import Dynamo as DynamoMode
 from gitops_rollout.api.policy.policy import ReplicasFrom
-from gitops_rollout.api.policy.strategy import Strategy
+from gitops_rollout.api.policy.strategy import is_parallel, uses_component_partitions
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.errors import BadSettings
 from gitops_rollout.kinds.dynamograph.controllers import CONTROLLERS as DYNAMO_MODES
@@ -135,7 +135,7 @@ def _make_kthena(source: SimulatedSource) -> SimulatedController:
             version=version,
         )
 
-    parallel = policy is not None and policy.strategy is not None and policy.strategy.parallel
+    parallel = policy is not None and is_parallel(policy.strategy)
     return PerObjectController(make_controller) if parallel else make_controller()
 
 
@@ -158,7 +158,7 @@ def _dynamo_mode(source: SimulatedSource) -> DynamoMode:
     desired = source.state(BEFORE).desired
     if source.controller_version is not None:
         return _parse_controller(parse_dynamo_mode, source.controller_version)
-    if desired.policy is not None and desired.policy.strategy is Strategy.IN_PLACE:
+    if desired.policy is not None and uses_component_partitions(desired.policy.strategy):
         return DynamoMode.PROPOSAL
     spec = desired.spec
     return (

@@ -16,7 +16,7 @@ from random import Random
 
 from gitops_rollout.api.json_values import Object
 from gitops_rollout.api.policy.gateway import Gateway as GatewaySettings
-from gitops_rollout.api.policy.strategy import Strategy
+from gitops_rollout.api.policy.strategy import uses_component_partitions
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.rollout.state.facts import Observation
 from gitops_rollout.rollout.state.model import State
@@ -119,7 +119,7 @@ class World:
         self.rng = Random(self.seed)  # noqa: S311  # runs are reproducible
         self.source_state = self.source.state(BEFORE)
         policy = self.source_state.desired.policy
-        if policy is not None and policy.strategy is Strategy.IN_PLACE:
+        if policy is not None and uses_component_partitions(policy.strategy):
             draw = Random(f"crd {self.seed}").random()  # noqa: S311  # runs are reproducible
             self.controller.prunes = draw < self.faults.pruned_field
         self.routers.managed = policy is not None and policy.router_policy.managed

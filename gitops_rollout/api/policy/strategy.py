@@ -32,6 +32,16 @@ class Strategy(StrEnum):
         return self in (Strategy.NEW_GRAPH, Strategy.PARALLEL)
 
 
+def is_parallel(strategy: Strategy | None) -> bool:
+    """Return whether each revision is a separate object. No kind's default strategy (None) works that way."""
+    return strategy is not None and strategy.parallel
+
+
+def uses_component_partitions(strategy: Strategy | None) -> bool:
+    """Return whether revisions are kept apart by release groups, and a field that the CRD may lack."""
+    return strategy is Strategy.IN_PLACE
+
+
 ZERO_AMOUNT = Amount(0)
 NO_HEADROOM_MESSAGE = (
     "maxSurge and maxUnavailable are both zero, so no replica could be replaced; raise one of them"

@@ -25,7 +25,7 @@ from functools import cached_property
 
 from gitops_rollout.api.json_values import Object, at, text
 from gitops_rollout.api.policy.gateway import MODEL_ROUTE, ROUTE_GROUPS, Gateway
-from gitops_rollout.api.policy.strategy import Strategy
+from gitops_rollout.api.policy.strategy import uses_component_partitions
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.cluster.observe.fields.replica_ownership import check_replicas_co_owned
 from gitops_rollout.cluster.observe.fields.scaled_counts import with_live_counts
@@ -156,7 +156,7 @@ class FactEvaluator:
             # The output is about to omit these replica counts. Unless another field manager, such as an
             # autoscaler, owns them by then, they fall back to 1.
             findings[OWNED] = check_replicas_co_owned(self._shared_object, counts)
-        if self.state.strategy is Strategy.IN_PLACE:
+        if uses_component_partitions(self.state.strategy):
             findings[ROLLOUT_FIELD_KEPT] = self._check_partitions_supported()
         revisions = {self.state.stable, self.state.candidate, self.state.offered}
         for revision in sorted(name for name in revisions if name is not None):

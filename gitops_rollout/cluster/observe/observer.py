@@ -15,7 +15,7 @@ from datetime import datetime
 
 from gitops_rollout.api.failures import Component, Failure
 from gitops_rollout.api.json_values import Json, Object, at, mapping, text
-from gitops_rollout.api.policy.strategy import Strategy
+from gitops_rollout.api.policy.strategy import uses_component_partitions
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.cluster.client.batching import BatchedCluster
@@ -175,7 +175,7 @@ class ClusterObserver:
             self._probe_pods(kind, object_pairs, pods),
             self._pools(object_pairs),
             self._routes(state),
-            self.read_crd(kind.observed.definition) if state.strategy is Strategy.IN_PLACE else None,
+            self.read_crd(kind.observed.definition) if uses_component_partitions(state.strategy) else None,
             controllers,
             self._list_controller_revisions(kind, location, object_pairs, published),
             kthena_router=router,

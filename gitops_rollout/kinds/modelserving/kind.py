@@ -20,7 +20,7 @@ from gitops_rollout.api.impact import ComponentImpact, Impact, Verdict
 from gitops_rollout.api.json_values import Json, Object
 from gitops_rollout.api.metrics.pod_selectors import Exporter
 from gitops_rollout.api.policy.policy import Policy
-from gitops_rollout.api.policy.strategy import Strategy
+from gitops_rollout.api.policy.strategy import Strategy, is_parallel
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.workload import Spec, Thresholds, WorkloadKey
 from gitops_rollout.kinds.autoscalers.counts import observed_counts
@@ -87,7 +87,7 @@ class ModelServingKind(Kind):
         return self.upstream.for_version(self.controller.version)
 
     def under(self, strategy: Strategy | None) -> Kind:
-        kind_class = ParallelServingKind if strategy is not None and strategy.parallel else ModelServingKind
+        kind_class = ParallelServingKind if is_parallel(strategy) else ModelServingKind
         return kind_class(
             self.controller,
             self.version_assumed,

@@ -3,7 +3,7 @@
 from collections.abc import Iterator
 
 from gitops_rollout.api.policy.policy import Policy
-from gitops_rollout.api.policy.strategy import UNLIMITED, Strategy
+from gitops_rollout.api.policy.strategy import UNLIMITED, Strategy, is_parallel
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.kinds.values import problem
 
@@ -15,7 +15,7 @@ def check_basic_policy(policy: Policy, *, splits: bool) -> Iterator[Problem]:
     """Reject the settings that a kind without rules of its own would ignore."""
     if policy.strategy is Strategy.WHOLE and splits:
         yield problem("strategy", "POLICY_INVALID", "this kind always follows the steps; remove the strategy")
-    yield from check_unused_settings(policy, is_parallel=bool(policy.strategy and policy.strategy.parallel))
+    yield from check_unused_settings(policy, is_parallel=is_parallel(policy.strategy))
 
 
 def check_unused_settings(policy: Policy, *, is_parallel: bool) -> Iterator[Problem]:

@@ -17,6 +17,7 @@ has another template.
 """
 
 from gitops_rollout.api.policy.policy import Proof
+from gitops_rollout.api.policy.strategy import is_parallel
 from gitops_rollout.api.workload import WHOLE
 from gitops_rollout.rollout.state.builder import PlanBuilder
 from gitops_rollout.rollout.state.inputs import PlanInput
@@ -39,7 +40,11 @@ _FRAGILE = (
 def postpone_for_new_workload(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
     """Publish a workload that does not run yet without its parking partition, if the cluster is observed."""
     live = inputs.live_workload
-    if not builder.policy.parking or _is_parallel(builder) or (live is not None and live.spec is not None):
+    if (
+        not builder.policy.parking
+        or is_parallel(builder.policy.strategy)
+        or (live is not None and live.spec is not None)
+    ):
         return builder
     if live is None or builder.policy.proof is not Proof.CLUSTER:
         return builder.note("PARKED_UNRECORDED", _UNOBSERVED)
@@ -63,10 +68,6 @@ def update_parking(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
     return builder if keeps_ordinals else builder.note("PARTITION_RESTARTS", _FRAGILE)
 
 
-def _is_parallel(builder: PlanBuilder) -> bool:
-    return builder.policy.strategy is not None and builder.policy.strategy.parallel
-
-
 def _is_scaled_up(inputs: PlanInput, builder: PlanBuilder) -> bool:
     before, after = (
         inputs.kind.counts(state.accepted.controls).get(WHOLE, 0)
@@ -78,7 +79,7 @@ def _is_scaled_up(inputs: PlanInput, builder: PlanBuilder) -> bool:
 def _why_still_unparked(inputs: PlanInput, builder: PlanBuilder, *, keeps_ordinals: bool) -> str:
     if not builder.state.unparked:
         return ""
-    if builder.policy.proof is not Proof.CLUSTER or _is_parallel(builder):
+    if builder.policy.proof is not Proof.CLUSTER or is_parallel(builder.policy.strategy):
         return "" if keeps_ordinals else _RENUMBERED
     observation = inputs.observation
     if not keeps_ordinals and any(numbering.gaps for numbering in observation.numberings):

@@ -19,6 +19,7 @@ from dataclasses import dataclass
 
 from gitops_rollout.api.json_values import Object
 from gitops_rollout.api.policy.gateway import Gateway, Traffic
+from gitops_rollout.api.policy.strategy import is_parallel
 from gitops_rollout.api.workload import WHOLE, Thresholds, WorkloadKey
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.revision.history import History
@@ -207,7 +208,7 @@ def _at_most(weight: int | None, limit: int) -> int:
 def object_name(state: State, revision: str | None) -> str:
     """Return the name of a revision's object, or "" if it has the workload's own name."""
     graph = state.graph(revision)
-    if graph is None and not (state.strategy is not None and state.strategy.parallel):
+    if graph is None and not is_parallel(state.strategy):
         # After a switch from the parallel strategy, the one remaining object runs all revisions.
         graph = next(iter(state.graphs), None)
     return graph.name if graph is not None else ""

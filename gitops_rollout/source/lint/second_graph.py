@@ -3,6 +3,7 @@
 from collections.abc import Iterator
 
 from gitops_rollout.api.policy.policy import Policy
+from gitops_rollout.api.policy.strategy import is_parallel
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.kinds.dynamograph.kind import DynamoGraphKind
@@ -15,7 +16,7 @@ from gitops_rollout.source.parsed_source import Source
 
 def warn_of_second_graph(source: Source, key: WorkloadKey, policy: Policy) -> Iterator[Problem]:
     """Yield the warnings of `validate` and `diff`."""
-    if policy.strategy is None or not policy.strategy.parallel:
+    if not is_parallel(policy.strategy):
         return
     spec = source.specs[key]
     for advice in (*describe_conflicts(source, key), *describe_dependent_planners(source, key)):

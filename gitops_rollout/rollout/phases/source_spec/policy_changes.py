@@ -9,7 +9,7 @@ from collections.abc import Collection
 from dataclasses import replace
 
 from gitops_rollout.api.policy.policy import Policy
-from gitops_rollout.api.policy.strategy import Strategy
+from gitops_rollout.api.policy.strategy import uses_component_partitions
 from gitops_rollout.rollout.phases.commands.verdicts import forget_outdated_failures
 from gitops_rollout.rollout.phases.observation.router_updates import drop_unmanaged_bindings
 from gitops_rollout.rollout.state import gate as gates
@@ -63,7 +63,7 @@ def _keep_frozen_fields(old: Policy, new: Policy, approved_steps: Collection[str
         new = replace(new, replicas_from=old.replicas_from, steps=old.steps, soak=old.soak)
     if old.router_policy.managed:
         new = replace(new, proof=old.proof, contracts=old.contracts)
-    if old.strategy is Strategy.IN_PLACE:
+    if uses_component_partitions(old.strategy):
         # Under InPlace, the release groups keep the two revisions apart.
         new = replace(new, release_groups=old.release_groups)
     # A changed ModelServer is accepted, because a revision that replaces the candidate may need it.
