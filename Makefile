@@ -15,16 +15,19 @@ SECONDS := 60
 LONG ?= 1
 # Limits `test-slow` to some folders or files.
 TESTS :=
+SLOW := slow or real or integration
+PURE := api documents semantics timeline kinds revision traffic rollout passthrough
 
 .DEFAULT_GOAL := help
-.PHONY: help demo check test test-slow test-wheel test-oldest canary programs apiserver forge gateway actionlint
+.PHONY: help demo check test test-pure test-slow test-wheel test-oldest canary programs apiserver forge gateway actionlint
 .PHONY: test-upstream prometheus dynamo python browser base bench manifests schemas codes docs lock sbom audit fuzz clean
 
 help:
 	@echo "make demo         run a canary and an abort on real Git repositories; options: VERBOSE=1, DASHBOARD=1, PORT=8080"
 	@echo "make test         run the checks and the fast tests; needs only Python, git and make"
+	@echo "make test-pure    run only the fast tests of the planner and the other pure packages"
 	@echo "make check        run ruff, mypy and the import contracts"
-	@echo "make test-slow    run the long tests and those that use real servers"
+	@echo "make test-slow    run the integration tests, the long tests and those that use real servers"
 	@echo "make test-wheel   test the wheel under the newest Python; needs micromamba"
 	@echo "make test-oldest  test with the lowest supported version of each dependency"
 	@echo "make test-upstream test with the real Kthena, Dynamo, Flux and Argo CD; see CONTRIBUTING.md"
@@ -56,11 +59,14 @@ check: $(INSTALLED)
 # Without kubectl, kustomize and helm, the tests that need them are skipped.
 test: check
 	@$(BIN)/python -m tests.programs kubectl kustomize helm || true
-	$(BIN)/pytest -n $(WORKERS) --dist loadfile -m "not slow and not real"
+	$(BIN)/pytest -n $(WORKERS) --dist loadfile -m "not ($(SLOW))"
+
+test-pure: $(INSTALLED)
+	$(BIN)/pytest -n 2 --dist worksteal -m "not ($(SLOW) or law)" $(addprefix tests/,$(PURE))
 
 # The workers keep every core busy, so more threads in their API servers only add switching.
 test-slow: $(INSTALLED)
-	GOMAXPROCS=1 GITOPS_ROLLOUT_LONG=$(LONG) $(BIN)/pytest -n $(WORKERS) --dist worksteal -m "slow or real$(if $(filter 1,$(LONG)), or law)" $(TESTS)
+	GOMAXPROCS=1 GITOPS_ROLLOUT_LONG=$(LONG) $(BIN)/pytest -n $(WORKERS) --dist worksteal -m "$(SLOW)$(if $(filter 1,$(LONG)), or law)" $(TESTS)
 
 test-wheel:
 	.ci/newest-python

@@ -49,6 +49,7 @@ os.environ["PATH"] = ":".join(
     [*(str(folder_of(name)) for name in ("kustomize", "kubectl", "helm")), os.environ["PATH"]]
 )
 
+_INTEGRATION = Path(__file__).with_name("integration.txt")
 _MEMORY = Path("/dev/shm")
 _MIN_FREE_BYTES = 8 * 2**30
 _TEMP_ROOT = pytest.StashKey[Path]()
@@ -103,7 +104,10 @@ def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:
 
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
     items.sort(key=lambda item: not item.nodeid.startswith(_LONGEST))
+    integration = set(_INTEGRATION.read_text(encoding="utf-8").split())
     for item in items:
+        if item.nodeid.partition("::")[0] in integration:
+            item.add_marker("integration")
         if is_hypothesis_test(getattr(item, "obj", None)):
             item.add_marker("law")
         if _asks_a_server(item):
