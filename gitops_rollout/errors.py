@@ -8,8 +8,7 @@
                      PushRejected, RemoteUnavailable, CloneBusy, CloneDamaged, ClusterUnavailable,
                      MetricsUnavailable, ForgeUnavailable, ForgeChanged, ReceiverUnavailable
 
-A forge is GitHub, GitLab or Gitea. An invalid spec affects only its own workload, so it is reported as a
-`Problem` instead of raised.
+An invalid spec affects only its own workload, so it is reported as a `Problem` instead of raised.
 """
 
 

@@ -1,9 +1,9 @@
 """Evaluate a preset (built-in) check, such as the error rate or the time to first token.
 
-The requests of the candidate, the revision being rolled out, are counted in slices of time across the step's
-soak (its observation period). Every limit is turned into a maximum share of bad requests, which `Judge` then
-tests. For a latency limit, a bad request is one that was slower. For `maxRatio`, the allowed share is a
-multiple of stable's, measured at the same time or, failing that, just before this step.
+The requests of the candidate are counted in slices of time across the step's soak (its observation period).
+Every limit is turned into a maximum share of bad requests, which `Judge` then tests. For a latency limit, a
+bad request is one that was slower. For `maxRatio`, the allowed share is a multiple of stable's, measured at
+the same time or, failing that, just before this step.
 
 A preset whose measure has a unit is a latency. The others are shares of failed requests.
 

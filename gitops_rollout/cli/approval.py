@@ -1,7 +1,7 @@
 """Approve a gate or promote a rollout from the command line.
 
-Without a forge (GitHub, GitLab or Gitea), the branch is merged with Git. With one, its pull request is merged
-through the forge's API, so that neither command can get around branch protection.
+Without a forge, the branch is merged with Git. With one, its pull request is merged through the forge's API,
+so that neither command can get around branch protection.
 """
 
 from dataclasses import replace

@@ -70,7 +70,6 @@ class SelectedPipeline:
     """Whether a user's own token has replaced the service's credentials."""
 
     def formatter(self, tense: "Tense") -> "StatusFormatter":
-        """Return the formatter for this pipeline's workloads."""
         # Imported lazily: commands that only read files do not load the planner.
         from gitops_rollout.report.status_formatter import StatusFormatter  # noqa: PLC0415
 

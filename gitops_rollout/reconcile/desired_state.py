@@ -68,7 +68,6 @@ class DesiredState:
         return lru_cache(maxsize=1)(partial(self.source.policy, default=self.pipeline.default_policy))
 
     def for_workload(self, key: WorkloadKey) -> Desired:
-        """Return the desired state of one workload."""
         source = self.source
         if source.repository_error:
             # The source could not be read at all, so nothing is known about the spec.

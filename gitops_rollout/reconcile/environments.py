@@ -49,7 +49,6 @@ class Environment:
 
     @cached_property
     def workloads(self) -> Mapping[WorkloadKey, WorkloadReport]:
-        """The report of each workload."""
         return {workload.key: workload for workload in self.report.workloads}
 
     @cached_property

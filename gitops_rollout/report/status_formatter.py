@@ -40,7 +40,6 @@ class StatusFormatter:
         return view_of(report, self.now, self.tense, self.pipeline_options, self.failures)
 
     def __call__(self, report: WorkloadReport) -> WorkloadStatus:
-        """Return a workload's status."""
         return status_of(report, self.tense, self.pipeline_options)
 
     def external_checks(self, report: WorkloadReport) -> list[ExternalCheck]:

@@ -277,7 +277,6 @@ class WorldSnapshot:
         return next((name for name in preferred if name in revisions), min(revisions, default="(unknown)"))
 
     def count(self, revision: str | None) -> ReplicaCount:
-        """Return the replicas of a revision."""
         return self.counts.get(revision or "", ReplicaCount())
 
     @property

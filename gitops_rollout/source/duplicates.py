@@ -55,7 +55,6 @@ class GroupedDocuments:
 
     @property
     def items(self) -> list[SourceItem]:
-        """All documents."""
         groups = (
             self.workloads,
             self.passthrough,
@@ -77,7 +76,6 @@ class GroupedDocuments:
 
     @property
     def refused_workloads(self) -> Mapping[WorkloadKey, tuple[Problem, ...]]:
-        """The problems of each refused workload."""
         return {
             key: tuple(sorted({problem for item in copies for problem in item.problems}))
             for key, copies in self.workloads.items()

@@ -164,7 +164,6 @@ class SourceObjects(_LazyDocuments[ObjectKey, SourceObject]):
         )
 
     def neighbours(self, namespace: str) -> Neighbours:
-        """Return the objects of one namespace."""
         return self._neighbours.get(namespace) or Neighbours()
 
     @cached_property

@@ -266,7 +266,6 @@ def make_reader(
     cache: Cache,
     schemas: InstalledSchemas | None = None,
 ) -> SourceReader:
-    """Build the reader for a pipeline's source."""
     binary = find_kustomize_binary(settings.kustomize)
     helm = find_helm_binary(settings.helm)
     limits = settings.limits

@@ -1,8 +1,8 @@
 """Draw a rollout's timeline as SVG: replicas and traffic by revision, over time.
 
-The charts are stacked and share one horizontal axis of ticks, labelled with their times. Each merged gate
-(the pull request that approves a rollout step) is a vertical line through all charts. Replicas that are not
-ready yet are drawn in a lighter shade. The colours suit both light and dark backgrounds.
+The charts are stacked and share one horizontal axis of ticks, labelled with their times. Each merged gate is
+a vertical line through all charts. Replicas that are not ready yet are drawn in a lighter shade. The colours
+suit both light and dark backgrounds.
 """
 
 from collections.abc import Callable, Mapping, Sequence

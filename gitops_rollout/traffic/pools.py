@@ -261,7 +261,6 @@ def pools_overlap(pool: Pool, other: Pool, other_endpoint: Endpoint | None) -> b
 
 
 def pool_metadata(key: WorkloadKey, pool: Pool) -> Object:
-    """Return the metadata of a pool's object."""
     labels: Object = {**owner_labels(key), f"{LABEL_DOMAIN}/revision": pool.revision}
     return {"name": pool.name, "namespace": key.namespace, "labels": labels}
 

@@ -66,7 +66,6 @@ class RouteInput:
 
     @property
     def generated_name(self) -> str:
-        """Return the name of the generated route."""
         return route_name(self.key, self.routing)
 
     @property

@@ -145,5 +145,4 @@ def _first_in_camel_case(names: list[str]) -> str:
 
 
 def invalid_policy(path: str, message: str) -> Problem:
-    """Build a POLICY_INVALID problem."""
     return Problem(path=path, code="POLICY_INVALID", message=message)

@@ -1,9 +1,8 @@
 """Select the pods of one revision of one workload in PromQL.
 
-Metric checks compare the candidate (the revision being rolled out) with stable (the one it replaces). The
-service labels pods with their revision. That is not enough, because workloads with equal templates get equal
-labels, and pods that ran before the service adopted the workload have none. The pod's name is therefore
-matched too: it identifies the workload and the component.
+Metric checks compare the candidate with stable. The service labels pods with their revision. That is not
+enough, because workloads with equal templates get equal labels, and pods that ran before the service adopted
+the workload have none. The pod's name is therefore matched too: it identifies the workload and the component.
 """
 
 import re

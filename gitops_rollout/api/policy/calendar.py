@@ -148,7 +148,6 @@ class Freeze:
             raise ValueError("`until` must be later than `from`")
 
     def applies_to(self, namespace: str) -> bool:
-        """Return whether the freeze applies to workloads in `namespace`."""
         return not self.namespaces or namespace in self.namespaces
 
     def is_active(self, now: datetime) -> bool:

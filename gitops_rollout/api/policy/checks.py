@@ -1,10 +1,9 @@
 """Metric checks: their validation, their stored form, and their PromQL queries.
 
-A check decides whether the candidate (the revision being rolled out) is healthy enough for the next step. It
-is a preset (a built-in check), a custom query, or a verdict that an external system reports. A query may
-contain the `PLACEHOLDERS`; `{pods}` and `{stable}` expand to label matchers for the pods of the candidate and
-of stable, the revision it replaces. This module only builds queries and descriptions. The `analysis` package
-runs and evaluates them.
+A check decides whether the candidate is healthy enough for the next step. It is a preset (a built-in check),
+a custom query, or a verdict that an external system reports. A query may contain the `PLACEHOLDERS`; `{pods}`
+and `{stable}` expand to label matchers for the pods of the candidate and of stable, the revision it replaces.
+This module only builds queries and descriptions. The `analysis` package runs and evaluates them.
 """
 
 import re

@@ -1,9 +1,9 @@
 """The traffic part of a policy: the settings of a workload's route, and each step's traffic.
 
-To split traffic between the stable revision and the candidate (the one being rolled out), the service writes
-and owns one route per workload: an HTTPRoute, or a ModelRoute for Kthena's router. `Gateway` holds the parts
-of that route that do not change during a rollout, and `Traffic` the part that each step changes. Both are
-stored in the rollout file, the workload's state on the output branch.
+To split traffic between the stable revision and the candidate, the service writes and owns one route per
+workload: an HTTPRoute, or a ModelRoute for Kthena's router. `Gateway` holds the parts of that route that do
+not change during a rollout, and `Traffic` the part that each step changes. Both are stored in the rollout
+file, the workload's state on the output branch.
 """
 
 from collections.abc import Mapping

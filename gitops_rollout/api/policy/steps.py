@@ -1,6 +1,6 @@
 """The size of a rollout step, and the validation of step names and sizes.
 
-A step's `Share` is the part of the replicas that runs the candidate, the revision being rolled out.
+A step's `Share` is the part of the replicas that runs the candidate.
 """
 
 import re

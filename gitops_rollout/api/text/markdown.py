@@ -1,8 +1,8 @@
 """Escape untrusted text for pull requests, comments and commit messages.
 
 A spec, a commit subject or a name may contain Markdown, HTML, an @mention, or a keyword such as "fixes" that
-closes an issue when the commit is merged. These functions keep such text readable and stop the forge (GitHub,
-GitLab or Gitea) from acting on it.
+closes an issue when the commit is merged. These functions keep such text readable and stop the forge from
+acting on it.
 """
 
 import re

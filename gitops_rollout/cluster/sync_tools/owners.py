@@ -266,7 +266,6 @@ def _find_application_obstacles(
 
 
 def applications_in(project: Object, name: str, tools: SyncTools) -> list[ObjectName]:
-    """Return a project's Applications of this name."""
     return [
         found
         for found, live in tools.objects.items()

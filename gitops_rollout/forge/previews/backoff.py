@@ -55,7 +55,6 @@ class PreviewBackoff:
         return not is_power_of_two and failure.passes_since % _MAX_BACKOFF_PASSES != 0
 
     def record_refusal(self, number: int, version: str, message: str) -> None:
-        """Record a refusal."""
         before = self.by_number.get(number)
         self.by_number[number] = PreviewFailure(message, version, before.passes_since if before else 0)
 

@@ -1,7 +1,7 @@
 """Replica counts that were observed in the cluster, from which a parallel rollout sizes its steps.
 
-While such a rollout runs, they are stored in the accepted controls (the fields of a spec that restart no
-pod), so that a change of them is handled like scaling in the source. They are never rendered.
+While such a rollout runs, they are stored in the accepted controls, so that a change of them is handled like
+scaling in the source. They are never rendered.
 """
 
 from gitops_rollout.api.json_values import Object, mapping

@@ -4,9 +4,7 @@ Some versions cannot hold a partition or roll back a role, which forces a rollou
 module turns the `KthenaBehavior` table into `ControllerGuarantees`, with the explanations that users see. It
 also holds the two spec transformations that account for such limits: reordering roles and swapping plugins.
 
-`controls` are the fields that create no revision, such as replicas and strategy, and `source_text` is the
-rest of the manifest. The candidate is the new revision. Parking sets the partition of an idle workload to
-100%, so that a Kthena upgrade restarts nothing.
+Parking sets the partition of an idle workload to 100%, so that a Kthena upgrade restarts nothing.
 """
 
 from dataclasses import replace
@@ -190,7 +188,6 @@ def reorder_roles(source_text: Object, permutation: int) -> Object:
 
 
 def with_plugins_from(source_text: Object, published: Object) -> Object:
-    """Return `source_text` with the plugins of the `published` object."""
     spec, plugins = mapping(source_text.get("spec")), mapping(published.get("spec")).get("plugins")
     rest: Object = {name: part for name, part in spec.items() if name != "plugins"}
     return {**source_text, "spec": {**rest, **({"plugins": plugins} if plugins is not None else {})}}

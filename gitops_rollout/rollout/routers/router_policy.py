@@ -4,9 +4,9 @@ With `routerPolicy.mode: ManagementAPI`, the service tells the routers which wor
 binding is that entry for one revision, and a revision without one (unbound) cannot serve requests. A contract
 is the user's declaration that components of different revisions are compatible.
 
-A rollout starts the pods of the candidate (the new revision), binds it, waits for the routers to acknowledge,
-and only then moves traffic. A rollback to stable removes the traffic, unbinds the candidate, waits for the
-acknowledgement, and then stops the pods. Each of these changes is a separate commit.
+A rollout starts the pods of the candidate, binds it, waits for the routers to acknowledge, and only then
+moves traffic. A rollback to stable removes the traffic, unbinds the candidate, waits for the acknowledgement,
+and then stops the pods. Each of these changes is a separate commit.
 
 The candidate is bound once its workers are registered. Prefill and decode come from one revision, unless a
 contract covers that edge. Stable shrinks once the routers acknowledge the candidate as the default. If an

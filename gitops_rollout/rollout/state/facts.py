@@ -248,7 +248,6 @@ class Observation:
     """The revisions whose backend is missing, does not resolve, or has no ready endpoint picker."""
 
     def answer_to(self, fact: Fact) -> Answer:
-        """Return the answer to a fact."""
         return self.answers.get(fact, Answer.UNKNOWN)
 
     @property

@@ -5,8 +5,8 @@ DynamoGraphDeployment, but may be a ModelServing too.
 
 A revision normally has one graph. If only its routers changed, it has a router-only graph: `Graph.holds`
 lists the routers in it, and `Graph.workers` names the older graph whose workers they use. So stable and the
-candidate (the revision being rolled out) can share a graph. The components that both use there are not rolled
-out, and the graph stays for as long as either needs it.
+candidate can share a graph. The components that both use there are not rolled out, and the graph stays for as
+long as either needs it.
 
 For example, revision A runs a frontend and decode workers in one graph, and revision B changes only the
 frontend. B's graph holds just the new frontend, and `workers` names A's graph, which both now share.

@@ -1,7 +1,7 @@
 """Take traffic away from an abandoned candidate before its pods are removed.
 
-The candidate is the revision with replicas next to stable. It is abandoned when it is no longer the offered
-revision, which the rollout is heading for: after an abort, or when a newer revision replaces it.
+The candidate is abandoned when it is no longer the offered revision: after an abort, or when a newer revision
+replaces it.
 
 There are up to two waits. If stable is too small for all traffic, it is scaled up first, and traffic waits
 for at most `timeouts.rollback`. After traffic has moved, the candidate drains for at most `timeouts.drain`. A

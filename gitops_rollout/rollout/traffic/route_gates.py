@@ -1,9 +1,8 @@
 """Build the gates (approval requests) that concern traffic.
 
-They attach or detach the generated route, move a step's traffic, end a wait in a rollback, or update the
-last replicas that stable kept for its traffic. The published route is the one on the output branch, and the
-wanted route is the one that the policy asks for. `state.offered` is the revision that the rollout is heading
-for.
+They attach or detach the generated route, move a step's traffic, end a wait in a rollback, or update the last
+replicas that stable kept for its traffic. The published route is the one on the output branch, and the wanted
+route is the one that the policy asks for.
 
 Under the parallel strategy, a merge itself neither moves traffic nor shrinks stable. The service does both
 afterwards, in separate commits.

@@ -32,7 +32,6 @@ class MetricsEndpoint(Collector):
     """Returns whether the current settings file was accepted."""
 
     def routes(self) -> list[BaseRoute]:
-        """Return the /metrics route."""
         return [Route("/metrics", self.answer_scrape)]
 
     def answer_scrape(self, request: Request) -> Response:

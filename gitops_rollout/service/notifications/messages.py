@@ -38,7 +38,6 @@ class RolloutNotification:
 
     @property
     def headline(self) -> str:
-        """Return the headline."""
         row = self.row
         return f"{row.namespace}/{row.name} in pipeline {row.pipeline}: {row.cause}"
 

@@ -47,7 +47,6 @@ class Accidents:
         return "a pod dies"
 
     def upgrade_controller(self) -> str:
-        """Upgrade the workload's controller."""
         if not self.world.controller.upgrade():
             return ""
         self.hashes_changed = True

@@ -50,7 +50,6 @@ class Users:
     """Every gate that was ever seen open, by its commit."""
 
     def open_gates(self) -> list[GateBranch]:
-        """Return the open gates."""
         gates = []
         for ref, commit in self.branch.refs(GATE_REF_PATTERN).items():
             if commit not in self.seen_gates:

@@ -30,7 +30,6 @@ class Manifest:
 
     @cached_property
     def key(self) -> KindAndName:
-        """Return the kind and name."""
         return text(self.value.get("kind")), text(at(self.value, "metadata", "name"))
 
     @cached_property

@@ -81,7 +81,6 @@ class GroupTemplate:
 
 
 def read_group_template(model_serving: Object) -> GroupTemplate:
-    """Read the group template of a ModelServing."""
     name = text(at(model_serving, "metadata", "name"))
     return GroupTemplate(name, tuple(roles_in(model_serving)), at(model_serving, "spec", "plugins"))
 
@@ -285,7 +284,6 @@ def current_revision(current: str, update: str, running: Iterable[str]) -> str:
 
 
 def roles_in(model_serving: Object) -> list[Object]:
-    """Return the roles of a ModelServing."""
     return [mapping(role) for role in sequence(at(model_serving, "spec", "template", "roles"))]
 
 

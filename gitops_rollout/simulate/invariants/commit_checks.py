@@ -201,7 +201,6 @@ def uses_cluster_proof(state: State) -> bool:
 
 
 def _is_traffic_gate_merge(commit: PublishedCommit) -> bool:
-    """Return whether this commit is the merge of a traffic gate."""
     file = commit.folder.file
     step = file.approved.step if file is not None and file.approved is not None else ""
     return commit.has_merged_gate and step.endswith(TRAFFIC_SUFFIX)

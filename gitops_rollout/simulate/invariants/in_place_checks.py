@@ -1,8 +1,7 @@
 """Invariants of the InPlace strategy, where one DynamoGraphDeployment runs both revisions.
 
 A partition per component in `spec.rollout` sets how many replicas stay on the stable revision; the others run
-the candidate, the revision being rolled out. Each check returns a description of the violation, or an empty
-string.
+the candidate. Each check returns a description of the violation, or an empty string.
 """
 
 from collections.abc import Mapping

@@ -1,8 +1,8 @@
 """Invariants of the Parallel strategy, where each revision is a separate object (a "graph").
 
-Replicas and traffic move from the stable revision's graph to that of the candidate, the revision being rolled
-out. A graph that has only routers borrows the workers of another graph. Replicas are compared per component:
-a request needs one replica of each, so the scarcest component limits capacity.
+Replicas and traffic move from the stable revision's graph to that of the candidate. A graph that has only
+routers borrows the workers of another graph. Replicas are compared per component: a request needs one replica
+of each, so the scarcest component limits capacity.
 
 Checks that take a `CommitChange` run on each commit of the service, and those that take two `WorldSnapshot`s
 run after each step. All return a description of the violation, or an empty string.

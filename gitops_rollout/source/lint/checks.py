@@ -1,7 +1,7 @@
 """Warn about metric and external checks that cannot take effect at the step where they are configured.
 
-A check judges the candidate, the revision being rolled out. Under `proof: Cluster` the service acts on its
-result; under `proof: Manual` a metric result is only shown to the reviewer.
+A check judges the candidate. Under `proof: Cluster` the service acts on its result; under `proof: Manual` a
+metric result is only shown to the reviewer.
 """
 
 import re

@@ -1,9 +1,9 @@
 """Check a route configuration by rendering it with placeholder pools (backends), before it is published.
 
-The route must be valid with stable alone and with a candidate, the revision being rolled out. If it is, and
-some step uses the canary header, a sample request is routed for every production match, that is, every match
-that the user wrote. With the header it must reach the candidate, and without the header it must not, as long
-as the candidate has no weight. No samples are routed at all if any match uses a regular expression.
+The route must be valid with stable alone and with a candidate. If it is, and some step uses the canary
+header, a sample request is routed for every production match, that is, every match that the user wrote. With
+the header it must reach the candidate, and without the header it must not, as long as the candidate has no
+weight. No samples are routed at all if any match uses a regular expression.
 
 A `GatewayProfile` lists the features that the user's gateway implementation supports.
 """

@@ -1,10 +1,10 @@
 """Render a workload's HTTPRoute, its pools (one backend per revision) and the ReferenceGrants that it needs.
 
-The canary rules come first, and send requests with the canary header to the candidate, the revision being
-rolled out. They copy every match that the user wrote and add one exact header, because Gateway API ranks each
-match separately and a longer path beats any header. Only the default rules split traffic by weight. A
-revision without traffic is omitted, because some gateways still send requests to a backend with weight 0.
-The exception is `TrafficSplit.draining`.
+The canary rules come first, and send requests with the canary header to the candidate. They copy every match
+that the user wrote and add one exact header, because Gateway API ranks each match separately and a longer
+path beats any header. Only the default rules split traffic by weight. A revision without traffic is omitted,
+because some gateways still send requests to a backend with weight 0. The exception is
+`TrafficSplit.draining`.
 """
 
 import hashlib

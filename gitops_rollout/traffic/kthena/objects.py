@@ -51,7 +51,6 @@ def rules_of(route: Json) -> list[Object]:
 
 
 def targets_of(rule: Object) -> list[Object]:
-    """Return the targets of a rule."""
     return [mapping(target) for target in sequence(rule.get("targetModels"))]
 
 

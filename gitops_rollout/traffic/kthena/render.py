@@ -28,7 +28,6 @@ from gitops_rollout.traffic.pools import Pool, TrafficSplit, owner_labels, pool_
 
 
 def render_model_route(key: WorkloadKey, gateway: Gateway, split: TrafficSplit) -> Object:
-    """Render the ModelRoute."""
     routing = routing_of(gateway)
     spec: Object = {**routing.route_fields, "rules": [*_rules(gateway, routing.server_name, split)]}
     if gateway.parents:
@@ -83,7 +82,6 @@ def _fit_weights(hundredths: Sequence[int]) -> list[int]:
 
 
 def render_model_server(key: WorkloadKey, pool: Pool, template: Object) -> Object:
-    """Render a pool as a ModelServer."""
     selector: Object = {**mapping(template.get("workloadSelector")), "matchLabels": dict(pool.selector)}
     spec: Object = {**template, "workloadSelector": selector}
     metadata = pool_metadata(key, pool)

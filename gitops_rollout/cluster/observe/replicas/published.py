@@ -1,7 +1,7 @@
 """Compute how many replicas the output branch publishes for each revision, by component.
 
-Either both revisions share one object, which its partition divides between stable and the candidate (the new
-revision), or each revision has a graph (a DynamoGraphDeployment) of its own, listed in `state.graphs`.
+Either both revisions share one object, which its partition divides between stable and the candidate, or each
+revision has a graph (a DynamoGraphDeployment) of its own, listed in `state.graphs`.
 """
 
 from collections.abc import Mapping

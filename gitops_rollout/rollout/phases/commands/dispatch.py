@@ -2,7 +2,7 @@
 
 Each command has a validator and a handler, listed in the two tables at the end. A command either runs
 completely or is refused with a message that suggests an alternative. Most commands act on the offered
-revision, which is the one that the rollout is heading for.
+revision.
 """
 
 from collections.abc import Callable, Mapping

@@ -1,9 +1,8 @@
 """Start, pause and resume the soak of a step from cluster observations (`proof: Cluster`).
 
-A soak is the time for which the candidate (the revision being rolled out) must serve a step before the next
-gate (proposed change) opens. It runs while its facts hold: conditions in the cluster, such as "the candidate
-serves requests". Stable's health and drain are not among them. An interruption pauses it, and the time
-already soaked is kept.
+A soak is the time for which the candidate must serve a step before the next gate opens. It runs while its
+facts hold: conditions in the cluster, such as "the candidate serves requests". Stable's health and drain are
+not among them. An interruption pauses it, and the time already soaked is kept.
 
 The clock is stored in `State.since`:
 - `proven`: when the soak started, or None if it has not.

@@ -3,10 +3,10 @@
 Restoring a former stable revision by hand is an emergency rollback. It is kept, and treated like the
 `rollback` command. Every other edit is reverted, with a note that names the edited fields.
 
-A former stable is a revision that was stable earlier (`State.stables`). `published.file` is the folder's
-rollout file, and `published.last_written` the one that the service last committed. Merging a gate changes its
-approval and its fence (a version line). `recovery_reason` is set if the state had to be recovered from an
-earlier commit. `candidate_objects` are the versions of the workload that others committed, newest first.
+`published.file` is the folder's rollout file, and `published.last_written` the one that the service last
+committed. Merging a gate changes its approval and its fence (a version line). `recovery_reason` is set if the
+state had to be recovered from an earlier commit. `candidate_objects` are the versions of the workload that
+others committed, newest first.
 """
 
 from collections.abc import Iterator

@@ -1,13 +1,12 @@
 """Handle a reverted gate merge.
 
 After a `git revert`, the rollout file contains an earlier approval of the same attempt, or none. The rollout
-falls back to the partition (the replicas that stay on stable) and the traffic that this approval allows.
-Unlike an abort, it stays in progress.
+falls back to the partition and the traffic that this approval allows. Unlike an abort, it stays in progress.
 
-With a route, a step can have up to three gates, in this order: `half` starts the replicas of the candidate
-(the revision being rolled out), `half-traffic` sends them requests, and `drained` removes stable's idle
-replicas. An approval's `step` is the gate's name. Its `allows` holds the details: the `weight` and canary
-`header` of a traffic gate, or the `step` that a `drained` gate belongs to.
+With a route, a step can have up to three gates, in this order: `half` starts the replicas of the candidate,
+`half-traffic` sends them requests, and `drained` removes stable's idle replicas. An approval's `step` is the
+gate's name. Its `allows` holds the details: the `weight` and canary `header` of a traffic gate, or the `step`
+that a `drained` gate belongs to.
 
 Under the parallel strategy, each revision has its own object. The router policy lists the workers that each
 revision's routers may use.

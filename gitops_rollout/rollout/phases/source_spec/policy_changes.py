@@ -1,8 +1,7 @@
 """Accept a changed rollout policy.
 
 A rollout in progress keeps its strategy and its route, and keeps its steps unless the new ones are
-compatible. Otherwise, deleting or shortening a policy would release the candidate (the revision being rolled
-out) all at once.
+compatible. Otherwise, deleting or shortening a policy would release the candidate all at once.
 """
 
 from collections.abc import Collection

@@ -1,9 +1,9 @@
 """Partitions under the InPlace strategy, where each is the number of replicas that stay on stable.
 
-Stable and the candidate (the revision being rolled out) run in one DynamoGraphDeployment (a "graph"). This
-differs from a StatefulSet's partition in three ways. Scaling a component keeps the step's proportion. Raising
-a partition moves replicas back to stable. And the partitions live in `spec.rollout`, which the installed CRD
-may prune, so the rollout waits until the field is seen to survive.
+Stable and the candidate run in one DynamoGraphDeployment (a "graph"). This differs from a StatefulSet's
+partition in three ways. Scaling a component keeps the step's proportion. Raising a partition moves replicas
+back to stable. And the partitions live in `spec.rollout`, which the installed CRD may prune, so the rollout
+waits until the field is seen to survive.
 
 The candidate gets no replicas until the status reports `spec.rollout` too, because the operator would
 otherwise update everything at once. A premature merge is reverted (`NOT_KEPT`, condition `RolloutFieldKept`).

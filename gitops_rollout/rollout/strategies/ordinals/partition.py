@@ -1,8 +1,8 @@
 """Compute the partition to publish when both revisions share one object.
 
-Replicas below the partition stay on stable, and the others run the candidate: the revision being rolled out.
-The rollout file also records the lowest partition published so far, because replicas above it may still run
-the candidate after the partition has risen again.
+Replicas below the partition stay on stable, and the others run the candidate. The rollout file also records
+the lowest partition published so far, because replicas above it may still run the candidate after the
+partition has risen again.
 """
 
 from dataclasses import replace

@@ -1,8 +1,8 @@
 """Scale a workload during a rollout when both revisions share one object.
 
-Scaling changes the share of the replicas that run the candidate (the revision being rolled out): Kthena
-deletes the replicas above the partition first, and new replicas start on stable. So the candidate's traffic
-is lowered first, and the new counts and the adjusted partition are published in a later commit.
+Scaling changes the share of the replicas that run the candidate: Kthena deletes the replicas above the
+partition first, and new replicas start on stable. So the candidate's traffic is lowered first, and the new
+counts and the adjusted partition are published in a later commit.
 """
 
 from collections.abc import Callable

@@ -1,8 +1,8 @@
 """Grow, scale and shut down the workload objects of the parallel (blue/green) strategy.
 
-Each revision runs in an object of its own, called its "graph". The candidate is the revision being rolled
-out, and its size is the desired replica count minus the partition. The outgoing revision is stable in a
-rollout and the candidate in a rollback. It is shut down in this order:
+Each revision runs in an object of its own, called its "graph". The candidate's size is the desired replica
+count minus the partition. The outgoing revision is stable in a rollout and the candidate in a rollback. It is
+shut down in this order:
 
 1. Its traffic is removed, and its requests drain.
 2. Most of its components are scaled to zero.

@@ -3,8 +3,7 @@
 Each revision runs in an object of its own, called its "graph". These functions compare the object on the
 branch (in `published.head_version.objects`) with the replicas that the rollout file records for it.
 
-The candidate is the revision being rolled out, and its size is the desired replica count minus the partition.
-It is abandoned in a rollback, which here means returning an unfinished rollout to stable, as after an abort.
+The candidate's size is the desired replica count minus the partition.
 
 The outgoing graph (stable's, or the candidate's in a rollback) is shut down in two commits: first most
 components, then, after a drain, those that the others depend on, such as prefill. Between the two it is

@@ -3,9 +3,7 @@
 Each step has up to three gates: grow the candidate, move traffic, and shrink stable. Only the growth is part
 of a gate's own diff. The service commits the other two changes after the merge.
 
-The offered revision is the one that the rollout is heading for, and it becomes the candidate when its first
-gate is merged. Its size is the desired replica count minus the partition. A stage is a step together with its
-partition, and a graph is the workload object of one revision.
+The candidate's size is the desired replica count minus the partition.
 
 Other terms:
 

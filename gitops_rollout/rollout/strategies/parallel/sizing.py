@@ -1,9 +1,9 @@
 """Replica and traffic arithmetic for the parallel strategy, where each revision has its own object ("graph").
 
-The replicas of the candidate (the revision being rolled out) are added first, traffic follows, and then
-stable shrinks to what its remaining traffic needs. So the partition only determines the candidate's size, as
-the desired replicas minus the partition. Stable's size is stored separately in `Graph.replicas`, which is
-None while the source's counts apply. All arithmetic uses integers.
+The replicas of the candidate are added first, traffic follows, and then stable shrinks to what its remaining
+traffic needs. So the partition only determines the candidate's size, as the desired replicas minus the
+partition. Stable's size is stored separately in `Graph.replicas`, which is None while the source's counts
+apply. All arithmetic uses integers.
 
 A graph's endpoint picker keeps one replica until the graph is deleted.
 
