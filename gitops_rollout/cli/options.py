@@ -1,10 +1,12 @@
 """Options and arguments that several commands share, as annotated types for Typer."""
 
+import functools
+import inspect
 from collections.abc import Callable
 from enum import StrEnum
 from os.path import expanduser
 from pathlib import Path
-from typing import Annotated, Any, TypeVar
+from typing import Annotated, Any, TypeVar, get_type_hints
 
 import typer
 
@@ -191,3 +193,19 @@ Workload = Annotated[
 Namespace = Annotated[
     str | None, typer.Option("-n", "--namespace", help="Namespace of the workload, if its name is not unique")
 ]
+
+
+def options_from(fields: type) -> Callable[[Callable[[Any], None]], Callable[..., None]]:
+    """Make a dataclass's fields the parameters of a command, and pass the command one instance."""
+
+    def decorate(command: Callable[[Any], None]) -> Callable[..., None]:
+        @functools.wraps(command)
+        def run(*arguments: object, **options: object) -> None:
+            command(fields(*arguments, **options))
+
+        # Typer reads a command's parameters from its signature.
+        vars(run)["__signature__"] = inspect.signature(fields).replace(return_annotation=None)
+        run.__annotations__ = get_type_hints(fields, include_extras=True)
+        return run
+
+    return decorate

@@ -7,7 +7,6 @@ Their arguments are declared as the fields of `DiffOptions` and `ValidateOptions
 take `**options`, and the loop below `validate` gives them the signatures of those classes for Typer.
 """
 
-import inspect
 import json
 import os
 import re
@@ -16,7 +15,7 @@ from contextlib import ExitStack
 from dataclasses import dataclass, replace
 from enum import StrEnum
 from pathlib import Path
-from typing import Annotated, cast, get_type_hints
+from typing import Annotated, cast
 
 import typer
 
@@ -41,6 +40,7 @@ from gitops_rollout.cli.options import (
     PipelineName,
     RelaxedRules,
     enum_parser,
+    options_from,
 )
 from gitops_rollout.cli.printing import console
 from gitops_rollout.cli.schema_options import lint_relax_option, parse_relax_option, read_crd_option
@@ -183,7 +183,8 @@ class ValidateOptions:
     ] = False
 
 
-def diff(**options: object) -> None:
+@options_from(DiffOptions)
+def diff(args: DiffOptions) -> None:
     """Show what a change restarts, in pods and GPUs, and which fields cause it.
 
     Specs are compared by meaning, so a reformatted spec is no change. Other objects that are added, changed
@@ -196,8 +197,6 @@ def diff(**options: object) -> None:
     Exit codes: 0 success, 2 bad usage, 3 some input was refused, 4 (with --exit-code) something restarts, a
     workload or object is removed, or something changed that could not be compared.
     """
-    # Typer passes one keyword argument per field of `DiffOptions`.
-    args = DiffOptions(**options)  # type: ignore[arg-type]
     with ExitStack() as stack:
         reader, (old, new) = _open_all(stack, args, (args.old, args.new), args.path)
         with console.spinner("Comparing"):
@@ -210,7 +209,8 @@ def diff(**options: object) -> None:
     raise typer.Exit(ExitCode.RESTARTS if args.exit_code and result.may_disrupt else ExitCode.FINE)
 
 
-def validate(*arguments: object, **options: object) -> None:
+@options_from(ValidateOptions)
+def validate(args: ValidateOptions) -> None:
     """Check specs and policies with the rules of a pass, and list every problem.
 
     Files and folders are judged together, as a pre-commit hook needs. It needs no cluster or settings file.
@@ -221,8 +221,6 @@ def validate(*arguments: object, **options: object) -> None:
 
     Exit codes: 0 everything is valid, 2 bad usage, 3 something is refused.
     """
-    # Typer passes one keyword argument per field of `ValidateOptions`.
-    args = ValidateOptions(*arguments, **options)  # type: ignore[arg-type]
     with ExitStack() as stack:
         reader, locations = _open_all(stack, args, args.paths)
         with console.spinner("Checking"):
@@ -275,12 +273,6 @@ def _summarize_unrelated(level: str, problems: Collection[Problem]) -> None:
     if lines:
         heading = f"{len(problems)} more, in folders without a workload; --all lists them:"
         console.show_message(level, "\n".join([heading, *lines]))
-
-
-# Typer reads a command's parameters from its signature.
-for _command, _options in ((diff, DiffOptions), (validate, ValidateOptions)):
-    vars(_command)["__signature__"] = inspect.signature(_options).replace(return_annotation=None)
-    _command.__annotations__ = get_type_hints(_options, include_extras=True)
 
 
 def _open_all(

@@ -6,7 +6,6 @@ package.
 """
 
 import asyncio
-import inspect
 import logging
 import signal
 import sys
@@ -14,13 +13,13 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 from pathlib import Path
 from socket import AF_INET, AF_INET6, create_server, socket
-from typing import TYPE_CHECKING, Annotated, get_type_hints
+from typing import TYPE_CHECKING, Annotated
 
 import typer
 from typer import Option
 
 from gitops_rollout.cli.commands.router_conformance import conformance
-from gitops_rollout.cli.options import OutputFormat, enum_parser, expand_home
+from gitops_rollout.cli.options import OutputFormat, enum_parser, expand_home, options_from
 from gitops_rollout.errors import BadSettings
 from gitops_rollout.report.pass_log import JsonLogFormatter, TextLogFormatter
 
@@ -106,13 +105,13 @@ class RouterOptions:
     ] = OutputFormat.TEXT
 
 
-def serve(**options: object) -> None:
+@options_from(RouterOptions)
+def serve(args: RouterOptions) -> None:
     """Run the reference router: a proxy that serves each request from one revision.
 
     It serves no request until it gets a router policy that names its revision. It answers /livez, /readyz
     and /metrics itself, and sends everything else to workers. After SIGTERM it drains, then exits.
     """
-    args = RouterOptions(**options)  # type: ignore[arg-type]
     handler = logging.StreamHandler(sys.stderr)
     handler.setFormatter(JsonLogFormatter() if args.log_format is OutputFormat.JSON else TextLogFormatter())
     logging.basicConfig(handlers=[handler], level=logging.INFO)
@@ -127,9 +126,6 @@ def serve(**options: object) -> None:
         asyncio.run(_serve_until_signal(config, Ports(requests, control, args.linger)))
 
 
-# Typer reads a command's parameters from its signature.
-vars(serve)["__signature__"] = inspect.signature(RouterOptions).replace(return_annotation=None)
-serve.__annotations__ = get_type_hints(RouterOptions, include_extras=True)
 router.command("serve")(serve)
 router.command("conformance")(conformance)
 

@@ -1,12 +1,11 @@
 """The `router conformance` command: test a router's management API and print the result of each check."""
 
 import asyncio
-import inspect
 import ssl
 from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
-from typing import TYPE_CHECKING, Annotated, get_type_hints
+from typing import TYPE_CHECKING, Annotated
 
 import typer
 from rich.markup import escape
@@ -16,7 +15,7 @@ from typer import Argument, Option
 from gitops_rollout.api.json_values import Object
 from gitops_rollout.api.policy.router_settings import ROUTER_POLICY_PATH
 from gitops_rollout.cli.exit_codes import ExitCode
-from gitops_rollout.cli.options import FormatOption, OutputFormat, expand_home
+from gitops_rollout.cli.options import FormatOption, OutputFormat, expand_home, options_from
 from gitops_rollout.cli.printing import console
 from gitops_rollout.errors import BadSettings
 from gitops_rollout.net.secrets import SecretReader
@@ -121,7 +120,8 @@ class ConformanceOptions:
     form: FormatOption = OutputFormat.TEXT
 
 
-def conformance(**options: object) -> None:
+@options_from(ConformanceOptions)
+def conformance(args: ConformanceOptions) -> None:
     r"""Test a router against the management API.
 
     Every check names the clause of the API that it tests. The suite starts test workers of two revisions,
@@ -134,7 +134,6 @@ def conformance(**options: object) -> None:
 
     Exit codes: 0 no check failed, 1 the test cannot run, 2 bad usage, 3 a check failed.
     """
-    args = ConformanceOptions(**options)  # type: ignore[arg-type]
     # Imported lazily: no other command needs the conformance suite.
     from gitops_rollout.router.conformance.setup import SetupOptions  # noqa: PLC0415
     from gitops_rollout.router.conformance.suite import CHECKS, Result, run_conformance_suite  # noqa: PLC0415
@@ -154,11 +153,6 @@ def conformance(**options: object) -> None:
     raise typer.Exit(
         ExitCode.REFUSED if any(outcome.result is Result.FAIL for outcome in outcomes) else ExitCode.FINE
     )
-
-
-# Typer reads a command's parameters from its signature.
-vars(conformance)["__signature__"] = inspect.signature(ConformanceOptions).replace(return_annotation=None)
-conformance.__annotations__ = get_type_hints(ConformanceOptions, include_extras=True)
 
 
 def _build_target(args: ConformanceOptions) -> "Target":

@@ -4,13 +4,12 @@ It needs no cluster, Git repository or network. This module reads the manifests 
 simulation is in the `simulate` package.
 """
 
-import inspect
 import os
 import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Annotated, get_type_hints
+from typing import Annotated
 
 import typer
 from rich.markup import escape
@@ -33,6 +32,7 @@ from gitops_rollout.cli.options import (
     OutputFormat,
     RelaxedRules,
     expand_home,
+    options_from,
 )
 from gitops_rollout.cli.printing import console
 from gitops_rollout.cli.schema_options import lint_relax_option, parse_relax_option, read_crd_option
@@ -122,7 +122,8 @@ class SimulateOptions:
     dynamo_version: DynamoVersionOption = None
 
 
-def simulate(**options: object) -> None:
+@options_from(SimulateOptions)
+def simulate(args: SimulateOptions) -> None:
     """Simulate a whole rollout without a cluster, and check its safety invariants.
 
     The plan, the commits and the gates are real. The cluster, its controller, the gateway, Argo CD or Flux,
@@ -136,7 +137,6 @@ def simulate(**options: object) -> None:
     Exit codes: 0 passed, 1 an invariant was violated or the rollout does not end, 2 bad usage, 3 input was
     refused.
     """
-    args = SimulateOptions(**options)  # type: ignore[arg-type]
     faults = _parse_faults(args.faults)
     try:
         with console.spinner("Simulating"):
@@ -154,11 +154,6 @@ def simulate(**options: object) -> None:
     else:
         _print_text(run, faults, args.seed)
     raise typer.Exit(ExitCode.FINE if run.succeeded else ExitCode.FAILED)
-
-
-# Typer reads a command's parameters from its signature.
-vars(simulate)["__signature__"] = inspect.signature(SimulateOptions).replace(return_annotation=None)
-simulate.__annotations__ = get_type_hints(SimulateOptions, include_extras=True)
 
 
 def _parse_faults(fault_names: str) -> Faults:
