@@ -48,7 +48,24 @@ def test_samples_keep_their_scrape_timestamps(prometheus: str) -> None:
     assert [at - after_noon(9).timestamp() for at, _ in series.samples] == [0, 15, 30, 45, 60]
 
 
-def test_basic_auth_works_over_tls_with_a_custom_ca(tmp_path: Path) -> None:
+def test_every_character_of_a_query_reaches_prometheus(prometheus):
+    value = "".join(map(chr, range(1, 128))).replace("`", "") + "%20%2B+ &step=1;é猫🙂"
+    query = f'label_replace(vector(1), "echo", `{value.replace("$", "$$")}`, "", "")'
+    (series,) = ask(MetricsSettings(prometheus), query)
+    assert series.labels == {"echo": value}
+
+
+@pytest.mark.parametrize(("no_proxy", "requests"), [("localhost", (1, 0)), ("127.0.0.1", (0, 1))])
+def test_the_proxy_variables_apply(monkeypatch, no_proxy, requests):
+    body = json.dumps(EMPTY_RESULT).encode()
+    with canned_server(body=body) as proxy, canned_server(body=body) as server:
+        monkeypatch.setenv("http_proxy", proxy.url)
+        monkeypatch.setenv("no_proxy", no_proxy)
+        ask(MetricsSettings(server.url))
+    assert (len(proxy.asked), len(server.asked)) == requests
+
+
+def test_basic_auth_works_over_tls_with_a_custom_ca(tmp_path: Path, monkeypatch) -> None:
     authority = trustme.CA()
     leaf = authority.issue_cert("127.0.0.1")
     leaf.private_key_and_cert_chain_pem.write_to_path(str(tmp_path / "server.pem"))
@@ -65,6 +82,8 @@ def test_basic_auth_works_over_tls_with_a_custom_ca(tmp_path: Path) -> None:
             ask(MetricsSettings(url, None, user, wrong, trusted))
         with pytest.raises(MetricsUnavailable, match="SSLError"):
             ask(MetricsSettings(url, None, user, password))
+        monkeypatch.setenv("REQUESTS_CA_BUNDLE", trusted)
+        assert ask(MetricsSettings(url, None, user, password))
 
 
 def test_a_token_and_a_tenant_are_headers(tmp_path: Path) -> None:
