@@ -66,13 +66,15 @@ def _complete_workload(workload: WorkloadReport, options: str) -> WorkloadReport
         fact: replace(finding, description=complete_text(finding.description, options, workload.key))
         for fact, finding in workload.seen.findings.items()
     }
-    return replace(
+    completed = replace(
         workload,
         notes=_complete(workload.notes, options, workload.key),
         problems=_complete(workload.problems, options, workload.key),
         blocked=_complete(workload.blocked, options, workload.key),
         seen=replace(workload.seen, findings=findings),
     )
+    # Few reports suggest a command, and copies of thousands take megabytes.
+    return workload if completed == workload else completed
 
 
 def _complete(

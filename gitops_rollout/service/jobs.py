@@ -59,6 +59,11 @@ def _has_reached_all(runner: PipelineRunner, report: Report) -> bool:
     return not (report.source_or_cluster_unreachable or (observer is not None and observer.is_unreachable))
 
 
+def _covers_all_workloads(report: Report) -> bool:
+    reported = {str(workload.key) for workload in report.workloads}
+    return not report.idle and reported.issuperset(report.skippable_workloads)
+
+
 @dataclass(frozen=True, slots=True)
 class ServiceJobs:
     """Runs the scheduled jobs and holds their results. Its methods are called from many threads."""
@@ -197,7 +202,7 @@ class ServiceJobs:
         """Record a pass on the status board and in the metrics, unless nothing is configured to read them.
 
         A pass reports only the workloads that changed, so the first call also loads the status of all of
-        them.
+        them, unless the pass has skipped none.
         """
         settings, now = self.active_settings.settings, datetime.now(UTC)
         if settings.listen is None and settings.metrics_listen is None and not settings.notify:
@@ -205,8 +210,10 @@ class ServiceJobs:
         # The baseline is the state of all workloads, against which the metrics count later changes. It is
         # missing after a start or a takeover; the board is also rebuilt if its command options changed.
         if not (self._is_on_board(report.pipeline) and self.metrics.has_baseline(report.pipeline)):
-            status = runner.status(now)
-            self._show_dry_run(runner, replace(status, failures=report.failures))
+            status = report
+            if not _covers_all_workloads(report):
+                status = runner.status(now)
+                self._show_dry_run(runner, replace(status, failures=report.failures))
             self.metrics.record_baseline(status)
             self.parking_monitors[report.pipeline] = ParkingMonitor()
             self.parking_monitors[report.pipeline].update_after_pass(status)

@@ -5,6 +5,7 @@ only one at a time.
 """
 
 import pickle
+import zlib
 from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass, field
 from typing import cast
@@ -13,17 +14,23 @@ from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.passthrough.workload_needs import WorkloadNeeds
 
 
-@dataclass(frozen=True, eq=False)
+@dataclass(eq=False)
 class PackedNeeds(Mapping[WorkloadKey, WorkloadNeeds | None]):
     """A mapping that builds a value anew on each access. The bytes never leave the process."""
 
     _packed: dict[WorkloadKey, bytes] = field(default_factory=dict)
+    _dictionary: bytes = b""
+    """The first value, for the compressor. Most of a pickle is class names, which the others repeat."""
 
     def __setitem__(self, key: WorkloadKey, needs: WorkloadNeeds | None) -> None:
-        self._packed[key] = pickle.dumps(needs)
+        raw = pickle.dumps(needs)
+        self._dictionary = self._dictionary or raw
+        compressor = zlib.compressobj(zdict=self._dictionary)
+        self._packed[key] = compressor.compress(raw) + compressor.flush()
 
     def __getitem__(self, key: WorkloadKey) -> WorkloadNeeds | None:
-        return cast(WorkloadNeeds | None, pickle.loads(self._packed[key]))  # noqa: S301
+        raw = zlib.decompressobj(zdict=self._dictionary).decompress(self._packed[key])
+        return cast(WorkloadNeeds | None, pickle.loads(raw))  # noqa: S301
 
     def __iter__(self) -> Iterator[WorkloadKey]:
         return iter(self._packed)
@@ -32,4 +39,6 @@ class PackedNeeds(Mapping[WorkloadKey, WorkloadNeeds | None]):
         return len(self._packed)
 
     def only(self, keys: Collection[WorkloadKey]) -> "PackedNeeds":
-        return PackedNeeds({key: packed for key, packed in self._packed.items() if key in keys})
+        return PackedNeeds(
+            {key: packed for key, packed in self._packed.items() if key in keys}, self._dictionary
+        )

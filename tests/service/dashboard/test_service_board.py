@@ -78,3 +78,14 @@ def test_a_blocked_workload_has_a_page_and_history_is_in_plain_words(world, serv
     page = service.get("/rollouts/test/serving/ms/calm")
     assert (page.status_code, "/codes/NEWER_FORMAT" in page.text) == (200, True)
     assert "Record the new revision" in service.get("/rollouts/test/serving/ms/chat").text
+
+
+@pytest.mark.parametrize("changed", [(), ("chat",), ("chat", "calm")])
+def test_a_restart_shows_all_workloads_however_many_its_pass_skips(world, service, caplog, changed):
+    service.tick()
+    for name in changed:
+        world.commit({f"specs/{name}.yaml": serving(name, image="engine:2")})
+    with run_service(service.passes.active_settings.settings, caplog) as restarted:
+        expected = {name: "WaitingForGate" if name in changed else "Stable" for name in ("chat", "calm")}
+        assert states(restarted) == expected
+        assert restarted.get("/metrics").text.count("rollout_state{") == 2
