@@ -5,7 +5,7 @@ from contextlib import contextmanager
 
 import pytest
 
-from tests.bench import abort, builds, cluster, run
+from tests.bench import abort, builds, cluster, peak_memory, run, soak
 from tests.bench.measuring import print_comparison_header, print_row
 
 
@@ -20,9 +20,12 @@ def unless_missing(part: str) -> Iterator[None]:
 
 print_comparison_header()
 run.print_rows()
+peak_memory.print_rows()
 abort.print_rows()
 for name, layout in builds.LAYOUTS.items():
     with unless_missing(name):
         builds.print_rows(layout)
+with unless_missing("soaking rollouts"):
+    soak.print_rows()
 with unless_missing("observed rollouts"):
     cluster.print_passes(cluster.print_rows())

@@ -59,8 +59,8 @@ def record_requests() -> Iterator[list[str]]:
         yield calls
 
 
-def run_pods(server: ApiServer, names: list[str]) -> None:
-    """Create one Ready pod for each workload, as its controller would."""
+def run_pods(server: ApiServer, names: list[str], group: int = 0) -> None:
+    """Create or replace the Ready pod of one group of each workload, as its controller would."""
 
     def run(name: str) -> None:
         live = server.ask(
@@ -70,7 +70,7 @@ def run_pods(server: ApiServer, names: list[str]) -> None:
         entry = role["entryTemplate"]
         pod_labels = {
             "name": name,
-            "group-name": f"{name}-0",
+            "group-name": f"{name}-{group}",
             "role": role["name"],
             "role-id": f"{role['name']}-0",
             "entry": "true",
@@ -82,75 +82,88 @@ def run_pods(server: ApiServer, names: list[str]) -> None:
             for container in entry["spec"]["containers"]
         ]
         pods = "/api/v1/namespaces/serving/pods"
-        body = {"metadata": {"name": f"{name}-0", "labels": labels}, "spec": {"containers": containers}}
+        body = {"metadata": {"name": f"{name}-{group}", "labels": labels}, "spec": {"containers": containers}}
+        server.ask("DELETE", f"{pods}/{name}-{group}")
         response = server.ask("POST", pods, body)
         assert response.status == 201, response.message
         ready = {"status": {"phase": "Running", "conditions": [{"type": "Ready", "status": "True"}]}}
-        assert server.ask("PATCH", f"{pods}/{name}-0/status", ready, MERGE).status == 200
+        assert server.ask("PATCH", f"{pods}/{name}-{group}/status", ready, MERGE).status == 200
 
     with ThreadPoolExecutor(4) as pool:
         list(pool.map(run, names))
 
 
-def measure_passes(server: ApiServer, folder: Path, many: int) -> dict[str, Pass]:
-    """Run the scenario with `many` workloads."""
-    install_crds(server, KTHENA, *ROUTES, *GATEWAYS)
-    for name in ("serving", "gitops-rollout"):
-        server.ask("POST", "/api/v1/namespaces", {"metadata": {"name": name}})
-    names = [f"chat-{number}" for number in range(many)]
-    source, output = folder / "source.git", folder / "output.git"
-    make_bare(source)
-    make_bare(output)
-    (folder / "kubeconfig").write_text(json.dumps(server.kubeconfig()), encoding="utf-8")
-    pipeline: dict[str, Any] = {
-        "source": {"url": str(source)},
-        "output": {"url": str(output)},
-        "kthena": "main",
-        "apply": True,
-        "cluster": {"context": "test", "kubeconfig": str(folder / "kubeconfig")},
-    }
-    settings = read_settings({"cache": str(folder / "cache"), "timeout": "30s", "pipelines": [pipeline]})
-    now = [datetime.now(UTC)]
+class Fleet:
+    """One pipeline that observes and applies `many` workloads. Its passes are 30 seconds apart."""
 
-    def commit(image: str, some: list[str]) -> None:
-        files = {f"specs/{name}.yaml": serving(name, replicas=1, image=image) for name in some}
-        commit_files(source, "main", dict(files))
+    def __init__(self, server: ApiServer, folder: Path, many: int) -> None:
+        install_crds(server, KTHENA, *ROUTES, *GATEWAYS)
+        for name in ("serving", "gitops-rollout"):
+            server.ask("POST", "/api/v1/namespaces", {"metadata": {"name": name}})
+        self.server, self.folder, self.now = server, folder, datetime.now(UTC)
+        self.names = [f"chat-{number}" for number in range(many)]
+        self.source, self.output = make_bare(folder / "source.git"), make_bare(folder / "output.git")
+        (folder / "kubeconfig").write_text(json.dumps(server.kubeconfig()), encoding="utf-8")
+        self.pipeline = {
+            "source": {"url": str(self.source)},
+            "output": {"url": str(self.output)},
+            "kthena": "main",
+            "apply": True,
+            "cluster": {"context": "test", "kubeconfig": str(folder / "kubeconfig")},
+        }
+        self.workloads = ()
 
-    def once(*, at_gates: int | None = None) -> Pass:
-        reports = []
+    def commit(self, image: str, replicas: int = 1, policy: str = "") -> None:
+        files = {
+            f"specs/{name}.yaml": serving(name, image, replicas=replicas, policy=policy)
+            for name in self.names
+        }
+        commit_files(self.source, "main", files)
+
+    def once(self, *, at_gates: int | None = None) -> Pass:
+        cache = str(self.folder / "cache")
+        settings = read_settings({"cache": cache, "timeout": "30s", "pipelines": [self.pipeline]})
 
         def run() -> None:
             with open_pipeline(settings, settings.pipelines[0]) as runner:
-                reports.append(runner.run_pass(now[0]))
+                self.workloads = runner.run_pass(self.now).workloads
 
-        now[0] += timedelta(seconds=30)
+        self.now += timedelta(seconds=30)
         with record_requests() as requests:
             cost = measure(run)
-        assert at_gates in (None, sum(bool(workload.gate_branch) for workload in reports[0].workloads))
+        assert at_gates in (None, sum(bool(workload.gate_branch) for workload in self.workloads))
         return Pass(cost, len(requests))
 
-    def best(*, at_gates: int) -> Pass:
-        runs = [once(at_gates=at_gates) for _ in range(RUNS)]
+    def best(self, *, at_gates: int) -> Pass:
+        runs = [self.once(at_gates=at_gates) for _ in range(RUNS)]
         return Pass(lowest(run.cost for run in runs), max(run.requests for run in runs))
 
-    commit("engine:1", names)
-    passes = {"publishes and applies all": once()}
-    run_pods(server, names)
-    once()
-    passes[AT_REST] = best(at_gates=0)
-    commit("engine:2", names)
-    passes["records a new revision of each"] = once()
-    passes["opens a gate for each"] = once(at_gates=many)
-    passes[WAITING] = best(at_gates=many)
-    return passes
 
-
-def print_rows(many: int = 1_000) -> dict[str, Pass]:
+@contextmanager
+def open_fleet(many: int) -> Iterator[Fleet]:
     with tempfile.TemporaryDirectory() as place:
         folder = Path(place)
         (folder / "server").mkdir()
         with serve(folder / "server") as server:
-            passes = measure_passes(server, folder, many)
+            yield Fleet(server, folder, many)
+
+
+def measure_passes(fleet: Fleet) -> dict[str, Pass]:
+    fleet.commit("engine:1")
+    passes = {"publishes and applies all": fleet.once()}
+    run_pods(fleet.server, fleet.names)
+    fleet.once()
+    passes[AT_REST] = fleet.best(at_gates=0)
+    fleet.commit("engine:2")
+    passes["records a new revision of each"] = fleet.once()
+    passes["opens a gate for each"] = fleet.once(at_gates=len(fleet.names))
+    passes[WAITING] = fleet.best(at_gates=len(fleet.names))
+    return passes
+
+
+def print_rows(many: int = 1_000) -> dict[str, Pass]:
+    with open_fleet(many) as fleet:
+        passes = measure_passes(fleet)
     subject = f"a pass, {many:,} observed rollouts wait at a gate"
     print_comparison(subject, passes[WAITING].cost, "a pass at rest", passes[AT_REST].cost, 5)
     return passes

@@ -1,9 +1,9 @@
 """Clocks and table printing that the benchmarks share."""
 
 import resource
-import subprocess
 import time
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
@@ -72,15 +72,16 @@ class PeakMemory:
     with_children: float
 
 
-def watch_memory(command: Sequence[str]) -> PeakMemory:
-    """Run a command, and sample its memory twenty times a second. This needs Linux."""
+def watch_memory(pid: int, action: Callable[[], object]) -> PeakMemory:
+    """Sample a process's memory twenty times a second while `action` runs. This needs Linux."""
     alone = together = 0.0
-    with subprocess.Popen(command) as process:
-        while process.poll() is None:
-            sizes = list(_resident_sizes(process.pid))
+    with ThreadPoolExecutor(1) as pool:
+        running = pool.submit(action)
+        while not running.done():
+            sizes = list(_resident_sizes(pid))
             alone, together = max([alone, *sizes[:1]]), max(together, sum(sizes))
             time.sleep(0.05)
-    assert process.returncode == 0, command
+        running.result()
     return PeakMemory(alone, together)
 
 

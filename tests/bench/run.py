@@ -1,4 +1,4 @@
-"""Measure passes, their memory and commands in a large fleet: `python -m tests.bench.run [SPECS]`."""
+"""Measure passes and commands in a large fleet: `python -m tests.bench.run [SPECS]`."""
 
 import json
 import subprocess
@@ -15,13 +15,11 @@ from gitops_rollout.pipeline.runner import open_pipeline
 from gitops_rollout.report.pass_report import Report
 from tests.bench.measuring import (
     Cost,
-    describe_goal,
     lowest,
     measure,
     print_comparison,
     print_comparison_header,
     print_row,
-    watch_memory,
 )
 from tests.cli.shell import start_process
 from tests.gitrepo import commit_files, git, make_bare
@@ -182,15 +180,6 @@ def commit_one(bare: Path, branch: str, path: str, content: str) -> None:
     git(bare, "update-ref", f"refs/heads/{branch}", commit)
 
 
-def run_first_passes(place: str, size: str) -> None:
-    """Publish everything and then one change. This runs in a process of its own, whose memory is watched."""
-    bench = Bench(Path(place), int(size))
-    (bench.place / "first-pass").write_text(str(measure(bench.once)), encoding="utf-8")
-    bench.settle()
-    commit_files(bench.source, "main", {spec_path(0): spec(0, "1.1")})
-    bench.publish_change()
-
-
 def print_command_rows(large: Bench) -> None:
     """Compare commands on a workload whose first gate is open with the same in a small fleet."""
     (large.place / "small").mkdir()
@@ -211,9 +200,7 @@ def print_command_rows(large: Bench) -> None:
 def print_rows(size: int = 10_000) -> None:
     with tempfile.TemporaryDirectory() as folder:
         bench = build(Path(folder), size)
-        script = f"import sys, {__spec__.name} as bench; bench.run_first_passes(*sys.argv[1:])"
-        memory = watch_memory([sys.executable, "-c", script, folder, str(size)])
-        first_pass = (bench.place / "first-pass").read_text(encoding="utf-8")
+        first_pass = measure(bench.once)
         idle, listings, changed, bare = [], [], [], []
         for number in range(1, RUNS + 1):
             bare.append(measure_git_change(bench, size - number))
@@ -229,8 +216,6 @@ def print_rows(size: int = 10_000) -> None:
     print_comparison(f"an idle pass, {specs}", lowest(idle), "two `git ls-remote`", lowest(listings), 1.5)
     print_comparison(f"a pass, one change among {specs}", lowest(changed), "bare git", lowest(bare), 2)
     print_row(f"the first pass, {specs}", "", first_pass, "", "", "")
-    for subject, peak in (("peak memory", memory.alone), ("peak memory with git", memory.with_children)):
-        print_row(f"{subject}, {specs}", "", f"{peak:.0f} MB", "", "", describe_goal(peak, 200, " MB"))
 
 
 if __name__ == "__main__":
