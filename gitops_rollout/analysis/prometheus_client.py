@@ -9,10 +9,7 @@ import base64
 import json
 from collections.abc import Mapping, Sequence
 from datetime import datetime, timedelta
-from functools import cached_property
 from pathlib import Path
-from string import ascii_letters, digits
-from urllib.parse import quote_plus
 
 from requests import Session
 
@@ -52,7 +49,6 @@ class PrometheusClient:
             raise BadSettings(f"metrics.caFile: {settings.ca_file} is not a file")
         self._settings, self._timeout_seconds = settings, timeout_seconds
         self._session, self._pauses = Session(), pauses or PAUSES
-        self._session.trust_env = False  # `_environment` reads it, once for all queries
         self._tenant = f"{settings.url} {settings.headers}"
 
     def at(self, query: str, moments: Sequence[datetime]) -> tuple[Series, ...]:
@@ -83,9 +79,9 @@ class PrometheusClient:
         }
         url = f"{self._settings.url}/api/v1/{endpoint}"
         try:
-            self._session.proxies, ca_file = self._environment
-            headers = {"Content-Type": "application/x-www-form-urlencoded", **self._request_headers()}
-            request = HttpRequest("POST", url, _encode_form(parameters), headers=headers, ca_file=ca_file)
+            request = HttpRequest(
+                "POST", url, parameters, headers=self._request_headers(), ca_file=self._settings.ca_file
+            )
             response = send_request(self._session, request, self._timeout_seconds)
             self._obey_retry_after(response)
             body = mapping(json.loads(response.body))
@@ -107,14 +103,6 @@ class PrometheusClient:
             if "PromQL info:" not in text(warning):
                 raise NoAnswer(f"it gives a partial result: {self._sanitize(warning)}")
         return _parse_matrix(body)
-
-    @cached_property
-    def _environment(self) -> tuple[dict[str, str], str | None]:
-        """The proxies and the CA file, as `requests` chooses them from the environment variables."""
-        url, ca_file = self._settings.url, self._settings.ca_file
-        with Session() as session:
-            found = session.merge_environment_settings(url, {}, None, ca_file, None)
-        return dict(found["proxies"]), found["verify"] if isinstance(found["verify"], str) else None
 
     def _obey_retry_after(self, response: HttpResponse) -> None:
         seconds = parse_retry_after(response.headers.get("Retry-After", ""))
@@ -142,18 +130,6 @@ class PrometheusClient:
         return sanitize_server_text(
             text(message), [_read_secret(secret) for secret in secrets if secret is not None]
         )
-
-
-def _encode_form(parameters: Mapping[str, str]) -> bytes:
-    """Encode like `urlencode`, which is slow for the kilobytes of a preset's query: it goes byte by byte."""
-    fields = []
-    for name, value in parameters.items():
-        escaped = value
-        # "%" and "+" come first, because the other replacements produce them.
-        for character in ("%", "+", *set(value).difference("%+", ascii_letters, digits)):
-            escaped = escaped.replace(character, quote_plus(character))
-        fields.append(f"{name}={escaped}")
-    return "&".join(fields).encode()
 
 
 def _parse_matrix(value: Object) -> tuple[Series, ...]:
