@@ -1,0 +1,6 @@
+apiVersion: v2
+name: gitops-rollout
+description: Gated rollouts for LLM serving specs kept in Git
+type: application
+version: 0.1.0
+appVersion: 0.1.0

@@ -1,0 +1,32 @@
+{{- if .Values.networkPolicy.enabled }}
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  {{- include "gitops-rollout.metadata" . | nindent 2 }}
+spec:
+  podSelector:
+    matchLabels: {app.kubernetes.io/name: gitops-rollout}
+  policyTypes: [Ingress, Egress]
+  egress:
+  - to:
+    - namespaceSelector:
+        matchLabels:
+          kubernetes.io/metadata.name: kube-system
+    ports:
+    - {protocol: UDP, port: 53}
+    - {protocol: TCP, port: 53}
+  - ports:
+    - {protocol: TCP, port: 443}
+    - {protocol: TCP, port: 22}
+    {{- if include "gitops-rollout.access" . | fromYaml }}
+    - {protocol: TCP, port: 6443}
+    {{- end }}
+  - to:
+    - namespaceSelector: {}
+    ports:
+    - {protocol: TCP, port: 9090}
+  {{- with .Values.networkPolicy.extraEgress }}{{ toYaml . | nindent 2 }}{{ end }}
+  {{- with .Values.networkPolicy.ingress }}
+  ingress: {{ toJson . }}
+  {{- end }}
+{{- end }}
