@@ -37,7 +37,7 @@ help:
 	@echo "make browser      install Debian's Chromium for the dashboard tests"
 	@echo "make base         build the Debian root in which the Dockerfile's steps are tested; needs root"
 	@echo "make bench        measure every performance goal"
-	@echo "make manifests    regenerate manifests/crds from the models, and the manifests that init --deploy copies"
+	@echo "make manifests    regenerate the CRDs, the JSON Schemas, and the manifests that init --deploy and the chart copy"
 	@echo "make codes        regenerate docs/reference/codes.md and the alerts of 'gitops-rollout explain'"
 	@echo "make docs         regenerate docs/internals/planner.md and docs/rollout.svg; takes minutes"
 	@echo "make lock         regenerate .ci/image.lock, the hashes of the image's Python packages"
@@ -105,7 +105,7 @@ bench: $(INSTALLED)
 	$(BIN)/python -m tests.bench
 
 manifests: $(INSTALLED)
-	$(BIN)/python manifests/generate.py
+	$(BIN)/python -m manifests.generate
 
 schemas: $(INSTALLED)
 	$(BIN)/python manifests/schemas.py "$${GITOPS_ROLLOUT_SHARED:-../shared}/data"

@@ -1,14 +1,18 @@
-"""Write manifests/crds from the models, and the package's copy of the manifests: `make manifests`.
+"""Write the CRDs and JSON Schemas, and the copies of the manifests for `init` and Helm: `make manifests`.
 
-Tests fail when either is out of date.
+Tests fail when one is out of date.
 """
 
 import json
+from collections.abc import Iterable
 from pathlib import Path
+
+import yaml
 
 from gitops_rollout.api.json_values import at
 from gitops_rollout.api.policy.crds import build_crds
 from gitops_rollout.documents.emit import emit
+from manifests.json_schemas import build_policy_schema, build_settings_schema, build_values_schema
 
 ROOT = Path(__file__).parent.parent
 BUNDLE = ROOT / "gitops_rollout/onboarding/deploy/shipped.json"
@@ -21,11 +25,34 @@ _BUNDLED = (
     "deploy/monitoring",
     "manifests/rbac",
 )
+CHART = ROOT / "deploy/chart"
+_IN_CHART = (
+    "deploy/components/*/rights.yaml",
+    "deploy/monitoring/*",
+    "deploy/overlays/replicas/rights.yaml",
+    "manifests/rbac/*/roles.yaml",
+)
 
 
 def render_bundle() -> str:
     """Return the files from which `init --deploy` writes an installation, as JSON with one file a line."""
-    paths = sorted(path for folder in _BUNDLED for path in (ROOT / folder).rglob("*") if path.is_file())
+    return _bundle(f"{folder}/**/*" for folder in _BUNDLED)
+
+
+def render_json_files() -> dict[Path, str]:
+    defaults = yaml.safe_load((CHART / "values.yaml").read_text(encoding="utf-8"))
+    schemas = {
+        ROOT / "gitops_rollout/api/json_schemas/settings.json": build_settings_schema(),
+        ROOT / "gitops_rollout/api/json_schemas/policy.json": build_policy_schema(),
+        CHART / "values.schema.json": build_values_schema(defaults),
+    }
+    # On one line, because `init` adds them to the user's first pull request.
+    files = {path: json.dumps(schema) + "\n" for path, schema in schemas.items()}
+    return files | {BUNDLE: render_bundle(), CHART / "shipped.json": _bundle(_IN_CHART)}
+
+
+def _bundle(patterns: Iterable[str]) -> str:
+    paths = sorted(path for pattern in patterns for path in ROOT.glob(pattern) if path.is_file())
     files = {path.relative_to(ROOT).as_posix(): path.read_text(encoding="utf-8") for path in paths}
     return json.dumps(files, indent=0) + "\n"
 
@@ -34,4 +61,5 @@ if __name__ == "__main__":
     for crd in build_crds():
         path = Path(__file__).parent / "crds" / f"{at(crd, 'metadata', 'name')}.yaml"
         path.write_text(emit(crd), encoding="utf-8")
-    BUNDLE.write_text(render_bundle(), encoding="utf-8")
+    for path, content in render_json_files().items():
+        path.write_text(content, encoding="utf-8")

@@ -65,6 +65,7 @@ COMMANDS = (
         "Import earlier revisions from Kthena.",
         SETUP_PANEL,
     ),
+    CommandEntry("schemas", "schemas:schemas", "Write JSON Schemas for your editor.", SETUP_PANEL),
     CommandEntry("export", "export:export", "Write plain manifests, to stop using this tool.", SETUP_PANEL),
     CommandEntry(
         "validate", "diff_and_validate:validate", "Check specs and policies for errors.", PREVIEW_PANEL

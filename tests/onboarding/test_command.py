@@ -20,7 +20,7 @@ def test_nothing_is_overwritten_or_pushed(user):
     before = gitrepo.branches(user.origin)
     user("init")
     assert run("init").code == 2
-    assert new_files(user) == ["?? gitops-rollout.yaml", "?? specs/chat-rollout-2.yaml"]
+    assert new_files(user) == ["?? .schemas/", "?? gitops-rollout.yaml", "?? specs/chat-rollout-2.yaml"]
     assert gitrepo.branches(user.origin) == before
 
 
@@ -31,7 +31,8 @@ def test_commit_holds_only_the_new_files_and_is_not_pushed(user):
     user.git("add", "staged")
     assert "also commit specs/draft.txt" in user("init", "--commit").out
     committed = user.git("show", "--name-only", "--format=").split()
-    assert committed == ["gitops-rollout.yaml", "specs/chat-rollout.yaml"]
+    schemas = [f".schemas/gitops-rollout-{name}.json" for name in ("policy", "settings")]
+    assert committed == [*schemas, "gitops-rollout.yaml", "specs/chat-rollout.yaml"]
     assert sorted(new_files(user)) == [" M notes", "?? specs/draft.txt", "A  staged"]
     assert gitrepo.branches(user.origin) == before
 
@@ -63,7 +64,7 @@ def test_dry_run_prints_the_files_of_a_new_workload(user):
     user.has({"specs/chat.yaml": serving()})
     user("init", "--no-policy")
     assert "kind: RevisionRollout" in user("init", "--dry-run").out
-    assert new_files(user) == ["?? gitops-rollout.yaml"]
+    assert new_files(user) == ["?? .schemas/", "?? gitops-rollout.yaml"]
 
 
 def test_failure_to_write_leaves_no_file(user):

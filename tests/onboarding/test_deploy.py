@@ -1,6 +1,5 @@
 """Test the folder that `init --deploy` writes. tests/manual/test_production.py installs and runs it."""
 
-import runpy
 import subprocess
 
 import pytest
@@ -13,7 +12,7 @@ from gitops_rollout.onboarding.deploy.sync import SyncTool, detect_sync_tool
 from gitops_rollout.onboarding.proposal.cluster_facts import ClusterFacts
 from tests.cli.shell import run
 from tests.onboarding.specs import serving
-from tests.project.checkout import ROOT, build_kustomization
+from tests.project.checkout import build_kustomization
 
 URL = "https://git.example.com:3000/team/specs.git"
 LOGIN = {"passwordFile": "/home/ada/token"}
@@ -71,13 +70,6 @@ def run_secrets_script(folder, **files):
         ["sh", folder / "create-secrets.sh"], env=environment, check=True, stdin=subprocess.DEVNULL
     )
     return [line for line in log.read_text().splitlines() if " create " in line]
-
-
-def test_the_bundled_manifests_are_up_to_date():
-    generator = runpy.run_path(str(ROOT / "manifests/generate.py"))
-    assert generator["BUNDLE"].read_text(encoding="utf-8") == generator["render_bundle"](), (
-        "run make manifests"
-    )
 
 
 def test_one_overlay_has_forge_cluster_prometheus_and_authority(tmp_path):

@@ -1,8 +1,10 @@
 """Generate the CRDs of our own kinds from their pydantic models.
 
-The CRDs serve editors, `kubectl explain` and API servers; only `cluster: {status: true}` needs one installed.
+The CRDs serve `kubectl explain` and API servers; only `cluster: {status: true}` needs one installed.
 Rules that a schema cannot express (rising shares, reserved step names) are checked when the source is read.
 """
+
+from pydantic import BaseModel
 
 from gitops_rollout.api.json_values import Json, Object, mapping, sequence
 from gitops_rollout.api.policy.calendar_schema import FreezeModel
@@ -12,6 +14,13 @@ from gitops_rollout.api.policy.probe_requests import RequestsModel
 from gitops_rollout.api.policy.schema import PolicyModel, RolloutModel
 from gitops_rollout.api.spelling.choices import choice_pattern
 
+MODELS_BY_KIND: dict[str, type[BaseModel]] = {
+    "RolloutPolicy": PolicyModel,
+    "RevisionRollout": RolloutModel,
+    "Freeze": FreezeModel,
+    "ChartRelease": ReleaseSpec,
+    "ProbeRequests": RequestsModel,
+}
 _VERSION = "v1alpha1"
 _COPIED_KEYWORDS = (
     "type",
@@ -32,15 +41,16 @@ _PRESERVE = "x-kubernetes-preserve-unknown-fields"
 def build_crds() -> tuple[Object, ...]:
     """Return the CRDs of RolloutPolicy, RevisionRollout, Freeze, ChartRelease and ProbeRequests, in order."""
     return (
-        _build_crd("RolloutPolicy", "rolloutpolicies", "Cluster", PolicyModel.model_json_schema()),
-        _build_crd("RevisionRollout", "revisionrollouts", "Namespaced", RolloutModel.model_json_schema()),
-        _build_crd("Freeze", "freezes", "Cluster", FreezeModel.model_json_schema()),
-        _build_crd("ChartRelease", "chartreleases", "Namespaced", ReleaseSpec.model_json_schema()),
-        _build_crd("ProbeRequests", "proberequests", "Cluster", RequestsModel.model_json_schema()),
+        _build_crd("RolloutPolicy", "rolloutpolicies", "Cluster"),
+        _build_crd("RevisionRollout", "revisionrollouts", "Namespaced"),
+        _build_crd("Freeze", "freezes", "Cluster"),
+        _build_crd("ChartRelease", "chartreleases", "Namespaced"),
+        _build_crd("ProbeRequests", "proberequests", "Cluster"),
     )
 
 
-def _build_crd(kind: str, plural: str, scope: str, schema: Object) -> Object:
+def _build_crd(kind: str, plural: str, scope: str) -> Object:
+    schema = MODELS_BY_KIND[kind].model_json_schema()
     root: Object = {
         "type": "object",
         "description": str(schema["description"]),

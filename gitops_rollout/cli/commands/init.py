@@ -11,6 +11,7 @@ from gitops_rollout.api.settings.settings import ConfigMapMode, Settings
 from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.cli.init import options, printing
 from gitops_rollout.cli.init.deployment import Target, add_deployment, over_https, parse_target
+from gitops_rollout.cli.init.editor_support import SCHEMA_FOLDER, link_schemas, list_missing_schemas
 from gitops_rollout.cli.init.next_steps import COMMIT_MESSAGE, PROPOSAL_FOLDER, NextSteps
 from gitops_rollout.cli.options import (
     DynamoOption,
@@ -203,10 +204,14 @@ def _write_and_report(
     settings_file = {config: emit(proposal.settings, sort=False)} if opened else {}
     files = {**(new_files if writes_files or dry_run else {}), **settings_file}
     installed = steps.deployment.files if steps.deployment else {}
+    schemas: dict[Path, str] = {}
+    if opened and checkout and writes_files:
+        files, schemas = link_schemas(files, checkout.root, config), list_missing_schemas(checkout.root)
+        steps = replace(steps, schemas=tuple(schemas))
     if not dry_run:
-        with _creating(files | installed, config):
+        with _creating(files | installed | schemas, config):
             if commit and checkout and (paths := checkout.paths_of(files | installed)):
-                commit_new_files(checkout.root, paths, COMMIT_MESSAGE)
+                commit_new_files(checkout.root, paths + steps.list_schemas_to_commit(), COMMIT_MESSAGE)
     if opened:
         printing.warn_of_source(opened)
     console.show_problems(proposal.problems, ())
@@ -225,6 +230,7 @@ def _write_and_report(
     heading = "Wrote and committed" if commit and checkout and checkout.paths_of([config]) else "Wrote"
     folders = [f"{steps.deployment.folder}/"] if steps.deployment else []
     written = [*settings_file, *folders, *(new_files if writes_files else ())]
+    written += [f"{os.path.relpath(folder / SCHEMA_FOLDER)}/"] if schemas else []
     printing.show_sections([(heading, [first_few(written, _MAX_LISTED_FILES)])])
     printing.show_next_steps(proposal, steps)
 

@@ -9,6 +9,7 @@ from pathlib import Path
 from gitops_rollout.api.json_values import Json, at, sequence, text
 from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.cli.init.deployment import Deployment
+from gitops_rollout.cli.init.editor_support import SCHEMA_FOLDER
 from gitops_rollout.git.user_checkout import list_uncommitted
 from gitops_rollout.onboarding.policies import POLICY_FOLDER
 from gitops_rollout.onboarding.proposal.result import Proposal
@@ -32,6 +33,7 @@ class NextSteps:
     writes_files: bool
     is_committed: bool
     deployment: Deployment | None = None
+    schemas: tuple[Path, ...] = ()
 
     def lines(self) -> Iterator[str]:
         """Yield commands and comments."""
@@ -58,6 +60,12 @@ class NextSteps:
         yield "# Then change a spec, commit and push: the next pass opens its gate."
         yield "# `run` repeats the pass, `plan` previews it, and `doctor` checks the setup."
 
+    def list_schemas_to_commit(self) -> list[str]:
+        """Return the schemas that were written, unless the checkout ignores them."""
+        if self.checkout is None or not (paths := self.checkout.paths_of(self.schemas)):
+            return []
+        return list_uncommitted(self.checkout.root, paths)
+
     @property
     def _pipelines(self) -> list[Json]:
         return list(sequence(self.proposal.settings["pipelines"]))
@@ -76,12 +84,13 @@ class NextSteps:
         git = "git" if is_inside else f"git -C {shlex.quote(str(checkout.root))}"
         paths = [text(path) for found in self._pipelines for path in sequence(at(found, "source", "paths"))]
         installed = checkout.paths_of([self.deployment.folder] if self.deployment else [])
-        own = {*self.proposal.files, *checkout.paths_of([self.config])}
+        own = {*self.proposal.files, *checkout.paths_of([self.config, *self.schemas])}
         if others := [name for name in list_uncommitted(checkout.root, paths) if name not in own]:
             yield f"# Passes read only commits, so also commit {_printable(first_few(others))}."
         if not self.is_committed:
             if not (new := [*self.proposal.files, *installed]):
                 return
+            new += [SCHEMA_FOLDER] if self.list_schemas_to_commit() else []
             start = Path.cwd() if is_inside else checkout.root
             names = [os.path.relpath(checkout.root / name, start) for name in new]
             yield f"{git} add -- {shlex.join(names)}"
