@@ -69,7 +69,8 @@ def _may_act_without_merge(inputs: PlanInput, published: PublishedState) -> bool
     """Return whether a deadline or an abort may move traffic or stop pods, which the cluster can forbid."""
     state = published.file.state
     is_shared_and_routed = state.published.has_traffic and not state.graphs
-    return state.has_deadlines or (inputs.command is not None and is_shared_and_routed)
+    has_deadlines = state.has_deadlines or state.cleans_up_at_deadline
+    return has_deadlines or (inputs.command is not None and is_shared_and_routed)
 
 
 def _needs_live_counts(inputs: PlanInput, published: PublishedState) -> bool:

@@ -22,7 +22,7 @@ from gitops_rollout.report.conditions import (
 from gitops_rollout.report.pass_report import WorkloadReport
 from gitops_rollout.report.reasons import DISPLAYS, SERVICE, SPEC_OWNER, Reason, Trait, Wait
 from gitops_rollout.rollout.state.facts import Answer, FactType
-from gitops_rollout.rollout.state.gate import COMPLETE, REPLICAS
+from gitops_rollout.rollout.state.gate import COMPLETE, REPLICAS, is_cleanup
 from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.state.timestamps import format_timestamp
 from gitops_rollout.rollout.strategies.candidate_size import describe_candidate_size
@@ -180,6 +180,8 @@ def _message_for_reason(reason: Reason, report: WorkloadReport, state: State) ->
     template, missing_proof = display.message, describe_unproven(report)
     if reason == Reason.WAITING_FOR_GATE and gate == COMPLETE:
         template = "all replicas are set to {offered}; it becomes stable when you confirm that they run it"
+    elif reason == Reason.SOAKING and gate == COMPLETE and state.cleans_up_at_deadline:
+        template = "{offered} serves all traffic, and becomes stable when the old pods have had time to stop"
     is_automatic = report.follows or missing_proof
     message = template.format(
         stable=_display_name(report, state.stable),
@@ -338,6 +340,11 @@ def _waiting_for_gate(report: WorkloadReport, options: str) -> Wait:
 def _gate_passes_at_deadline(report: WorkloadReport) -> bool:
     """Return whether the gate is one that a rollback passes automatically after a deadline.
 
-    These are the gates that move traffic back and that remove the drained replicas.
+    These are the gates that move traffic back and that remove the drained replicas, and those that
+    `cleanup: Deadline` covers.
     """
-    return report.gate is not None and report.state is not None and report.state.has_deadlines
+    gate, state = report.gate, report.state
+    if gate is None or state is None:
+        return False
+    is_held = any(note.code in ("CLEANUP_HELD", "LABEL_SHARED") for note in report.notes)
+    return state.has_deadlines or (is_cleanup(state, gate) and not is_held)

@@ -24,7 +24,7 @@ from gitops_rollout.api.workload import Spec
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.revision.history import History
 from gitops_rollout.rollout.controller_profile import is_gate_open
-from gitops_rollout.rollout.phases import adoption, due_gate, notes, parking, timing
+from gitops_rollout.rollout.phases import adoption, cleanup, due_gate, notes, parking, timing
 from gitops_rollout.rollout.phases.blocked import apply_safe_changes
 from gitops_rollout.rollout.phases.commands import baselines, dispatch, rollback
 from gitops_rollout.rollout.phases.observation import advance, autoscaler, stuck_rollback
@@ -68,6 +68,7 @@ PHASES: tuple[Phase, ...] = (
     retire_orphans,  # remove objects that were committed without approval
     advance.act_on_observation,  # advance or roll back based on cluster observations
     rollback.continue_at_deadline,  # move the traffic of a `rollback --now` without a merge
+    cleanup.clean_up_at_deadline,  # remove unused pods and objects without a merge
     pool_lifecycle.retire_pickers,  # remove the endpoint pickers that no route needs
     parking.update_parking,  # postpone the parking partition while it would do harm
     config_maps.release_plain_names,  # point former revisions at the copies of their ConfigMaps
@@ -98,7 +99,7 @@ class Progress:
     unproven: tuple[Fact, ...] = ()
     """The facts and external verdicts that the gate still needs. Under Manual proof, only verdicts."""
     follows: bool = False
-    """Whether the gate needs no approval and is taken as soon as its facts are observed."""
+    """Whether the gate needs no approval and is taken once its facts are observed, or at its deadline."""
     stuck: str = ""
     """A description of the facts that are still missing after the progress deadline, or ""."""
     seen: Observation = EMPTY_OBSERVATION
@@ -309,7 +310,11 @@ def _finish_plan(inputs: PlanInput, builder: PlanBuilder) -> Plan:
         hold=gate_timing.hold,
         waits_since=gate_timing.waits_since,
         unproven=missing,
-        follows=gate is not None and advance.is_taken_automatically(inputs, builder, gate),
+        follows=gate is not None
+        and (
+            advance.is_taken_automatically(inputs, builder, gate)
+            or cleanup.needs_no_review(inputs, builder, gate)
+        ),
         stuck=advance.describe_stuck(inputs, builder, gate),
         waits_for_scaling=builder.waits_for_scaling and gate is not None and timing.is_advancing(gate),
         takes_proven_gate=builder.takes_proven_gate,
@@ -375,5 +380,5 @@ def hold_gate_without_source(kind: Kind, planned: Plan, gate_refs: Mapping[str, 
         return planned
     if is_gate_open(gate, gate_refs):
         return planned
-    hold = Hold(HoldKind.SOURCE_UNREADABLE, "the source, which is unreadable now")
+    hold = timing.SOURCE_UNREADABLE
     return replace(planned, closed=hold.message, hold=hold)

@@ -15,7 +15,7 @@ from gitops_rollout.api.workload import Thresholds
 from gitops_rollout.cluster.observe.replicas.live import count_replicas
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.output.workload_folder import FolderAtCommit
-from gitops_rollout.rollout.state.model import State
+from gitops_rollout.rollout.state.model import RolloutApproval, State
 from gitops_rollout.rollout.state.rollout_file import folder_digest
 from gitops_rollout.rollout.strategies.graphs import graph_name_of
 from gitops_rollout.rollout.traffic import routing
@@ -132,6 +132,8 @@ class Ledger:
     The controller may have made such a revision its current one, and then re-creates protected pods from it
     until another revision is fully rolled out.
     """
+    approved_rollouts: frozenset[RolloutApproval] = frozenset()
+    """The attempts and policies for which a user merged a gate that approves all steps."""
     forced_blindly: bool = False
     """Whether a deadline ended a wait while the service could not see the pods or the route."""
     candidate_lost_pods: bool = False

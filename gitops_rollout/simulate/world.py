@@ -19,7 +19,7 @@ from gitops_rollout.api.policy.gateway import Gateway as GatewaySettings
 from gitops_rollout.api.policy.strategy import uses_component_partitions
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.rollout.state.facts import Observation
-from gitops_rollout.rollout.state.model import State
+from gitops_rollout.rollout.state.model import RolloutApproval, State
 from gitops_rollout.rollout.state.partition_math import lowest_partition
 from gitops_rollout.rollout.strategies.graphs import published_text
 from gitops_rollout.rollout.traffic import routing
@@ -327,6 +327,10 @@ class World:
         # Every revision in the first commit, or in a user's commit (a merge or an edit), is approved.
         if not by_service or before is None:
             ledger = replace(ledger, approved_revisions=ledger.approved_revisions | rendered)
+        merged = after.folder.file.approved if after.folder.file and not by_service else None
+        if merged is not None and "policy" in merged.allows:
+            approval = RolloutApproval(merged.attempt, merged.revision, str(merged.allows["policy"]))
+            ledger = replace(ledger, approved_rollouts=ledger.approved_rollouts | {approval})
         if state is None:
             return ledger
         ledger = replace(

@@ -100,7 +100,7 @@ def test_the_folder_annotation_is_a_flag(value, expected):
         ("steps: ['010', 100%]", "a count of at least 1"),
         ("steps: [{replicas: 100%, traffic: {weight: 12.5%}}]", "a whole percentage"),
         ("checks: [{name: q, query: up, max: 500m}]", "500ms or 2min"),
-        ("gate: manual", "'manual' is not known; write Merge or Automatic"),
+        ("gate: manual", "'manual' is not known; write Merge, Once or Automatic"),
         ("suspend: '1'", "expected true or false"),
         ("rollbackWindow: 'true'", "expected a whole number"),
         ("windows: [{cron: 0 9 * * *, duration: 8h, tz: CST}]", "is not a time zone"),

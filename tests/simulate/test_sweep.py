@@ -49,6 +49,27 @@ def test_users_report_external_checks(proof, bad_answers, expected):
     assert outcome(sweep_source("groups", "external", proof), bad_answers=bad_answers) == expected
 
 
+@pytest.mark.slow
+@pytest.mark.parametrize("shape", SHAPES if LONG else ["groups-routed"])
+@pytest.mark.parametrize(("bad_answers", "expected"), [(0, "promoted"), (1, "rolled back")])
+def test_checks_decide_a_rollout_that_is_approved_once(shape, bad_answers, expected):
+    assert outcome(sweep_source(shape, "once"), bad_answers=bad_answers) == expected
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("shape", ["parallel-routed", *(["parallel", "new-graph-routed"] if LONG else [])])
+def test_cleanup_at_the_deadline_keeps_the_invariants(shape):
+    assert outcome(sweep_source(shape, "cleanup", "Manual")) == "promoted"
+
+
+@pytest.mark.slow
+def test_parallel_rollout_with_cleanup_survives_an_unreadable_source():
+    source = sweep_source("parallel-routed", "cleanup", "Manual")
+    simulation = prepare_simulation(source, Faults.parse("some,reverts,obstacles"), 2)
+    list(simulation.snapshots())
+    assert (simulation.world.violations, simulation.unfinished_reason) == ([], "")
+
+
 def test_rollback_to_a_broken_stable_names_the_operator():
     simulation, _ = run_with_faults(sweep_source("groups", "soak"), crash_loop=1, broken_stable=1)
     assert simulation.world.violations == []

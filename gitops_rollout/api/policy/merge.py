@@ -14,7 +14,13 @@ from pathlib import PurePosixPath
 from typing import Any, TypeAlias
 
 from gitops_rollout.api.policy.fields import reorder
-from gitops_rollout.api.policy.parsing import NO_AUTOMATIC, POLICY_ANNOTATION, RevisionRollout, RolloutPolicy
+from gitops_rollout.api.policy.parsing import (
+    NEEDS_CLUSTER,
+    NO_AUTOMATIC,
+    POLICY_ANNOTATION,
+    RevisionRollout,
+    RolloutPolicy,
+)
 from gitops_rollout.api.policy.policy import (
     COUNTS_NEED_REPLICAS,
     DOCUMENT_FIELDS,
@@ -203,8 +209,9 @@ def _contradictions(steps: Sequence[Step], values: Mapping[str, object]) -> Iter
         (unobserved and values["deletion"] is Deletion.AUTOMATIC, "deletion", NO_AUTOMATIC),
         (unobserved and managed, "routerPolicy", _ROUTERS_NEED_CLUSTER),
         *(
-            (unobserved and step.gate is GateMode.AUTOMATIC, f"steps[{index}].gate", NO_AUTOMATIC)
+            (unobserved, f"steps[{index}].gate", NEEDS_CLUSTER.format(step.gate))
             for index, step in enumerate(steps)
+            if step.gate is not GateMode.MERGE
         ),
     )
     yield from (

@@ -47,10 +47,11 @@ FOLDER_ANNOTATION = f"{GROUP}/folder"
 _MODEL_ATTRIBUTES = {to_camel(attribute): attribute for attribute in RolloutModel.model_fields}
 WORKLOAD_ONLY_FIELDS = tuple(sorted(_MODEL_ATTRIBUTES.keys() - map(to_camel, PolicyModel.model_fields)))
 """Fields that a RevisionRollout may have and a RolloutPolicy may not."""
-NO_AUTOMATIC = (
-    "Automatic needs proof: Cluster, but the proof is Manual. Write proof: Cluster (with `cluster:` in the "
-    "settings), or remove Automatic"
+NEEDS_CLUSTER = (
+    "{0} needs proof: Cluster, but the proof is Manual. Write proof: Cluster (with `cluster:` in the "
+    "settings), or remove {0}"
 )
+NO_AUTOMATIC = NEEDS_CLUSTER.format(GateMode.AUTOMATIC)
 
 _Model = TypeVar("_Model", bound=PolicyModel)
 
@@ -249,8 +250,8 @@ def _workload_field_problems(model: RolloutModel) -> Iterator[Problem]:
 
 
 def _automatic_problems(model: PolicyModel) -> Iterator[Problem]:
-    """Yield a problem for each field that is set to Automatic, which needs `proof: Cluster`."""
-    automatic = [f"steps[{i}].gate" for i, step in enumerate(model.steps or []) if step.gate == "Automatic"]
-    automatic += [name for name in ("gate", "deletion") if getattr(model, name) == "Automatic"]
-    for path in automatic:
-        yield Problem(path=path, code="POLICY_INVALID", message=NO_AUTOMATIC)
+    """Yield a problem for each field that is set to Automatic or Once, which need `proof: Cluster`."""
+    of_steps = [(f"steps[{index}].gate", step.gate) for index, step in enumerate(model.steps or [])]
+    for path, value in (*of_steps, ("gate", model.gate), ("deletion", model.deletion)):
+        if value in ("Automatic", "Once"):
+            yield Problem(path=path, code="POLICY_INVALID", message=NEEDS_CLUSTER.format(value))

@@ -44,7 +44,20 @@ class GateMode(StrEnum):
     """How a step is approved: by a person who merges its gate, or automatically once its conditions hold."""
 
     MERGE = "Merge"
+    ONCE = "Once"
+    """One merge approves all steps with this mode, for that attempt and policy."""
     AUTOMATIC = "Automatic"
+
+    @property
+    def strictness(self) -> int:
+        return (GateMode.AUTOMATIC, GateMode.ONCE, GateMode.MERGE).index(self)
+
+
+class Cleanup(StrEnum):
+    """How the gates that only remove unused pods and objects pass under Manual proof."""
+
+    MERGE = "Merge"
+    DEADLINE = "Deadline"
 
 
 class Proof(StrEnum):
@@ -159,6 +172,7 @@ STEP_ALL = Step("all", Share(100, percent=True))
 
 _PROOFS = (Proof.MANUAL, Proof.CLUSTER)
 _DELETIONS = (Deletion.AUTOMATIC, Deletion.GATE, Deletion.KEEP)
+_CLEANUPS = (Cleanup.DEADLINE, Cleanup.MERGE)
 _STEPS = list_of(Codec(_step_to_json, _step_from_json, lambda step: f"{step.name}: {step.replicas}"))
 _CHECKS = list_of(Codec(Check.to_json, Check.from_json, lambda check: check.name))
 _WINDOWS = list_of(object_of(Window), shown_empty="always")
@@ -216,6 +230,7 @@ class Policy:
     )
     failure_threshold: int = declare("failureThreshold", FAILURE_THRESHOLD, NUMBER, Weaker.HIGHER)
     """The number of container restarts, or losses of readiness, that roll a candidate back."""
+    cleanup: Cleanup = declare("cleanup", Cleanup.MERGE, choice_of(Cleanup), _CLEANUPS)
 
     def __post_init__(self) -> None:
         fault = next(step_faults((step.name, step.replicas) for step in self.steps), None)
@@ -231,6 +246,12 @@ class Policy:
             raise ValueError(f"steps: {COUNTS_NEED_REPLICAS}")
         if self.proof is Proof.MANUAL and self.first_automatic_field:
             raise ValueError(f"{self.first_automatic_field}: Automatic needs proof: Cluster")
+        if self.proof is Proof.MANUAL and self.approves_once:
+            raise ValueError("gate: Once needs proof: Cluster")
+
+    @property
+    def approves_once(self) -> bool:
+        return any(step.gate is GateMode.ONCE for step in self.steps)
 
     @property
     def first_automatic_field(self) -> str:
@@ -326,6 +347,7 @@ class PolicyFields:
     parking: bool | None = None
     router_policy: RouterSettings | None = None
     failure_threshold: int | None = None
+    cleanup: Cleanup | None = None
 
 
 BUILT_IN_POLICY = Policy()

@@ -221,11 +221,11 @@ class StepModel(DocumentModel):
     )
     name: str | None = Field(None, description="Name of the step's gate; derived from its value by default.")
     soak: Duration | None = Field(None, description="Minimum time that the candidate stays at this step.")
-    gate: Literal["Merge", "Automatic"] | None = Field(
+    gate: Literal["Merge", "Once", "Automatic"] | None = Field(
         None,
         description=(
-            "Merge: a person merges the step's pull request. Automatic: the step is taken once its proofs "
-            "and checks pass."
+            "Merge: a person merges the step's pull request. Once: one merge approves all steps with this "
+            "value. Automatic: the step is taken once its proofs and checks pass."
         ),
     )
     traffic: TrafficModel | None = Field(
@@ -280,8 +280,15 @@ class PolicyModel(DocumentModel):
         ),
     )
     soak: Duration | None = Field(None, description="Default soak of the steps, such as 30m.")
-    gate: Literal["Merge", "Automatic"] | None = Field(
-        None, description="Default gate of the steps. Automatic is refused under Manual proof."
+    gate: Literal["Merge", "Once", "Automatic"] | None = Field(
+        None, description="Default gate of the steps. Once and Automatic are refused under Manual proof."
+    )
+    cleanup: Literal["Merge", "Deadline"] | None = Field(
+        None,
+        description=(
+            "Parallel under Manual proof. Deadline: the gates that only remove unused pods and objects pass "
+            "after timeouts.drain, without a merge."
+        ),
     )
     proof: Literal["Manual", "Cluster"] | None = Field(
         None,

@@ -21,7 +21,7 @@ from gitops_rollout.api.duration import format_duration
 from gitops_rollout.api.policy.calendar import Window
 from gitops_rollout.api.policy.checks import Check, OnFailure
 from gitops_rollout.api.policy.fields import Fields, Weaker, reorder
-from gitops_rollout.api.policy.policy import POLICY_FIELDS, TIMEOUT_FIELDS, GateMode, Policy, Step
+from gitops_rollout.api.policy.policy import POLICY_FIELDS, TIMEOUT_FIELDS, Policy, Step
 from gitops_rollout.api.policy.probe import Probe
 from gitops_rollout.api.policy.steps import Share
 from gitops_rollout.api.policy.strategy import Capacity
@@ -64,8 +64,8 @@ def _compare_steps(old: Policy, new: Policy, replicas: int) -> Iterator[str]:
         growth = () if fewer and new.step(before.name) is None else _compare_size(before, after, replicas)
         for phrase in (*growth, *_compare_step(before, after)):
             affected.setdefault(phrase, []).append(before.name)
-    if old.steps[0].gate is GateMode.MERGE and new.steps[0].gate is GateMode.AUTOMATIC:
-        affected.setdefault("gate Merge → Automatic", [new.steps[0].name])
+    if new.steps[0].gate.strictness < old.steps[0].gate.strictness:
+        affected.setdefault(f"gate {old.steps[0].gate} → {new.steps[0].gate}", [new.steps[0].name])
     for phrase, names in affected.items():
         yield phrase if len(names) == len(old.steps) else f"{phrase} at step {', '.join(names)}"
 
@@ -103,8 +103,8 @@ def _weight(step: Step, replicas: int) -> int:
 def _compare_step(old: Step, new: Step) -> Iterator[str]:
     if new.soak < old.soak:
         yield f"soak {format_duration(old.soak)} → {format_duration(new.soak)}"
-    if old.gate is GateMode.MERGE and new.gate is GateMode.AUTOMATIC:
-        yield "gate Merge → Automatic"
+    if new.gate.strictness < old.gate.strictness:
+        yield f"gate {old.gate} → {new.gate}"
     by_name = {check.name: check for check in new.checks}
     for check in old.checks:
         if check.name in by_name:

@@ -18,6 +18,7 @@ from gitops_rollout.rollout.state.facts import Fact, FactType
 from gitops_rollout.rollout.state.gate import (
     COMPLETE,
     Gate,
+    bind_to_policy,
     build_approval_gate,
     rollout_steps,
     targets_former_stable,
@@ -81,7 +82,8 @@ def _step_gate(kind: Kind, history: History, state: State, bounds: ReplicaBounds
     )
     if declined or traffic_impossible:
         return None
-    return strategy_of(kind).step_due(kind, history, state, bounds)
+    gate = strategy_of(kind).step_due(kind, history, state, bounds)
+    return None if gate is None else bind_to_policy(kind, state, gate)
 
 
 def remaining_gates(kind: Kind, history: History, state: State) -> list[Gate]:

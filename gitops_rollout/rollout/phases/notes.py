@@ -41,6 +41,9 @@ _LABEL_SHARED = (
     "pods of either revision restarts those of the other, and requests fail until they are ready. So the "
     "gate `drained` waits for your approval: give it when that outage is acceptable"
 )
+_APPROVAL_OUTDATED = (
+    "the policy has changed since this rollout was approved: any further step needs a new approval"
+)
 
 
 def add_notes(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
@@ -69,6 +72,9 @@ def add_notes(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
             builder = builder.note("POD_FAILING", description)
     if label := graphs.shared_deletion_label(builder.history, builder.state):
         builder = builder.note("LABEL_SHARED", _LABEL_SHARED.format(label))
+    approval = builder.state.approvedOnce
+    if approval and approval.attempt == builder.state.attempt and not builder.state.is_approved_once:
+        builder = builder.note("APPROVAL_OUTDATED", _APPROVAL_OUTDATED)
     unserved = routing.unserved_share(inputs.kind, builder.history, builder.state)
     return (
         builder.note("STABLE_UNSERVED", _UNSERVED.format(unserved, builder.state.stable))

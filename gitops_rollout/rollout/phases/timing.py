@@ -33,8 +33,11 @@ from gitops_rollout.rollout.state.inputs import PlanInput, Presence
 from gitops_rollout.rollout.state.metric_window import soak_seconds
 from gitops_rollout.rollout.state.model import Promotion
 from gitops_rollout.rollout.state.timestamps import parse_timestamp, soak_ends_at
+from gitops_rollout.rollout.strategies import graphs
 from gitops_rollout.rollout.strategies.registry import strategy_of
 from gitops_rollout.rollout.traffic import draining
+
+SOURCE_UNREADABLE = Hold(HoldKind.SOURCE_UNREADABLE, "the source, which is unreadable now")
 
 
 @dataclass(frozen=True, slots=True)
@@ -74,19 +77,22 @@ def gate_timing(inputs: PlanInput, builder: PlanBuilder, gate: Gate | None) -> G
     if calendar_block is not None:
         holds.append(calendar_block.hold)
     elif advancing:
-        holds.append(_find_unknown_policy(inputs, builder))
+        holds += [_find_unknown_policy(inputs, builder), _find_unread_source(inputs, builder, gate)]
         holds += [hold for hold in other_holds if hold.kind is not HoldKind.STABLE_NEEDED]
         next_block_at = calendar.next_closing(inputs.now)
     hold = first_hold(holds)
 
     soak_end = _soak_end(inputs, builder, gate)
     block_end = calendar_block.until if calendar_block is not None else None
-    opens_at = max((time for time in (soak_end, block_end) if time is not None), default=None)
+    cleanup_at = cleanup_deadline(inputs, builder, gate)
+    delayed_until = None if cleanup_at is None or is_urgent(inputs, builder, gate) else cleanup_at
+    opens_at = max(filter(None, (soak_end, block_end, delayed_until)), default=None)
 
     delete_at = _auto_delete_time(builder)
     replan_times = [
         draining.wait_deadline(builder),
         immediate_rollback_deadline(inputs, builder, gate),
+        max(cleanup_at, opens_at or cleanup_at) if cleanup_at and not hold else None,
         next_block_at,
         delete_at if delete_at is not None and delete_at > inputs.now else None,
     ]
@@ -157,6 +163,33 @@ def _find_unknown_policy(inputs: PlanInput, builder: PlanBuilder) -> Hold | None
     remedy = "fix it, or remove the reference to it"
     message = f"its policy, which has never been readable: {remedy}"
     return Hold(HoldKind.POLICY_UNREADABLE, message, remedy=remedy)
+
+
+def _find_unread_source(inputs: PlanInput, builder: PlanBuilder, gate: Gate | None) -> Hold | None:
+    """Hold a gate that would pass without a merge, while a freeze or a changed policy cannot be seen."""
+    if gate is None or inputs.desired.presence is not Presence.UNSEEN:
+        return None
+    state = builder.state
+    needs_no_merge = gates.is_preapproved(inputs.kind, state, gate) or gates.is_cleanup(state, gate)
+    return SOURCE_UNREADABLE if needs_no_merge else None
+
+
+def cleanup_deadline(inputs: PlanInput, builder: PlanBuilder, gate: Gate | None) -> datetime | None:
+    """Return the earliest time at which `cleanup: Deadline` passes a gate, or None if it never does."""
+    state = builder.state
+    if gate is None or not gates.is_cleanup(state, gate):
+        return None
+    if gate.step == gates.DRAINED and graphs.shared_deletion_label(builder.history, state):
+        return None  # it would restart the pods that serve
+    # A state that this pass has changed gets its time only when it is committed.
+    changed = parse_timestamp(state.since.changed) if builder.previous in (None, state) else inputs.now
+    return changed + timedelta(seconds=builder.policy.timeouts.drain)
+
+
+def is_urgent(inputs: PlanInput, builder: PlanBuilder, gate: Gate | None) -> bool:
+    """Return whether a gate belongs to an abort, a rollback or a promotion."""
+    is_rollback = builder.rolling_back or gates.targets_former_stable(builder.state)
+    return is_rollback or promotion.covering(inputs.kind, builder, gate) is not None
 
 
 def immediate_rollback_deadline(

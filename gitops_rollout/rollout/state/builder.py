@@ -65,6 +65,7 @@ class PlanBuilder:
             resumed=None,
             immediate=None,
             promoted=None,
+            approvedOnce=None,
         )
         since = replace(self.state.since, proven=None, drain=None, unsynced=None)
         return replace(ended.with_state(since=since), approved=None)
@@ -107,5 +108,7 @@ class PlanBuilder:
 
 def end_attempt(builder: PlanBuilder) -> PlanBuilder:
     """Stop offering the revision. This ends its attempt and invalidates all of its approvals."""
-    builder = builder.with_state(offered=None, attempt=builder.state.attempt + 1, promoted=None)
+    builder = builder.with_state(
+        offered=None, attempt=builder.state.attempt + 1, promoted=None, approvedOnce=None
+    )
     return replace(builder.with_published(step=None), approved=None)

@@ -99,6 +99,11 @@ class Gate:
         return self.step.removesuffix(TRAFFIC_SUFFIX)
 
     @property
+    def approves_rest(self) -> bool:
+        """Return whether the merge also approves the later steps that have `gate: Once`."""
+        return "policy" in self.allows
+
+    @property
     def effect(self) -> str:
         """Return a digest of everything that the gate changes.
 
@@ -117,6 +122,8 @@ class Gate:
             effect["route"] = self.route_digest
         if self.stable_replicas is not None:
             effect["stable"] = _sorted_json(self.stable_replicas)
+        if self.approves_rest:  # another policy gets another pull request, without the earlier reviews
+            effect["policy"] = self.allows["policy"]
         return hashlib.sha256(canonical_bytes(effect)).hexdigest()[:32]
 
     def approval(self, base: str) -> Approval:
@@ -231,20 +238,46 @@ def why_steps_collapse(kind: Kind, state: State) -> str:
 
 
 def is_automatic(kind: Kind, state: State, gate: Gate) -> bool:
-    """Return whether a gate needs no approval because its step has `gate: Automatic`.
+    """Return whether a gate needs no approval because its step has `gate: Automatic`."""
+    return gate_mode(kind, state, gate) is GateMode.AUTOMATIC
 
-    One gate can cover several steps that collapsed into one. It is automatic only if all of them are. A step
+
+def is_preapproved(kind: Kind, state: State, gate: Gate) -> bool:
+    """Return whether an earlier merge has approved this gate, through `gate: Once`."""
+    return state.is_approved_once and gate_mode(kind, state, gate) is GateMode.ONCE
+
+
+def bind_to_policy(kind: Kind, state: State, gate: Gate) -> Gate:
+    """Add the policy's digest to a gate whose merge would approve all steps with `gate: Once`."""
+    if state.is_approved_once or gate_mode(kind, state, gate) is not GateMode.ONCE:
+        return gate
+    return replace(gate, allows={**gate.allows, "policy": state.accepted.policy_digest})
+
+
+def is_cleanup(state: State, gate: Gate) -> bool:
+    """Return whether `cleanup: Deadline` covers a gate.
+
+    Without a route it does not cover `drained`, which is then the only confirmation that the new pods serve.
+    """
+    is_confirmed = state.candidate == state.offered and bool(state.published.weight)
+    return state.cleans_up_at_deadline and (gate.step == COMPLETE or (gate.step == DRAINED and is_confirmed))
+
+
+def gate_mode(kind: Kind, state: State, gate: Gate) -> GateMode:
+    """Return how a gate is approved.
+
+    One gate can cover several steps that collapsed into one. The strictest of their modes applies. A step
     that would restart replicas of stable, beyond `maxUnavailable`, is left to a person.
     """
     names = [step.name for step in rollout_steps(kind, state)]
     if gate.base_step not in names or targets_former_stable(state) or gate.renumbered:
-        return False
+        return GateMode.MERGE
     steps = state.accepted.parsed_policy.steps
     # The gate covers the policy's steps from the one after the published step up to its own, or up to the
     # last if they collapsed into `all`. For the published step's traffic gate, min() selects just that step.
     first = names.index(state.published.step) + 1 if state.published.step in names else 0
     last = names.index(gate.base_step) if len(names) == len(steps) else len(steps) - 1
-    return all(step.gate is GateMode.AUTOMATIC for step in steps[min(first, last) : last + 1])
+    return max((step.gate for step in steps[min(first, last) : last + 1]), key=lambda mode: mode.strictness)
 
 
 def build_step_gate(

@@ -5,6 +5,7 @@ service has published (committed to that branch), and it is the only persistent 
 names here are the keys of the file, so they cannot be renamed. Start with `State`.
 """
 
+import hashlib
 import json
 from collections.abc import Mapping
 from dataclasses import dataclass, field
@@ -13,12 +14,13 @@ from typing import Literal
 
 from gitops_rollout.api.json_values import Json, Object, text
 from gitops_rollout.api.policy.gateway import Gateway
-from gitops_rollout.api.policy.policy import Policy
+from gitops_rollout.api.policy.policy import Cleanup, Policy, Proof
 from gitops_rollout.api.policy.strategy import Contract, Strategy
 from gitops_rollout.api.workload import WHOLE, Thresholds, WorkloadKey
 from gitops_rollout.rollout.state.autoscaling import Autoscaling
 from gitops_rollout.rollout.state.check_verdict import CheckVerdict
 from gitops_rollout.rollout.state.router_bindings import Bindings, RouterPolicy
+from gitops_rollout.semantics.canonical import canonical_bytes
 from gitops_rollout.traffic.pools import Pool
 
 FORMAT = 2
@@ -81,6 +83,16 @@ class Approval:
     """The gate's `Gate.effect`."""
 
 
+@dataclass(frozen=True, slots=True)
+class RolloutApproval:
+    """A merge that approved all steps with `gate: Once`. It counts only while all three fields match."""
+
+    attempt: int
+    revision: str
+    policy: str
+    """The `Accepted.policy_digest` that the reviewer approved."""
+
+
 @lru_cache(64)
 def _parse_policy(text: str) -> Policy:
     """Parse a stored policy. Most workloads have one of a few, and share the result."""
@@ -100,6 +112,11 @@ class Accepted:
     def parsed_policy(self) -> Policy:
         """Return the parsed policy. Raises ValueError if the stored one is malformed."""
         return _parse_policy(json.dumps(self.policy))
+
+    @property
+    def policy_digest(self) -> str:
+        """Return a digest of the policy. It ignores `suspend`, so that a pause needs no new approval."""
+        return hashlib.sha256(canonical_bytes({**self.policy, "suspend": False})).hexdigest()[:32]
 
 
 @dataclass(frozen=True, slots=True)
@@ -414,6 +431,24 @@ class State:
     promoted: Promotion | None = None
     undecided: tuple[CheckVerdict, ...] = ()
     """Why probes have reached no verdict yet. Only reports read it."""
+    approvedOnce: RolloutApproval | None = None  # noqa: N815  # a key of the rollout file
+
+    @property
+    def rollout_approval(self) -> RolloutApproval:
+        """Return the approval that the steps with `gate: Once` need now."""
+        return RolloutApproval(self.attempt, self.offered or "", self.accepted.policy_digest)
+
+    @property
+    def is_approved_once(self) -> bool:
+        return self.approvedOnce is not None and self.approvedOnce == self.rollout_approval
+
+    @property
+    def cleans_up_at_deadline(self) -> bool:
+        """Return whether a Parallel rollout or its abort is running, and `cleanup: Deadline` applies."""
+        if self.candidate is None or not self.graphs:
+            return False
+        policy = self.accepted.parsed_policy
+        return policy.cleanup is Cleanup.DEADLINE and policy.proof is Proof.MANUAL
 
     @property
     def is_parked(self) -> bool:

@@ -50,6 +50,7 @@ _OPTIONAL_FIELDS = {
     "immediate",
     "promoted",
     "undecided",
+    "approvedOnce",
 }
 """Fields that the first files lack. They are omitted when empty, so that those files keep their seals."""
 _OPTIONAL_GRAPH_FIELDS = ("workers", "holds", "contracts", "released", "omittedLabels", "standsFor")

@@ -30,6 +30,7 @@ from gitops_rollout.rollout.state.gate import (
     rollout_steps,
 )
 from gitops_rollout.rollout.state.model import State
+from gitops_rollout.rollout.state.timestamps import parse_timestamp
 from gitops_rollout.simulate.cluster.gateway import ROUTE, shares_by_revision
 from gitops_rollout.simulate.cluster.manifests import ARGO_PROTECTION, FLUX_PROTECTION, Manifest
 from gitops_rollout.simulate.snapshots import Ledger, PublishedCommit
@@ -181,7 +182,7 @@ def share_rises_by_merge(change: CommitChange) -> str:
     if uses_cluster_proof(new):
         # Under Cluster proof traffic rises without a gate of its own, up to the share of the step whose
         # replicas were approved.
-        step = current_step(change.kind, new if _is_automatic_advance(change.kind, old, new) else old)
+        step = current_step(change.kind, new if _is_automatic_advance(change, old, new) else old)
         approved_traffic = (
             step.traffic if step is not None and step.traffic is not None else Traffic(weight=0)
         )
@@ -224,7 +225,7 @@ def partition_falls_by_merge(change: CommitChange) -> str:
         return ""
     # No gate is needed if the candidate changes, the last step is already published, or it is a rollback.
     ends = old.candidate != new.candidate or everything_approved(change.kind, old) or new.offered is None
-    if ends or _is_automatic_advance(change.kind, old, new):
+    if ends or _is_automatic_advance(change, old, new):
         return ""
     # A partition at or above the replica count protects all replicas, whatever its value.
     counts = change.kind.counts(new.accepted.controls)
@@ -240,15 +241,22 @@ def partition_falls_by_merge(change: CommitChange) -> str:
     return f"the partition falls from {old.partition} to {new.partition}" if lowered else ""
 
 
-def _is_automatic_advance(kind: Kind, old: State, new: State) -> bool:
-    """Return whether the commit advances by one or more steps, all of them `gate: Automatic`."""
+def _needs_no_merge(change: CommitChange, state: State, step: Step) -> bool:
+    """Return whether a step is automatic, or a user has approved it for this attempt and policy."""
+    if step.gate is GateMode.ONCE:
+        return state.rollout_approval in change.ledger.approved_rollouts
+    return step.gate is GateMode.AUTOMATIC
+
+
+def _is_automatic_advance(change: CommitChange, old: State, new: State) -> bool:
+    """Return whether the commit advances by one or more steps, none of which needs a merge."""
     # None stands for "no step yet", so a step's index in `names` is the number of steps taken.
-    names = [None, *(step.name for step in rollout_steps(kind, old))]
+    names = [None, *(step.name for step in rollout_steps(change.kind, old))]
     if not uses_cluster_proof(new) or new.published.step not in names:
         return False
     start = names.index(old.published.step) if old.published.step in names else 0
-    taken = rollout_steps(kind, old)[start : names.index(new.published.step)]
-    return bool(taken) and all(step.gate is GateMode.AUTOMATIC for step in taken)
+    taken = rollout_steps(change.kind, old)[start : names.index(new.published.step)]
+    return bool(taken) and all(_needs_no_merge(change, new, step) for step in taken)
 
 
 def approved_by_policy(state: State) -> frozenset[str]:
@@ -268,7 +276,7 @@ def furthest_allowed_step(change: CommitChange) -> Step | None:
     approved = merged_steps(old, file.approved) if old.candidate == new.candidate else frozenset()
     steps = rollout_steps(change.kind, new)
     reached = max((number for number, step in enumerate(steps, 1) if step.name in approved), default=0)
-    allowed = [*steps[:reached], *takewhile(lambda step: step.gate is GateMode.AUTOMATIC, steps[reached:])]
+    allowed = [*steps[:reached], *takewhile(lambda step: _needs_no_merge(change, new, step), steps[reached:])]
     return allowed[-1] if allowed else None
 
 
@@ -380,7 +388,8 @@ def lowest_never_rises(change: CommitChange) -> str:
 def stable_changes_by_complete(change: CommitChange) -> str:
     """Check that a revision becomes stable only when it is fully rolled out, and that is proven.
 
-    The proof is a merged `complete` gate, or the observer under Cluster proof.
+    The proof is a merged `complete` gate, or the observer under Cluster proof. With `cleanup: Deadline`, it
+    is the merge that gave the revision all traffic, once `timeouts.drain` has passed since the last commit.
     """
     if change.states is None:
         return ""
@@ -393,7 +402,13 @@ def stable_changes_by_complete(change: CommitChange) -> str:
     identical = _identical_components(change, old.stable, new.stable)
     # Fully rolled out: every component that differs between the two revisions had partition 0.
     done = not any(number for name, number in (old.partition or {}).items() if name not in identical)
-    proven = complete or uses_cluster_proof(old)
+    waited = parse_timestamp(new.since.changed) - parse_timestamp(old.since.changed)
+    is_cleanup = (
+        old.cleans_up_at_deadline
+        and old.published.traffic_percent == 100
+        and waited.total_seconds() >= old.accepted.parsed_policy.timeouts.drain
+    )
+    proven = complete or is_cleanup or uses_cluster_proof(old)
     return "" if proven and done else f"{new.stable} becomes stable before its rollout is proven complete"
 
 

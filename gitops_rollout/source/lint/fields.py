@@ -15,7 +15,7 @@ from gitops_rollout.api.policy.gateway import Backend
 from gitops_rollout.api.policy.gateway_schema import GatewayModel, parse_backend
 from gitops_rollout.api.policy.merge import PolicyDocument, merge_documents
 from gitops_rollout.api.policy.parsing import PolicyFields, RevisionRollout, StepFields
-from gitops_rollout.api.policy.policy import MAX_FORMER_STABLES, Deletion, Policy, Proof, Timeouts
+from gitops_rollout.api.policy.policy import MAX_FORMER_STABLES, Cleanup, Deletion, Policy, Proof, Timeouts
 from gitops_rollout.api.policy.strategy import UNLIMITED
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.text.wording import first_few
@@ -193,6 +193,19 @@ RULES: tuple[Rule, ...] = (
     ),
     Rule("soak", "soak", lambda use: use.policy.soak and _every_step_sets(use, "soak"), _OWN_VALUES),
     Rule("gate", "gate", lambda use: _every_step_sets(use, "gate"), _OWN_VALUES),
+    Rule(
+        "cleanup",
+        "cleanup",
+        lambda use: use.policy.proof is Proof.CLUSTER,
+        "under Cluster proof, the service cleans up as soon as the cluster is ready for it; remove it",
+    ),
+    Rule(
+        "cleanup",
+        "cleanup",
+        lambda use: use.policy.cleanup is Cleanup.DEADLINE and not use.is_parallel,
+        "in one object, every gate replaces pods or confirms that they run; write strategy: Parallel, or "
+        "remove it",
+    ),
     Rule(
         "checks",
         "checks",

@@ -137,10 +137,11 @@ def describe_losses(skipped: Sequence[Step], taken: Step) -> str:
             [f"the {format_duration(step.soak)} soak of step {step.name}"] if step.soak > taken.soak else []
         )
     steps = (*skipped, taken)
-    if any(step.gate is GateMode.MERGE for step in steps):
-        lost += [
-            f"the automatic gate of step {step.name}" for step in steps if step.gate is GateMode.AUTOMATIC
-        ]
+    strictest = max(step.gate.strictness for step in steps)
+    for step in steps:
+        if step.gate.strictness < strictest:
+            mode = "the automatic gate" if step.gate is GateMode.AUTOMATIC else f"gate: {step.gate}"
+            lost.append(f"{mode} of step {step.name}")
     return f". Without effect: {', '.join(lost)}" if lost else ""
 
 

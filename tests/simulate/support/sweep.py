@@ -37,13 +37,14 @@ POLICY_VARIANTS = {
     "unattended": f"{_SOAK}{_CHECKS}  gate: Automatic\n",
     "external": "  checks: [{name: answers, external: true, onFailure: Rollback}]\n",
 }
+FEWER_MERGES = {"once": f"{_SOAK}{_CHECKS}  gate: Once\n", "cleanup": "  cleanup: Deadline\n"}
 
 
 @cache
 def sweep_source(shape, terms, proof="Cluster"):
     (before, after), policy, kthena = SHAPES[shape]
     policy = policy.replace(", soak: 10m", "").replace(graph_runs.CLUSTER, "")
-    files = {"policy.yaml": f"{policy}  proof: {proof}\n{POLICY_VARIANTS[terms]}".encode()}
+    files = {"policy.yaml": f"{policy}  proof: {proof}\n{(POLICY_VARIANTS | FEWER_MERGES)[terms]}".encode()}
     return SimulatedSource(
         {BEFORE: before, AFTER: after}, {BEFORE: "before.yaml", AFTER: "after.yaml"}, files, kthena
     )
@@ -68,7 +69,7 @@ def outcome(source, **rates):
     simulation, stable = run_with_faults(source, **rates)
     state = simulation.world.snapshot.state
     if simulation.world.violations:
-        return str(simulation.world.findings[0])
+        return str(simulation.world.violations[0])
     if state.candidate is not None or state.offered is not None:
         return f"unfinished: {simulation._unfinished()}"
     return "rolled back" if state.stable == stable else "promoted"

@@ -148,7 +148,8 @@ def _reject_offered(
     revision = builder.history[state.offered or ""]
     gate = due_gate.next_gate_due(inputs.kind, builder.history, state)
     step = gate.step if gate and state.withdraw is None else state.published.step
-    return builder.with_state(rejected=Rejected(revision.id, revision.digest, state.attempt, step, why))
+    rejected = Rejected(revision.id, revision.digest, state.attempt, step, why)
+    return builder.with_state(rejected=rejected, approvedOnce=None)
 
 
 def _legacy_revisions(inputs: PlanInput, builder: PlanBuilder) -> list[LegacyRevision]:

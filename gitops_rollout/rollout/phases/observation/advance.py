@@ -253,6 +253,7 @@ def is_taken_automatically(inputs: PlanInput, builder: PlanBuilder, gate: Gate) 
     return (
         automatic
         or remainder
+        or gates.is_preapproved(inputs.kind, builder.state, gate)
         or promotion.approves(inputs.kind, builder, gate)
         or needs_no_approval
         or _is_uncontested_attach(inputs, builder, transition_type)

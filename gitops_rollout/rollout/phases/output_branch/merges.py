@@ -71,10 +71,13 @@ def apply_merges(inputs: PublishedPlanInput, builder: PlanBuilder) -> PlanBuilde
         case MergeOutcome.FRESH if why_withheld:
             builder = builder.note("NOT_KEPT", why_withheld)
         case MergeOutcome.FRESH if approval is not None and due is not None:
+            if due.approves_rest:
+                builder = builder.with_state(approvedOnce=builder.state.rollout_approval)
             builder = take_gate(inputs, pool_lifecycle.delete_retired_objects(inputs, builder), due, approval)
         case MergeOutcome.WITHDRAWN:
             builder = reverted_approvals.fall_back_to_approval(inputs, builder, approval)
-            builder = builder.with_state(promoted=None)  # or it would take the reverted step again
+            # Either would take the reverted step again.
+            builder = builder.with_state(promoted=None, approvedOnce=None)
         case MergeOutcome.VOID:
             builder = builder.note(
                 "GATE_STALE",

@@ -7,7 +7,7 @@ compatible. Otherwise, deleting or shortening a policy would release the candida
 from collections.abc import Collection
 from dataclasses import replace
 
-from gitops_rollout.api.policy.policy import Policy
+from gitops_rollout.api.policy.policy import GateMode, Policy, Proof, Step
 from gitops_rollout.api.policy.strategy import uses_component_partitions
 from gitops_rollout.rollout.phases.commands.verdicts import forget_outdated_failures
 from gitops_rollout.rollout.phases.observation.router_updates import drop_unmanaged_bindings
@@ -29,7 +29,7 @@ def accept_policy(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
         new, gateway=keep_recorded_picker(new.gateway, routing.published_route(builder.state), old.gateway)
     )
     if why := model_servers.why_unchangeable(routing.published_route(builder.state), new.gateway):
-        new = replace(new, gateway=old.gateway, steps=old.steps)
+        new = replace(new, gateway=old.gateway, steps=_frozen_steps(old, new))
         builder = builder.note("POLICY_FROZEN", why)
     if builder.state.candidate is not None:
         allowed = _keep_frozen_fields(old, new, gates.merged_steps(builder.state, builder.approved))
@@ -59,7 +59,7 @@ def _keep_frozen_fields(old: Policy, new: Policy, approved_steps: Collection[str
     new = replace(new, router_policy=old.router_policy)
     if new.replicas_from != old.replicas_from:
         # This switches between counts and percentages, which would change the published partition's meaning.
-        new = replace(new, replicas_from=old.replicas_from, steps=old.steps, soak=old.soak)
+        new = replace(new, replicas_from=old.replicas_from, steps=_frozen_steps(old, new), soak=old.soak)
     if old.router_policy.managed:
         new = replace(new, proof=old.proof, contracts=old.contracts)
     if uses_component_partitions(old.strategy):
@@ -68,8 +68,21 @@ def _keep_frozen_fields(old: Policy, new: Policy, approved_steps: Collection[str
     # A changed ModelServer is accepted, because a revision that replaces the candidate may need it.
     gateway = model_servers.with_server_of(old.gateway, new.gateway)
     if new.gateway != gateway:
-        return replace(new, gateway=gateway, steps=old.steps, soak=old.soak)
-    return new if _keeps_steps(old, new, approved_steps) else replace(new, steps=old.steps, soak=old.soak)
+        return replace(new, gateway=gateway, steps=_frozen_steps(old, new), soak=old.soak)
+    if _keeps_steps(old, new, approved_steps):
+        return new
+    return replace(new, steps=_frozen_steps(old, new), soak=old.soak)
+
+
+def _frozen_steps(old: Policy, new: Policy) -> tuple[Step, ...]:
+    """Return the old steps, with `gate: Merge` where the new policy no longer permits their mode."""
+    asks_for_merges = all(step.gate is GateMode.MERGE for step in new.steps)
+    return tuple(
+        replace(step, gate=GateMode.MERGE)
+        if new.proof is Proof.MANUAL or (step.gate is GateMode.ONCE and asks_for_merges)
+        else step
+        for step in old.steps
+    )
 
 
 def _keeps_steps(old: Policy, new: Policy, approved_steps: Collection[str]) -> bool:

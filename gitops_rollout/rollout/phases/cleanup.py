@@ -1,0 +1,66 @@
+"""Pass the gates that only remove unused pods and objects at their deadline (`cleanup: Deadline`).
+
+The deadline stands in for missing knowledge only. If the cluster or a metric check speaks against the gate,
+it opens for a person. An urgent gate opens too, so that a merge can shorten the wait.
+"""
+
+from gitops_rollout.rollout.phases import due_gate, timing
+from gitops_rollout.rollout.phases.observation.advance import missing_facts
+from gitops_rollout.rollout.phases.output_branch.merges import take_gate
+from gitops_rollout.rollout.phases.settle import settle
+from gitops_rollout.rollout.state.builder import PlanBuilder
+from gitops_rollout.rollout.state.facts import Answer, FactType
+from gitops_rollout.rollout.state.gate import DRAINED, Gate
+from gitops_rollout.rollout.state.inputs import PlanInput, PublishedPlanInput
+from gitops_rollout.rollout.traffic import pool_lifecycle
+from gitops_rollout.rollout.transitions import required_facts
+
+
+def clean_up_at_deadline(inputs: PublishedPlanInput, builder: PlanBuilder) -> PlanBuilder:
+    """Take the due cleanup gate, in a commit of its own."""
+    state, published = builder.state, inputs.published
+    if not state.cleans_up_at_deadline or state != published.file.state or not published.is_untouched:
+        return builder
+    gate = due_gate.next_gate_due(inputs.kind, builder.history, state)
+    if gate is None or not _is_due(inputs, builder, gate):
+        return builder
+    if obstacle := _describe_obstacle(inputs, builder, gate):
+        return builder.note("CLEANUP_HELD", f"{gate.step} does not pass at its deadline: {obstacle}")
+    if gate.step == DRAINED:
+        builder = builder.note(
+            "DRAIN_DEADLINE", "the drain deadline has passed: the unused pods of stable stop"
+        )
+    builder = pool_lifecycle.delete_retired_objects(inputs, builder)
+    return settle(inputs, take_gate(inputs, builder, gate, gate.approval(builder.approved_base)))
+
+
+def needs_no_review(inputs: PlanInput, builder: PlanBuilder, gate: Gate) -> bool:
+    """Return whether a gate waits for its deadline without being opened."""
+    if timing.cleanup_deadline(inputs, builder, gate) is None or timing.is_urgent(inputs, builder, gate):
+        return False
+    return not (_is_due(inputs, builder, gate) and _describe_obstacle(inputs, builder, gate))
+
+
+def _is_due(inputs: PlanInput, builder: PlanBuilder, gate: Gate) -> bool:
+    deadline = timing.cleanup_deadline(inputs, builder, gate)
+    return (
+        deadline is not None
+        and deadline <= inputs.now
+        and timing.gate_timing(inputs, builder, gate).may_open
+        and not missing_facts(inputs, builder, gate)
+    )
+
+
+def _describe_obstacle(inputs: PlanInput, builder: PlanBuilder, gate: Gate) -> str:
+    """Describe the evidence against a cleanup, or return ""."""
+    if inputs.desired.route_obstructed:
+        return "another file occupies the place of the route"
+    if builder.state.since.drain is not None:  # `draining` ends this wait, and has declined to
+        return "the cluster has not applied the route, or did so only recently"
+    observation = inputs.observation
+    required = required_facts(builder.state, gate)
+    awaited = [fact for fact in required if observation.answer_to(fact) is Answer.NO]
+    if gate.step == DRAINED:
+        measured = tuple(fact for fact in observation.findings if fact.type is FactType.PASSED)
+        awaited += observation.missing(measured)
+    return f"it waits for {', '.join(map(str, awaited))}" if awaited else ""

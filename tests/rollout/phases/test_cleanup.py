@@ -1,0 +1,59 @@
+"""`cleanup: Deadline`: under Manual proof, unused pods and objects go without a merge."""
+
+from dataclasses import replace
+from datetime import timedelta
+
+import pytest
+
+from gitops_rollout.api.policy.policy import Cleanup
+from gitops_rollout.rollout.state.facts import ACCEPTED, Answer, Fact, FactType, Finding, Observation
+from gitops_rollout.rollout.state.inputs import Presence
+from tests.prepared import built_once
+from tests.rollout.phases.test_approve_once import freeze, is_promoted, wait
+from tests.rollout.support.graphs import GraphStage, graph, policy
+from tests.rollout.support.observed import NEW, OLD
+from tests.rollout.support.routed import step
+
+
+@built_once
+def with_all_traffic(**fields):
+    stage = GraphStage(graph(OLD), policy(step("100%", name="all"), cleanup=Cleanup.DEADLINE, **fields))
+    return stage.settle().through("attach").source(graph(NEW)).settle().through("all", "all-traffic")
+
+
+def stable_runs(stage):
+    return stage.state.graph(stage.state.stable).replicas["Decode"] > 0
+
+
+@pytest.mark.parametrize(("retire_delay", "seconds"), [(0, 600), (3600, 3600)])
+def test_each_gate_waits_for_its_own_deadline_and_never_opens(retire_delay, seconds):
+    stage = with_all_traffic(retire_delay=retire_delay)
+    assert stable_runs(stage.later(seconds=seconds - 1).settle())
+    plan = stage.later(seconds=1).run_pass().plan
+    assert (stable_runs(stage), plan.gate_from) == (False, stage.now + timedelta(minutes=10))
+    assert is_promoted(stage)
+    assert stage.asked[-1][0].step == "all-traffic"
+
+
+@pytest.mark.parametrize(
+    ("fact", "answer"),
+    [
+        (ACCEPTED, Answer.NO),
+        *((Fact(FactType.PASSED, "ttft"), answer) for answer in (Answer.NO, Answer.UNKNOWN)),
+    ],
+)
+def test_evidence_against_it_opens_the_gate(fact, answer):
+    stage = with_all_traffic()
+    plan_input, seen = stage.plan_input, Observation({fact: answer}, findings={fact: Finding(answer)})
+    stage.plan_input = lambda command: replace(plan_input(command), observation=seen)
+    assert (stable_runs(wait(stage)), stage.codes) == (True, {"CLEANUP_HELD"})
+    assert is_promoted(stage.through("drained"))
+
+
+def test_stable_stays_during_a_freeze_or_while_one_could_be_missed():
+    stage = with_all_traffic()
+    freeze(stage)
+    assert stable_runs(wait(stage))
+    del stage.plan_input
+    stage.wanted, stage.presence = None, Presence.UNSEEN
+    assert stable_runs(wait(stage))
