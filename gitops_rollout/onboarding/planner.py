@@ -217,17 +217,24 @@ class _Planner:
         if not self.request.proposes_policies:
             return fields
         finder = RouteFinder(source, cluster, self.request.gateway, len(self.workloads_of_all) > 1)
+        self._check_gate_options(pipeline)
         capabilities = canary.Capabilities(
             pipeline.observes,
             pipeline.metrics is not None,
-            self._is_automatic(pipeline),
+            self.request.automatic,
             self.request.frontends,
+            self.request.approves_once,
         )
         options = {
             key: canary.list_options(finder, key, capabilities)
             for key in sorted(source.specs)
             if not canary.has_policy(source, key)
         }
+        if self.request.approves_once and len(options) < len(source.specs):
+            self.notes.to_do.append(
+                "--approve-once changes no existing policy. Write `proof: Cluster` and `gate: Once` in "
+                f"those of pipeline {pipeline.name}."
+            )
         placement = place_policies(files, pipeline, {key: source.specs.file(key) for key in options})
         chosen = choose_policies(files, pipeline, cluster, placement, options)
         for key in sorted(source.specs):
@@ -237,6 +244,7 @@ class _Planner:
                 self.workloads.append(WorkloadProposal(pipeline.name, key, None, live=live))
                 continue
             best, objections = chosen[key]
+            best = canary.with_merges(source, best)
             self.probed_ports[pipeline.name] |= {(key.namespace, port) for port in best.probed_ports}
             reasons = canary.explain_limits(finder, best, objections, self.request.frontends)
             file = placement.paths[key] if best.needs_policy else ""
@@ -245,10 +253,11 @@ class _Planner:
         self.files = files.with_files(added)
         return self._with_folder(fields, placement.new_folder) if added and placement.new_folder else fields
 
-    def _is_automatic(self, pipeline: Pipeline) -> bool:
-        if self.request.automatic and not (pipeline.observes and pipeline.metrics):
-            raise BadSettings(f"--automatic: pipeline {pipeline.name} needs both --context and --prometheus")
-        return self.request.automatic
+    def _check_gate_options(self, pipeline: Pipeline) -> None:
+        flags = {"--automatic": self.request.automatic, "--approve-once": self.request.approves_once}
+        for flag, is_set in flags.items():
+            if is_set and not (pipeline.observes and pipeline.metrics):
+                raise BadSettings(f"{flag}: pipeline {pipeline.name} needs both --context and --prometheus")
 
     def _with_folder(self, fields: Object, folder: str) -> Object:
         if self.keeps_default_layout or not (self.request.has_checkout and self.request.writes_files):

@@ -59,7 +59,7 @@ def test_init_proposes_a_policy_that_rolls_out(user, kind, gates):
                 for branch in open_gates(user.origin):
                     gitrepo.merge(user.origin, "rollouts", branch)
                     merged += 1
-        assert merged == gates
+        assert merged == gates == workload["merges"]
         assert "✔ lws/chat  stable" in user("status").out
         assert "vllm-openai:1.9.9" in user("render", *CHAT).out
 

@@ -119,6 +119,7 @@ def test_token_in_the_origin_stays_out_of_the_settings(user):
         ["--gateway-implementation", "other"],
         ["--hostname", "{model}.example.com"],
         ["--automatic"],
+        ["--approve-once"],
         ["--apply"],
         ["--commit", "--dry-run"],
         ["--gateway", "edge", "--no-policy"],

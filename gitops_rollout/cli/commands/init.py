@@ -77,6 +77,7 @@ def init(
     hostname: options.Hostname = "",
     frontend: options.Frontends = None,
     automatic: options.Automatic = False,
+    approve_once: options.ApproveOnce = False,
     policy: options.Policy = None,
     commit: options.Commit = False,
     dry_run: options.DryRun = False,
@@ -144,7 +145,7 @@ def init(
     # Scripts name both repositories and expect only the settings: a policy would change their rollouts.
     writes_files = bool(
         output is None
-        or any((policy, commit, automatic, frontend, target, gateway_choice != GatewayChoice()))
+        or any((policy, commit, automatic, approve_once, frontend, target, gateway_choice != GatewayChoice()))
     )
     request = Request(
         pipeline,
@@ -152,6 +153,7 @@ def init(
         options.parse_clusters(context or (), options.absolute(kubeconfig)),
         gateway_choice,
         automatic=automatic,
+        approves_once=approve_once,
         applies=apply,
         proposes_policies=policy is not False,
         writes_files=writes_files,

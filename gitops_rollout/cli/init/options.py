@@ -106,6 +106,9 @@ Frontends = Annotated[
 Automatic = Annotated[
     bool, _option("--automatic", None, _POLICY, "Advance without approvals while the checks pass")
 ]
+ApproveOnce = Annotated[
+    bool, _option("--approve-once", None, _POLICY, "Let one merge approve all steps of a rollout")
+]
 Policy = Annotated[
     bool | None,
     _option(
@@ -195,7 +198,13 @@ def check_combination(request: Request, *, commits: bool, is_dry_run: bool) -> N
         raise BadSettings("--commit cannot be combined with --dry-run")
     if commits and not request.has_checkout:
         raise BadSettings("--commit needs a checkout of the source; run init in one")
-    for flag, is_set in (("--automatic", request.automatic), ("--apply", request.applies)):
+    if request.approves_once and (request.automatic or not request.proposes_policies):
+        raise BadSettings("--approve-once cannot be combined with --automatic or --no-policy")
+    for flag, is_set in (
+        ("--automatic", request.automatic),
+        ("--approve-once", request.approves_once),
+        ("--apply", request.applies),
+    ):
         if is_set and not request.clusters:
             raise BadSettings(f"{flag} needs a cluster; add --context")
     if not request.proposes_policies and (request.automatic or request.gateway != GatewayChoice()):

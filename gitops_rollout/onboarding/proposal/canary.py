@@ -44,6 +44,7 @@ class Capabilities:
     """Whether the user wants gates that need no approval."""
     frontends: tuple[str, ...] = ()
     """The components that the user wants new routes to lead to."""
+    approves_once: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -65,6 +66,10 @@ class Canary:
     has_probe: bool = False
     probed_ports: frozenset[int] = frozenset()
     """Known once its policy has been read."""
+    approves_once: bool = False
+    has_cluster_proof: bool = False
+    merges: int | None = None
+    """The merges that one new revision takes. Known once this rollout has been chosen."""
 
     @property
     def needs_policy(self) -> bool:
@@ -106,7 +111,7 @@ def list_options(finder: RouteFinder, key: WorkloadKey, capabilities: Capabiliti
         if own_count != 1 and not moves_together:
             options.append(replace(single, steps=steps.replica_steps(own_count)))
         options.append(parallel(steps.replica_steps(count)))
-    return [*options, single, Canary(key)]
+    return [*options, single, Canary(key, has_cluster_proof=capabilities.observes)]
 
 
 def _single_step(
@@ -135,7 +140,7 @@ def _single_step(
         notes += finder.advise_on_unknown_pools(spec)
     if is_autoscaled and not capabilities.observes:
         notes.append("It is autoscaled, so name its cluster with --context.")
-    if capabilities.automatic and checks is None:
+    if (capabilities.automatic or capabilities.approves_once) and checks is None:
         notes.append("Without checks, its gates still need your approval.")
     if any(kind.floors(spec.controls).values()):
         notes.append("The spec has a partition. Rollouts stop there until you remove it.")
@@ -145,6 +150,8 @@ def _single_step(
         is_autoscaled=is_autoscaled,
         needs_manual_proof=lacks_metrics and checks is not None,
         automatic=capabilities.automatic and checks is not None,
+        approves_once=capabilities.approves_once and checks is not None,
+        has_cluster_proof=capabilities.observes and (capabilities.has_metrics or checks is None),
         size=steps.total_size(kind, spec),
         notes=tuple(notes),
     )
@@ -199,6 +206,20 @@ def with_stop_advice(source: Source, canary: Canary) -> Canary:
     if canary.is_parallel:
         notes += [f"In a rollout, {conflict}." for conflict in describe_conflicts(source, key)]
     return replace(canary, notes=(*canary.notes, *notes))
+
+
+def with_merges(source: Source, canary: Canary) -> Canary:
+    """Add the number of merges that one new revision takes."""
+    if canary.automatic or canary.approves_once:
+        return replace(canary, merges=0 if canary.automatic else 1)
+    kind = source.kinds[canary.key.kind].under(Strategy.PARALLEL if canary.is_parallel else None)
+    sizes = len(canary.steps) or 1
+    if canary.steps and not canary.is_autoscaled:
+        sizes = steps.count_sizes(kind, source.specs[canary.key], canary.steps)
+    if canary.has_cluster_proof:
+        return replace(canary, merges=len(canary.steps) if canary.route else sizes)
+    # Each step's traffic has a gate of its own. Without a route, one last merge confirms that the pods run.
+    return replace(canary, merges=sizes + (len(canary.steps) if canary.route else 1))
 
 
 def with_probed_ports(source: Source, canary: Canary) -> Canary:

@@ -32,6 +32,7 @@ class Request:
     """Whether both repositories were named, as in a script that goes on to run a plain `once`."""
     frontends: tuple[str, ...] = ()
     """The components of graphs that new routes lead to."""
+    approves_once: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -61,6 +62,7 @@ class WorkloadProposal:
             "steps": [step.to_json() for step in canary.steps],
             "engine": canary.checks.engine.value if canary.checks else None,
             "surgeGpus": canary.surge.gpus,
+            "merges": canary.merges,
             "notes": [
                 *filter(None, (self.live, *self.objections, *canary.notes)),
                 *(canary.route.notes if canary.route else ()),

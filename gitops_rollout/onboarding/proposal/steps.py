@@ -60,6 +60,16 @@ def header_steps(count: int | None) -> tuple[ProposedStep, ...]:
     return ProposedStep("canary", _first_percent(count or 0), 0), ProposedStep("all", 100, 100)
 
 
+def count_sizes(kind: Kind, spec: Spec, steps: Sequence[ProposedStep]) -> int:
+    """Return how many of the steps add replicas. A gang starts at its minimum size."""
+    counts, minimums = kind.counts(spec.controls), kind.guarantees(spec.controls).min_replicas
+    sizes = {
+        tuple(max(step.replicas(count), minimums.get(name, 0)) for name, count in counts.items())
+        for step in steps
+    }
+    return len(sizes)
+
+
 @dataclass(frozen=True, slots=True)
 class Size:
     """A number of pods, and their GPUs."""

@@ -3,6 +3,7 @@
 from collections.abc import Iterator
 
 from gitops_rollout.api.metrics.engines import Engine
+from gitops_rollout.api.text.wording import plural
 from gitops_rollout.kinds.registry import workload_ref
 from gitops_rollout.onboarding.proposal.canary import Canary
 from gitops_rollout.onboarding.proposal.policy_file import SOAK
@@ -36,7 +37,9 @@ def summarize(proposal: Proposal) -> Iterator[tuple[str, list[str]]]:
     for workload in proposal.workloads:
         title = workload_ref(workload.key) + (f" ({workload.pipeline})" if has_pipelines else "")
         details = [] if is_brief or workload.canary is None else [*_describe(workload.canary)]
-        yield f"{title}: {_verdict(workload)}", [*details, *_limitations(workload)]
+        merges = workload.canary.merges if is_brief and workload.canary else None
+        count = "" if merges is None else f"; {plural(merges, 'merge')}"
+        yield f"{title}: {_verdict(workload)}{count}", [*details, *_limitations(workload)]
     if is_brief and any(workload.canary and workload.canary.route for workload in proposal.workloads):
         yield (
             "Routes",
@@ -76,18 +79,35 @@ def _describe(canary: Canary) -> Iterator[str]:
     if canary.route is not None:
         weights = ", ".join(f"{step.weight}%" if step.weight else "x-canary header" for step in canary.steps)
         yield f"Steps: {weights} of the traffic, through {canary.route.title}; {SOAK} each."
-        yield "Before the first step, the gate `attach` publishes the generated route."
+        yield "Before the first rollout, the gate `attach` publishes the generated route. " + (
+            "It needs a merge only if another route competes for its traffic."
+            if canary.has_cluster_proof
+            else "That takes one merge, or two if it replaces your route."
+        )
         yield from canary.route.notes
     elif len(canary.steps) > 1:
         percentages = ", ".join(f"{step.percent}%" for step in canary.steps)
         yield f"Steps: {percentages} of the replicas; {SOAK} each. Traffic follows the replicas."
     elif canary.steps:
         yield f"Steps: a new replica shares the traffic with the old one for {SOAK}."
+    if canary.merges is not None:
+        yield _describe_merges(canary, canary.merges)
     if canary.has_probe:
         yield "Probe: test requests before any traffic, from inside the cluster. A failure rolls back."
     if canary.checks is not None:
         effect = "A failure rolls back" if canary.checks.rolls_back else "Gates show them to the reviewer"
         yield f"Checks: errors and latency of {_ENGINE_NAMES[canary.checks.engine]}. {effect}."
+
+
+def _describe_merges(canary: Canary, merges: int) -> str:
+    count = (
+        f"Merges: {'up to ' if canary.is_autoscaled and merges > 1 else ''}{merges} for each new revision."
+    )
+    if merges <= 1 or canary.checks is None:
+        return count
+    if canary.has_cluster_proof:
+        return f"{count} With --approve-once, 1."
+    return f"{count} With --context and --prometheus, 1 per step; add --approve-once for 1 in all."
 
 
 def _limitations(workload: WorkloadProposal) -> Iterator[str]:

@@ -1,0 +1,170 @@
+"""Count the merges of rollouts under the policies that `init` writes, and compare them with its forecast."""
+
+from contextlib import closing
+from datetime import UTC, datetime, timedelta
+from pathlib import Path
+
+import pytest
+
+from gitops_rollout.errors import RolloutError
+from gitops_rollout.forge.pull_requests.gate_status import GATE_STATUS_NAME
+from gitops_rollout.pipeline.settings_file import load_settings
+from gitops_rollout.pipeline.single_pass import run_single_pass
+from gitops_rollout.report.workload_status import status_of
+from gitops_rollout.rollout.state.inputs import Command
+from tests import gitrepo
+from tests.drawn import LONG
+from tests.forge.support import gitea_testbed
+from tests.forge.support.testbed import MEL
+from tests.journeys.cases import Case, workload_yaml
+from tests.journeys.exporter import Exporter
+from tests.journeys.journey import NEW, OLD, version
+from tests.onboarding.test_journeys import ProposedJourney
+from tests.servers import prometheus
+
+pytestmark = pytest.mark.slow
+ROUTED = ("--gateway", "edge")
+
+
+def healthy(strategy, route=True):
+    return Case(strategy, "healthy", route, soak=True, checks=True, automatic=False)
+
+
+class Unobserved:
+    """A pipeline without a cluster, whose user merges every gate that opens."""
+
+    def __init__(self, user):
+        self.user, self.now = user, datetime.now(UTC)
+        self.settings = load_settings(Path("gitops-rollout.yaml"))
+
+    def run_pass(self, commands=None):
+        self.now += timedelta(minutes=6)
+        (self.report,) = run_single_pass(
+            self.settings, self.settings.pipelines[0], lambda runner: runner.run_pass(self.now, commands)
+        ).workloads or (self.report,)
+
+    def merge_until(self, last=None):
+        merged = []
+        for _ in range(40):
+            self.run_pass()
+            if self.report.gate is None or last in merged:
+                return merged
+            if self.report.gate_branch:
+                merged.append(self.report.gate.step)
+                gitrepo.merge(self.user.origin, "rollouts", self.report.gate_branch)
+        raise AssertionError(status_of(self.report))
+
+
+def offer(user, strategy, replicas, options):
+    spec = workload_yaml(healthy(strategy)).replace("replicas: 4", f"replicas: {replicas}")
+    user.has({"chat.yaml": spec})
+    printed = user("init", *options).out
+    user.push()
+    pipeline = Unobserved(user)
+    pipeline.run_pass()
+    pipeline.merge_until()
+    user.has({"chat.yaml": spec.replace(OLD, NEW)})
+    return pipeline, printed
+
+
+@pytest.mark.parametrize(
+    ("strategy", "replicas", "options", "merges"),
+    [
+        ("NewGraph", 4, ROUTED, 6),
+        ("Parallel", 4, (), 4),
+        ("Parallel", 4, ROUTED, 6),
+        ("Parallel", 2, ROUTED, 5),
+        ("Parallel", 1, ROUTED, 4),
+        ("NewGraph", 1, ROUTED, 5),  # it still has two frontends
+        ("Parallel", 1, (), 2),
+        ("groups", 4, ("--kthena", "main"), 4),
+        ("roles", 4, ("--kthena", "main"), 4),
+        ("Whole", 4, (), 2),
+    ][: None if LONG else 2],
+)
+def test_merges_without_a_cluster(user, strategy, replicas, options, merges):
+    pipeline, printed = offer(user, strategy, replicas, options)
+    assert len(pipeline.merge_until()) == merges
+    assert status_of(pipeline.report).reason == "Stable"
+    assert f"Merges: {merges} for each new revision." in printed
+
+
+@pytest.mark.parametrize("strategy", ["Parallel", "NewGraph"][: None if LONG else 1])
+def test_abort_without_a_cluster_needs_no_merge(user, strategy):
+    pipeline, _ = offer(user, strategy, 4, ROUTED)
+    pipeline.merge_until("all")
+    pipeline.run_pass({pipeline.report.key: Command.ABORT})
+    for _ in range(8):
+        pipeline.run_pass()
+    assert (status_of(pipeline.report).reason, user.gates()) == ("Aborted", {})
+
+
+@pytest.mark.parametrize(
+    ("case", "flags", "merges"),
+    [
+        (healthy("NewGraph"), ["--approve-once"], 1),
+        (healthy("Parallel"), ["--approve-once"], 1),
+        (healthy("groups", route=False), ["--approve-once"], 1),
+        (healthy("NewGraph"), [], 3),
+        (healthy("Parallel"), [], 3),
+    ][: None if LONG else 1],
+    ids=str,
+)
+def test_merges_with_a_cluster(case, flags, merges, server, tmp_path):
+    with prometheus.serve(tmp_path, {}) as url:
+        journey = ProposedJourney(case, server, tmp_path, Exporter(url), flags).run()
+    assert (journey.status.reason, {version(pod) for pod in journey.pods}) == ("Stable", {NEW})
+    assert len(journey.stage.merged) == journey.proposed["merges"] == merges
+
+
+def publish_to(ground, stage):
+    stage.team.output.rename(stage.team.folder / "unused.git")
+    stage.team.output.symlink_to(ground.bare)
+    pipeline, authority = stage.settings["pipelines"][0], {"caFile": str(ground.server.authority)}
+    pipeline["output"] |= {"url": ground.url, **authority}
+    pipeline["credentials"] = {"output": {"passwordFile": str(ground.token)}}
+    pipeline["forge"] = {"type": "gitea", "independentApproval": True, **authority}
+
+
+def run_until(journey, is_reached):
+    for _ in range(30):
+        journey._advance_cluster()
+        report = next(iter(journey.stage.once().workloads), None) or journey.stage.stands()
+        if is_reached(report):
+            return report
+    raise AssertionError(status_of(report))
+
+
+@pytest.mark.skipif(not LONG, reason="part of the long suite")
+@pytest.mark.parametrize("ending", ["Stable", "Aborted"])
+def test_approve_once_on_a_protected_branch(ending, populated, server, tmp_path):
+    (tmp_path / "forge").mkdir()
+    ground, second = gitea_testbed.create_testbed(populated, tmp_path / "forge"), "root"
+    ground.protect(enable_push=True, enable_push_whitelist=True, push_whitelist_usernames=[gitea_testbed.BOT])
+    ground.require_approvals(1)
+    ground.require(GATE_STATUS_NAME)
+    with prometheus.serve(tmp_path, {}) as url, closing(ground.forge) as forge:
+        journey = ProposedJourney(healthy("Parallel"), server, tmp_path, Exporter(url), ["--approve-once"])
+        publish_to(ground, journey.stage)
+        run_until(journey, lambda report: report.state.routed.route and report.gate is None)
+        journey.stage.change(OLD, NEW)
+        run_until(journey, lambda report: report.gate_branch and not report.unproven)
+        (request,) = forge.latest()
+        with pytest.raises(AssertionError, match=r"approvals|status checks"):
+            ground.merge(MEL, request.number)
+        for reviewer in (MEL, second):  # the author has no account, so either could be the author
+            ground.approve(reviewer, request.number)
+        journey.stage.once()
+        ground.merge(MEL, request.number)
+        run_until(journey, lambda report: report.state.published.weight == 50)
+
+        if ending == "Aborted":
+            ground.comment(MEL, request.number, "/rollout abort")
+        else:
+            ground.protect(push_whitelist_usernames=[MEL])
+            with pytest.raises(RolloutError, match="protected"):
+                run_until(journey, lambda _: False)
+            ground.protect(push_whitelist_usernames=[gitea_testbed.BOT])
+        run_until(journey, lambda report: status_of(report).reason == ending)
+        assert {version(pod) for pod in journey.pods} == {NEW if ending == "Stable" else OLD}
+        assert [pull.number for pull in forge.latest()] == [request.number]
