@@ -103,6 +103,10 @@ spec:
                   description: The name of a preset, or a mapping with the check's fields.
                   x-kubernetes-preserve-unknown-fields: true
                 type: array
+              cleanup:
+                description: 'Parallel under Manual proof. Deadline: the gates that only remove unused pods and objects pass after timeouts.drain, without a merge. Values: Merge, Deadline.'
+                pattern: ^([Mm][Ee][Rr][Gg][Ee]|[Dd][Ee][Aa][Dd][Ll][Ii][Nn][Ee])$
+                type: string
               compatibility:
                 description: Which components may serve a request in two revisions, and by what contract.
                 items:
@@ -137,8 +141,8 @@ spec:
                 minimum: 1
                 type: integer
               gate:
-                description: 'Default gate of the steps. Automatic is refused under Manual proof. Values: Merge, Automatic.'
-                pattern: ^([Mm][Ee][Rr][Gg][Ee]|[Aa][Uu][Tt][Oo][Mm][Aa][Tt][Ii][Cc])$
+                description: 'Default gate of the steps. Once and Automatic are refused under Manual proof. Values: Merge, Once, Automatic.'
+                pattern: ^([Mm][Ee][Rr][Gg][Ee]|[Oo][Nn][Cc][Ee]|[Aa][Uu][Tt][Oo][Mm][Aa][Tt][Ii][Cc])$
                 type: string
               gateway:
                 description: The settings of the route that gitops-rollout writes and owns for this workload.

@@ -43,6 +43,10 @@ spec:
                   description: The name of a preset, or a mapping with the check's fields.
                   x-kubernetes-preserve-unknown-fields: true
                 type: array
+              cleanup:
+                description: 'Parallel under Manual proof. Deadline: the gates that only remove unused pods and objects pass after timeouts.drain, without a merge. Values: Merge, Deadline.'
+                pattern: ^([Mm][Ee][Rr][Gg][Ee]|[Dd][Ee][Aa][Dd][Ll][Ii][Nn][Ee])$
+                type: string
               deletion:
                 description: 'What happens to a workload whose spec is gone. Automatic is refused under Manual proof. Values: Gate, Automatic, Keep.'
                 pattern: ^([Gg][Aa][Tt][Ee]|[Aa][Uu][Tt][Oo][Mm][Aa][Tt][Ii][Cc]|[Kk][Ee][Ee][Pp])$
@@ -52,8 +56,8 @@ spec:
                 minimum: 1
                 type: integer
               gate:
-                description: 'Default gate of the steps. Automatic is refused under Manual proof. Values: Merge, Automatic.'
-                pattern: ^([Mm][Ee][Rr][Gg][Ee]|[Aa][Uu][Tt][Oo][Mm][Aa][Tt][Ii][Cc])$
+                description: 'Default gate of the steps. Once and Automatic are refused under Manual proof. Values: Merge, Once, Automatic.'
+                pattern: ^([Mm][Ee][Rr][Gg][Ee]|[Oo][Nn][Cc][Ee]|[Aa][Uu][Tt][Oo][Mm][Aa][Tt][Ii][Cc])$
                 type: string
               onNewRevision:
                 description: 'What a new revision does during a rollout. Replace: it takes the candidate''s place. Wait: it waits until the rollout ends. Values: Replace, Wait.'
