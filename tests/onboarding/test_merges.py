@@ -71,12 +71,12 @@ def offer(user, strategy, replicas, options):
     ("strategy", "replicas", "options", "merges"),
     [
         ("NewGraph", 4, ROUTED, 6),
-        ("Parallel", 4, (), 4),
+        ("Parallel", 4, (), 5),
         ("Parallel", 4, ROUTED, 6),
         ("Parallel", 2, ROUTED, 5),
         ("Parallel", 1, ROUTED, 4),
         ("NewGraph", 1, ROUTED, 5),  # it still has two frontends
-        ("Parallel", 1, (), 2),
+        ("Parallel", 1, (), 3),
         ("groups", 4, ("--kthena", "main"), 4),
         ("roles", 4, ("--kthena", "main"), 4),
         ("Whole", 4, (), 2),

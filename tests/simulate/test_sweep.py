@@ -63,9 +63,13 @@ def test_cleanup_at_the_deadline_keeps_the_invariants(shape):
 
 
 @pytest.mark.slow
-def test_parallel_rollout_with_cleanup_survives_an_unreadable_source():
-    source = sweep_source("parallel-routed", "cleanup", "Manual")
-    simulation = prepare_simulation(source, Faults.parse("some,reverts,obstacles"), 2)
+@pytest.mark.parametrize(
+    ("shape", "faults", "seed"),
+    [("parallel-routed", "some,reverts,obstacles", 2), ("parallel", "some", 1)],
+    ids=["unreadable source", "skipped sync without a route"],
+)
+def test_cleanup_under_faults(shape, faults, seed):
+    simulation = prepare_simulation(sweep_source(shape, "cleanup", "Manual"), Faults.parse(faults), seed)
     list(simulation.snapshots())
     assert (simulation.world.violations, simulation.unfinished_reason) == ([], "")
 

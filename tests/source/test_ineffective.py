@@ -72,8 +72,8 @@ CASES = [
     ("soak", CHAT, f"soak: 1h, {OWN_STEPS}", "soak: 1h, steps: [{replicas: 1, soak: 1m}, 100%]"),
     ("gate", CHAT, f"{INHERITS}, gate: Automatic", f"{INHERITS}, gate: Automatic, steps: [100%]"),
     ("checks", CHAT, f"{INHERITS}, checks: [errors]", f"{INHERITS}, checks: [errors], steps: [100%]"),
-    ("cleanup", CHAT, "cleanup: Deadline", f"cleanup: Deadline, {PARALLEL}"),
-    ("cleanup", CHAT, f"cleanup: Deadline, {PARALLEL}, proof: Cluster", f"cleanup: Deadline, {PARALLEL}"),
+    ("cleanup", CHAT, f"cleanup: Deadline, {PARALLEL}", f"cleanup: Deadline, {PARALLEL}, {ROUTE}"),
+    ("cleanup", GRAPH, f"cleanup: Deadline, {NEW_GRAPH}, proof: Cluster", f"cleanup: Deadline, {NEW_GRAPH}"),
     ("rollbackWindow", CHAT, "rollbackWindow: 11", "rollbackWindow: 10"),
     (
         "timeouts",

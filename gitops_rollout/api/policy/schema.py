@@ -286,8 +286,8 @@ class PolicyModel(DocumentModel):
     cleanup: Literal["Merge", "Deadline"] | None = Field(
         None,
         description=(
-            "Parallel under Manual proof. Deadline: the gates that only remove unused pods and objects pass "
-            "after timeouts.drain, without a merge."
+            "Parallel with a route, under Manual proof. Deadline: the gates that only remove unused pods and "
+            "objects pass after timeouts.drain, without a merge."
         ),
     )
     proof: Literal["Manual", "Cluster"] | None = Field(

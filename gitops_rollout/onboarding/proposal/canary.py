@@ -218,8 +218,9 @@ def with_merges(source: Source, canary: Canary) -> Canary:
         sizes = steps.count_sizes(kind, source.specs[canary.key], canary.steps)
     if canary.has_cluster_proof:
         return replace(canary, merges=len(canary.steps) if canary.route else sizes)
-    # Each step's traffic has a gate of its own. Without a route, one last merge confirms that the pods run.
-    return replace(canary, merges=sizes + (len(canary.steps) if canary.route else 1))
+    if canary.route:  # each step's traffic has a gate of its own
+        return replace(canary, merges=sizes + len(canary.steps))
+    return replace(canary, merges=sizes + (2 if canary.is_parallel else 1))  # `drained` and `complete`
 
 
 def with_probed_ports(source: Source, canary: Canary) -> Canary:

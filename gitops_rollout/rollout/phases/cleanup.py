@@ -9,7 +9,7 @@ from gitops_rollout.rollout.phases.observation.advance import missing_facts
 from gitops_rollout.rollout.phases.output_branch.merges import take_gate
 from gitops_rollout.rollout.phases.settle import settle
 from gitops_rollout.rollout.state.builder import PlanBuilder
-from gitops_rollout.rollout.state.facts import Answer, FactType
+from gitops_rollout.rollout.state.facts import LIVE, Answer, FactType
 from gitops_rollout.rollout.state.gate import DRAINED, Gate
 from gitops_rollout.rollout.state.inputs import PlanInput, PublishedPlanInput
 from gitops_rollout.rollout.traffic import pool_lifecycle
@@ -30,6 +30,10 @@ def clean_up_at_deadline(inputs: PublishedPlanInput, builder: PlanBuilder) -> Pl
         builder = builder.note(
             "DRAIN_DEADLINE", "the drain deadline has passed: the unused pods of stable stop"
         )
+    elif inputs.observation.answer_to(LIVE) is not Answer.YES:
+        names = ", ".join(graph.name for graph in state.graphs if graph.stage == "leaving")
+        message = f"{names} is removed unconfirmed: if the sync has been down, check that it is gone"
+        builder = builder.note("CLEANUP_UNCONFIRMED", message) if names else builder
     builder = pool_lifecycle.delete_retired_objects(inputs, builder)
     return settle(inputs, take_gate(inputs, builder, gate, gate.approval(builder.approved_base)))
 

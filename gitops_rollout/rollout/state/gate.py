@@ -255,10 +255,7 @@ def bind_to_policy(kind: Kind, state: State, gate: Gate) -> Gate:
 
 
 def is_cleanup(state: State, gate: Gate) -> bool:
-    """Return whether `cleanup: Deadline` covers a gate.
-
-    Without a route it does not cover `drained`, which is then the only confirmation that the new pods serve.
-    """
+    """Return whether `cleanup: Deadline` covers a gate. A candidate's drain has a deadline anyway."""
     is_confirmed = state.candidate == state.offered and bool(state.published.weight)
     return state.cleans_up_at_deadline and (gate.step == COMPLETE or (gate.step == DRAINED and is_confirmed))
 

@@ -444,8 +444,12 @@ class State:
 
     @property
     def cleans_up_at_deadline(self) -> bool:
-        """Return whether a Parallel rollout or its abort is running, and `cleanup: Deadline` applies."""
-        if self.candidate is None or not self.graphs:
+        """Return whether a Parallel rollout or its abort is running, and `cleanup: Deadline` applies.
+
+        It needs a route. Without one, only a merge confirms that the new pods serve, and an object that a
+        late sync leaves behind would keep getting traffic.
+        """
+        if self.candidate is None or not self.graphs or self.routed is None or self.routed.route is None:
             return False
         policy = self.accepted.parsed_policy
         return policy.cleanup is Cleanup.DEADLINE and policy.proof is Proof.MANUAL

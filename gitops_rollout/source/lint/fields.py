@@ -202,9 +202,8 @@ RULES: tuple[Rule, ...] = (
     Rule(
         "cleanup",
         "cleanup",
-        lambda use: use.policy.cleanup is Cleanup.DEADLINE and not use.is_parallel,
-        "in one object, every gate replaces pods or confirms that they run; write strategy: Parallel, or "
-        "remove it",
+        lambda use: use.policy.cleanup is Cleanup.DEADLINE and not (use.is_parallel and use.gateway),
+        "these gates also confirm which pods serve; write strategy: Parallel and a route, or remove it",
     ),
     Rule(
         "checks",

@@ -50,6 +50,13 @@ def test_evidence_against_it_opens_the_gate(fact, answer):
     assert is_promoted(stage.through("drained"))
 
 
+def test_unconfirmed_removal_is_reported():
+    stage = with_all_traffic()
+    for _ in ("decode", "prefill", "the object"):
+        stage.later(minutes=10).run_pass()
+    assert (stage.state.candidate, stage.codes) == (None, {"CLEANUP_UNCONFIRMED"})
+
+
 def test_stable_stays_during_a_freeze_or_while_one_could_be_missed():
     stage = with_all_traffic()
     freeze(stage)
