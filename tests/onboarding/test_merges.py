@@ -80,7 +80,7 @@ def offer(user, strategy, replicas, options):
         ("groups", 4, ("--kthena", "main"), 4),
         ("roles", 4, ("--kthena", "main"), 4),
         ("Whole", 4, (), 2),
-    ][: None if LONG else 2],
+    ][: None if LONG else 1],
 )
 def test_merges_without_a_cluster(user, strategy, replicas, options, merges):
     pipeline, printed = offer(user, strategy, replicas, options)
