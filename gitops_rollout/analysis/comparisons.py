@@ -40,7 +40,7 @@ def compare_shares(label: str, tally: Tally, limit: Limit) -> Comparison:
         bad, total = limit.stable_counts(start, end)
         baseline = format_fraction(bad / total) + ("" if limit.stable_is_concurrent else " before this step")
         own = format_fraction(tally.share(start, end))
-        return f"{label} {own} (limit {limit.ratio:g} times stable's {baseline})"
+        return f"{label} {own} (stable {baseline}, limit {format_fraction(limit.allowed_share(start, end))})"
 
     return Comparison(tally, limit, describe)
 
@@ -76,10 +76,12 @@ def _compare_means(work: EqualWork, ratio: float) -> Comparison:
         # The harmonic mean, because the verdict averages the quotients.
         inverse = sum(map(divide, observations[start:end], allowed[start:end]))
         expected = divide(own.observations, inverse * ratio)
-        baseline = f"{expected:.3g} s" if expected else "latency"
+        if not expected:
+            return f"mean {own.mean_latency:.3g} s (limit {ratio:g} times stable's latency)"
+        baseline = f"{expected:.3g} s"
         baseline += " at equal work" if work.candidate_works_more else ""
         baseline += "" if work.concurrent else " before this step"
-        return f"mean {own.mean_latency:.3g} s (limit {ratio:g} times stable's {baseline})"
+        return f"mean {own.mean_latency:.3g} s (stable {baseline}, limit {ratio * expected:.3g} s)"
 
     return Comparison(Tally(shares, log.requests), Limit(_MEAN_SHARE), describe)
 
@@ -88,7 +90,7 @@ def _compare_tails(work: EqualWork, ratio: float, tolerated_share: float) -> Ite
     counts, stable = work.candidate.counts, work.stable.counts
     for edge in slow_edges(counts, stable):
         limit = Limit(tolerated_share, ratio, Tally(stable.slower_than(edge), stable.total), work.concurrent)
-        label, own_edge = f"share slower than {edge:g} s", edge
+        label, own_edge = f"share slower than {edge:g} s:", edge
         if work.candidate_works_more:
             explained = edge * max(block.factor for block in work.expectations)
             # The share of a tail is too sensitive for an estimate, so the ratio stretches the edge as well.
@@ -96,7 +98,7 @@ def _compare_tails(work: EqualWork, ratio: float, tolerated_share: float) -> Ite
             # All requests in the bucket of `explained` may be on time, so it must not be interpolated.
             bucket_end = min((end for end in counts.buckets if explained < end < inf), default=0)
             own_edge = max(own_edge, bucket_end)
-            label = f"share slower than {own_edge:.3g} s, which is {edge:g} s at stable's work,"
+            label = f"share slower than {own_edge:.3g} s, which is {edge:g} s at stable's work:"
         yield compare_shares(label, Tally(counts.slower_than(own_edge), counts.total), limit)
 
 

@@ -5,8 +5,8 @@ from gitops_rollout.api.policy.checks import Check
 
 
 def format_fraction(fraction: float) -> str:
-    """Format a share of requests as a percentage: `8.891%`."""
-    return f"{100 * fraction:.4g}%"
+    """Format a share of requests as a percentage: `8.89%`."""
+    return f"{100 * fraction:.3g}%"
 
 
 def format_value(check: Check, value: float) -> str:

@@ -95,11 +95,15 @@ def _rollout_faults(evidence: Evidence) -> Iterator[Diagnosis]:
     if report.blocked:
         yield Diagnosis(Health.FAILED, f"blocked: {report.blocked[0].code}")
     reasons = {check.name: check.verdict.reason for check in report.external_checks if check.verdict}
+    # Without a ready pod there is nothing to measure, and the pods are the cause to report.
+    has_no_pod = any(
+        row.role == "candidate" and row.pods and row.ready_pods == 0 for row in evidence.revisions
+    )
     for check in evidence.checks:
         if check.result is CheckResult.FAILED:
             why = reasons.get(check.name, check.detail)
             yield Diagnosis(Health.FAILED, f"check {check.name} failed{f': {why}' if why else ''}")
-        elif check.result is CheckResult.NO_DATA:
+        elif check.result is CheckResult.NO_DATA and not has_no_pod:
             yield Diagnosis(Health.WARNING, f"check {check.name} has no data")
     if report.stuck or any(note.code == "ROLLBACK_STUCK" for note in report.notes):
         yield Diagnosis(Health.FAILED, f"stuck {_describe_awaited(evidence)}")

@@ -92,10 +92,10 @@ def subject(engine, name):
     [
         ("cold", "yes", "at equal work"),
         ("coldslow", "no", "prefix cache hits 15%, stable's 60%"),
-        ("warmslow", "no", "limit 1.5 times stable's"),
+        ("warmslow", "no", " s (stable "),
         ("loaded", "yes", "2 times stable's load per pod"),
         ("uncached", "no", "prefix cache is off"),
-        ("tail", "no", "share slower than 0.25 s 30%"),
+        ("tail", "no", "share slower than 0.25 s: 30%"),
         ("coldtail", "no", "share slower than"),
     ],
 )

@@ -137,7 +137,7 @@ def roll_back_slow_revision(stack: Stack) -> None:
     commits = stack.forge.output_commits()[commits_before:]
     report(f"  {len(commits)} commits")
     assert len(commits) <= 11, commits
-    assert re.search(r"failed its check (ttft|itl): .* 1\.5 times stable's", workload["message"])
+    assert re.search(r"failed its check (ttft|itl): .* \(stable .*, limit ", workload["message"])
 
 
 def assert_requests_followed_weights(stack: Stack) -> None:
