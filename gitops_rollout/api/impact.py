@@ -86,6 +86,14 @@ class ComponentImpact:
 
 
 @dataclass(frozen=True, slots=True)
+class Surge:
+    """The most pods and GPUs that a rollout requests beyond those of the workload before it."""
+
+    pods: int = 0
+    gpus: int = 0
+
+
+@dataclass(frozen=True, slots=True)
 class Impact:
     """The effect of a change on one workload."""
 
@@ -95,6 +103,8 @@ class Impact:
     warnings: tuple[Problem, ...] = ()
     rejections: tuple[Problem, ...] = ()
     """Why the update is refused (verdict REJECT)."""
+    surge: Surge | None = None
+    """Set if the new revision starts beside stable, under the Parallel strategy."""
 
     @property
     def restarts(self) -> bool:

@@ -11,6 +11,7 @@ from gitops_rollout.revision.record import Revision
 from gitops_rollout.rollout.phases.source_spec.image_updates import describe_recorded_update
 from gitops_rollout.rollout.state.inputs import PublishedState
 from gitops_rollout.rollout.strategies.parallel.creation import parallel_impact, router_only_notes
+from gitops_rollout.rollout.strategies.parallel.surge import policy_towards
 
 
 def require_revision(published: PublishedState, name: str) -> Revision:
@@ -33,6 +34,7 @@ def compare_revisions(kind: Kind, published: PublishedState, old: str, new: str)
     # DynamoGraphDeployment, if any. If that has only routers, `holds` names them.
     kind, graph = kind.under(state.strategy), state.graph(new)
     held_components = graph.holds if graph is not None else ()
-    impact = parallel_impact(kind, before, after, compare_specs(kind, before, after), held_components)
+    policy = policy_towards(kind, state, new)
+    impact = parallel_impact(kind, before, after, compare_specs(kind, before, after), held_components, policy)
     impact = describe_recorded_update(kind, state.accepted.parsed_policy, after, revisions, impact)
     return replace(impact, warnings=(*impact.warnings, *router_only_notes(state, new)))

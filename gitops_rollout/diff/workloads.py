@@ -310,7 +310,7 @@ def _update_impact(kind: Kind, specs: tuple[Spec, Spec], before: Side, after: Si
         kind, after.policy(key).policy, new.controls, compare_specs(kind, old, new)
     )
     base_impact = image_updates.describe_planned_update(kind, after.policy(key).policy, old, new, base_impact)
-    impact = parallel_impact(kind, old, new, base_impact, routers.components)
+    impact = parallel_impact(kind, old, new, base_impact, routers.components, after.policy(key).policy)
     warnings = (
         *impact.warnings,
         *note_routers_only(routers, "a rollout of it", "stable"),

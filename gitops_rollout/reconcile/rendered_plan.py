@@ -33,6 +33,7 @@ from gitops_rollout.rollout.state.model import Fence, State
 from gitops_rollout.rollout.state.rollout_file import folder_digest, highest_seq
 from gitops_rollout.rollout.strategies.bounds import replica_bounds
 from gitops_rollout.rollout.strategies.parallel.creation import parallel_impact
+from gitops_rollout.rollout.strategies.parallel.surge import policy_towards
 from gitops_rollout.rollout.strategies.traits import strategy_traits
 
 FileChanges = Mapping[str, bytes | None]
@@ -196,7 +197,8 @@ def offered_impact(kind: Kind, key: WorkloadKey, plan: Plan) -> Impact | None:
     # Under the Parallel strategy the revision gets its own object (a graph). `holds` lists its components if
     # it runs only routers.
     graph = plan.state.graph(offered.id)
-    impact = parallel_impact(kind, old, new, impact, graph.holds if graph is not None else ())
+    routers = graph.holds if graph is not None else ()
+    impact = parallel_impact(kind, old, new, impact, routers, policy_towards(kind, plan.state, offered.id))
     # The correction below only applies where a partition divides one object's replicas by ordinal
     # (`rolls_back_by_template`), and each component rolls separately.
     if not strategy_traits(kind).rolls_back_by_template or not kind.by_component(controls):

@@ -16,7 +16,7 @@ from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.diff.objects import Action, ObjectChange, markdown_lines
 from gitops_rollout.diff.unread import is_unread
 from gitops_rollout.diff.workloads import WorkloadComparison
-from gitops_rollout.gates.text.step_phrases import format_pods_and_gpus, restarting_components
+from gitops_rollout.gates.text.step_phrases import describe_surge, format_pods_and_gpus, restarting_components
 from gitops_rollout.kinds.registry import workload_ref
 from gitops_rollout.output.render.diff_text import impact_lines, problem_item
 
@@ -234,6 +234,8 @@ def _workload_row(workload: WorkloadComparison) -> str:
     gpus = sum(component.gpus for component in workload.impact.components)
     sign = "+" if verdict in (Verdict.SCALE_ONLY, Verdict.NEW) and pods > 0 else ""
     count = f"{sign}{format_pods_and_gpus(pods, gpus)}" if pods and verdict is not Verdict.NO_CHANGE else ""
+    if count and workload.impact.surge is not None:
+        count += f"; {describe_surge(workload.impact.surge)}"
     return (
         f"| {code_span(workload_ref(workload.key)).replace('|', '')} | {_VERDICT_TEXT[verdict]} | {count} |"
     )

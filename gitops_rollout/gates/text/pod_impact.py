@@ -4,7 +4,11 @@ from gitops_rollout.api.impact import Verdict
 from gitops_rollout.api.policy.policy import ReplicasFrom
 from gitops_rollout.api.workload import WHOLE, Spec, Thresholds, WorkloadKey
 from gitops_rollout.gates.text.context import GateContext
-from gitops_rollout.gates.text.step_phrases import describe_step_restarts, format_pods_and_gpus
+from gitops_rollout.gates.text.step_phrases import (
+    describe_step_restarts,
+    describe_surge,
+    format_pods_and_gpus,
+)
 from gitops_rollout.rollout.state.gate import Gate
 from gitops_rollout.rollout.strategies import graphs
 from gitops_rollout.rollout.strategies.parallel import sizing
@@ -20,7 +24,8 @@ def describe_moved_pods(key: WorkloadKey, context: GateContext, gate: Gate) -> s
         verb = "adds" if is_parallel else "restarts"
         return f"{verb} pods; their number is unknown, because the spec does not set the replica count"
     if is_parallel:
-        return _describe_added_pods(key, context, gate)
+        peak = f"; {describe_surge(context.impact.surge)}" if context.impact.surge else ""
+        return _describe_added_pods(key, context, gate) + peak
     restarting = [
         component for component in context.impact.components if component.verdict is Verdict.RESTART
     ]
@@ -62,23 +67,20 @@ def describe_deleted_pods(key: WorkloadKey, context: GateContext) -> str:
 
 
 def _describe_added_pods(key: WorkloadKey, context: GateContext, gate: Gate) -> str:
-    """Describe the pods that a Parallel step adds next to stable, and the peak GPU use of both revisions."""
+    """Describe the pods that a Parallel step adds next to stable."""
     state, counts = context.state, gate.counts
     graph = state.graph(gate.revision)
     current = (graph.replicas or {}) if graph is not None else {}
     after = {name: count - (gate.partition or {}).get(name, 0) for name, count in counts.items()}
     pods_before, gpus_before = _pods_and_gpus(key, context, counts, gate.revision, current)
     pods_after, gpus_after = _pods_and_gpus(key, context, counts, gate.revision, after)
-    _, stable_gpus = _pods_and_gpus(
-        key, context, counts, state.stable, {**counts, **graphs.replicas_of(state, state.stable)}
-    )
     pods, gpus = pods_after - pods_before, gpus_after - gpus_before
-    if pods <= 0:
-        return NO_RESTART
-    peak = (
-        f"; GPUs in use rise from {stable_gpus + gpus_before} to {stable_gpus + gpus_after}" if gpus else ""
-    )
-    return f"adds {format_pods_and_gpus(pods, gpus)} and restarts none{peak}"
+    if context.impact is not None and WHOLE not in counts and (graph is None or graph.stage == "named"):
+        # The components that no step divides start with the first one.
+        undivided = [part for part in context.impact.components if part.name not in counts]
+        pods += sum(part.pods for part in undivided)
+        gpus += sum(part.gpus for part in undivided)
+    return f"adds {format_pods_and_gpus(pods, gpus)} and restarts none" if pods > 0 else NO_RESTART
 
 
 def _pods_and_gpus(

@@ -7,7 +7,7 @@ with 8 GPUs`), and the gate that comes next.
 from collections.abc import Iterator
 
 from gitops_rollout.api.duration import format_duration
-from gitops_rollout.api.impact import ComponentImpact, Impact, Verdict
+from gitops_rollout.api.impact import ComponentImpact, Impact, Surge, Verdict
 from gitops_rollout.api.policy.policy import GateMode, Proof
 from gitops_rollout.api.text.wording import plural
 from gitops_rollout.api.workload import WHOLE
@@ -146,3 +146,9 @@ def format_pods_and_gpus(pods: int, gpus: int) -> str:
     """Format a phrase such as `4 pods with 8 GPUs`."""
     with_gpus = f" with {plural(gpus, 'GPU')}" if gpus else ""
     return f"{plural(pods, 'pod')}{with_gpus}"
+
+
+def describe_surge(surge: Surge) -> str:
+    """Describe the spare capacity that a rollout needs: in GPUs, or in pods if it adds no GPU."""
+    amount = plural(surge.gpus, "extra GPU") if surge.gpus else plural(surge.pods, "extra pod")
+    return f"the whole rollout peaks at {amount}"

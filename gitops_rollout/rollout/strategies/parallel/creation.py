@@ -21,7 +21,8 @@ Other terms:
 from collections.abc import Collection
 from dataclasses import replace
 
-from gitops_rollout.api.impact import ComponentImpact, Impact, Verdict
+from gitops_rollout.api.impact import ComponentImpact, Impact, Surge, Verdict
+from gitops_rollout.api.policy.policy import Policy
 from gitops_rollout.api.policy.strategy import Contract
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.text.wording import plural
@@ -34,6 +35,7 @@ from gitops_rollout.rollout.state.inputs import PlanInput
 from gitops_rollout.rollout.state.model import Graph, State
 from gitops_rollout.rollout.strategies import graphs
 from gitops_rollout.rollout.strategies.parallel import sizing
+from gitops_rollout.rollout.strategies.parallel.surge import forecast_surge
 from gitops_rollout.rollout.traffic import routing
 
 
@@ -155,12 +157,18 @@ def note_routers_only(
     return ()
 
 
-def parallel_impact(
-    kind: Kind, old: Spec, new: Spec, impact: Impact, router_only_components: Collection[str]
+def parallel_impact(  # noqa: PLR0913, PLR0917  # the first five are released
+    kind: Kind,
+    old: Spec,
+    new: Spec,
+    impact: Impact,
+    router_only_components: Collection[str],
+    policy: Policy | None = None,
 ) -> Impact:
     """Rewrite a change's impact for the parallel strategy, which adds pods instead of restarting them.
 
     `router_only_components` lists the components of a router-only graph, and is empty for a whole graph.
+    Without a `policy`, they are taken to start all at once.
     """
     if kind.parallel is None or impact.rejections or kind.canonical(old.text) == kind.canonical(new.text):
         return impact
@@ -170,24 +178,26 @@ def parallel_impact(
         else ComponentImpact(component.name, _UNCHANGED)
         for component in kind.footprint(new, Verdict.RESTART)
     )
-    pods, gpus = (
-        sum(component.pods for component in components),
-        sum(component.gpus for component in components),
-    )
+    if policy is None:
+        surge = Surge(sum(part.pods for part in components), sum(part.gpus for part in components))
+    else:
+        surge = forecast_surge(kind, policy, old, new, router_only_components)
     subject = ", ".join(sorted(router_only_components)) or "all of it"
-    message = _ADDED.format(subject, plural(pods, "pod"), plural(gpus, "GPU"))
+    message = _ADDED.format(subject, plural(surge.pods, "pod"), plural(surge.gpus, "GPU"))
     warnings = [warning for warning in impact.warnings if warning.code not in _IN_PLACE_WARNINGS]
     warnings.append(Problem(code="SECOND_OBJECT", message=message))
-    return replace(impact, verdict=Verdict.RESTART, components=components, warnings=tuple(warnings))
+    return replace(
+        impact, verdict=Verdict.RESTART, components=components, warnings=tuple(warnings), surge=surge
+    )
 
 
 # For a component's impact: the verdict if it is not started again, and the description if it is.
 _UNCHANGED, _IN_PARALLEL = Verdict.NO_CHANGE, "started in parallel; the old ones stop later"
 _ADDED = (
-    "{} starts in parallel to stable: up to {} and {} are ADDED until traffic has moved. Then the old ones "
-    "stop"
+    "{} starts in parallel to stable: up to {} and {} are ADDED at the peak. An abort or a rollback can need "
+    "more"
 )
-"""The warning about the extra capacity. Takes the components that start, their pods and their GPUs."""
+"""The warning about the extra capacity. Takes the components that start, and the peak pods and GPUs."""
 _IN_PLACE_WARNINGS = ("WORKERS_ROLL_TOGETHER", "NO_POD_RESTARTS", "MOVES_AS_A_WHOLE")
 """Warnings about in-place updates, which do not apply to a separate graph."""
 
