@@ -21,6 +21,7 @@ from gitops_rollout.gates.text.context import GateContext
 from gitops_rollout.gates.text.message_layout import command_target, render_gate_message
 from gitops_rollout.gates.text.rollback_notice import RollbackCause, is_abandoning_candidate, is_rollback
 from gitops_rollout.kinds.protocol import Kind
+from gitops_rollout.output.attempts import read_attempts
 from gitops_rollout.output.commit_message import command_trailers, read_trailers
 from gitops_rollout.output.lineage import Lineage
 from gitops_rollout.passthrough.selectors import LAST_PODS_SELECTED
@@ -118,6 +119,10 @@ class PendingGate:
             context = replace(context, rollback_cause=self._rollback_cause(self.lineage, rendered.state))
         elif self.lineage is not None:
             context = replace(context, policy_weakenings=self.lineage.weakenings(rendered.state))
+        if self.lineage is not None and gate.revision == rendered.state.offered:
+            attempts = read_attempts(self.lineage, rendered.state.stable)
+            setbacks = (past for past in attempts if past.revision == gate.revision and past.rejection)
+            context = replace(context, setbacks=tuple(setbacks))
         external = external_checks(rendered.state, gate, rendered.plan.unproven)
         context = replace(
             context,

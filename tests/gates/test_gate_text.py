@@ -97,7 +97,7 @@ def test_a_step_lists_what_to_check(canary):
     checklist = message(canary).partition("By merging you confirm that:\n")[2].partition("\n\n")[0]
     candidate = re.search(r"Rollout-Revision: (\w+)", message(canary))[1]
     assert f"- every current replica of {candidate} is ready and serving;" in checklist
-    assert "`kubectl describe -n serving modelserving/chat`" in checklist
+    assert "`kubectl describe -n serving modelserving/chat`" in message(canary)
 
 
 def test_the_gate_after_an_abort_names_the_person_and_the_reason(canary):

@@ -6,9 +6,13 @@ import pytest
 
 from gitops_rollout.api.policy.policy import BUILT_IN_POLICY
 from gitops_rollout.api.workload import WorkloadKey
-from gitops_rollout.report.health import Health
+from gitops_rollout.report.check_rows import CheckResult, CheckRow
+from gitops_rollout.report.health import Evidence, Health, diagnose
 from gitops_rollout.report.outline import Outline, RevisionOutline
 from gitops_rollout.report.pass_report import WorkloadReport
+from gitops_rollout.report.reasons import Reason
+from gitops_rollout.report.replica_counts import ComponentReplicas
+from gitops_rollout.report.revision_rows import RevisionRow
 from gitops_rollout.report.workload_view import view_of
 from gitops_rollout.rollout.state.facts import Answer, Fact, FactType, Finding, Observation
 from gitops_rollout.rollout.state.model import Accepted, Identity, Since, State
@@ -62,3 +66,11 @@ def test_a_check_decides_the_health_of_a_soak(finding, health, cause):
 def test_the_change_names_the_images_that_differ(old, new, summary):
     revisions = {"r1": RevisionOutline(tuple(old.split())), "r2": RevisionOutline(tuple(new.split()))}
     assert soaking(outline=Outline(revisions=revisions)).change.summary == summary
+
+
+def test_a_candidate_without_ready_pods_is_the_cause_of_missing_data():
+    report = WorkloadReport(KEY, soaking().state, unproven=(Fact(FactType.ROUTABLE, "r2"),))
+    candidate = RevisionRow("candidate", "r2", "chat", (), (ComponentReplicas("decode", 1, 0),), 1, 0, 1, 0)
+    check = CheckRow("errors", CheckResult.NO_DATA, "", aborts=True)
+    evidence = Evidence(report, Reason.SOAKING, [candidate], [check], [], NOW)
+    assert diagnose(evidence).cause == "waiting for pods: 0/1 ready"

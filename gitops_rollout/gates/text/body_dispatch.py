@@ -9,8 +9,9 @@ from collections.abc import Callable, Mapping
 
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.gates.text.complete_gate import complete_gate_lines
-from gitops_rollout.gates.text.context import GateContext
+from gitops_rollout.gates.text.context import GateContext, is_checked_by_service
 from gitops_rollout.gates.text.delete_gates import delete_gate_lines, unprotected_gate_lines
+from gitops_rollout.gates.text.folding import without_facts
 from gitops_rollout.gates.text.metric_checks_section import metric_check_lines, upcoming_checks
 from gitops_rollout.gates.text.replicas_gate import replicas_gate_lines
 from gitops_rollout.gates.text.route_gates import (
@@ -46,8 +47,9 @@ from gitops_rollout.rollout.strategies.traits import strategy_traits
 
 def gate_body_lines(key: WorkloadKey, context: GateContext, gate: Gate) -> list[str]:
     """Return a gate's body and its sections on metric checks, as Markdown that also reads as plain text."""
+    lines = _gate_lines(key, context, gate)
     return [
-        *_gate_lines(key, context, gate),
+        *(without_facts(lines) if is_checked_by_service(context.state, gate) else lines),
         *metric_check_lines(key, context),
         *upcoming_checks(context, gate),
     ]

@@ -3,13 +3,17 @@
 from dataclasses import dataclass
 
 from gitops_rollout.api.impact import Impact
+from gitops_rollout.api.policy.policy import Proof
 from gitops_rollout.gates.text.rollback_notice import RollbackCause
 from gitops_rollout.kinds.protocol import Kind
+from gitops_rollout.output.attempts import AttemptRecord
 from gitops_rollout.revision.history import History
 from gitops_rollout.rollout.state.external_checks import ExternalCheck
 from gitops_rollout.rollout.state.facts import EMPTY_OBSERVATION, Observation
+from gitops_rollout.rollout.state.gate import Gate
 from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.traffic import routing
+from gitops_rollout.rollout.transitions import required_facts
 
 STEP_HEADING = "In this step:"
 ROUTE_ACCEPTED = "each of its Gateways reports Accepted and ResolvedRefs for the newest generation"
@@ -21,7 +25,25 @@ class ChecklistHeading(str):
     __slots__ = ()
 
 
-CONFIRM_HEADING = ChecklistHeading("By merging you confirm that:")
+class FactsHeading(ChecklistHeading):
+    """The heading of a list of facts that, with `proof: Cluster`, the service checks instead."""
+
+    __slots__ = ()
+
+
+class DetailHeading(str):
+    """A line that begins a paragraph which a pull request folds."""
+
+    __slots__ = ()
+
+
+class QueriesHeading(ChecklistHeading, DetailHeading):
+    """The heading of a checklist that is folded, because the summary has its results."""
+
+    __slots__ = ()
+
+
+CONFIRM_HEADING = FactsHeading("By merging you confirm that:")
 
 
 @dataclass(frozen=True, slots=True)
@@ -60,6 +82,12 @@ class GateContext:
     """The warnings of the pass that a reviewer has to see."""
     may_be_grouped: bool = False
     """Whether the message needs the summary from which a group gate is built."""
+    setbacks: tuple[AttemptRecord, ...] = ()
+    """The earlier attempts with this revision that failed or were aborted, newest first."""
+
+
+def is_checked_by_service(state: State, gate: Gate) -> bool:
+    return state.accepted.parsed_policy.proof is Proof.CLUSTER and bool(required_facts(state, gate))
 
 
 def describe_acceptance(state: State) -> str:

@@ -6,9 +6,11 @@ It has a table row per workload and lists shared changes once. It is assembled f
 from collections.abc import Iterator, Sequence
 
 from gitops_rollout.gates.metadata import GateBranch
+from gitops_rollout.gates.text.folding import DETAILS_HEADING
 from gitops_rollout.gates.text.member_summary import MemberSummary, read_member_summary
 from gitops_rollout.gates.text.message_layout import (
     OUTPUT_TRAILER,
+    RETRY_PREFIX,
     ROLLBACK_PREFIX,
     WARNING_PREFIX,
     WEAKENED_PREFIX,
@@ -24,7 +26,7 @@ No namespace can have this name.
 """
 _Summaries = Sequence[tuple[str, MemberSummary]]
 """Each member's name and summary."""
-_NOTICE_ORDER = (WEAKENED_PREFIX, ROLLBACK_PREFIX, WARNING_PREFIX)
+_NOTICE_ORDER = (RETRY_PREFIX, WEAKENED_PREFIX, ROLLBACK_PREFIX, WARNING_PREFIX)
 
 
 def render_group_message(members: Sequence[GateBranch]) -> str:
@@ -37,6 +39,12 @@ def render_group_message(members: Sequence[GateBranch]) -> str:
     subject = in_pipeline(f"{len(members)} workloads", first.pipeline)
     decline = f"gitops-rollout gate decline {command_target(first.key, first.pipeline)} --together"
     can_abort = any(summary.abort_command for _, summary in summaries)
+    change_lines = [
+        *(["What changes over the whole rollout, in each of them:", "", *common, ""] if common else []),
+        *_individual_changes(summaries, common),
+    ]
+    diffs = {tuple(summary.diff) for _, summary in summaries}
+    diff = diffs.pop() if len(diffs) == 1 else ()
     lines = [
         f"{subject}, step {first.step}: {versions.pop() if len(versions) == 1 else 'several revisions'}",
         "",
@@ -45,16 +53,17 @@ def render_group_message(members: Sequence[GateBranch]) -> str:
         "- Next: each workload continues on its own, so one that is stuck does not block the others",
         *(["- To abort: run the command listed for each workload below"] if can_abort else []),
         f"- To decline: run `{decline}`; {STAYS}",
+        *diff,
         "",
         "| workload | step | pods |",
         "|---|---|---|",
         *(_row(name, summary) for name, summary in summaries),
         "",
-        *(["What changes over the whole rollout, in each of them:", "", *common, ""] if common else []),
-        *_individual_changes(summaries, common),
+        *(() if diff else change_lines),
         *_checklists(summaries),
         "Merge this gate to approve all of them.",
         "",
+        *([DETAILS_HEADING, "", *change_lines] if diff else ()),
         f"Rollout-Workload: {GROUP}/{COMMIT}/{first.source_commit[:10]}",
         "Rollout-Members: "
         f"{' '.join(f'{_member_path(member)}@{member.metadata.attempt}' for member in members)}",
@@ -77,10 +86,11 @@ def _notices(summaries: _Summaries) -> Iterator[str]:
 
 
 def _checklists(summaries: _Summaries) -> Iterator[str]:
-    """Yield each member's checklists and its abort command."""
+    """Yield each member's evidence, its checklists and its abort command."""
     for name, summary in summaries:
         aborts = [f"To abort it: {summary.abort_command}"] if summary.abort_command else []
-        if sections := [*summary.checklists, *aborts]:
+        evidence = ["\n".join(summary.evidence)] if summary.evidence else []
+        if sections := [*evidence, *summary.checklists, *aborts]:
             yield from (f"For {name}:", "", *(f"{section}\n" for section in sections))
 
 

@@ -7,7 +7,7 @@ earlier release opened it, or `gateGroup` was set later.
 
 import json
 import re
-from dataclasses import asdict, dataclass
+from dataclasses import asdict, dataclass, field
 
 SUMMARY_TRAILER = "Gate-Summary"
 
@@ -25,6 +25,10 @@ class MemberSummary:
     changes: list[str]
     checklists: list[str]
     """The paragraphs that tell the reviewer what to check."""
+    diff: list[str] = field(default_factory=list)
+    """The short diff and the warnings about it."""
+    evidence: list[str] = field(default_factory=list)
+    """The "Checks" line and its measurements, if the service checks the cluster."""
 
     @property
     def trailer(self) -> str:
@@ -55,7 +59,7 @@ def _read_prose(message: str, name: str) -> MemberSummary:
         version=title.rpartition("→ ")[2],
         pods=next(iter(find(r"^- (?:Pods: |(?=Restarts: ))(.*)$")), ""),
         abort_command=next(iter(find(r"^- To (?:abort|stop): .*(`gitops-rollout abort [^`]*`)")), ""),
-        notices=find(r"^- (?:Policy weakened|Rollback|Warning): .*$"),
+        notices=find(r"^- (?:Retry|Policy weakened|Rollback|Warning): .*$"),
         changes=changes[0].splitlines() if changes else [],
         checklists=[checklist.rstrip() for checklist in checklists],
     )

@@ -1,8 +1,8 @@
 """Assemble a gate's commit message from its sections, and read values back from it.
 
-The message is also the text of the gate's pull request. In order, it has the title, notices (weakened policy,
-rollback, waiting), the summary, the revisions, the body, external checks, the changes, how to respond, and
-trailers for programs. The notices, the closing instructions and the trailers are worded here.
+The message is also the text of the gate's pull request. In order, it has the title, notices, the summary,
+the diff, the body, external checks, how to respond, the details that a forge folds, and trailers.
+The notices, the closing instructions and the trailers are worded here.
 
 Approvals are never read from a message, because a forge may rewrite it. The `Gate-Base` trailer only makes
 the service more careful: a branch without it counts as a user's and is not overwritten.
@@ -15,20 +15,27 @@ from itertools import takewhile
 from gitops_rollout.api.text.markdown import break_closing_keywords
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.gates.text.body_dispatch import gate_body_lines
-from gitops_rollout.gates.text.context import ChecklistHeading, GateContext
+from gitops_rollout.gates.text.context import ChecklistHeading, GateContext, is_checked_by_service
 from gitops_rollout.gates.text.external_checks_section import external_check_lines, external_check_trailers
+from gitops_rollout.gates.text.folding import DETAILS_HEADING, split_details
 from gitops_rollout.gates.text.member_summary import MemberSummary
-from gitops_rollout.gates.text.rollback_notice import is_rollback, rollback_line
+from gitops_rollout.gates.text.metric_checks_section import evidence_lines
+from gitops_rollout.gates.text.rollback_notice import describe_setback, is_rollback, rollback_line
 from gitops_rollout.gates.text.step_gates.checklist import draft_checklist
 from gitops_rollout.gates.text.step_gates.whole_graph import mid_update_rollback_lines
-from gitops_rollout.gates.text.step_phrases import version_names
+from gitops_rollout.gates.text.step_phrases import step_position, version_names
 from gitops_rollout.gates.text.title_and_summary import (
     abort_command,
     gate_title,
     summary_items,
     summary_lines,
 )
-from gitops_rollout.gates.text.what_changes_section import change_items, what_changes_section
+from gitops_rollout.gates.text.what_changes_section import (
+    change_items,
+    short_diff,
+    warning_lines,
+    what_changes_section,
+)
 from gitops_rollout.kinds.registry import workload_ref
 from gitops_rollout.output.commit_message import shorten_line
 from gitops_rollout.revision.describe import describe_revision_by_id
@@ -38,6 +45,7 @@ from gitops_rollout.rollout.transitions import required_facts
 
 _BASE_TRAILER, OUTPUT_TRAILER = "Gate-Base", "Rollout-Output"
 WEAKENED_PREFIX = "- Policy weakened: "
+RETRY_PREFIX = "- Retry: "
 ROLLBACK_PREFIX = "- Rollback: "
 WARNING_PREFIX = "- Warning: "
 _WAITS_LINE = re.compile(r"^- Wait(?:ing|s): (.*)$", re.MULTILINE)
@@ -61,20 +69,24 @@ def render_gate_message(
     name, impact = in_pipeline(f"{key.namespace}/{key.name}", context.pipeline), context.impact
     summary = summary_lines(key, context, gate, is_draft=bool(wait_reason))
     opening = [*_notices(context, gate, wait_reason), *summary]
-    lines = [shorten_line(gate_title(name, gate, context)), "", *opening, *([""] if opening else [])]
-    body = draft_checklist(context, gate) if wait_reason else ["", *gate_body_lines(key, context, gate)]
-    lines += [
-        *_revision_lines(context, gate),
-        *body,
-    ]
+    body = draft_checklist(context, gate) if wait_reason else gate_body_lines(key, context, gate)
+    visible, folded = split_details(body)
     running = context.state.offered is not None
-    lines += external_check_lines(context.external_checks, context.cli_target, running=running)
-    # Only a gate that moves replicas has a partition, and only such a gate lists the changes.
-    if impact is not None and gate.partition is not None:
-        lines += what_changes_section(key, context, impact)
-    lines += [
+    if impact is not None and (gate.partition is not None or step_position(context, gate)):
+        visible = [*short_diff(impact), *warning_lines(impact), *visible]
+        folded += what_changes_section(key, context, impact)
+    lines = [
+        shorten_line(gate_title(name, gate, context)),
+        *(["", *opening] if opening else []),
+        *visible,
+        *external_check_lines(context.external_checks, context.cli_target, running=running),
         "",
         *_instructions(key, context, gate, wait_reason),
+        "",
+        DETAILS_HEADING,
+        "",
+        *_revision_lines(context, gate),
+        *folded,
         "",
         f"Rollout-Workload: {key.namespace}/{key.kind}/{key.name}",
         f"Rollout-Revision: {gate.revision}",
@@ -106,6 +118,11 @@ def _summarize(key: WorkloadKey, context: GateContext, gate: Gate, body: list[st
         for index, line in enumerate(body)
         if isinstance(line, ChecklistHeading)
     ]
+    impact = context.impact if gate.partition is not None else None
+    diff = [*short_diff(impact), *warning_lines(impact)] if impact is not None else []
+    evidence = []
+    if "Checks" in items and is_checked_by_service(context.state, gate):
+        evidence = [f"- Checks: {items['Checks']}", *evidence_lines(context)]
     return MemberSummary(
         effect=shorten_line(gate_title(name, gate, context).removeprefix(name)),
         version=shorten_line(version_names(context, gate.revision)[0]),
@@ -114,6 +131,8 @@ def _summarize(key: WorkloadKey, context: GateContext, gate: Gate, body: list[st
         notices=[*map(break_closing_keywords, _notices(context, gate, ""))],
         changes=[*map(break_closing_keywords, change_items(context, gate))],
         checklists=checklists,
+        diff=[*map(break_closing_keywords, diff)],
+        evidence=[*map(break_closing_keywords, evidence)],
     )
 
 
@@ -130,6 +149,9 @@ def command_target(key: WorkloadKey, pipeline: str) -> str:
 def _notices(context: GateContext, gate: Gate, wait_reason: str) -> Iterator[str]:
     """Yield the lines that a reviewer must see before the summary, the most important first."""
     state = context.state
+    if context.setbacks:
+        latest = "; before that, it ".join(map(describe_setback, context.setbacks[:3]))
+        yield f"{RETRY_PREFIX}try {len(context.setbacks) + 1} of this revision. Last time it {latest}"
     if context.policy_weakenings:
         yield f"{WEAKENED_PREFIX}{'; '.join(context.policy_weakenings)}"
     if is_rollback(state):

@@ -18,7 +18,7 @@ from gitops_rollout.api.policy import checks
 from gitops_rollout.api.policy.checks import Check
 from gitops_rollout.api.policy.policy import Step
 from gitops_rollout.api.workload import WorkloadKey
-from gitops_rollout.gates.text.context import ChecklistHeading, GateContext
+from gitops_rollout.gates.text.context import DetailHeading, GateContext, QueriesHeading
 from gitops_rollout.rollout.state.clocks import step_started
 from gitops_rollout.rollout.state.facts import Answer, Fact, FactType, Observation
 from gitops_rollout.rollout.state.gate import Gate, current_step, rollout_steps
@@ -70,6 +70,22 @@ def summarize_metric_checks(context: GateContext) -> list[str]:
     ]
 
 
+def evidence_lines(context: GateContext) -> list[str]:
+    """Return the measurements of the current step's checks, as items below the summary's "Checks" line."""
+    step, findings = _checked_step(context), context.observation.findings
+    if step is None:
+        return []
+    if not _is_evaluated(step, context.observation):
+        return [] if _awaits_traffic(step, context.state) else ["  - run their queries, listed under Details"]
+    facts = (Fact(FactType.PASSED, check.name) for check in metric_checks(step))
+    return [f"  - {fact.subject}: {findings[fact]}" for fact in facts if fact in findings]
+
+
+def _awaits_traffic(step: Step, state: State) -> bool:
+    has_weight = step.traffic is not None and step.traffic.weight != 0
+    return has_weight and state.routed is not None and not state.published.weight
+
+
 def _checked_step(context: GateContext) -> Step | None:
     """Return the published step if the rollout is advancing and the step has metric checks."""
     state = context.state
@@ -92,7 +108,7 @@ def upcoming_checks(context: GateContext, gate: Gate) -> list[str]:
     if step is None or step.name == state.published.step or not metric_checks(step):
         return []
     lines = [f"- {checks.describe_check(check, _soak_seconds(step))}" for check in metric_checks(step)]
-    return ["", f"Checks that run after the merge, at step {step.name}:", *lines]
+    return ["", DetailHeading(f"Checks that run after the merge, at step {step.name}:"), *lines]
 
 
 def hides_failure(message: str, observation: Observation) -> bool:
@@ -111,8 +127,8 @@ def _result_lines(subject: QuerySubject, step: Step, observation: Observation) -
     facts = {check: Fact(FactType.PASSED, check.name) for check in metric_checks(step)}
     bad = [check.name for check, fact in facts.items() if observation.answer_to(fact) is Answer.NO]
     if bad:
-        yield ChecklistHeading(f"Check before you merge: {' and '.join(bad)} failed.")
-    yield (
+        yield QueriesHeading(f"Check before you merge: {' and '.join(bad)} failed.")
+    yield DetailHeading(
         f"Checks of {subject.revision} at step {step.name}, as of this commit "
         "(`gitops-rollout status` shows the latest):"
     )
@@ -127,15 +143,10 @@ def _result_lines(subject: QuerySubject, step: Step, observation: Observation) -
 def _manual_query_lines(subject: QuerySubject, step: Step, state: State) -> Iterator[str]:
     """Yield queries for the reviewer to run. Each result covers the whole soak."""
     expects_traffic = step.traffic is None or step.traffic.weight != 0
-    if (
-        expects_traffic
-        and step.traffic is not None
-        and state.routed is not None
-        and not state.published.weight
-    ):
+    if _awaits_traffic(step, state):
         yield "The candidate has no traffic yet, so its checks have nothing to measure."
         return
-    yield ChecklistHeading(
+    yield QueriesHeading(
         f"Check before you merge: run these queries for step {step.name}; they have no results yet."
     )
     for check in metric_checks(step):

@@ -16,13 +16,16 @@ from gitops_rollout.api.pull_request import PullRequest, PullRequestContent
 from gitops_rollout.api.text.markdown import escape_markdown
 from gitops_rollout.gates.metadata import GateBranch
 from gitops_rollout.gates.text.external_checks_section import AWAITING_VERDICT
+from gitops_rollout.gates.text.folding import DETAILS_HEADING
 from gitops_rollout.gates.text.title_and_summary import STAYS
+from gitops_rollout.gates.text.what_changes_section import DIFF_HEADING
+from gitops_rollout.output.render.diff_text import BLOCK_INDENT
 
 MAX_BODY_CHARS = 60_000
 """Bodies are truncated to this length, which every forge accepts."""
 _MAX_TITLE_CHARS = 200
 _LABEL = re.compile(
-    r"^- (Policy weakened|Rollback|Warning|Waiting|On merge|Change|Pods|Checks|Next|To abort|To decline"
+    r"^- (Retry|Policy weakened|Rollback|Warning|Waiting|On merge|Change|Pods|Checks|Next|To abort|To decline"
     r"|Waits|Merge|Then|Restarts|To stop):",
     re.MULTILINE,
 )
@@ -37,6 +40,7 @@ _COMMIT = re.compile(r"^((?:- [a-z ]+: )?\w+ \([^`\n]*?\bcommit )([0-9a-f]{10})\
 _AFTER_LIST = re.compile(r"^((?:- |  ).*\n)(?=\w)", re.MULTILINE)
 """Without a blank line, Markdown treats a sentence after a list as part of the last item."""
 _REPORT = re.compile(r"^  Report: `(https?://[^\s<>`]+)`$", re.MULTILINE)
+_DIFF = re.compile(rf"^{DIFF_HEADING}\n\n((?:{BLOCK_INDENT}.*\n)+)", re.MULTILINE)
 _KEPT_COMMITS = 5
 """Of the commits that awaited a verdict, a pull request lists this many oldest and this many newest."""
 _EDITED_WARNING = (
@@ -66,11 +70,12 @@ def render_pull_request(
     for pattern, replacement in _FORGE_ALTERNATIVES:
         text = re.sub(pattern, replacement, text, count=1, flags=re.MULTILINE)
     text = _LABEL.sub(r"- **\1:**", text)
-    text = text.removesuffix(_APPROVE_ONE)
+    text = text.replace(_APPROVE_ONE, "")
     text = _AFTER_LIST.sub(r"\1\n", text)
     text = _REPORT.sub(r"  Report: <\1>", text)
     if source_url:
         text = _COMMIT.sub(rf"\1[\2]({source_url}/commit/\2)", text)
+    text = _DIFF.sub(_fence_diff, _fold_details(text), count=1)
     hidden_trailers = [line for line in trailers.splitlines() if line.startswith("Rollout-")]
     predecessor = [f"Previous gate: #{previous_number}.", ""] if previous_number else []
     hidden_trailers += [f"Rollout-Follows: {previous_number}"] if previous_number else []
@@ -102,6 +107,18 @@ def with_closing_note(request: PullRequest, note: str) -> PullRequestContent:
 def has_closing_note(request: PullRequest) -> bool:
     """Check whether a pull request already has a note on what became of it."""
     return _CLOSING_NOTE.match(request.content.body) is not None
+
+
+def _fold_details(text: str) -> str:
+    visible, heading, details = text.rpartition(f"\n\n{DETAILS_HEADING}\n\n")
+    return f"{visible}\n\n<details><summary>Details</summary>\n\n{details}\n\n</details>" if heading else text
+
+
+def _fence_diff(block: re.Match[str]) -> str:
+    """Have the forge colour the diff. The fence is longer than any run of backticks in it."""
+    fence = "`" * max([3, *(len(run) + 1 for run in re.findall("`+", block[1]))])
+    lines = (line.removeprefix(BLOCK_INDENT) for line in block[1].splitlines())
+    return "\n".join([f"{fence}diff", *lines, fence, ""])
 
 
 def _truncate(text: str) -> str:

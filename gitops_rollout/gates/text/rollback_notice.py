@@ -1,6 +1,6 @@
-"""The "Rollback:" notice at the top of a gate: which revision is rolled back, by whom and why.
+"""The "Rollback" and "Retry" notices at the top of a gate: which revision was stopped, by whom and why.
 
-There are two cases. Either the candidate (a new revision that already has pods) is abandoned for stable, or a
+A rollback has two cases. Either the candidate is abandoned for stable, or a
 revision that was stable earlier is rolled out again.
 """
 
@@ -9,9 +9,11 @@ from dataclasses import dataclass
 
 from gitops_rollout.api.text.markdown import break_autolinks, code_span
 from gitops_rollout.api.text.masking import mask_text
+from gitops_rollout.output.attempts import AttemptRecord
 from gitops_rollout.rollout.state.gate import targets_former_stable
 from gitops_rollout.rollout.state.model import State
 
+_TOO_LATE = "not serving at its progress deadline"
 _CONTACT = re.compile(r" [<(].*")
 """The address or link that follows a person's name."""
 
@@ -36,20 +38,31 @@ def is_rollback(state: State) -> bool:
 
 def rollback_line(state: State, cause: RollbackCause, version: str) -> str:
     """Describe a rollback. `version` names the abandoned candidate, or else the revision being restored."""
-    by = f" by {code_span(break_autolinks(_CONTACT.sub('', cause.by)), 60)}" if cause.by else ""
-    reason = (
-        f": {code_span(break_autolinks(mask_text(cause.reason)))}" if cause.reason else ", no reason given"
-    )
+    by = f" by {quote(_CONTACT.sub('', cause.by), 60)}" if cause.by else ""
+    reason = f": {quote(cause.reason, 200)}" if cause.reason else ", no reason given"
     rejected = state.rejected
     # A former stable revision returns: by a `rollback` command (`held`), or by a revert in the source.
     if not is_abandoning_candidate(state):
         return f"to {version}, requested{by}{reason}" if state.held else f"the source returns to {version}"
     # `unhealthy` describes how the pods failed; otherwise `said` has the failed check and its measurements.
     if rejected is not None and rejected.why == "failed":
-        return (
-            f"{version} failed: "
-            f"{code_span(break_autolinks(mask_text(rejected.unhealthy or rejected.said)), 400)}"
-        )
+        return f"{version} failed: {quote(rejected.unhealthy or rejected.said or _TOO_LATE)}"
     if cause.by or (rejected is not None and rejected.why == "aborted"):
         return f"{version} was aborted{by}{reason}"
     return f"the source no longer specifies {version}"
+
+
+def describe_setback(attempt: AttemptRecord) -> str:
+    """Describe the failure or abort that ended an attempt, as a predicate: `failed at step 1: …`."""
+    rejected, step = attempt.rejection, attempt.last.published.step
+    where = f" at step {quote(step)}" if step else ""
+    if rejected is not None and rejected.why == "failed":
+        cause = rejected.unhealthy.removeprefix("is unhealthy: ") or rejected.said or _TOO_LATE
+        return f"failed{where}: {quote(cause)}"
+    by = f" by {quote(_CONTACT.sub('', attempt.ordered_by), 60)}" if attempt.ordered_by else ""
+    return f"was aborted{where}{by}" + (f": {quote(attempt.reason)}" if attempt.reason else "")
+
+
+def quote(text: str, max_length: int = 400) -> str:
+    """Format untrusted text as a code span, without credentials, links or the start of a hidden marker."""
+    return code_span(break_autolinks(mask_text(text)).replace("<!--", "<!\N{WORD JOINER}--"), max_length)

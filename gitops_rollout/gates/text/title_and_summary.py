@@ -13,11 +13,12 @@ from gitops_rollout.api.json_values import text
 from gitops_rollout.api.policy.gateway import Traffic
 from gitops_rollout.api.policy.policy import Proof
 from gitops_rollout.api.workload import Thresholds, WorkloadKey
-from gitops_rollout.gates.text.context import GateContext
+from gitops_rollout.gates.text.context import GateContext, is_checked_by_service
 from gitops_rollout.gates.text.gate_effects import GateEffect, describe_gate_effect
-from gitops_rollout.gates.text.metric_checks_section import summarize_metric_checks
+from gitops_rollout.gates.text.metric_checks_section import evidence_lines, summarize_metric_checks
 from gitops_rollout.gates.text.pod_impact import describe_moved_pods
 from gitops_rollout.gates.text.rollback_notice import is_rollback
+from gitops_rollout.gates.text.step_gates.checklist import describe_waived_facts
 from gitops_rollout.gates.text.step_phrases import (
     describe_next_gate,
     fit_title,
@@ -47,7 +48,6 @@ from gitops_rollout.rollout.strategies.candidate_size import describe_candidate_
 from gitops_rollout.rollout.strategies.parallel import sizing
 from gitops_rollout.rollout.strategies.traits import strategy_traits
 from gitops_rollout.rollout.traffic import routing
-from gitops_rollout.rollout.transitions import required_facts
 
 STAYS = "the rollout then stays at its current step"
 _ALL_REPLICAS = "all replicas"
@@ -87,7 +87,10 @@ def gate_title(name: str, gate: Gate, context: GateContext) -> str:
 def summary_lines(key: WorkloadKey, context: GateContext, gate: Gate, *, is_draft: bool = False) -> list[str]:
     """Return the summary of a gate. A draft has no "Checks" line, because nothing is to be confirmed yet."""
     items = summary_items(key, context, gate, is_draft=is_draft)
-    return [f"- {label}: {value}" for label, value in items.items()]
+    lines = []
+    for label, value in items.items():
+        lines += [f"- {label}: {value}", *(evidence_lines(context) if label == "Checks" else ())]
+    return lines
 
 
 def abort_command(context: GateContext) -> str:
@@ -135,13 +138,12 @@ def _describe_step(key: WorkloadKey, context: GateContext, gate: Gate) -> GateEf
 
 def _describe_checks(context: GateContext, gate: Gate) -> str:
     """State whether the service or the reviewer checks the cluster, and the results of the checks."""
-    state = context.state
-    is_verified = state.accepted.parsed_policy.proof is Proof.CLUSTER and required_facts(state, gate)
-    cluster = (
-        "the cluster was checked automatically before this gate opened"
-        if is_verified
-        else "the cluster was not checked automatically; confirm the list below before you merge"
-    )
+    if not is_checked_by_service(context.state, gate):
+        cluster = "the cluster was not checked automatically; confirm the list below before you merge"
+    elif waived := describe_waived_facts(context, gate):
+        cluster = f"the cluster has not shown that {', or that '.join(waived)}"
+    else:
+        cluster = "the cluster was checked automatically before this gate opened"
     return "; ".join([*summarize_metric_checks(context), cluster])
 
 

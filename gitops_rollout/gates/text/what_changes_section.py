@@ -1,17 +1,24 @@
-"""The semantic diff of a revision in a gate: the "Change" line and the "What changes" section."""
+"""The semantic diff in a gate: the "Change" line, the short diff and the "What changes" section."""
 
 import re
+from dataclasses import replace
 
 from gitops_rollout.api.impact import Impact
+from gitops_rollout.api.json_values import Json
+from gitops_rollout.api.text.changed_lines import list_changed_lines
 from gitops_rollout.api.text.markdown import break_autolinks, code_span
+from gitops_rollout.api.text.masking import mask_text
 from gitops_rollout.api.text.wording import first_few, plural
 from gitops_rollout.api.workload import Spec, WorkloadKey
+from gitops_rollout.documents.emit import emit
 from gitops_rollout.gates.text.context import GateContext
-from gitops_rollout.gates.text.step_phrases import version_names
+from gitops_rollout.gates.text.step_phrases import format_pods_and_gpus, restarting_components, version_names
 from gitops_rollout.kinds.config_map_diff import compare_specs
-from gitops_rollout.output.render.diff_text import impact_lines
+from gitops_rollout.output.render.diff_text import BLOCK_INDENT, impact_lines, value_text
 from gitops_rollout.rollout.state.gate import Gate, unconfirmed_candidate
 
+DIFF_HEADING = "The change:"
+_MAX_DIFF_LINES = 12
 _MENTION = re.compile(r"(?<!\w)@\w|[#!]\d")
 
 
@@ -23,6 +30,34 @@ def describe_change(context: GateContext, gate: Gate) -> str:
         return first_few([_inert(code_span(path)) for path in other_paths], 2)
     old, new = (version_names(context, revision)[0] for revision in (context.state.stable, gate.revision))
     return f"{old} → {new}" + (f", and {plural(len(other_paths), 'other field')}" if other_paths else "")
+
+
+def short_diff(impact: Impact) -> list[str]:
+    """Return the start of the change as an indented diff. Fields with the same change share one hunk."""
+    paths_by_hunk: dict[tuple[str, ...], list[str]] = {}
+    for change in impact.changes:
+        hunk = change.lines or tuple(list_changed_lines(_diff_side(change.old), _diff_side(change.new)))
+        path = f"{change.path} ({change.note})" if change.note else change.path
+        paths_by_hunk.setdefault(hunk, []).append(" ".join(path.split()))
+    lines = []
+    for hunk, paths in paths_by_hunk.items():
+        lines += [f"  {first_few(paths, 2)}:", *hunk]
+    if len(lines) > _MAX_DIFF_LINES + 1:
+        lines[_MAX_DIFF_LINES:] = [f"  … {len(lines) - _MAX_DIFF_LINES} more lines: see Details"]
+    return ["", DIFF_HEADING, "", *(BLOCK_INDENT + _inert(line) for line in lines)] if lines else []
+
+
+def _diff_side(value: Json) -> str | None:
+    if value is None or isinstance(value, str):
+        return value
+    return emit(value).rstrip("\n") if isinstance(value, dict | list) else value_text(value)
+
+
+def warning_lines(impact: Impact) -> list[str]:
+    """Return the warnings about a change, except the one on added pods, which the summary covers."""
+    warnings = [warning for warning in impact.warnings if warning.code != "SECOND_OBJECT"]
+    lines = [_inert(f"- {mask_text(warning.message)} ({warning.code})") for warning in warnings]
+    return ["", "Warnings:", *lines] if lines else []
 
 
 def what_changes_section(key: WorkloadKey, context: GateContext, impact: Impact) -> list[str]:
@@ -70,7 +105,14 @@ def change_items(context: GateContext, gate: Gate) -> list[str]:
 
 
 def _inert_lines(impact: Impact) -> list[str]:
-    return [_inert(line) for line in impact_lines(impact)]
+    started = []
+    if impact.surge is not None:  # no pod restarts, whatever the verdict is called
+        started = [
+            f"- {part.name}: {format_pods_and_gpus(part.pods, part.gpus)}, {part.part}"
+            for part in restarting_components(impact)
+        ]
+        impact = replace(impact, components=())
+    return [_inert(line) for line in (*started, *impact_lines(impact))]
 
 
 def _inert(line: str) -> str:

@@ -3,9 +3,12 @@
 from dataclasses import replace
 from datetime import timedelta
 
+from gitops_rollout.api.impact import FieldChange, Impact, Verdict
 from gitops_rollout.api.policy.policy import Proof
+from gitops_rollout.gates.metadata import GateBranch, parse_gate_metadata
 from gitops_rollout.gates.text.context import GateContext
 from gitops_rollout.gates.text.message_layout import render_gate_message
+from gitops_rollout.gates.text.pull_request_body import render_pull_request
 from gitops_rollout.kinds.registry import workload_ref
 from gitops_rollout.reconcile.rendered_plan import offered_impact
 from gitops_rollout.rollout.state.inputs import Command, CommandKind
@@ -96,3 +99,15 @@ def test_rollback_gate_suggests_retry_but_not_decline() -> None:
     message = body(stage.settle())
     assert "gitops-rollout gate retry" in message
     assert "gate decline" not in message
+
+
+def test_a_value_cannot_leave_the_diff_and_a_long_diff_is_cut():
+    stage = offered()
+    plan, script = stage.last.plan, "```\n</details>\n"
+    change = FieldChange("args", script, script + "Rollout-Step: all\n" * 30)
+    impact = Impact(Verdict.RESTART, changes=(change,))
+    context = GateContext(plan.state, impact, "", "", stage.kind, plan.pruned_history)
+    message = render_gate_message(KEY, context, plan.gate, "main:rollouts")
+    text = render_pull_request(GateBranch("", "", parse_gate_metadata(message), message), 0).body
+    assert "````diff\n  args:\n  ```\n  </details>\n+ Rollout-Step: all\n" in text
+    assert "… 21 more lines: see Details\n````\n" in text

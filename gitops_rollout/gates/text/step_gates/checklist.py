@@ -6,8 +6,13 @@ service checks these itself; otherwise the reviewer's merge vouches for them.
 
 from gitops_rollout.api.policy.policy import Proof
 from gitops_rollout.api.workload import WorkloadKey
-from gitops_rollout.gates.text.context import GateContext, confirmation_lines, describe_acceptance
-from gitops_rollout.rollout.state.facts import Fact, FactType
+from gitops_rollout.gates.text.context import (
+    DetailHeading,
+    GateContext,
+    confirmation_lines,
+    describe_acceptance,
+)
+from gitops_rollout.rollout.state.facts import Answer, Fact, FactType
 from gitops_rollout.rollout.state.gate import Gate, targets_former_stable
 from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.transitions import required_facts
@@ -41,13 +46,20 @@ def step_checklist(key: WorkloadKey, context: GateContext, gate: Gate) -> list[s
     """List the facts that a step depends on, and the judgement that only a reviewer can make."""
     state = context.state
     points = _describe_preconditions(state, gate)
-    if state.accepted.parsed_policy.proof is Proof.CLUSTER:
-        points = [f"{point} (already verified in the cluster)" for point in points]
     already_runs = state.candidate == gate.revision
-    points.append(
-        f"{gate.revision} has behaved well so far" if already_runs else "the changes below are intended"
-    )
+    points.append(f"{gate.revision} has behaved well so far" if already_runs else "the changes are intended")
     resource = f"{context.kind.kind.lower()}/{key.name}"
-    return confirmation_lines(
-        *points, then=f"Inspect the workload with `kubectl describe -n {key.namespace} {resource}`."
-    )
+    inspect = DetailHeading(f"Inspect the workload with `kubectl describe -n {key.namespace} {resource}`.")
+    return [*confirmation_lines(*points), "", inspect]
+
+
+def describe_waived_facts(context: GateContext, gate: Gate) -> list[str]:
+    """Describe the facts that are false although the gate is open. An unknown fact is never waived."""
+    accepted = describe_acceptance(context.state)
+    return [
+        _FACT_TEXT[fact.type].format(fact.subject, accepted=accepted)
+        if fact.type in _FACT_TEXT
+        else str(fact)
+        for fact in required_facts(context.state, gate)
+        if context.observation.answer_to(fact) is Answer.NO
+    ]

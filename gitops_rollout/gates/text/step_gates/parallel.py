@@ -10,6 +10,7 @@ from gitops_rollout.api.policy.policy import Proof
 from gitops_rollout.api.workload import WHOLE, Spec, WorkloadKey
 from gitops_rollout.gates.text.context import (
     STEP_HEADING,
+    DetailHeading,
     GateContext,
     confirmation_lines,
     describe_acceptance,
@@ -47,8 +48,8 @@ def parallel_lines(context: GateContext, gate: Gate) -> list[str]:
         f"- it has routers only: the workers of {graph_name} serve both"
         for graph_name in sorted(graphs.shared_graph_names(state, gate.revision))
     ]
-    if is_new:
-        growth_lines += _autoscaled_component_lines(context, gate)
+    cautions = _autoscaled_component_lines(context, gate) if is_new else []
+    growth_lines += cautions
     lines = [
         *([start_line] if is_new else [f"- {name} is scaled up"]),
         *shared_workers,
@@ -56,7 +57,7 @@ def parallel_lines(context: GateContext, gate: Gate) -> list[str]:
         *shrink_lines,
     ]
     return [
-        STEP_HEADING,
+        STEP_HEADING if cautions else DetailHeading(STEP_HEADING),
         *lines,
         *_partial_step_note(context, gate),
         *_observed_count_note(context),

@@ -6,7 +6,7 @@ the operator does not delete.
 """
 
 from gitops_rollout.api.workload import WorkloadKey
-from gitops_rollout.gates.text.context import CONFIRM_HEADING, STEP_HEADING, GateContext
+from gitops_rollout.gates.text.context import CONFIRM_HEADING, STEP_HEADING, ChecklistHeading, GateContext
 from gitops_rollout.kinds.guarantees import MidUpdateEffects
 from gitops_rollout.rollout.state.gate import Gate, unconfirmed_candidate
 
@@ -21,7 +21,7 @@ def whole_lines(context: GateContext, gate: Gate) -> list[str]:
         return moves
     return [
         f"{unconfirmed} is published but not confirmed complete.",
-        CONFIRM_HEADING,
+        ChecklistHeading(CONFIRM_HEADING),  # a decision, which no proof replaces
         f"- the update to {unconfirmed} has ended, or you want to interrupt it:",
         "  new pods may then restart again, and three revisions may run at once.",
         "",

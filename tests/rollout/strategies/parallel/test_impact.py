@@ -32,11 +32,11 @@ def test_without_a_contract_a_router_change_duplicates_every_component() -> None
         f"Frontend: RESTART, 2 pods {beside}",
         f"Prefill: RESTART, 4 pods {beside}",
     ]
-    assert "all of it starts in parallel to stable: up to 10 pods and 0 GPUs are ADDED" in added(stage)
+    assert "all of it starts in parallel to stable: up to 5 pods and 0 GPUs are ADDED" in added(stage)
 
 
 def test_with_a_contract_only_routers_are_added() -> None:
     stage = mid_rollout()
     assert lines(stage)[0] == "Decode: NO_CHANGE"
     assert lines(stage)[2] == "Prefill: NO_CHANGE"
-    assert "Frontend starts in parallel to stable: up to 2 pods" in added(stage)
+    assert "Frontend starts in parallel to stable: up to 1 pod " in added(stage)

@@ -1,62 +1,54 @@
-"""A rollout within `capacity.maxSurge` ends at every replica count, and its gates say how far they go."""
+"""The forecast peak of a Parallel rollout equals the most that the planner then publishes."""
 
 from dataclasses import replace
 
 import pytest
 
 from gitops_rollout.api.policy.amounts import Amount
-from gitops_rollout.api.policy.policy import Proof
 from gitops_rollout.api.policy.strategy import Capacity
-from gitops_rollout.gates.text.context import GateContext
-from gitops_rollout.gates.text.title_and_summary import gate_title, summary_lines
-from tests.rollout.strategies.parallel.test_modelserving import NEW, NO_SURGE, OLD, PARALLEL, rolling
-from tests.rollout.support import graphs
-from tests.rollout.support.stage import KEY, groups
+from tests.drawn import LONG
+from tests.rollout.strategies.parallel.test_impact import impact
+from tests.rollout.strategies.parallel.test_modelserving import OLD, PARALLEL, rolling
+from tests.rollout.support.graphs import GraphStage, graph, policy
+from tests.rollout.support.routed import step
+from tests.rollout.support.stage import groups
 
-ONE_MORE = replace(PARALLEL, capacity=Capacity(Amount(1)))
+CAPACITIES = [Capacity(), Capacity(Amount(1))]
+if LONG:
+    CAPACITIES += [Capacity(Amount(2), Amount(1)), Capacity(None, Amount(1)), Capacity(Amount(0), Amount(1))]
 
 
-def merge_gates(stage):
-    """Merge gates until none is open, and yield the sizes after each."""
+def published_sizes(stage):
+    """Merge every gate, and return the sizes after each."""
+    seen = []
     while stage.gate is not None:
-        yield stage.merge().sizes
+        seen.append(stage.merge().sizes)
+    assert stage.state.candidate is None
+    return seen
 
 
-@pytest.mark.parametrize("replicas", [3, 7])
-@pytest.mark.parametrize(("policy", "surge"), [(ONE_MORE, 1), (NO_SURGE, 0)])
-def test_rollout_ends_when_a_group_is_no_whole_percentage(policy, surge, replicas):
-    sizes = list(merge_gates(rolling(policy=policy, replicas=replicas)))
-    assert sizes[-1] == {NEW: replicas}
-    # Stable's last group stays until all new ones serve.
-    assert {sum(size.values()) for size in sizes if size[NEW] < replicas} == {replicas + surge}
+@pytest.mark.parametrize("replicas", [1, 4, 7] if LONG else [4])
+@pytest.mark.parametrize("capacity", CAPACITIES)
+def test_peak_of_a_rollout_and_of_its_revert_without_a_route(capacity, replicas):
+    stage = rolling(policy=replace(PARALLEL, capacity=capacity), replicas=replicas)
+    for _ in range(2):
+        forecast = impact(stage).surge.pods
+        assert forecast == max(sum(sizes.values()) for sizes in published_sizes(stage)) - replicas
+        stage.source(groups(OLD, replicas)).settle()
 
 
-def test_scaling_in_the_first_step_leaves_a_gate():
-    stage = rolling("1", policy=ONE_MORE).source(groups(NEW, 6)).settle()
-    assert stage.merge().sizes == {OLD: 5, NEW: 2}
+@pytest.mark.parametrize("weight", [40, 50] if LONG else [50])
+@pytest.mark.parametrize("capacity", CAPACITIES)
+def test_peak_of_a_routed_graph_whose_new_pods_need_more_gpus(capacity, weight):
+    gpus, counts = {"a": 2, "b": 4}, {"Frontend": 2, "Decode": 5}
 
+    def spec(image):
+        main = {"name": "main", "image": image, "resources": {"limits": {"nvidia.com/gpu": gpus[image]}}}
+        return graph(image, counts, changed={"Decode": {"podTemplate": {"spec": {"containers": [main]}}}})
 
-def test_routed_rollout_ends_when_a_replica_is_no_whole_percentage():
-    counts = {"Frontend": 3, "Decode": 6}
-    stage = graphs.GraphStage(graphs.graph(OLD, counts), graphs.policy(capacity=Capacity(Amount(1)))).settle()
-    list(merge_gates(stage))
-    sizes = list(merge_gates(stage.source(graphs.graph(NEW, counts)).settle()))
-    assert sizes[-1] == {NEW: counts}
-    assert max(sum(graph["Decode"] for graph in size.values()) for size in sizes) == 7
-
-
-@pytest.mark.parametrize(
-    ("proof", "title", "merge"),
-    [
-        (Proof.MANUAL, "3 of 4 groups", "on 3 of 4 groups (so far: 2 of 4 groups)"),
-        (Proof.CLUSTER, "all replicas", "on all replicas (so far: 2 of 4 groups): first 3 of 4 groups, then"),
-    ],
-)
-def test_gate_names_all_groups_that_its_merge_approves(proof, title, merge):
-    stage = rolling("1", "50pct", policy=ONE_MORE)
-    state = replace(
-        stage.state, accepted=replace(stage.state.accepted, policy=replace(ONE_MORE, proof=proof).to_json())
-    )
-    context = GateContext(state, None, "", "", stage.kind.under(state.strategy), stage.last.plan.history)
-    assert f"3/3: {title} →" in gate_title("chat", stage.gate, context)
-    assert merge in summary_lines(KEY, context, stage.gate)[0]
+    steps = step("50%", weight=weight, name="half"), step("100%", weight=100, name="all")
+    stage = GraphStage(spec("a"), policy(*steps, capacity=capacity)).settle()
+    published_sizes(stage)
+    forecast = impact(stage.source(spec("b")).settle()).surge.gpus
+    used = [sum(gpus[image] * sizes[image]["Decode"] for image in sizes) for sizes in published_sizes(stage)]
+    assert forecast == max(used) - 10

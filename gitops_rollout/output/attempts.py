@@ -1,0 +1,58 @@
+"""Read from a workload's earlier states how its attempts to roll out a revision went."""
+
+from collections.abc import Iterator
+from dataclasses import dataclass, replace
+from itertools import groupby, takewhile
+
+from gitops_rollout.output.commit_message import read_trailers
+from gitops_rollout.output.lineage import Lineage
+from gitops_rollout.rollout.state.model import Rejected, State
+
+
+@dataclass(frozen=True, slots=True)
+class AttemptRecord:
+    """The states in which one attempt was heading for `revision`, and the state that ended it."""
+
+    revision: str
+    first: State
+    last: State
+    after: State | None = None
+    """None while the attempt is running."""
+    is_rolling_back: bool = False
+    """Whether it is the newest attempt, and its abandoned candidate is still published."""
+    ordered_by: str = ""
+    """The user whose command ended it."""
+    reason: str = ""
+
+    @property
+    def rejection(self) -> Rejected | None:
+        """Return the failure or the abort that ended it."""
+        rejected = self.after.rejected if self.after is not None else None
+        if rejected is None or rejected.revision != self.revision or rejected.why == "declined":
+            return None
+        return rejected
+
+
+def read_attempts(lineage: Lineage, stable: str | None = None) -> Iterator[AttemptRecord]:
+    """Yield the attempts, newest first. With `stable`, only those since that revision became stable."""
+    entries = takewhile(lambda entry: stable in (None, entry[1].stable), lineage.states())
+    newest = following = None
+    for (_, revision), group in groupby(entries, lambda entry: (entry[1].attempt, entry[1].offered)):
+        streak = list(group)
+        last, first = streak[0][1], streak[-1][1]
+        newest = newest or last
+        if revision is not None:
+            record = AttemptRecord(revision, first, last)
+            if following is not None:
+                commit, after = following
+                message = lineage.location.repository.info(commit).message
+                trailers = read_trailers(message, lineage.location.key)
+                record = replace(
+                    record,
+                    after=after,
+                    is_rolling_back=newest.attempt == after.attempt and newest.candidate == revision,
+                    ordered_by=trailers.get("Ordered-By", ""),
+                    reason=trailers.get("Order-Reason", ""),
+                )
+            yield record
+        following = streak[-1]
