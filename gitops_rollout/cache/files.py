@@ -3,7 +3,7 @@
 import json
 from collections.abc import Callable, Mapping
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import asdict, dataclass, is_dataclass
 from datetime import datetime
 from functools import cache
 from pathlib import Path
@@ -21,7 +21,7 @@ class CacheFile(Generic[_Content]):
 
     path: Path
     shape: type[_Content]
-    """A `dict` type or a flat dataclass. A new field needs a default, so that older files still load."""
+    """A `dict` type or a dataclass. A new field needs a default, so that older files still load."""
 
     def load(self) -> _Content | None:
         """Return the content, or None if the file is missing, damaged or of another shape."""
@@ -45,5 +45,13 @@ def write_json_atomically(path: Path, content: Mapping[str, object]) -> None:
     """Write a JSON cache file atomically, so that a crash leaves the old file intact. Raises OSError."""
     path.parent.mkdir(parents=True, exist_ok=True)
     temporary = path.with_suffix(".new")
-    temporary.write_text(json.dumps(content, default=datetime.isoformat), encoding="utf-8")
+    temporary.write_text(json.dumps(content, default=_encode), encoding="utf-8")
     temporary.replace(path)
+
+
+def _encode(value: object) -> object:
+    if isinstance(value, datetime):
+        return value.isoformat()
+    if is_dataclass(value) and not isinstance(value, type):
+        return asdict(value)
+    raise TypeError(f"cannot store a {type(value).__name__}")

@@ -7,6 +7,7 @@ drives one sync and keeps its state between passes in `cache.ForgeCache`. Both d
 - `pull_requests`: opening and updating gate pull requests, reviewers, and commit statuses.
 - `commands`: `/rollout` commands in comments.
 - `previews`: the comment on a source pull request that shows what merging it would do.
+- `results`: the comment with a rollout's progress and result.
 - `protection_script`: the script with which an administrator protects the output branch.
 - `providers`: the HTTP clients that implement the Forge protocol.
 """

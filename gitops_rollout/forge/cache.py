@@ -8,6 +8,7 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 from gitops_rollout.api.pull_request import PullRequest, parse_time
+from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.cache.files import CacheFile
 from gitops_rollout.forge.commands.comments import Reply, ReplyResult
 from gitops_rollout.report.pass_report import Report
@@ -22,6 +23,28 @@ CLOCK_SKEW = 60.0
 
 
 @dataclass(frozen=True)
+class WatchedRollout:
+    """One workload's attempt on one merged or closed gate, which may get its result comment."""
+
+    key: WorkloadKey
+    attempt: int
+    number: int
+    branch: str
+    is_merged: bool
+    pipeline: str
+    tree: str = ""
+    """The workload's folder when `text` was derived."""
+    obstacle: str = ""
+    text: str = ""
+    """The posted line; empty if there is none."""
+    is_final: bool = False
+
+    @property
+    def name(self) -> str:
+        return f"{self.number} {self.key.namespace}/{self.key.name}"
+
+
+@dataclass(frozen=True)
 class _Stored:
     seen: dict[int, tuple[str, float, float]]
     pages: dict[str, str]
@@ -30,6 +53,7 @@ class _Stored:
     unposted: dict[str, tuple[ReplyResult, str]] = field(default_factory=dict)
     locked: list[int] = field(default_factory=list)
     refused: dict[str, tuple[float, str]] = field(default_factory=dict)
+    rollouts: dict[str, WatchedRollout] = field(default_factory=dict)
 
 
 @dataclass
@@ -51,6 +75,7 @@ class ForgeCache:
     """The locked pull requests on which the forge refused a reply."""
     refused_writes: dict[str, tuple[float, str]] = field(default_factory=dict)
     """The paused cosmetic writes by name, each with the time (Unix) and the message of its refusal."""
+    rollouts: dict[str, WatchedRollout] = field(default_factory=dict)
 
     @classmethod
     def read(cls, path: Path) -> "ForgeCache":
@@ -59,7 +84,15 @@ class ForgeCache:
         unposted = {key: Reply(*reply) for key, reply in stored.unposted.items()}
         reminded, locked = set(stored.reminded), set(stored.locked)
         return cls(
-            path, stored.seen, stored.pages, reminded, stored.scanned, unposted, locked, stored.refused
+            path,
+            stored.seen,
+            stored.pages,
+            reminded,
+            stored.scanned,
+            unposted,
+            locked,
+            stored.refused,
+            stored.rollouts,
         )
 
     def is_up_to_date(self, request: PullRequest) -> bool:
@@ -106,5 +139,6 @@ class ForgeCache:
             unposted={key: (reply.result, reply.message) for key, reply in self.unposted_replies.items()},
             locked=sorted(self.locked),
             refused=self.refused_writes,
+            rollouts=self.rollouts,
         )
         CacheFile(self.path, _Stored).save(stored)

@@ -47,6 +47,7 @@ from gitops_rollout.forge.pull_requests.planner import (
 )
 from gitops_rollout.forge.pull_requests.reviewer_requests import ReviewerRequests
 from gitops_rollout.forge.pull_requests.snapshot import QUEUE_REF_PREFIX, GateSnapshot, find_queue_commits
+from gitops_rollout.forge.results.publisher import ResultComments
 from gitops_rollout.gates.branches import GateOwner, is_outdated_gate, is_unedited_gate, read_open_gates
 from gitops_rollout.gates.groups import without_grouped_gates
 from gitops_rollout.gates.metadata import GateBranch
@@ -78,6 +79,7 @@ class PullRequestSync:
     problems: list[Problem] = field(default_factory=list)
     commands_lock: AbstractContextManager[object] = field(default_factory=nullcontext)
     """Held from reading commands until they are answered, so that an urgent pass does not repeat one."""
+    results: ResultComments | None = None
     _promotes: list[UserAction] = field(default_factory=list, init=False)
     """The promote commands found by `handle_user_actions`, deferred until check verdicts are recorded."""
     _updated: set[str] = field(default_factory=set, init=False)
@@ -109,6 +111,7 @@ class PullRequestSync:
             self._publish_statuses(snapshot)
             if self.settings.remind_after and not self._is_stale(snapshot):
                 self.remind(snapshot, now - timedelta(seconds=self.settings.remind_after))
+            self._publish_results(snapshot, now)
         except (ForgeUnavailable, ForgeRefused, ForgeChanged) as error:
             self._warn(error)
         self.cache.write()
@@ -361,6 +364,14 @@ class PullRequestSync:
             queued = snapshot.queue_commits if may_merge and not self._failures.is_held(gate.metadata) else {}
             with self._failures.isolate():
                 self.executor.statuses.publish([gate], snapshot.requests_by_branch, queued)
+
+    def _publish_results(self, snapshot: GateSnapshot, now: datetime) -> None:
+        if self.results is None or snapshot.head is None or self.executor.failure or self._is_stale(snapshot):
+            return
+        try:
+            self.results.publish(snapshot, self.executor.report, self._failures, now)
+        except (RolloutError, ValueError) as error:  # an unreadable history must not fail the pass
+            self._warn(error)
 
     def _is_stale(self, snapshot: GateSnapshot) -> bool:
         """Check whether the output has moved since the last pass."""

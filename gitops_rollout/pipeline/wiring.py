@@ -9,12 +9,18 @@ from collections.abc import Callable, Iterator, Mapping
 from contextlib import AbstractContextManager, ExitStack, closing, contextmanager, nullcontext
 from dataclasses import dataclass, field, replace
 from datetime import datetime
-from functools import partial
+from functools import lru_cache, partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Self
 
 from gitops_rollout.analysis.observer import MetricsObserver
-from gitops_rollout.api.settings.settings import ForgeSettings, OutputSettings, Pipeline, Settings
+from gitops_rollout.api.settings.settings import (
+    ConfigMapMode,
+    ForgeSettings,
+    OutputSettings,
+    Pipeline,
+    Settings,
+)
 from gitops_rollout.api.settings.source_forge import source_forge
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.cache.private_folder import private_folder
@@ -33,6 +39,8 @@ from gitops_rollout.forge.commands.executor import CommandExecutor
 from gitops_rollout.forge.pull_requests.change_authors import ChangeAuthors
 from gitops_rollout.forge.pull_requests.gate_status import GateStatuses
 from gitops_rollout.forge.pull_requests.independent_approval import IndependentApproval
+from gitops_rollout.forge.results.publisher import ResultComments
+from gitops_rollout.forge.results.source_commit import ResultSource
 from gitops_rollout.forge.sync import PullRequestSync
 from gitops_rollout.gates.branches import GateOwner
 from gitops_rollout.kinds.protocol import Kind
@@ -282,7 +290,22 @@ class PipelineParts:
                 executor,
                 self._forge_cache,
                 commands_lock=self.commands_lock,
+                results=ResultComments(
+                    forge, self.output, root, self.kinds, self.pipeline.name, self._result_source(stack)
+                ),
             )
+
+    def _result_source(self, stack: ExitStack) -> ResultSource | None:
+        settings = self.pipeline.previews or source_forge(self.pipeline)
+        if settings is None:
+            return None
+        return ResultSource(
+            self.source,
+            read=lru_cache(4)(self.reader.read),
+            connect=lru_cache(1)(lambda: stack.enter_context(closing(self._connect_source_forge(settings)))),
+            versions_config_maps=self.pipeline.config_maps is ConfigMapMode.VERSIONED,
+            expects_comments=self.pipeline.previews is not None,
+        )
 
     def _independent_approval(self, forge: Forge, stack: ExitStack) -> IndependentApproval:
         forge_of_source = None

@@ -1,0 +1,182 @@
+"""Post each rollout's progress and result, as the last stage of a sync.
+
+The text follows from the output branch's history, and a hidden marker identifies its line in our comment. So
+after a crash or a lost cache the same line is found again. The cache saves the requests, and remembers a gate
+that has dropped out of the forge's list of recent pull requests.
+"""
+
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import dataclass, replace
+from datetime import datetime, timedelta
+from hashlib import sha256
+from itertools import islice
+
+from gitops_rollout.api.pull_request import PullRequest, PullRequestState
+from gitops_rollout.errors import BadSettings, ForgeRefused
+from gitops_rollout.forge.cache import WatchedRollout
+from gitops_rollout.forge.isolation import FailureIsolation
+from gitops_rollout.forge.pull_requests.snapshot import GateSnapshot
+from gitops_rollout.forge.results import wording
+from gitops_rollout.forge.results.source_commit import ResultSource
+from gitops_rollout.gates.text.message_layout import command_target, in_pipeline
+from gitops_rollout.gates.text.rollback_notice import quote
+from gitops_rollout.kinds.protocol import Kind
+from gitops_rollout.output.attempts import read_attempts
+from gitops_rollout.output.lineage import Lineage
+from gitops_rollout.output.workload_folder import WorkloadLocation
+from gitops_rollout.ports import Forge, Repository
+from gitops_rollout.report.pass_report import Report
+from gitops_rollout.revision.describe import describe_revision
+from gitops_rollout.rollout.state.gate import ATTACH, DELETE, DETACH, REPLICAS, TAKE_OVER, UNPROTECTED
+from gitops_rollout.rollout.state.timestamps import parse_timestamp
+
+_MAX_AGE = timedelta(days=1)
+"""An older result is not posted, so an upgrade or a lost cache does not revive old pull requests."""
+_MAX_UPDATES = 20
+"""The rollouts that one sync reports on. The others follow, so that the next pass is not kept waiting."""
+_NO_ROLLOUT = (ATTACH, DELETE, DETACH, REPLICAS, TAKE_OVER, UNPROTECTED)
+
+
+@dataclass(frozen=True, slots=True)
+class _Update:
+    rollout: WatchedRollout
+    """The cache entry to store once its `text` is posted."""
+    source_head: str = ""
+    """Set if the source pull request gets the text too."""
+
+
+@dataclass(frozen=True, slots=True)
+class ResultComments:
+    """Keeps the result comments of one pipeline up to date."""
+
+    forge: Forge
+    output: Repository
+    root: str
+    kinds: Mapping[str, Kind]
+    pipeline: str
+    source: ResultSource | None
+
+    def publish(
+        self, snapshot: GateSnapshot, report: Report, failures: FailureIsolation, now: datetime
+    ) -> None:
+        watched = failures.cache.rollouts
+        _watch_gates(watched, snapshot)
+        by_gate: dict[int, list[_Update]] = {}
+        for update in islice(self._find_updates(snapshot, report, failures, now), _MAX_UPDATES):
+            by_gate.setdefault(update.rollout.number, []).append(update)
+        recent = {request.number: request for request in snapshot.recent_requests}
+        for number, updates in by_gate.items():
+            with failures.cosmetic(_write_name(number)):
+                request = recent.get(number) or self.forge.find(updates[0].rollout.branch)
+                lines = {self._line_name(update.rollout): update.rollout.text for update in updates}
+                _write_lines(self.forge, request, lines)
+                self._write_to_source(updates, f" [Last gate]({request.url})" if request else "")
+                watched.update({update.rollout.name: update.rollout for update in updates})
+
+    def _find_updates(
+        self, snapshot: GateSnapshot, report: Report, failures: FailureIsolation, now: datetime
+    ) -> Iterator[_Update]:
+        """Yield the lines that have changed. This reads only Git, and only the folders that have changed."""
+        watched, reports = failures.cache.rollouts, {workload.key: workload for workload in report.workloads}
+        ranked = sorted(watched.values(), key=lambda rollout: (rollout.is_merged, rollout.number))
+        last_gates = {(rollout.key, rollout.attempt): rollout.number for rollout in ranked}
+        for rollout in ranked:
+            key, kind = rollout.key, self.kinds.get(rollout.key.kind)
+            if rollout.is_final or kind is None or failures.is_paused(_write_name(rollout.number)):
+                continue
+            location = WorkloadLocation(self.output, self.root, key, kind)
+            obstacle = wording.describe_obstacle(reports[key]) if key in reports else rollout.obstacle
+            tree = str(self.output.tree(snapshot.head or "", location.folder))
+            if (last := last_gates[key, rollout.attempt]) != rollout.number:
+                text = rollout.text and f"The rollout of {key.namespace}/{key.name} continued in #{last}."
+                update = _Update(replace(rollout, text=text, is_final=True))
+            elif (tree, obstacle) != (rollout.tree, rollout.obstacle):
+                lineage = Lineage(location, snapshot.head)
+                update = _describe(replace(rollout, tree=tree, obstacle=obstacle), lineage, now)
+            else:
+                continue
+            if update.rollout.text == rollout.text:
+                watched[rollout.name] = update.rollout
+            else:
+                yield update
+
+    def _write_to_source(self, updates: Sequence[_Update], link: str) -> None:
+        if self.source is None:
+            return
+        by_commit: dict[str, dict[str, str]] = {}
+        for update in updates:
+            rollout = update.rollout
+            with suppress(BadSettings):  # the source's paths did not exist at an earlier commit
+                if commit := self.source.find_cause(rollout.key, update.source_head):
+                    by_commit.setdefault(commit, {})[self._line_name(rollout)] = rollout.text + link
+        try:
+            for commit, lines in by_commit.items():
+                forge = self.source.connect()
+                _write_lines(forge, forge.merged_request(commit), lines)
+        except ForgeRefused:
+            if self.source.expects_comments:
+                raise
+
+    def _line_name(self, rollout: WatchedRollout) -> str:
+        key = rollout.key
+        name = f"{self.pipeline} {key.namespace}/{key.kind}/{key.name} {rollout.attempt}"
+        return sha256(name.encode()).hexdigest()[:16]
+
+
+def _watch_gates(watched: dict[str, WatchedRollout], snapshot: GateSnapshot) -> None:
+    """Watch the rollouts of merged and closed gates, and forget those that are over and no longer listed."""
+    listed = set[str]()
+    for request, gate in snapshot.gate_pull_requests():
+        if request.state is PullRequestState.OPEN or gate.step in _NO_ROLLOUT:
+            continue
+        is_merged = request.state is PullRequestState.MERGED
+        for key, attempt in gate.workload_attempts:
+            rollout = WatchedRollout(key, attempt, request.number, request.branch, is_merged, gate.pipeline)
+            listed.add(rollout.name)
+            if rollout.name not in watched or watched[rollout.name].is_merged != is_merged:
+                watched[rollout.name] = rollout
+    for name in watched.keys() - listed:
+        if watched[name].is_final:
+            del watched[name]
+
+
+def _describe(rollout: WatchedRollout, lineage: Lineage, now: datetime) -> _Update:
+    """Return the rollout with the text that it should have now. With nothing to report, the text stays."""
+    attempt = next((found for found in read_attempts(lineage) if found.last.attempt <= rollout.attempt), None)
+    if attempt is None or attempt.last.attempt != rollout.attempt:  # such as a gate that follows an abort
+        return _Update(replace(rollout, is_final=True))
+    key, state, after = rollout.key, attempt.last, attempt.after
+    has_started = attempt.revision in (state.candidate, after and after.candidate, after and after.stable)
+    if not has_started or (after is not None and now - parse_timestamp(after.since.changed) > _MAX_AGE):
+        return _Update(replace(rollout, is_final=after is not None))
+    revision = lineage.revision(attempt.revision)
+    version = quote(describe_revision(revision) if revision else attempt.revision)
+    subject = f"{version} of {in_pipeline(f'{key.namespace}/{key.name}', rollout.pipeline)}"
+    if after is not None:
+        text = wording.describe_result(attempt, after, subject, command_target(key, rollout.pipeline))
+        # No source commit causes the rollout of a `rollback` command.
+        source_head = attempt.first.accepted.commit if state.held is None else ""
+        return _Update(replace(rollout, text=text, is_final=not attempt.is_rolling_back), source_head)
+    kind = lineage.location.kind.under(state.strategy)
+    if rollout.text or wording.needs_no_more_gates(kind, state):
+        return _Update(
+            replace(rollout, text=wording.describe_progress(kind, state, subject, rollout.obstacle))
+        )
+    return _Update(rollout)
+
+
+def _write_lines(forge: Forge, request: PullRequest | None, lines: Mapping[str, str]) -> None:
+    if request is None or request.locked:
+        return
+    ours = [
+        comment for comment in forge.comments(request) if comment.ours and wording.is_result(comment.body)
+    ]
+    for index, body in enumerate(wording.place_lines([comment.body for comment in ours], lines)):
+        existing = ours[index] if index < len(ours) else None
+        if existing is None or existing.body != body:
+            forge.comment(request, body, existing)
+
+
+def _write_name(number: int) -> str:
+    return f"the result comment for pull request {number}"

@@ -1,0 +1,76 @@
+"""Word a rollout's progress or result as one line, and place such lines in comments. Pure."""
+
+from collections.abc import Mapping, Sequence
+
+from gitops_rollout.api.policy.policy import Proof
+from gitops_rollout.gates.text.rollback_notice import describe_setback, quote
+from gitops_rollout.kinds.protocol import Kind
+from gitops_rollout.output.attempts import AttemptRecord
+from gitops_rollout.report.pass_report import WorkloadReport
+from gitops_rollout.rollout.state.facts import Answer
+from gitops_rollout.rollout.state.gate import rollout_steps
+from gitops_rollout.rollout.state.model import State
+
+_MARK = "<!-- rollout-result "
+_MAX_COMMENT_CHARS = 60_000
+
+
+def needs_no_more_gates(kind: Kind, state: State) -> bool:
+    """Return whether the service takes the rest of a running rollout by itself."""
+    is_last_step = state.published.step == rollout_steps(kind, state)[-1].name
+    return state.accepted.parsed_policy.proof is Proof.CLUSTER and is_last_step
+
+
+def describe_obstacle(report: WorkloadReport) -> str:
+    """Describe why a rollout does not advance. Measurements are left out, as each would cost an edit."""
+    if failed := [name for name, finding in report.checks.items() if finding.answer is Answer.NO]:
+        return f"check {', '.join(failed)} failed"
+    if report.gate_branch:
+        return "its next gate is not merged yet"
+    if report.blocked:
+        return report.blocked[0].code
+    return "its progress deadline has passed" if report.stuck else report.closed
+
+
+def describe_progress(kind: Kind, state: State, subject: str, obstacle: str) -> str:
+    names, published = [step.name for step in rollout_steps(kind, state)], state.published
+    number = names.index(published.step) + 1 if published.step in names else 1
+    traffic = f", with {published.weight}% of traffic" if published.weight else ""
+    position = f"{subject} is at step {number} of {len(names)}{traffic}"
+    if state.accepted.parsed_policy.suspend:
+        obstacle = "the policy suspends it"
+    status = f"**Held:** {position}: {quote(obstacle)}" if obstacle else f"**In progress:** {position}"
+    return f"{status}. To stop it, comment `/rollout abort`."
+
+
+def describe_result(attempt: AttemptRecord, after: State, subject: str, cli_target: str) -> str:
+    if after.stable == attempt.revision:
+        return f"**Completed:** {subject} is now the stable revision."
+    returning = " The return to stable is in progress." if attempt.is_rolling_back else ""
+    if attempt.rejection is not None:
+        label = "Failed" if attempt.rejection.why == "failed" else "Aborted"
+        retry = f" To try it again, run `gitops-rollout gate retry {cli_target}`."
+        return f"**{label}:** {subject} {describe_setback(attempt)}.{returning}{retry}"
+    if after.offered is not None:
+        return f"**Replaced:** {subject} gave way to a rollout of {quote(after.offered)}."
+    return f"**Stopped:** {subject} is no longer requested.{returning}"
+
+
+def is_result(body: str) -> bool:
+    """Return whether one of our comments has results. A reply or a preview may only quote the marker."""
+    return body.startswith("- ") and _MARK in body
+
+
+def place_lines(bodies: Sequence[str], lines: Mapping[str, str]) -> list[str]:
+    """Return the comments with each rollout's line replaced or appended. Only a full one gets a sequel."""
+    comments = [body.splitlines() for body in bodies]
+    for name, text in lines.items():
+        marker = f"{_MARK}{name} -->"
+        line = f"- {text} {marker}"
+        if any(old.endswith(marker) for comment in comments for old in comment):
+            comments = [[line if old.endswith(marker) else old for old in comment] for comment in comments]
+        elif comments and sum(map(len, (*comments[-1], line))) < _MAX_COMMENT_CHARS // 2:  # lines may grow
+            comments[-1].append(line)
+        else:
+            comments.append([line])
+    return ["\n".join(comment) for comment in comments]

@@ -1,0 +1,134 @@
+"""The comment with a rollout's result, on its last gate and on the source pull request."""
+
+from dataclasses import replace
+
+import pytest
+
+from gitops_rollout.forge.results.publisher import ResultComments
+from gitops_rollout.forge.results.wording import place_lines
+from tests import gitrepo
+from tests.forge.support.fake_testbeds import on_github
+from tests.forge.support.fakes.http_server import ApiResponse
+from tests.forge.support.team import create_team
+from tests.forge.support.testbed import MEL
+from tests.reconcile.support import specs
+from tests.reconcile.support.world import codes
+
+pytestmark = pytest.mark.slow
+ON_GITHUB = pytest.mark.parametrize("ground", ["github"], indirect=True)
+
+
+def results(forge):
+    """Return the number of the pull request and the text of every result comment."""
+    comments = ((request, comment) for request in forge.latest() for comment in forge.comments(request))
+    return sorted(
+        (request.number, comment.body)
+        for request, comment in comments
+        if "<!-- rollout-result" in comment.body
+    )
+
+
+def merge(team):
+    number = team.request().number
+    team.on.merge(MEL, number)
+    team.poll()
+    return number
+
+
+def abort(team, reason=""):
+    team.on.comment(MEL, team.request().number, f"/rollout abort {reason}")
+    return team.poll()
+
+
+def lose_cache(team):
+    with team.open() as runner:
+        runner.pass_cache_file.with_name("forge.json").unlink()
+
+
+@pytest.mark.any_forge
+def test_an_abort_is_reported_once_and_opens_the_retry(asked):
+    first = merge(asked)
+    assert not results(asked.on.forge)
+    abort(asked, "p99 is 9s")
+    setback = "was aborted at step `1` by `mel`: `p99 is 9s`"
+    ((number, text),) = results(asked.on.forge)
+    assert number == first
+    assert f"{setback}. The return to stable is in progress." in text
+
+    lose_cache(asked)
+    last = merge(asked)
+    ((number, text),) = results(asked.on.forge)
+    assert (number, f"{setback}. To try it again" in text) == (first, True)
+
+    asked.on.comment(MEL, last, "/rollout retry")
+    asked.poll()
+    assert asked.request().content.body.startswith(
+        f"- **Retry:** try 2 of this revision. Last time it {setback}\n"
+    )
+
+
+@ON_GITHUB
+def test_the_source_pull_request_gets_one_comment_for_all_its_workloads(ground, tmp_path, monkeypatch):
+    def files(image):
+        return {f"specs/{name}.yaml": specs.serving(name, image, policy="steps") for name in ("chat", "code")}
+
+    (tmp_path / "specs").mkdir()
+    with on_github(tmp_path / "specs") as source:
+        team = create_team(ground, tmp_path)
+        team.commit({**files("vllm:1"), "specs/policy.yaml": specs.policy(spec="{steps: [100%]}")})
+        gitrepo.git(team.source, "push", "--force", str(source.bare), "main")
+        team.configure(
+            source=replace(team.pipeline.source, url=str(source.bare)), previews=source.terms, gate_group=True
+        )
+        team.poll()
+        for branch, change in (("image", files("vllm:2")), ("other", {"specs/notes.yaml": specs.config()})):
+            gitrepo.point(source.bare, branch, source.head())
+            gitrepo.commit_files(source.bare, branch, change)
+            source.merge(MEL, source.propose(MEL, branch))
+        team.poll()
+        merge(team)
+        last = merge(team)
+        posted = results(ground.forge) + results(source.forge)
+        assert [(number, text.count("**Completed:**")) for number, text in posted] == [(last, 2), (1, 2)]
+
+        lose_cache(team)
+        team.poll()
+        assert results(ground.forge) + results(source.forge) == posted
+
+        # At rest, results need no forge at all.
+        publish = ResultComments.publish
+        monkeypatch.setattr(
+            ResultComments, "publish", lambda self, *rest: publish(replace(self, forge=None), *rest)
+        )
+        assert not team.poll().warnings
+
+
+@ON_GITHUB
+def test_an_upgrade_does_not_comment_on_old_rollouts(asked, monkeypatch):
+    with monkeypatch.context() as old_release:
+        old_release.setattr(ResultComments, "publish", lambda *_: None)
+        merge(asked)
+        abort(asked)
+    asked.later(days=2)
+    asked.poll()
+    assert not results(asked.on.forge)
+
+
+@ON_GITHUB
+def test_a_refused_comment_blocks_no_gate_and_is_posted_later(asked):
+    route = "POST", f"/api/v3/repos/platform/rollouts/issues/{merge(asked)}/comments"
+    asked.on.speaker.handlers[route] = lambda _: ApiResponse({"message": "No"}, 403)
+    asked.offer("vllm:3")
+    assert "FORGE_REFUSED" in codes(asked.poll())
+    assert "vllm 3" in asked.request().content.title
+    del asked.on.speaker.handlers[route]
+    asked.later(hours=1)
+    asked.poll()
+    ((_, text),) = results(asked.on.forge)
+    assert text.startswith("- **Replaced:**")
+
+
+def test_a_full_comment_gets_a_sequel_and_no_line_twice():
+    lines = {str(number): "x" * 500 for number in range(100)}
+    bodies = place_lines([], lines)
+    assert (len(bodies), place_lines(bodies, lines)) == (2, bodies)
