@@ -62,4 +62,5 @@ def _read_prose(message: str, name: str) -> MemberSummary:
         notices=find(r"^- (?:Retry|Policy weakened|Rollback|Warning): .*$"),
         changes=changes[0].splitlines() if changes else [],
         checklists=[checklist.rstrip() for checklist in checklists],
+        diff="".join(find(r"^\n(?:The change:\n\n(?:    .*\n)+|Warnings:\n(?:- .*\n)+)")).splitlines(),
     )
