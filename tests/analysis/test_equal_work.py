@@ -92,7 +92,7 @@ def subject(engine, name):
     [
         ("cold", "yes", "at equal work"),
         ("coldslow", "no", "prefix cache hits 15%, stable's 60%"),
-        ("warmslow", "no", " s (stable "),
+        ("warmslow", "no", "% (stable "),
         ("loaded", "yes", "2 times stable's load per pod"),
         ("uncached", "no", "prefix cache is off"),
         ("tail", "no", "share slower than 0.25 s: 30%"),

@@ -8,6 +8,7 @@ from collections.abc import Collection, Iterator
 from dataclasses import replace
 
 from gitops_rollout.api.impact import Surge, Verdict
+from gitops_rollout.api.policy.gateway import Gateway
 from gitops_rollout.api.policy.policy import Policy
 from gitops_rollout.api.workload import WHOLE, Spec, Thresholds
 from gitops_rollout.kinds.protocol import Kind
@@ -30,6 +31,10 @@ def policy_towards(kind: Kind, state: State, revision: str) -> Policy:
 
 def forecast_surge(kind: Kind, policy: Policy, old: Spec, new: Spec, routers: Collection[str] = ()) -> Surge:
     """Return the peak of a whole rollout. `routers` are the components of a router-only revision."""
+    if policy.gateway is not None:
+        # A state stores only a resolved route, which `diff` may lack. Sizes depend on its component alone.
+        route = Gateway(parents=({},), rules=({},), component=policy.gateway.component, name=_NEW)
+        policy = replace(policy, gateway=route)
     texts = {_OLD: old.text, _NEW: new.text}
     history = History(tuple(Revision(name, "", 0, text, NO_INJECTION, "") for name, text in texts.items()))
     start = State(
