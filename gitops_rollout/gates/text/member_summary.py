@@ -60,7 +60,7 @@ def _read_prose(message: str, name: str) -> MemberSummary:
         pods=next(iter(find(r"^- (?:Pods: |(?=Restarts: ))(.*)$")), ""),
         abort_command=next(iter(find(r"^- To (?:abort|stop): .*(`gitops-rollout abort [^`]*`)")), ""),
         notices=find(r"^- (?:Retry|Policy weakened|Rollback|Warning): .*$"),
-        changes=changes[0].splitlines() if changes else [],
+        changes="".join(changes[:1] + find(r"^Warnings:\n((?:- .*\n)+)")).splitlines(),
         checklists=[checklist.rstrip() for checklist in checklists],
         diff="".join(find(r"^\n(?:The change:\n\n(?:    .*\n)+|Warnings:\n(?:- .*\n)+)")).splitlines(),
     )

@@ -7,7 +7,6 @@ from gitops_rollout.api.impact import Impact
 from gitops_rollout.api.json_values import Json
 from gitops_rollout.api.text.changed_lines import list_changed_lines
 from gitops_rollout.api.text.markdown import break_autolinks, code_span
-from gitops_rollout.api.text.masking import mask_text
 from gitops_rollout.api.text.wording import first_few, plural
 from gitops_rollout.api.workload import Spec, WorkloadKey
 from gitops_rollout.documents.emit import emit
@@ -19,6 +18,7 @@ from gitops_rollout.rollout.state.gate import Gate, unconfirmed_candidate
 
 DIFF_HEADING = "The change:"
 _MAX_DIFF_LINES = 12
+_FOLDED_WARNING = "SECOND_OBJECT"
 _MENTION = re.compile(r"(?<!\w)@\w|[#!]\d")
 
 
@@ -55,8 +55,8 @@ def _diff_side(value: Json) -> str | None:
 
 def warning_lines(impact: Impact) -> list[str]:
     """Return the warnings about a change, except the one on added pods, which the summary covers."""
-    warnings = [warning for warning in impact.warnings if warning.code != "SECOND_OBJECT"]
-    lines = [_inert(f"- {mask_text(warning.message)} ({warning.code})") for warning in warnings]
+    warnings = tuple(warning for warning in impact.warnings if warning.code != _FOLDED_WARNING)
+    lines = _inert_lines(Impact(impact.verdict, warnings=warnings))
     return ["", "Warnings:", *lines] if lines else []
 
 
@@ -67,6 +67,8 @@ def what_changes_section(key: WorkloadKey, context: GateContext, impact: Impact)
     first, and then those from stable.
     """
     state, history = context.state, context.history
+    folded = tuple(warning for warning in impact.warnings if warning.code == _FOLDED_WARNING)
+    impact = replace(impact, warnings=folded)
     interrupted = unconfirmed_candidate(context.kind, state)
     stable, new_revision = history.get(state.stable), history.get(state.offered)
     if not interrupted or stable is None or new_revision is None:
