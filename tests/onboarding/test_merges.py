@@ -114,6 +114,8 @@ def test_merges_with_a_cluster(case, flags, merges, server, tmp_path):
     with prometheus.serve(tmp_path, {}) as url:
         journey = ProposedJourney(case, server, tmp_path, Exporter(url), flags).run()
     assert (journey.status.reason, {version(pod) for pod in journey.pods}) == ("Stable", {NEW})
+    log = gitrepo.git(journey.stage.team.output, "log", "--format=%B", "main")
+    assert ("This merge also approves `half`" in log) == (merges == 1)
     assert len(journey.stage.merged) == journey.proposed["merges"] == merges
 
 
@@ -135,8 +137,7 @@ def run_until(journey, is_reached):
     raise AssertionError(status_of(report))
 
 
-@pytest.mark.skipif(not LONG, reason="part of the long suite")
-@pytest.mark.parametrize("ending", ["Stable", "Aborted"])
+@pytest.mark.parametrize("ending", ["Aborted", "Stable"][: None if LONG else 1])
 def test_approve_once_on_a_protected_branch(ending, populated, server, tmp_path):
     (tmp_path / "forge").mkdir()
     ground, second = gitea_testbed.create_testbed(populated, tmp_path / "forge"), "root"
@@ -157,6 +158,7 @@ def test_approve_once_on_a_protected_branch(ending, populated, server, tmp_path)
         journey.stage.once()
         ground.merge(MEL, request.number)
         run_until(journey, lambda report: report.state.published.weight == 50)
+        assert "is at step 2 of 3, with 50% of traffic" in forge.comments(request)[-1].body
 
         if ending == "Aborted":
             ground.comment(MEL, request.number, "/rollout abort")
@@ -166,5 +168,7 @@ def test_approve_once_on_a_protected_branch(ending, populated, server, tmp_path)
                 run_until(journey, lambda _: False)
             ground.protect(push_whitelist_usernames=[gitea_testbed.BOT])
         run_until(journey, lambda report: status_of(report).reason == ending)
+        result = "**Completed:**" if ending == "Stable" else "**Aborted:**"
+        assert sum(result in comment.body for comment in forge.comments(request)) == 1
         assert {version(pod) for pod in journey.pods} == {NEW if ending == "Stable" else OLD}
         assert [pull.number for pull in forge.latest()] == [request.number]

@@ -18,7 +18,9 @@ _MAX_COMMENT_CHARS = 60_000
 def needs_no_more_gates(kind: Kind, state: State) -> bool:
     """Return whether the service takes the rest of a running rollout by itself."""
     is_last_step = state.published.step == rollout_steps(kind, state)[-1].name
-    return state.accepted.parsed_policy.proof is Proof.CLUSTER and is_last_step
+    if state.accepted.parsed_policy.proof is Proof.CLUSTER:
+        return is_last_step or state.is_approved_once
+    return state.cleans_up_at_deadline and state.published.weight == 100
 
 
 def describe_obstacle(report: WorkloadReport) -> str:

@@ -67,6 +67,21 @@ def fit_title(prefix: str, endings: list[str]) -> str:
     return next((line for line in lines if len(line) <= _MAX_TITLE_CHARS), lines[-1])
 
 
+def later_approved_steps(context: GateContext, gate: Gate) -> list[str]:
+    """Return the later steps that this merge also approves, each with its traffic or else its replicas."""
+    if not gate.approves_rest:
+        return []
+    steps = rollout_steps(context.kind, context.state)
+    later = steps[[step.name for step in steps].index(gate.base_step) + 1 :]
+    return [
+        f"`{step.name}` ({step.traffic.weight}% of traffic)"
+        if step.traffic and step.traffic.weight
+        else f"`{step.name}` ({step.replicas} of the replicas)"
+        for step in later
+        if step.gate is GateMode.ONCE
+    ]
+
+
 def describe_next_gate(context: GateContext, gate: Gate) -> str:
     """Describe how long a step soaks (runs before the next gate opens), and the gate that comes next."""
     steps = rollout_steps(context.kind, context.state)
@@ -81,11 +96,13 @@ def describe_next_gate(context: GateContext, gate: Gate) -> str:
     )
     soak = 0 if is_skipped else steps[index].soak
     soak_phrase = f"this step soaks for {format_duration(soak)}, then " if soak else ""
-    if is_last and context.state.accepted.parsed_policy.proof is Proof.CLUSTER:
+    is_observed = context.state.accepted.parsed_policy.proof is Proof.CLUSTER
+    if is_last and (is_observed or context.state.cleans_up_at_deadline):
         return f"{soak_phrase}the rollout completes automatically"
     if is_last:
         return f"{soak_phrase}{COMPLETE_COMES_NEXT}"
-    is_automatic = steps[index + 1].gate is GateMode.AUTOMATIC
+    mode, is_approved = steps[index + 1].gate, gate.approves_rest or context.state.is_approved_once
+    is_automatic = mode is GateMode.AUTOMATIC or (mode is GateMode.ONCE and is_approved)
     next_step = f"step {index + 2} (`{names[index + 1]}`)"
     return soak_phrase + (
         f"{next_step} follows automatically" if is_automatic else f"{next_step} gets its own gate"

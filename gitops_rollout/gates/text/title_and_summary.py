@@ -22,6 +22,7 @@ from gitops_rollout.gates.text.step_gates.checklist import describe_waived_facts
 from gitops_rollout.gates.text.step_phrases import (
     describe_next_gate,
     fit_title,
+    later_approved_steps,
     step_position,
     version_names,
 )
@@ -81,6 +82,8 @@ def gate_title(name: str, gate: Gate, context: GateContext) -> str:
         and moves != _ALL_REPLICAS
     ):
         moves += f", {traffic.weight}% of traffic"
+    if later := later_approved_steps(context, gate):  # a group's table shows only the title
+        moves += f", then {len(later)} more {'step' if len(later) == 1 else 'steps'}"
     return fit_title(f"{name} {step_position(context, gate)}: {moves} → ", versions)
 
 
@@ -107,8 +110,14 @@ def summary_items(
         return {}
     # `offered` is None after an abort, when nothing is left to abort or decline.
     advances = is_step or (gate.step in (COMPLETE, DRAINED) and context.state.offered is not None)
+    on_merge = effect.on_merge
+    if later := later_approved_steps(context, gate):
+        on_merge += (
+            f". This merge also approves {', '.join(later)}, for this revision and policy. Each follows "
+            "without another pull request when the checks pass"
+        )
     lines = {
-        "On merge": effect.on_merge,
+        "On merge": on_merge,
         "Change": describe_change(context, gate) if advances else "",
         "Pods": effect.pods,
         "Checks": "" if is_draft else _describe_checks(context, gate),

@@ -6,10 +6,13 @@ from math import ceil
 
 from gitops_rollout.api.impact import Verdict
 from gitops_rollout.api.json_values import Object
+from gitops_rollout.api.policy.gateway import Gateway, Traffic
+from gitops_rollout.api.policy.policy import Policy, Step
+from gitops_rollout.api.policy.steps import Share
 from gitops_rollout.api.text.wording import plural
-from gitops_rollout.api.workload import WHOLE, Spec
+from gitops_rollout.api.workload import Spec
 from gitops_rollout.kinds.protocol import Kind
-from gitops_rollout.rollout.strategies.parallel.sizing import cluster_scaled_components
+from gitops_rollout.rollout.strategies.parallel.surge import forecast_surge
 
 
 @dataclass(frozen=True, slots=True)
@@ -88,27 +91,12 @@ def total_size(kind: Kind, spec: Spec) -> Size:
 
 
 def surge_size(kind: Kind, spec: Spec, steps: Sequence[ProposedStep]) -> Size:
-    """Return the most that a Parallel rollout uses beyond the workload's own size.
-
-    At each step the candidate grows first, while stable still has the size that the step before left it.
-    Components that a planner or an adapter scales may start at their full size.
-    """
-    counts = kind.counts(spec.controls)
-    scaled = cluster_scaled_components(kind, spec.text, spec.controls)
-    pods, gpus = [], []
-    for before, step in zip((None, *steps), steps, strict=False):
-        extra = [
-            (part, count if part.name in scaled else step.replicas(count) - _released(before, count), count)
-            for part in kind.footprint(spec, Verdict.NEW)
-            if (count := counts.get(part.name, counts.get(WHOLE, 0)))
-        ]
-        pods.append(sum(part.pods * added // count for part, added, count in extra))
-        gpus.append(sum(part.gpus * added // count for part, added, count in extra))
-    return Size(max(pods), max(gpus))
-
-
-def _released(step: ProposedStep | None, count: int) -> int:
-    """Return the replicas that stable has given up after a step."""
-    if step is None:
-        return 0
-    return step.replicas(count) if step.weight is None else count * step.weight // 100
+    """Return the most that a Parallel rollout uses beyond the workload's own size."""
+    is_routed = any(step.weight is not None for step in steps)
+    planned = tuple(
+        Step(step.name, Share(step.percent, True), traffic=Traffic(weight=step.weight) if is_routed else None)
+        for step in steps
+    )
+    route = Gateway(parents=(), rules=(), component="", name="") if is_routed else None
+    surge = forecast_surge(kind, Policy(planned, gateway=route), spec, spec)
+    return Size(surge.pods, surge.gpus)
