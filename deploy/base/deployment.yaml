@@ -43,8 +43,8 @@ spec:
           capabilities:
             drop: [ALL]
         resources:
-          requests: {cpu: 100m, memory: 256Mi, ephemeral-storage: 256Mi}
-          limits: {memory: 512Mi, ephemeral-storage: 4Gi}
+          requests: {cpu: 100m, memory: 320Mi, ephemeral-storage: 256Mi}
+          limits: {memory: 640Mi, ephemeral-storage: 4Gi}
         volumeMounts:
         - {name: settings, mountPath: /etc/gitops-rollout, readOnly: true}
         - {name: git, mountPath: /run/secrets/gitops-rollout, readOnly: true}

@@ -39,8 +39,8 @@ cache:
   existingClaim: ""
 
 resources:
-  requests: {cpu: 100m, memory: 256Mi, ephemeral-storage: 256Mi}
-  limits: {memory: 512Mi, ephemeral-storage: 4Gi}
+  requests: {cpu: 100m, memory: 320Mi, ephemeral-storage: 256Mi}
+  limits: {memory: 640Mi, ephemeral-storage: 4Gi}
 extraEnv: []
 podAnnotations: {}
 nodeSelector: {}
