@@ -17,8 +17,7 @@ from gitops_rollout.cli.app import app
 
 EXAMPLES = Path(__file__).resolve().parent
 FOLDER = Path("demo")
-PUBLISHED = "main:rollouts/serving/chat/capacity/modelserving.yaml"
-STABLE_REVISION = "main:rollouts/serving/chat/capacity/revisions/chat-{}.yaml"
+CAPACITY = "main:rollouts/serving/chat/capacity"
 OLD, GOOD, BAD = "0.10.1", "0.10.2", "0.11.0"
 SYMBOLS = {OLD: "○", GOOD: "●", BAD: "◆"}
 
@@ -52,7 +51,7 @@ def main() -> None:
 
 def publish(workspace: Workspace) -> None:
     """Publish the workload, and put a generated route in front of it."""
-    specs = sorted((EXAMPLES / "05-canary-by-requests/specs").iterdir())
+    specs = EXAMPLES / "05-canary-by-requests/specs/chat.yaml", EXAMPLES / "demo-policy.yaml"
     workspace.add_specs(*specs, message="Serve chat")
     workspace.rollout("once")  # the route's first gate opens in the pass after the publication
     while gate := chat_status()["gate"]:
@@ -86,8 +85,7 @@ def abort(workspace: Workspace) -> None:
         merge_gate(workspace)
     workspace.rollout("abort", "chat")
     report("     gitops-rollout abort chat")
-    while chat_status()["gate"]:
-        merge_gate(workspace)
+    clean_up(workspace)
 
 
 def show_status(workspace: Workspace) -> None:
@@ -103,17 +101,27 @@ def merge_gate(workspace: Workspace) -> None:
     gate = chat_status()["gate"]
     workspace.merge(gate["branch"])
     report(f"     merge gate {gate['step']}")
+    clean_up(workspace)
+
+
+def clean_up(workspace: Workspace) -> None:
+    """Run passes until the service has done everything that needs no merge."""
+    start, last = output_commit(), None
+    while last != (last := output_commit()):
+        workspace.rollout("once")
+    if last != start:
+        report("     the service removes unused pods")
 
 
 def report(event: str) -> None:
     """Print an event with the pods and the traffic that the output branch now asks for."""
-    status = chat_status()
-    published = read_git("-C", "output.git", "show", PUBLISHED)
-    spec = yaml.safe_load(published)["spec"]
-    partition = spec.get("rolloutStrategy", {}).get("rollingUpdateConfiguration", {}).get("partition", 0)
-    stable = read_git("-C", "output.git", "show", STABLE_REVISION.format(status["stable"]))
-    pods = symbol_of(stable) * partition + symbol_of(published) * (spec["replicas"] - partition)
-    print(f"{event:<50}{pods}  {describe_traffic(status)}".rstrip())
+    pods = []
+    for name in read_git("-C", "output.git", "ls-tree", "--name-only", CAPACITY).splitlines():
+        if name.startswith("modelserving"):
+            manifest = read_git("-C", "output.git", "show", f"{CAPACITY}/{name}")
+            pods += symbol_of(manifest) * yaml.safe_load(manifest)["spec"]["replicas"]
+    oldest_first = "".join(sorted(pods, key=[*SYMBOLS.values()].index))
+    print(f"{event:<50}{oldest_first:<9}{describe_traffic(chat_status())}".rstrip())
 
 
 def symbol_of(manifest: str) -> str:
@@ -125,8 +133,7 @@ def describe_traffic(status: Any) -> str:
     """Describe the candidate's traffic. Without a candidate, name the workload's state."""
     if not status["candidate"]:
         return "" if status["gate"] else str(status["reason"]).lower()
-    traffic = status["requests"]
-    return f"{traffic['weight']:>3}% traffic{' + header' if traffic['header'] else ''}"
+    return f"{status['requests']['weight']}% traffic"
 
 
 def chat_status() -> Any:

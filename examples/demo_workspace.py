@@ -41,7 +41,7 @@ class Workspace:
         pipeline = {
             "source": {"url": str(Path("source.git").absolute()), "paths": ["specs"]},
             "output": {"url": str(Path("output.git").absolute())},
-            "kthena": "v1.1",
+            "kthena": "v1.0",
         }
         cache = str(Path(".cache").absolute())
         settings = {"listen": f"127.0.0.1:{port}", "cache": cache, "pipelines": [pipeline]}

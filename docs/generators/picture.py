@@ -1,4 +1,4 @@
-"""Write docs/rollout.svg, the README's picture, by simulating the first example: `make docs`."""
+"""Write docs/rollout.svg, the picture in Concepts, by simulating the demo's rollout: `make docs`."""
 
 import subprocess
 import sys
@@ -10,12 +10,16 @@ PICTURE = ROOT / "docs/rollout.svg"
 
 
 def render_picture(folder: Path) -> str:
-    """Simulate an image update of the first example in `folder`, and return the SVG."""
-    specs = ROOT / "examples/01-first-rollout/specs"
+    """Simulate an image update under the demo's policy in `folder`, and return the SVG."""
+    specs = ROOT / "examples/05-canary-by-requests/specs"
     before = (specs / "chat.yaml").read_text(encoding="utf-8")
     (folder / "before.yaml").write_text(before, encoding="utf-8")
     (folder / "after.yaml").write_text(before.replace("0.10.1", "0.10.2"), encoding="utf-8")
-    options = ["--policy", str(specs / "policy.yaml"), "--kthena", "v1.1", "--svg", "run.svg"]
+    policy = (ROOT / "examples/demo-policy.yaml").read_text(encoding="utf-8")
+    (folder / "policy.yaml").write_text(
+        policy.replace("timeouts: {drain: 0s}", "soak: 10m"), encoding="utf-8"
+    )
+    options = ["--policy", "policy.yaml", "--kthena", "v1.0", "--svg", "run.svg"]
     command = [sys.executable, "-m", "gitops_rollout", "simulate", "before.yaml", "after.yaml", *options]
     subprocess.run(command, cwd=folder, check=True, stdout=subprocess.DEVNULL)
     return (folder / "run.svg").read_text(encoding="utf-8")

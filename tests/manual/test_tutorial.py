@@ -1,5 +1,9 @@
 """Follow the tutorial."""
 
+import re
+
+import yaml
+
 from tests import gitrepo
 from tests.manual.guide import follows
 
@@ -8,13 +12,23 @@ from tests.manual.guide import follows
 def test_gate_is_merged_with_git_and_the_abort_restores_stable(guide):
     server = guide.folder / "rollout-tutorial/server.git"
 
-    def published():
-        return gitrepo.read(server, "rollouts", "rollouts/serving/chat/capacity/modelserving.yaml")
+    def published(kind):
+        paths = gitrepo.paths(server, "rollouts")
+        return [gitrepo.read(server, "rollouts", path) for path in paths if f"/{kind}" in path]
+
+    def replicas():
+        texts = published("modelserving")
+        return {re.search("openai:(.*)", text)[1]: yaml.safe_load(text)["spec"]["replicas"] for text in texts}
+
+    def weights():
+        return sorted(map(int, re.findall(r"weight: (\d+)", *published("httproute"))))
 
     guide.run(until="merge --quiet")
-    assert "v0.10.2" not in published()
+    assert replicas() == {"v0.10.1": 4}
     guide.run(until="gitops-rollout abort")
-    assert all(text in published() for text in ("v0.10.2", "partition: 3"))
+    assert (replicas(), weights()) == ({"v0.10.1": 4, "v0.10.2": 1}, [10, 90])
+    guide.step()
+    assert weights() == [100]
     guide.run()
-    assert "v0.10.2" not in published()
+    assert replicas() == {"v0.10.1": 4}
     assert set(gitrepo.branches(server)) == {"main", "rollouts"}

@@ -29,32 +29,29 @@ def demo(tmp_path_factory):
 def test_story_has_a_respelling_a_full_canary_and_an_abort(demo):
     story = [
         "2. … nothing restarts ○○○○ stable",
-        "merge gate half-traffic ○○●● 50% traffic",
-        "merge gate drained ●●●● 100% traffic",
-        "merge gate complete ●●●● stable",
-        "merge gate tenth-traffic ●●●◆ 10% traffic + header",
-        "gitops-rollout abort chat ●●●◆ 0% traffic",
-        "merge gate complete ●●●● aborted",
+        "merge gate half-traffic ○○○○●●● 50% traffic",
+        "merge gate all-traffic ○○●●●● 100% traffic",
+        "the service removes unused pods ●●●● stable",
+        "merge gate canary-traffic ●●●●◆ 10% traffic",
+        "gitops-rollout abort chat ●●●●◆ 0% traffic",
+        "the service removes unused pods ●●●● aborted",
     ]
     assert missing_lines(story, demo[1]) == []
 
 
 def test_output_branch_ends_on_the_good_revision(demo):
     output = demo[0] / "output.git"
-    workload = gitrepo.read(output, "main", "rollouts/serving/chat/capacity/modelserving.yaml")
+    (path,) = (path for path in gitrepo.paths(output) if "/chat/capacity/modelserving" in path)
+    workload = gitrepo.read(output, "main", path)
     route = gitrepo.read(output, "main", "rollouts/serving/chat/traffic/httproute.yaml")
-    assert ("vllm:0.10.2" in workload, "partition" in workload, "x-chat-canary" in route) == (
-        True,
-        False,
-        False,
-    )
+    assert ("vllm:0.10.2" in workload, "replicas: 4" in workload, route.count("weight:")) == (True, True, 1)
     assert len([path for path in gitrepo.paths(output) if "/chat/capacity/revisions/" in path]) == 3
 
 
 def test_readme_shows_what_the_demo_prints(demo):
     blocks = read_blocks((ROOT / "README.md").read_text(encoding="utf-8"))
     (shown,) = (block.text for block in blocks if "merge gate" in block.text)
-    assert missing_lines([line for line in shown.splitlines() if line], demo[1]) == []
+    assert shown.strip() in demo[1], "the excerpt must be whole, so that it hides no merge"
 
 
 @pytest.mark.slow
