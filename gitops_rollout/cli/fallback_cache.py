@@ -7,7 +7,7 @@ that holds the configured cache. That cache is left as it is.
 import os
 import tempfile
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import TypeVar
@@ -68,12 +68,28 @@ class FallbackCache:
         with (
             borrow_cache(self.settings, pipeline) if borrows else _cache_in(self.settings, parent) as settings
         ):
-            # Try the locks with a short timeout first. Opening the pipeline would wait for them as long as
-            # for a remote.
-            for name in ("source.git", "output.git"):
-                Clone(pipeline_cache_folder(settings, pipeline) / name, wait_seconds).close()
+            _await_locks(settings, pipeline, wait_seconds)
             with open_pipeline(settings, pipeline, plans=self.plans) as runner:
                 yield runner
+
+
+@contextmanager
+def open_for_reading(settings: Settings, pipeline: Pipeline) -> Iterator[PipelineRunner]:
+    """Open a pipeline for a command that publishes nothing, in a copy of its cache if a pass holds that."""
+    with ExitStack() as stack:
+        try:
+            _await_locks(settings, pipeline, LOCK_SECONDS)
+            runner = stack.enter_context(open_pipeline(settings, pipeline))
+        except CloneBusy:
+            borrowed = stack.enter_context(borrow_cache(settings, pipeline))
+            runner = stack.enter_context(open_pipeline(borrowed, pipeline))
+        yield runner
+
+
+def _await_locks(settings: Settings, pipeline: Pipeline, seconds: float) -> None:
+    """Raise CloneBusy if a clone stays locked. Opening the pipeline would wait as long as for a remote."""
+    for name in ("source.git", "output.git"):
+        Clone(pipeline_cache_folder(settings, pipeline) / name, seconds).close()
 
 
 def _temporary_folder() -> str:

@@ -12,6 +12,7 @@ import typer
 from rich.markup import escape
 
 from gitops_rollout.cli.command_runner import deliver_and_exit
+from gitops_rollout.cli.fallback_cache import open_for_reading
 from gitops_rollout.cli.options import FormatOption, OutputFormat, Reason
 from gitops_rollout.cli.printing import console
 from gitops_rollout.cli.selection import SelectedWorkload, with_options, with_workload
@@ -19,7 +20,6 @@ from gitops_rollout.cli.workload_lookup import find_workload
 from gitops_rollout.errors import BadSettings
 from gitops_rollout.gates.text.external_checks_section import describe_external_check
 from gitops_rollout.kinds.registry import workload_ref
-from gitops_rollout.pipeline.runner import open_pipeline
 from gitops_rollout.report.json_output import external_check_json
 from gitops_rollout.report.status_formatter import StatusFormatter
 from gitops_rollout.report.workload_status import Tense
@@ -56,7 +56,7 @@ def list_checks(aim: SelectedWorkload, form: FormatOption = OutputFormat.TEXT) -
     """List a rollout's external checks, with the revision, attempt and canary header."""
     where = aim.selected_pipeline
     with (
-        open_pipeline(where.settings, where.pipeline) as runner,
+        open_for_reading(where.settings, where.pipeline) as runner,
         console.spinner("Reading both repositories"),
     ):
         checks = StatusFormatter(Tense.IS).external_checks(

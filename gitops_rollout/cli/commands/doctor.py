@@ -17,6 +17,7 @@ from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.cli.doctor.pipeline_checks import run_doctor_checks
 from gitops_rollout.cli.doctor.upgrade_impact import UpgradePredictor, predict_upgrade_impact
 from gitops_rollout.cli.exit_codes import ExitCode
+from gitops_rollout.cli.fallback_cache import open_for_reading
 from gitops_rollout.cli.options import FormatOption, OutputFormat
 from gitops_rollout.cli.printing import console
 from gitops_rollout.cli.printing.tables import show_rows
@@ -33,7 +34,6 @@ from gitops_rollout.kinds.modelserving.revision.controller_upgrade import (
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.kinds.registry import workload_ref
 from gitops_rollout.kinds.revision.controller_upgrade import UpgradeImpact
-from gitops_rollout.pipeline.runner import open_pipeline
 from gitops_rollout.rollout.state.facts import Answer, Finding
 
 _CHECK_COLUMNS = ("CHECK", "RESULT", "DETAILS")
@@ -68,7 +68,7 @@ def check(where: SelectedPipeline, form: FormatOption = OutputFormat.TEXT) -> No
     """
     if where.uses_user_token:
         raise BadSettings("doctor tests the service's credentials: run it without a token of your own")
-    with open_pipeline(where.settings, where.pipeline) as runner, console.spinner("Checking the pipeline"):
+    with open_for_reading(where.settings, where.pipeline) as runner, console.spinner("Checking the pipeline"):
         findings = run_doctor_checks(runner)
     if form is OutputFormat.JSON:
         rows = {
@@ -128,7 +128,7 @@ def upgrade(
     if kthena is None and dynamo is None:
         raise BadSettings("name the target version: --kthena VERSION or --dynamo VERSION")
     with (
-        open_pipeline(where.settings, where.pipeline) as runner,
+        open_for_reading(where.settings, where.pipeline) as runner,
         console.spinner("Checking every workload"),
     ):
         old_kthena = parse_kthena_option(runs) or runner.pipeline.kthena or LATEST_KTHENA

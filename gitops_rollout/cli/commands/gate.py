@@ -13,6 +13,7 @@ from gitops_rollout.api.policy.steps import normalize_step_name
 from gitops_rollout.cli.approval import approve_gate
 from gitops_rollout.cli.command_runner import deliver_and_exit, run_and_exit
 from gitops_rollout.cli.delivery import Delivery
+from gitops_rollout.cli.fallback_cache import open_for_reading
 from gitops_rollout.cli.options import (
     ANSWER_TIMEOUT,
     AnswerTimeout,
@@ -26,7 +27,6 @@ from gitops_rollout.cli.printing.details import Details
 from gitops_rollout.cli.printing.layout import Verbose, show_command, show_line
 from gitops_rollout.cli.selection import SelectedPipeline, SelectedWorkload, for_each_pipeline, with_workload
 from gitops_rollout.kinds.registry import workload_ref
-from gitops_rollout.pipeline.runner import open_pipeline
 from gitops_rollout.report import json_output
 from gitops_rollout.report.pass_report import Report
 from gitops_rollout.report.printed_commands import complete_commands
@@ -43,7 +43,7 @@ def list_gates(
 ) -> None:
     """List the open gates and the step that each one proposes."""
     with (
-        open_pipeline(where.settings, where.pipeline) as runner,
+        open_for_reading(where.settings, where.pipeline) as runner,
         console.spinner("Reading both repositories"),
     ):
         report = complete_commands(runner.status(datetime.now(UTC)), where.cli_options)

@@ -15,6 +15,7 @@ import typer
 from rich.markup import escape
 
 from gitops_rollout.api.workload import WHOLE
+from gitops_rollout.cli.fallback_cache import open_for_reading
 from gitops_rollout.cli.options import FormatOption, OutputFormat
 from gitops_rollout.cli.printing import console
 from gitops_rollout.cli.printing.history import show_history
@@ -29,7 +30,6 @@ from gitops_rollout.history.reviews import with_reviews
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.kinds.registry import kinds_of, workload_ref
 from gitops_rollout.pipeline.connections import connect_forge
-from gitops_rollout.pipeline.runner import open_pipeline
 from gitops_rollout.report import json_output
 from gitops_rollout.revision.record import Revision, build_copy
 from gitops_rollout.rollout.controller_profile import select_profile
@@ -77,7 +77,7 @@ _MAX_EVENTS = 30
 def _read_events(target: SelectedWorkload) -> list[Event]:
     """Read the workload's recent events, and add their approvers from the forge if there is one."""
     settings, pipeline = target.selected_pipeline.settings, target.selected_pipeline.pipeline
-    with open_pipeline(settings, pipeline) as runner, console.spinner("Reading the history"):
+    with open_for_reading(settings, pipeline) as runner, console.spinner("Reading the history"):
         output_history = fetch_output_history(runner)
         recent = (
             list(read_events(output_history, target.key, _MAX_EVENTS)) if output_history is not None else []
@@ -213,7 +213,7 @@ def _published_revision(published: PublishedState) -> Revision:
 
 def _read_published_state(target: SelectedWorkload) -> PublishedState:
     """Read the workload's state from the output branch. Raises Refused if it is not published."""
-    with open_pipeline(target.selected_pipeline.settings, target.selected_pipeline.pipeline) as runner:
+    with open_for_reading(target.selected_pipeline.settings, target.selected_pipeline.pipeline) as runner:
         output_history = fetch_output_history(runner)
         published = read_recorded_workload(output_history, target.key) if output_history is not None else None
     if published is None:

@@ -13,11 +13,12 @@ import typer
 from gitops_rollout.api.settings.lint import lint_single_pass
 from gitops_rollout.cli.delivery import run_user_pass
 from gitops_rollout.cli.exit_codes import ExitCode
+from gitops_rollout.cli.fallback_cache import open_for_reading
 from gitops_rollout.cli.options import FormatOption, OutputFormat
 from gitops_rollout.cli.printing import console, rollouts
 from gitops_rollout.cli.printing.layout import Verbose
 from gitops_rollout.cli.selection import SelectedPipeline, for_each_pipeline
-from gitops_rollout.pipeline.runner import PipelineRunner, open_pipeline
+from gitops_rollout.pipeline.runner import PipelineRunner
 from gitops_rollout.pipeline.single_pass import run_single_pass
 from gitops_rollout.report import json_output
 from gitops_rollout.report.pass_report import Report
@@ -57,7 +58,10 @@ def plan(
 
     Exit codes: 0 success, 1 an error, 2 bad settings, 3 some input is refused.
     """
-    with open_pipeline(where.settings, where.pipeline) as runner, console.spinner("Planning the next pass"):
+    with (
+        open_for_reading(where.settings, where.pipeline) as runner,
+        console.spinner("Planning the next pass"),
+    ):
         report = complete_commands(runner.preview(datetime.now(UTC)), where.cli_options)
         origins = runner.policy_origins() if explain_policy else {}
     formatter = where.formatter(Tense.WOULD)

@@ -159,6 +159,17 @@ def test_a_process_that_hangs_in_the_cache_blocks_no_abort(
         assert (canary("abort", *CHAT).code, is_restored(canary)) == (0, True)
 
 
+def test_a_pass_that_holds_the_cache_blocks_no_reading_command(canary, monkeypatch):
+    monkeypatch.setattr(fallback_cache, "LOCK_SECONDS", 0)
+    (lock,) = (canary.folder / "cache").glob("*/output.git.lock")
+    with lock.open() as held:
+        fcntl.flock(held, fcntl.LOCK_EX)
+        for command in (["status"], ["history", *CHAT], ["gate", "list"], ["plan"]):
+            result = canary(*command)
+            assert (result.code, bool(result.out)) == (0, True), result
+    assert list(lock.parent.glob("borrowed-*")) == []
+
+
 def test_when_every_disk_is_full_the_error_names_the_disk(
     canary: Team, monkeypatch: pytest.MonkeyPatch
 ) -> None:
