@@ -43,7 +43,7 @@ from gitops_rollout.cli.options import (
     Workload,
 )
 from gitops_rollout.cli.printing.each_pipeline import run_for_each_pipeline
-from gitops_rollout.cli.user_token import token_host, user_token, with_user_token
+from gitops_rollout.cli.user_token import token_host, user_token, warn_of_missing_ca_files, with_user_token
 from gitops_rollout.errors import BadSettings, RolloutError
 from gitops_rollout.kinds.registry import parse_workload_reference
 from gitops_rollout.pipeline.settings_file import load_settings, select_pipeline
@@ -216,6 +216,7 @@ def _select_pipelines(options: PipelineOptions) -> list[SelectedPipeline]:
     if token is not None:
         if len(set(map(token_host, pipelines))) > 1:
             raise _ambiguous_pipeline_error(pipelines)  # a token is valid for one host only
+        warn_of_missing_ca_files(pipelines)
         settings = with_user_token(settings, pipelines[0], token)
     if options.cache is not None:
         settings = replace(settings, cache=str(options.cache))

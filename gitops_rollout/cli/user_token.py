@@ -5,6 +5,7 @@ token for a single host, and drop the SSH keys and CA files that are missing loc
 """
 
 import os
+from collections.abc import Iterable
 from dataclasses import replace
 from pathlib import Path
 from typing import TypeVar
@@ -18,6 +19,7 @@ from gitops_rollout.api.settings.settings import (
     Settings,
     SourceSettings,
 )
+from gitops_rollout.cli.printing.console import show_warning
 from gitops_rollout.errors import BadSettings
 
 USER_TOKEN = "GITOPS_ROLLOUT_USER_TOKEN"  # noqa: S105  # the name of a variable
@@ -47,6 +49,20 @@ def with_user_token(settings: Settings, selected: Pipeline, token: Secret) -> Se
     host = token_host(selected)
     pipelines = tuple(_with_token(pipeline, host, token) for pipeline in settings.pipelines)
     return replace(settings, pipelines=pipelines, cache=None)
+
+
+def warn_of_missing_ca_files(pipelines: Iterable[Pipeline]) -> None:
+    """Name the CA files that `with_user_token` drops from these pipelines."""
+    servers = (
+        server for pipeline in pipelines for server in (pipeline.source, pipeline.output, pipeline.forge)
+    )
+    paths = {server.ca_file for server in servers if server is not None and server.ca_file}
+    for path in sorted(paths):
+        if not _path_if_exists(path):
+            show_warning(
+                f"caFile {path} is not on this machine, so the system's certificate authorities are used; "
+                "if TLS fails, point caFile at your copy of that certificate"
+            )
 
 
 def _with_token(pipeline: Pipeline, host: str, token: Secret) -> Pipeline:

@@ -11,7 +11,7 @@ from dataclasses import dataclass
 
 from requests import PreparedRequest, Response, Session
 from requests.auth import AuthBase
-from requests.exceptions import RequestException
+from requests.exceptions import RequestException, SSLError
 from urllib3.exceptions import HTTPError
 
 MAX_RESPONSE_BYTES = 2**25
@@ -63,6 +63,10 @@ def send_request(session: Session, request: HttpRequest, seconds: float) -> Http
             stream=True,
         ) as response:
             return HttpResponse(response.status_code, response.headers, _read_body(response, deadline))
+    except SSLError:
+        raise Unanswered(
+            "TLS failed (SSLError); if a private authority signed its certificate, name that in caFile"
+        ) from None
     except (RequestException, HTTPError, OSError) as error:
         raise Unanswered(f"it does not answer ({type(error).__name__})") from None
 

@@ -1,5 +1,6 @@
 """Test that a user's token replaces the service's credentials on one host and is sent to no other."""
 
+import socket
 from pathlib import Path
 from typing import Any
 
@@ -46,3 +47,15 @@ def test_pipelines_on_several_hosts_need_a_name(tmp_path: Path, monkeypatch: pyt
     assert (result.code, "--pipeline lab" in result.err, "my-token" in result.err) == (2, True, False)
     doctor = run("doctor", "--config", tmp_path / "settings.yaml", "--pipeline", "lab")
     assert (doctor.code, "the service's credentials" in doctor.err) == (2, True)
+
+
+def test_a_missing_ca_file_is_named_once(tmp_path, monkeypatch):
+    missing = str(tmp_path / "ca.crt")
+    monkeypatch.setenv(USER_TOKEN, "my-token")
+    with socket.socket() as refusing:
+        refusing.bind(("127.0.0.1", 0))
+        host = f"127.0.0.1:{refusing.getsockname()[1]}"
+        prod = {**pipeline("prod", host, host), "forge": {"type": "gitea", "caFile": missing}}
+        (tmp_path / "settings.yaml").write_text(yaml.safe_dump({"pipelines": [prod]}))
+        result = run("status", "--config", tmp_path / "settings.yaml", "--cache", tmp_path / "cache")
+    assert " ".join(result.err.split()).count(f"caFile {missing} is not on this machine") == 1
