@@ -27,7 +27,7 @@ from gitops_rollout.report.reasons import Health, Reason
 from gitops_rollout.report.revision_rows import RevisionRow
 from gitops_rollout.report.status_formatter import StatusFormatter
 from gitops_rollout.report.workload_view import StepState, WorkloadView, split_image
-from gitops_rollout.rollout.state.facts import Answer, PodState
+from gitops_rollout.rollout.state.facts import Answer, ObservedPod, PodState
 from gitops_rollout.rollout.state.timestamps import parse_timestamp
 from gitops_rollout.rollout.traffic import routing
 
@@ -51,7 +51,13 @@ _PURPOSES = {
     "once": "To run the pass now",
 }
 """The heading for a suggested command, by its subcommand."""
-_MAX_PODS = 3
+_POD_HEALTH = {
+    PodState.FAILING: Health.FAILED,
+    PodState.STARTING: Health.PROGRESSING,
+    PodState.TERMINATING: Health.PAUSED,
+}
+"""The states of pods that do not serve, in the order in which they are listed."""
+_MAX_PODS = 5
 _MAX_CHANGED_LINES = 6
 _NOTABLE_WAIT = timedelta(minutes=2)
 
@@ -75,7 +81,7 @@ class Details:
         """Print health, position and change. With `explain`, add the full message even if all is well."""
         view, cause = self.view, self.view.cause_at(self.formatter.now)
         mark, colour = HEALTH_MARKS[view.health]
-        headline = f"Failed: {cause}" if view.health is Health.FAILED else f"{cause[0].upper()}{cause[1:]}"
+        headline = f"{cause[0].upper()}{cause[1:]}"
         reason = "" if view.status.reason.lower() in cause else f" ({view.status.reason})"
         show_field("Status", f"{mark} {headline}{reason}", colour)
         is_unclear = self.report.unproven or view.status.reason in (Reason.REFUSED, Reason.BLOCKED)
@@ -134,12 +140,6 @@ class Details:
                 for part in row.components
             )
             yield "" if index else "Scale", f"{row.role} replicas: {', '.join(map(str, counts))}", ""
-        failing = [pod for pod in report.seen.observed_pods or () if pod.state is PodState.FAILING]
-        for index, pod in enumerate(failing[:_MAX_PODS]):
-            restarts = f", {plural(pod.restarts, 'restart')}" if pod.restarts else ""
-            yield "" if index else "Pods", f"✖ {pod.name}: {pod.reason}{restarts}", "red"
-        if failing[_MAX_PODS:]:
-            yield "", f"and {len(failing) - _MAX_PODS} more", "red"
         if self.formatter.has_cluster is False:
             yield "Pods", "Readiness is unknown, because no cluster is configured.", ""
         elif report.seen.read_error:
@@ -156,6 +156,29 @@ class Details:
             and report.state.routed.stage == "beside"
         ):
             yield "Route", f"Your route {route.replaces} keeps the traffic while it exists.", "yellow"
+
+    def show_pods(self, *, show_all: bool = False) -> None:
+        """Print the pods that do not serve, each with the command that shows why."""
+        observed = self.report.seen.observed_pods or ()
+        pods = [pod for state in _POD_HEALTH for pod in observed if pod.state is state]
+        listed = pods if show_all else pods[:_MAX_PODS]
+        for index, pod in enumerate(listed):
+            mark, colour = HEALTH_MARKS[_POD_HEALTH[pod.state]]
+            show_field("" if index else "Pods", f"{mark} {self._describe_pod(pod)}", colour)
+            if pod.command:
+                show_field("", f"  {pod.command}", "bold")
+        if len(pods) > len(listed):
+            show_field("", f"… and {len(pods) - len(listed)} more; --verbose shows all", "dim")
+        state = self.view.state
+        if state is not None and state.candidate is None and state.rejected and state.rejected.unhealthy:
+            show_field("Logs", "The failed containers are gone. Look for their logs in your log store.")
+
+    def _describe_pod(self, pod: ObservedPod) -> str:
+        roles = " and ".join(row.role for row in self.view.revisions if row.id in pod.revisions)
+        name = f"{pod.name} ({roles})" if roles else pod.name
+        restarts = f", {plural(pod.restarts, 'restart')}" if pod.restarts else ""
+        crash = f"; {pod.crash}" if pod.crash else ""
+        return f"{name}: {pod.reason or pod.state}{restarts}{crash}"
 
     def show_checks(self) -> None:
         for index, check in enumerate(self.view.checks):
@@ -197,7 +220,7 @@ class Details:
         waiting, state = self.view.status.waiting, self.report.state
         target = f"{workload_ref(self.view.key)}{self.formatter.pipeline_options}"
         if inspect := inspection_command(self.report):
-            yield "To see the pods", inspect
+            yield "To investigate", inspect
         for verb, purpose in _PURPOSES.items():
             if waiting is not None and waiting.command.startswith(f"gitops-rollout {verb}"):
                 yield purpose, waiting.command

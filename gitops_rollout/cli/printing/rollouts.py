@@ -132,6 +132,7 @@ def show_workload(
     else:
         details.show_changed_values()
     details.show_revisions()
+    details.show_pods(show_all=long)
     details.show_checks()
     details.show_next()
 

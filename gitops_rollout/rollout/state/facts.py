@@ -167,6 +167,10 @@ class ObservedPod:
     """Since when it has not been ready, in RFC 3339."""
     restarts: int = 0
     gpus: int = 0
+    crash: Crash | None = None
+    """The last exit of the container that keeps it from being ready."""
+    command: str = ""
+    """The `kubectl` command that shows why it is not ready: a container's log, or else the pod's events."""
 
 
 @dataclass(frozen=True, slots=True)

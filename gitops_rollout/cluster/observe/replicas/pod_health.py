@@ -56,14 +56,18 @@ def _as_starting(pod: Object, components: Mapping[str, str]) -> StartingPod | No
 
 def _last_crash(pod: Object, *, terminating: bool) -> Crash | None:
     """Return a container's last failure. The exit with which a deleted pod stops is none."""
-    for status in _container_statuses(pod):
-        container = text(at(status, "name"))
-        restarted = read_count(at(status, "restartCount"), 0) > expected_restarts(pod, container)
-        current = at(status, "state", "terminated")
-        if terminating or not at(current, "exitCode"):
-            current = None
-        if ended := current or (restarted and at(status, "lastState", "terminated")):
-            return Crash(container, read_count(at(ended, "exitCode"), 0), text(at(ended, "reason")))
+    crashes = (_crash_of(pod, status, terminating=terminating) for status in _container_statuses(pod))
+    return next(filter(None, crashes), None)
+
+
+def _crash_of(pod: Object, status: Json, *, terminating: bool = False) -> Crash | None:
+    container = text(at(status, "name"))
+    restarted = read_count(at(status, "restartCount"), 0) > expected_restarts(pod, container)
+    current = at(status, "state", "terminated")
+    if terminating or not at(current, "exitCode"):
+        current = None
+    if ended := current or (restarted and at(status, "lastState", "terminated")):
+        return Crash(container, read_count(at(ended, "exitCode"), 0), text(at(ended, "reason")))
     return None
 
 
@@ -71,6 +75,7 @@ def describe_pod(pod: Object, replica: Replica, not_serving: Collection[str]) ->
     """Describe one pod of a replica. `not_serving` is as in `summarize_pods`."""
     restarts = list(_restarts(pod))
     state, reason = _pod_state(pod, restarts, not_serving)
+    crash, command = _find_evidence(pod) if state in (PodState.FAILING, PodState.STARTING) else (None, "")
     return ObservedPod(
         text(at(pod, "metadata", "name")),
         replica.component,
@@ -80,7 +85,31 @@ def describe_pod(pod: Object, replica: Replica, not_serving: Collection[str]) ->
         "" if state is PodState.TERMINATING or is_ready(pod) else readiness_changed(pod),
         sum(container.count for container in restarts),
         count_pod_gpus(pod),
+        crash,
+        command,
     )
+
+
+def _find_evidence(pod: Object) -> tuple[Crash | None, str]:
+    """Return the crash of a pod that does not serve, if it had one, and the command that shows the cause."""
+    target = f"{text(at(pod, 'metadata', 'name'))} -n {text(at(pod, 'metadata', 'namespace'))}"
+    describe = f"kubectl describe pod {target}"
+    if is_ready(pod):
+        return None, f"kubectl logs {target} --all-containers"
+    reason = waiting_reason(pod)
+    cannot_start = reason != "CrashLoopBackOff" and any(word in reason for word in _FAILURE_WORDS)
+    if cannot_start or at(pod, "status", "reason"):  # the latter is set by an eviction, for example
+        return None, describe
+    unready = [status for status in _container_statuses(pod) if not at(status, "ready")]
+    for status in unready:
+        if crash := _crash_of(pod, status):
+            previous = "" if at(status, "state", "terminated", "exitCode") else " --previous"
+            return crash, f"kubectl logs {target} -c {crash.container}{previous}"
+    for status in unready:
+        state = mapping(at(status, "state"))
+        if "running" in state or at(state, "waiting", "reason") == "CrashLoopBackOff":
+            return None, f"kubectl logs {target} -c {text(at(status, 'name'))}"
+    return None, describe
 
 
 def _pod_state(pod: Object, restarts: list[Restarts], not_serving: Collection[str]) -> tuple[PodState, str]:
