@@ -2,7 +2,7 @@
 
 Each commit that changed the workload's folder is one event. Commit trailers provide the command, the user and
 the reason. A commit by the service that directly follows a merged gate is attributed to the user who merged
-it.
+it, and one that takes in a change of the source to that change's author. All others are the service's own.
 """
 
 from collections.abc import Iterator
@@ -12,11 +12,15 @@ from datetime import UTC, datetime
 from gitops_rollout.api.json_values import Object
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.history.output_history import OutputHistory
+from gitops_rollout.kinds.autoscalers.counts import with_observed_counts
 from gitops_rollout.output.commit_message import read_trailers
 from gitops_rollout.output.workload_folder import WorkloadLocation
 from gitops_rollout.ports import CommitInfo
 from gitops_rollout.rollout.state import rollout_file
+from gitops_rollout.rollout.state.model import RolloutFile, State
 from gitops_rollout.rollout.state.timestamps import format_timestamp
+
+_SERVICE = "gitops-rollout"
 
 
 @dataclass(frozen=True, slots=True)
@@ -80,29 +84,65 @@ def read_events(history: OutputHistory, key: WorkloadKey, limit: int) -> Iterato
         history.output.info(commit)
         for commit in history.output.changed_on_first_parent(history.head, folder, limit + 2)
     ]
-    merges = _merges(history, key, infos)
+    location = history.location_of(key)
+    files = [_read_rollout_file(location, info.commit) if location else None for info in infos]
+    merges = [*_merges(history, key, infos, files), None]
+    states = [*(file.state if file else None for file in files), None]
     # Two extra commits are read: the oldest event needs the merge before it, and that merge its predecessor.
-    for info, merge, preceding_merge in list(zip(infos, merges, [*merges[1:], None], strict=True))[:limit]:
+    for index, info in enumerate(infos[:limit]):
+        before, after = states[index + 1], states[index]
         trailers = read_trailers(info.message, key)
         by_service = info.author == history.committer
         who = trailers.get("Ordered-By") or trailers.get("Approved-By") or ("" if by_service else info.author)
         date = format_timestamp(datetime.fromtimestamp(info.committed, UTC))
         what = trailers.get("Order") or _workload_summary(info.message, key)
         why, link = trailers.get("Order-Reason", ""), trailers.get("Order-Link", "")
-        event = Event(date, info.commit, who or _source_author(trailers), what, why, link)
-        # A commit of the service that names no user carries out the gate that was merged just before it.
-        cause = merge or (None if who else preceding_merge)
-        yield event.attributed_to(cause) if cause else event
+        merge = merges[index]
+        if not who and not _records_failure(before, after):
+            # A commit of the service that names no user carries out the gate that was merged just before it.
+            merge = merge or merges[index + 1]
+            follows_edit = index + 1 < len(infos) and infos[index + 1].author != history.committer
+            is_repair = before is None and follows_edit
+            if "Source-Author" in trailers and not is_repair and _follows_source(before, after):
+                who = f"{trailers['Source-Author']} (source)"
+        event = Event(date, info.commit, who or _SERVICE, what, why, link)
+        yield event.attributed_to(merge) if merge else event
 
 
-def _merges(history: OutputHistory, key: WorkloadKey, infos: list[CommitInfo]) -> list[GateMerge | None]:
+def _records_failure(before: State | None, after: State | None) -> bool:
+    """Return whether a commit is an automatic abort."""
+    if before is None or after is None or after.rejected is None:
+        return False
+    return after.rejected.why == "failed" and after.rejected != before.rejected
+
+
+def _follows_source(before: State | None, after: State | None) -> bool:
+    """Return whether a commit takes in a change to this workload's spec or policy.
+
+    The trailers cannot tell: every commit of a pass names the source's newest commit, whatever that changed.
+    """
+    if before is None or after is None:
+        return after is not None
+    if (before.withdraw is None) != (after.withdraw is None):
+        return True
+    return before.accepted.commit != after.accepted.commit and _requested(before) != _requested(after)
+
+
+def _requested(state: State) -> tuple[str, Object, Object]:
+    """Return the revision, controls and policy that were asked for. No step or abort changes them."""
+    revision = state.offered or (state.rejected.revision if state.rejected else state.stable)
+    return revision, with_observed_counts(state.accepted.controls, {}), state.accepted.policy
+
+
+def _merges(
+    history: OutputHistory, key: WorkloadKey, infos: list[CommitInfo], files: list[RolloutFile | None]
+) -> list[GateMerge | None]:
     """Return a `GateMerge` for each commit that merged a gate, and None for the others.
 
     Only a gate sets the sequence number in the rollout file's `fence` field ahead of the one in its state.
     That identifies a merge even after a squash or a rebase.
     """
-    location = history.location_of(key)
-    fences = [_gate_fence(location, info.commit) if location else "" for info in infos]
+    fences = [str(file.fence) if file and file.fence.seq > file.state.seq else "" for file in files]
     # `infos` is newest first, so `before` is the previous commit's fence. Only the commit that introduces a
     # gate's fence is the merge.
     return [
@@ -111,14 +151,13 @@ def _merges(history: OutputHistory, key: WorkloadKey, infos: list[CommitInfo]) -
     ]
 
 
-def _gate_fence(location: WorkloadLocation, commit: str) -> str:
-    """Return the rollout file's fence at a commit if a gate wrote it, otherwise an empty string."""
+def _read_rollout_file(location: WorkloadLocation, commit: str) -> RolloutFile | None:
+    """Return the rollout file at a commit; None if it is missing or damaged."""
     raw = location.repository.read(commit, f"{location.folder}/{rollout_file.NAME}")
     try:
-        file = rollout_file.parse_rollout_file(location.key, {rollout_file.NAME: raw or b""})
+        return rollout_file.parse_rollout_file(location.key, {rollout_file.NAME: raw or b""})
     except rollout_file.BadRolloutFile:
-        return ""
-    return str(file.fence) if file.fence.seq > file.state.seq else ""
+        return None
 
 
 def _merger(info: CommitInfo, key: WorkloadKey, committer: str) -> str:
@@ -137,9 +176,3 @@ def _workload_summary(message: str, key: WorkloadKey) -> str:
     return next(
         (line.removeprefix(prefix) for line in lines if line.startswith(prefix)), lines[0] if lines else ""
     )
-
-
-def _source_author(trailers: dict[str, str]) -> str:
-    """Return the author of the source commit that a pass published, or else the service's name."""
-    author = trailers.get("Source-Author", "")
-    return f"{author} (source)" if author else "gitops-rollout"

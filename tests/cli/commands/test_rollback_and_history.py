@@ -216,3 +216,11 @@ def test_command_author_and_reason_are_in_the_commit_and_in_history(
     assert [(event["who"], event["why"]) for event in events[:1]] == [("Mel <mel@example.com>", "INC-4711")]
     assert "Mel <mel@example.com>" in [event["who"] for event in events[1:]]
     assert "abort serving/chat: INC-4711" in moved("history", *CHAT).out
+
+
+def test_history_names_the_author_of_each_change_in_the_source(moved):
+    for change in ({"image": "engine:3"}, {}, {"replicas": 7}):
+        commit_change(moved, **change)
+        moved("once")
+    events = moved.json("history", *CHAT)["events"]
+    assert [event["who"].endswith("(source)") for event in (*events[:3], events[-1])] == [True] * 4

@@ -57,6 +57,11 @@ def test_a_candidate_whose_pods_are_replaced_at_each_crash_is_aborted(groups: St
         assert expected in " ".join((status.out + status.err).split())
     groups.until("Failed")
     assert groups.images() == {OLD: 4}
+    assert "your log store" in " ".join(groups.typed("status", "chat").out.split())
+    events = groups.typed("history", "chat", "-o", "json").json["events"]
+    assert [event["who"] for event in events if "is unhealthy" in event["what"]] == ["gitops-rollout"]
+    # Only the first publication and the new image came from the source.
+    assert [event for event in events if event["who"].endswith("(source)")] == events[-2:]
 
 
 def test_abort_works_while_the_cluster_is_unreachable(groups: Stage) -> None:
