@@ -8,7 +8,7 @@ import time
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import closing, contextmanager
 from dataclasses import dataclass, field, replace
-from datetime import UTC, datetime
+from datetime import UTC, datetime, timedelta
 from functools import partial
 
 from gitops_rollout.analysis.check_series import CheckRun, Plot, measure_check
@@ -24,6 +24,7 @@ from gitops_rollout.history.output_history import open_output_history, with_dete
 from gitops_rollout.net.retry_after import Pauses
 from gitops_rollout.pipeline.connections import open_cluster, pipeline_cache_folder
 from gitops_rollout.report.pass_report import Report, WorkloadReport
+from gitops_rollout.report.reasons import Health
 from gitops_rollout.rollout.state.metric_window import query_window_seconds
 from gitops_rollout.service.dashboard.background_cache import BackgroundCache
 from gitops_rollout.service.dashboard.packed_report import PackedReport
@@ -33,6 +34,8 @@ from gitops_rollout.service.dashboard.status_board import ObservedRows, StatusBo
 LOADING = "the series is still loading"
 _NO_PROMETHEUS = "the settings name no Prometheus under `metrics`"
 _MAX_QUERY_SECONDS = 10
+_MAX_HEALTHY_AGE = timedelta(minutes=5)
+"""The age up to which a reading shows that a workload is healthy. None is taken while no page is open."""
 _BATCH_SIZE = 500
 """The number of reports that are unpacked at a time."""
 
@@ -56,6 +59,10 @@ class _Reading:
     base: Row
     observation: PackedReport
     row: Row
+    at: datetime
+
+    def has_expired(self, now: datetime) -> bool:
+        return self.row.health is Health.HEALTHY and now - self.at > _MAX_HEALTHY_AGE
 
 
 @dataclass(frozen=True, slots=True)
@@ -82,13 +89,15 @@ class LiveData:
             wait = max(0, deadline - time.monotonic())
             readings = self._pods.get(name, partial(self._read_pods, name), wait) or {}
             for row, report in self.board.unobserved_workloads(name):
-                if (reading := readings.get(row.place)) is not None:
+                if (reading := readings.get(row.place)) is not None and not reading.has_expired(self.now()):
                     is_current = reading.base is row or reading.base == row
                     rows[row.place] = (
                         reading.row
                         if is_current
                         else self._row(name, report.unpack(), reading.observation.unpack())
                     )
+                elif row.shown_health == Health.HEALTHY:  # its pods are those that its last pass saw
+                    rows[row.place] = replace(row, pods=None)
         return rows
 
     def check_series(self, row: Row, attempt: Attempt) -> tuple[CheckSeries, ...]:
@@ -134,7 +143,9 @@ class LiveData:
         )
         result = live.with_replica_counts(live.with_sync_status(blank), self.now())
         return {
-            row.place: _Reading(row, PackedReport.of(observed), self._row(pipeline, report, observed))
+            row.place: _Reading(
+                row, PackedReport.of(observed), self._row(pipeline, report, observed), self.now()
+            )
             for (row, _), report, observed in zip(workloads, reports, result.workloads, strict=True)
         }
 

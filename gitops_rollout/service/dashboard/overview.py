@@ -7,9 +7,15 @@ from urllib.parse import urlencode
 
 from gitops_rollout.api.json_values import parse_natural
 from gitops_rollout.report.reasons import Health
-from gitops_rollout.service.dashboard.rows import Row
+from gitops_rollout.service.dashboard.rows import NOT_OBSERVED, Row
 
 PAGE_SIZE = 100
+_TILES = {
+    **{health.value: (health.value, "") for health in Health if health is not Health.HEALTHY},
+    NOT_OBSERVED: (Health.HEALTHY.value, "no"),
+    Health.HEALTHY.value: (Health.HEALTHY.value, "yes"),
+}
+"""For each `Row.shown_health`, worst first, the parameters `health` and `observed` that select it."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -22,6 +28,8 @@ class Filter:
     pipeline: str = ""
     namespace: str = ""
     page: str = ""
+    observed: str = ""
+    """`yes` or `no`: whether a row's pods were read."""
 
     @classmethod
     def from_query(cls, query: Mapping[str, str]) -> "Filter":
@@ -34,8 +42,21 @@ class Filter:
         query = urlencode({name: value for name, value in parameters.items() if value})
         return f"/?{query}" if query else "/"
 
+    def tile_url(self, tile: str) -> str:
+        """Return the URL that selects the rows which a tile counts."""
+        health, observed = _TILES[tile]
+        return self.url(health=health, observed=observed)
+
+    def selects_tile(self, tile: str) -> bool:
+        health, observed = _TILES[tile]
+        return self.health == health and self.observed in ("", observed)
+
+    def selects_health(self, row: Row) -> bool:
+        observed = "no" if row.pods is None else "yes"
+        return self.health in ("", row.health) and self.observed in ("", observed)
+
     def selects(self, row: Row) -> bool:
-        """Return whether a row matches everything but `health`, which the counts ignore."""
+        """Return whether a row matches everything but `health` and `observed`, which the counts ignore."""
         if self.pipeline not in ("", row.pipeline) or self.namespace not in ("", row.namespace):
             return False
         if not self.q:
@@ -52,7 +73,8 @@ class Overview:
 
     filter: Filter
     rows: Sequence[Row]
-    counts: Mapping[Health, int]
+    counts: Mapping[str, int]
+    """By `Row.shown_health`."""
     page: int
     pages: int
     pipelines: Sequence[str]
@@ -63,16 +85,16 @@ class Overview:
 def build_overview(rows: Sequence[Row], wanted: Filter) -> Overview:
     """Select the rows to show, the worst health first. Within one health, they keep their order."""
     selected = [row for row in rows if wanted.selects(row)]
-    counts = Counter(row.health for row in selected)
-    listed = [
-        row for health in Health if wanted.health in ("", health) for row in selected if row.health is health
-    ]
+    counts = Counter(row.shown_health for row in selected)
+    listed = sorted(
+        filter(wanted.selects_health, selected), key=lambda row: [*_TILES].index(row.shown_health)
+    )
     pages = max(1, -(-len(listed) // PAGE_SIZE))
     page = min(pages, parse_natural(wanted.page) or 1)
     return Overview(
         wanted,
         listed[(page - 1) * PAGE_SIZE : page * PAGE_SIZE],
-        {health: counts[health] for health in Health},
+        {tile: counts[tile] for tile in _TILES},
         page,
         pages,
         sorted({row.pipeline for row in rows}),

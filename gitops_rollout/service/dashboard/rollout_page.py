@@ -8,7 +8,9 @@ from itertools import chain, repeat
 from gitops_rollout.analysis.wording import describe_bounds
 from gitops_rollout.api.policy.checks import Check, OnFailure
 from gitops_rollout.api.policy.policy import Step
+from gitops_rollout.api.problems import Problem
 from gitops_rollout.report.check_rows import CheckResult
+from gitops_rollout.report.pass_report import ROUTINE_NOTES
 from gitops_rollout.report.replica_counts import ComponentReplicas
 from gitops_rollout.report.revision_rows import RevisionRow
 from gitops_rollout.report.workload_view import StepState
@@ -144,6 +146,15 @@ class RolloutPage:
         if self.detail is not None and self.detail.can_roll_back and self.row.waiting is None:
             return [("Roll back", f"gitops-rollout rollback {self.row.typed}{self.cli_options}")]
         return list_commands(self.row)
+
+    @property
+    def warnings(self) -> list[Problem]:
+        return [note for note in self.row.warning_details if note.code not in ROUTINE_NOTES]
+
+    @property
+    def notes(self) -> list[Problem]:
+        """Return the notes that need no action. The history already shows a step that the cluster proved."""
+        return [note for note in self.row.warning_details if note.code in ROUTINE_NOTES - {"PROVEN"}]
 
     @property
     def instruction(self) -> str:

@@ -32,6 +32,7 @@ from gitops_rollout.rollout.state.external_checks import CheckState, ExternalChe
 from gitops_rollout.rollout.state.facts import FactType, ObservedPod
 
 BLOCKED, NEEDS_USER, MOVING, AT_REST = "blocked", "asked", "moving", "rests"
+NOT_OBSERVED = "not-observed"
 _PageOnlyProblems = Annotated[SkipJsonSchema[tuple[Problem, ...]], Field(exclude=True)]
 """Problems as data, for the pages. The API returns their texts."""
 PASS_DUE = Reason.PASS_DUE.value
@@ -124,6 +125,11 @@ class Row:
     def key(self) -> WorkloadKey:
         kind = kind_named(self.kind)
         return WorkloadKey(self.namespace, kind.kind if kind is not None else self.kind, self.name)
+
+    @property
+    def shown_health(self) -> str:
+        """Return the health for the pages, which call a workload healthy only if its pods were read."""
+        return NOT_OBSERVED if self.health is Health.HEALTHY and self.pods is None else self.health.value
 
     @property
     def sort_key(self) -> tuple[int, str, str, str]:

@@ -3,6 +3,7 @@ small screens.
 """
 
 import re
+from dataclasses import replace
 from typing import Any
 
 import pytest
@@ -50,6 +51,16 @@ def test_a_thousand_rollouts_are_paged_and_filtered(browser: Page) -> None:
         expect(browser.locator(".row")).to_have_count(11)
         browser.get_by_role("link", name="0 Healthy").click()
         expect(browser.get_by_text("No workload matches")).to_be_visible()
+
+
+def test_twenty_rollouts_fit_on_a_laptop(browser, page):
+    chat = page.board.rows["default/serving/ms/chat"]
+    rows = [replace(chat, name=f"llama-70b-{number}", cause="a long cause " * number) for number in range(20)]
+    board = StatusBoard({row.place: row for row in rows})
+    browser.set_viewport_size({"width": 1366, "height": 768})
+    with serve_http(("127.0.0.1", 0), Dashboard(board, fail_to_open_history).routes()) as url:
+        browser.goto(url)
+        expect(browser.locator(".row").nth(19)).to_be_in_viewport(ratio=0.99)
 
 
 def test_a_command_is_copied(browser: Page, page: DashboardServer) -> None:

@@ -114,5 +114,6 @@ def test_crashing_pods_are_shown_although_no_rollout_runs(journey, start, path):
             ]
             assert "CrashLoopBackOff: 5/6 ready" in service.get("/").text
             assert "1 failing, 3 ready" in service.get(path).text
+            assert f"kubectl logs {name} -n {journey.stage.namespace} -c " in service.get(path).text
     finally:
         journey._write_status(pod, True, 0)

@@ -1,6 +1,7 @@
 """Test the dashboard's HTML pages, JSON API, event stream and probes over HTTP, with real rollouts."""
 
 import re
+from dataclasses import replace
 from http.client import HTTPConnection
 from typing import Any
 
@@ -9,7 +10,9 @@ import requests
 from jsonschema import Draft202012Validator
 from referencing import Registry, Resource
 
+from gitops_rollout.api.problems import Problem
 from gitops_rollout.errors import BadSettings
+from gitops_rollout.service.dashboard.rows import Proof
 from gitops_rollout.service.http.server import serve_http
 from tests.cli.shell import create_team
 from tests.reconcile.support.specs import policy, serving
@@ -22,9 +25,36 @@ def test_rollouts_that_need_action_are_listed_before_stable_ones(page: Dashboard
     home = page("/")
     assert (home.status, re.findall(r'class="row ([\w-]+)"', home.text)) == (
         200,
-        ["failed", "needs-approval", "healthy"],
+        ["failed", "needs-approval", "not-observed"],
     )
     assert "engine 1 → 2" in home.text
+
+
+def test_healthy_is_shown_only_for_pods_that_were_read(page, monkeypatch):
+    def listed(query):
+        return re.findall(r'class="row ([\w-]+)"', page(f"/?health=healthy{query}").text)
+
+    calm = page.board.rows["default/serving/ms/calm"]
+    observed = replace(calm, name="observed", pods=())
+    monkeypatch.setitem(page.board.rows, observed.place, observed)
+    assert listed("") == ["not-observed", "healthy"]
+    assert (listed("&observed=no"), listed("&observed=yes")) == (["not-observed"], ["healthy"])
+    assert "Healthy" not in page(f"/rollouts/{calm.place}").text
+    assert page(f"/api/v1/rollouts/{calm.place}").json["health"] == "healthy"
+
+
+def test_good_news_is_shown_neither_as_a_warning_nor_as_an_obstacle(page, monkeypatch):
+    proof = Proof("Live", "yes", "the cluster matches", "", awaited="the cluster to sync")
+    notes = tuple(Problem(code=code, message=code) for code in ("PROVEN", "RETURNING", "POD_FAILING"))
+    monkeypatch.setitem(
+        page.board.rows, CHAT, replace(page.board.rows[CHAT], proofs=(proof,), warning_details=notes)
+    )
+    text = page(f"/rollouts/{CHAT}").text
+    assert "<dd>the cluster to sync</dd>" in text
+    assert re.findall(r'class="([\w ]+)">(PROVEN|RETURNING|POD_FAILING)', text) == [
+        ("problem mild", "POD_FAILING"),
+        ("note", "RETURNING"),
+    ]
 
 
 def test_spec_content_is_html_escaped(page: DashboardServer) -> None:

@@ -1,7 +1,10 @@
 // Live updates, filtering while typing, local times and copy buttons. Every page also works without this script.
 const REFRESH_MS = 15000; // pods and plots change without a pass
 const LOADING_MS = 2000;
-const relative = new Intl.RelativeTimeFormat(document.documentElement.lang, { numeric: "auto" });
+const relativeForms = {
+  relative: new Intl.RelativeTimeFormat(document.documentElement.lang, { numeric: "auto" }),
+  brief: new Intl.RelativeTimeFormat(document.documentElement.lang, { style: "narrow" }),
+};
 const units = [["day", 86400], ["hour", 3600], ["minute", 60], ["second", 1]];
 const live = document.getElementById("live");
 const filter = document.getElementById("filter");
@@ -16,8 +19,8 @@ function showTimes() {
     if (Number.isNaN(moment.getTime())) continue;
     const seconds = (moment - Date.now()) / 1000;
     const [unit, size] = units.find(([, size]) => Math.abs(seconds) >= 2 * size) ?? units[3];
-    const isRelative = element.dataset.form === "relative";
-    element.textContent = isRelative ? relative.format(Math.round(seconds / size), unit) : clock(moment);
+    const relative = relativeForms[element.dataset.form];
+    element.textContent = relative ? relative.format(Math.round(seconds / size), unit) : clock(moment);
     if (element.dataset.form === "date" && moment.toDateString() !== new Date().toDateString()) {
       const day = moment.toLocaleDateString([], { month: "short", day: "numeric" });
       element.textContent = `${day} ${element.textContent}`;
