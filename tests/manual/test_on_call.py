@@ -16,7 +16,6 @@ OLD, NEW = "registry.example.com/vllm:0.10.1", "registry.example.com/vllm:0.10.2
 def test_a_crash_loop_is_found_and_aborted_and_a_completed_rollout_is_rolled_back(guide, groups):
     settings = guide.folder / "gitops-rollout.yaml"
     settings.write_text(json.dumps(groups.settings), encoding="utf-8")
-    guide.replace("/etc/gitops-rollout/gitops-rollout.yaml", settings)
     guide.replace("-n serving", f"-n {groups.namespace}")
     # No pod runs here, so this `kubectl exec` runs its command locally.
     guide.stand_in("kubectl", 'while [ "$1" != -- ]; do shift; done; shift; exec "$@"')
