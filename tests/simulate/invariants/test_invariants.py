@@ -107,9 +107,13 @@ def test_a_scaling_in_mid_rollout_adds_nothing_to_a_candidate(policy: str, seed:
     assert run_findings(policy, "some", seed) == []
 
 
+QUICK_SCENARIOS = ("plain", "routed", "parallel-main", "in-place-routers")
+
+
+# With CI's seed, the slow cases would be the runs that `test_many_random_steps_find_nothing` begins with.
 @pytest.mark.law
 @pytest.mark.parametrize(
-    "policy", slow_except(ALL_SCENARIO_NAMES, "plain", "routed", "parallel-main", "in-place-routers")
+    "policy", QUICK_SCENARIOS if os.environ.get("CI") else slow_except(ALL_SCENARIO_NAMES, *QUICK_SCENARIOS)
 )
 def test_a_fresh_seed_finds_nothing(policy: str, record_property: Record) -> None:
     # CI uses fixed seeds, as it does for Hypothesis, so that a failure is caused by the change under test.
