@@ -15,6 +15,7 @@ FORGE = FIRST_FORGE_FORMAT | {
     "unposted": {"1/0": ["refused", "not UTF-8: \udcff"]},
     "locked": [7],
     "refused": {"label": [1.0, "no"]},
+    "rollouts": {},
 }
 PASS = {
     "settings": "digest",

@@ -128,6 +128,15 @@ def test_a_refused_comment_blocks_no_gate_and_is_posted_later(asked):
     assert text.startswith("- **Replaced:**")
 
 
+@ON_GITHUB
+def test_a_revert_of_the_source_is_reported(asked):
+    first = merge(asked)
+    asked.offer("vllm:1")
+    asked.poll()
+    ((number, text),) = results(asked.on.forge)
+    assert (number, text.startswith("- **Stopped:**")) == (first, True), text
+
+
 def test_a_full_comment_gets_a_sequel_and_no_line_twice():
     lines = {str(number): "x" * 500 for number in range(100)}
     bodies = place_lines([], lines)
