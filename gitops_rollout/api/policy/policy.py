@@ -37,7 +37,14 @@ from gitops_rollout.api.policy.fields import (
 from gitops_rollout.api.policy.gateway import Gateway, Traffic
 from gitops_rollout.api.policy.router_settings import ISOLATION, RouterSettings
 from gitops_rollout.api.policy.steps import Share, step_faults
-from gitops_rollout.api.policy.strategy import UNLIMITED, Capacity, Contract, ReleaseGroup, Strategy
+from gitops_rollout.api.policy.strategy import (
+    UNLIMITED,
+    Capacity,
+    Contract,
+    ReleaseGroup,
+    Strategy,
+    is_parallel,
+)
 
 
 class GateMode(StrEnum):
@@ -237,10 +244,9 @@ class Policy:
         if fault is not None:
             path, message = fault
             raise ValueError(f"steps{path}: {message}")
-        parallel = self.strategy is not None and self.strategy.parallel
         if (
             self.replicas_from is ReplicasFrom.CLUSTER
-            and not parallel
+            and not is_parallel(self.strategy)
             and not all(step.replicas.percent for step in self.steps)
         ):
             raise ValueError(f"steps: {COUNTS_NEED_REPLICAS}")

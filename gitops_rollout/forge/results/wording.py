@@ -3,6 +3,7 @@
 from collections.abc import Mapping, Sequence
 
 from gitops_rollout.api.policy.policy import Proof
+from gitops_rollout.gates.text.pull_request_body import MAX_BODY_CHARS
 from gitops_rollout.gates.text.rollback_notice import describe_setback, quote
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.output.attempts import AttemptRecord
@@ -12,7 +13,6 @@ from gitops_rollout.rollout.state.gate import rollout_steps
 from gitops_rollout.rollout.state.model import State
 
 _MARK = "<!-- rollout-result "
-_MAX_COMMENT_CHARS = 60_000
 
 
 def needs_no_more_gates(kind: Kind, state: State) -> bool:
@@ -71,7 +71,7 @@ def place_lines(bodies: Sequence[str], lines: Mapping[str, str]) -> list[str]:
         line = f"- {text} {marker}"
         if any(old.endswith(marker) for comment in comments for old in comment):
             comments = [[line if old.endswith(marker) else old for old in comment] for comment in comments]
-        elif comments and sum(map(len, (*comments[-1], line))) < _MAX_COMMENT_CHARS // 2:  # lines may grow
+        elif comments and sum(map(len, (*comments[-1], line))) < MAX_BODY_CHARS // 2:  # lines may grow
             comments[-1].append(line)
         else:
             comments.append([line])

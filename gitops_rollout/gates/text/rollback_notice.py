@@ -38,7 +38,7 @@ def is_rollback(state: State) -> bool:
 
 def rollback_line(state: State, cause: RollbackCause, version: str) -> str:
     """Describe a rollback. `version` names the abandoned candidate, or else the revision being restored."""
-    by = f" by {quote(_CONTACT.sub('', cause.by), 60)}" if cause.by else ""
+    by = _by_user(cause.by)
     reason = f": {quote(cause.reason, 200)}" if cause.reason else ", no reason given"
     rejected = state.rejected
     # A former stable revision returns: by a `rollback` command (`held`), or by a revert in the source.
@@ -59,8 +59,12 @@ def describe_setback(attempt: AttemptRecord) -> str:
     if rejected is not None and rejected.why == "failed":
         cause = rejected.unhealthy.removeprefix("is unhealthy: ") or rejected.said or _TOO_LATE
         return f"failed{where}: {quote(cause)}"
-    by = f" by {quote(_CONTACT.sub('', attempt.ordered_by), 60)}" if attempt.ordered_by else ""
+    by = _by_user(attempt.ordered_by)
     return f"was aborted{where}{by}" + (f": {quote(attempt.reason)}" if attempt.reason else "")
+
+
+def _by_user(user: str) -> str:
+    return f" by {quote(_CONTACT.sub('', user), 60)}" if user else ""
 
 
 def quote(text: str, max_length: int = 400) -> str:

@@ -12,6 +12,7 @@ from collections.abc import Mapping
 from gitops_rollout.api.json_values import text
 from gitops_rollout.api.policy.gateway import Traffic
 from gitops_rollout.api.policy.policy import Proof
+from gitops_rollout.api.text.wording import plural
 from gitops_rollout.api.workload import Thresholds, WorkloadKey
 from gitops_rollout.gates.text.context import GateContext, is_checked_by_service
 from gitops_rollout.gates.text.gate_effects import GateEffect, describe_gate_effect
@@ -83,7 +84,7 @@ def gate_title(name: str, gate: Gate, context: GateContext) -> str:
     ):
         moves += f", {traffic.weight}% of traffic"
     if later := later_approved_steps(context, gate):  # a group's table shows only the title
-        moves += f", then {len(later)} more {'step' if len(later) == 1 else 'steps'}"
+        moves += f", then {plural(len(later), 'more step')}"
     return fit_title(f"{name} {step_position(context, gate)}: {moves} → ", versions)
 
 
