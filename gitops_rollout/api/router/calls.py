@@ -1,6 +1,6 @@
 """A call to the management API of one router, and its result.
 
-A router policy tells it which revisions of workers it may send requests to.
+A router policy tells a router which revisions of workers it may send requests to.
 """
 
 from dataclasses import dataclass

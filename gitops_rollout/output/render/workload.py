@@ -7,8 +7,8 @@ The folder consists of:
   ConfigMaps. A copy is thus published when its revision is offered, and is applied together with its pods.
 - `traffic/`: the pools, the route and the router policy, if traffic is managed.
 
-Each is rendered from its revision's spec text plus the controls: the fields that restart nothing, such as
-replica counts.
+Each of a workload's objects is rendered from its revision's spec text plus the controls: the fields that
+restart nothing, such as replica counts.
 
 The published files are not an input, so manual edits are reverted. They are only reused where they are
 equivalent, or where a damaged revision makes rendering impossible.

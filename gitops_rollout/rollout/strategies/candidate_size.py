@@ -1,6 +1,6 @@
 """Count and describe how much of a workload is published as the candidate, such as "2 of 4 groups".
 
-So the numbers come from the rollout file, not from observed pods. They are used in status output and gate
+The numbers come from the rollout file, not from observed pods. They are used in status output and gate
 descriptions. The component name `WHOLE` stands for a workload that is partitioned by whole ServingGroups.
 """
 

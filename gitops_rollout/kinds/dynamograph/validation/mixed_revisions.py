@@ -1,8 +1,8 @@
 """Reject in-place updates in which two revisions of a DynamoGraphDeployment would serve one request together.
 
-If some of its members change and others do not, a request would pass between pods of the new (candidate) and
-the old (stable) revision. That is reported as MIXED_REVISIONS, unless both revisions have the same
-compatibility contract for that pair of components: the user's declaration that they work together across
+If some members of a release group change and others do not, a request would pass between pods of the new
+(candidate) and the old (stable) revision. That is reported as MIXED_REVISIONS, unless both revisions have the
+same compatibility contract for that pair of components: the user's declaration that they work together across
 revisions.
 """
 

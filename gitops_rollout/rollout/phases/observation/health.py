@@ -1,8 +1,8 @@
 """Judge the candidate's health at every pass, whatever stable, the soak or the gates are doing.
 
-It fails when a container keeps restarting, when its readiness flaps, or when it has not served for a whole
-progress deadline. Restart counts alone are not enough: Kthena replaces a pod whose container crashed, which
-resets the count. Interruptions and replacements are therefore recorded in the rollout file.
+A candidate fails when a container keeps restarting, when its readiness flaps, or when it has not served for a
+whole progress deadline. Restart counts alone are not enough: Kthena replaces a pod whose container crashed,
+which resets the count. Interruptions and replacements are therefore recorded in the rollout file.
 
 Its `Health` record holds:
 - `notServingSince`: when the candidate began starting or failing. The progress deadline (`timeouts.progress`)
