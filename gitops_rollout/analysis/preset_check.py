@@ -16,7 +16,7 @@ lost worker.
 """
 
 from collections.abc import Iterator
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from functools import cached_property
 from math import inf
 
@@ -117,6 +117,8 @@ class _Evaluation:
     query: Query
     grid: TimeGrid
     rules: Rules
+    _counts: dict[tuple[bool, TimeGrid], Counts] = field(default_factory=dict)
+    """The results of `_read`. In Python 3.11, a `cached_property` would make all checks share one lock."""
 
     def run(self) -> Finding:
         findings = [*self._judge_outage()]
@@ -163,6 +165,12 @@ class _Evaluation:
         return stable is not None and serves(stable) and not any(stable.total)
 
     def _read(self, source: MetricSource, grid: TimeGrid) -> Counts:
+        key = source is self.source, grid
+        if key not in self._counts:
+            self._counts[key] = self._fetch(source, grid)
+        return self._counts[key]
+
+    def _fetch(self, source: MetricSource, grid: TimeGrid) -> Counts:
         if self._compares_latency:
             subject = self.soak.subject
             revision = subject if source is self.source else subject.stable or subject
@@ -176,11 +184,11 @@ class _Evaluation:
     def _compares_latency(self) -> bool:
         return bool(MEASURES[self.preset].unit and self.check.max_ratio)
 
-    @cached_property
+    @property
     def _candidate(self) -> Counts:
         return self._read(self.source, self.grid)
 
-    @cached_property
+    @property
     def _stable_baseline(self) -> tuple[Counts | None, bool]:
         """Return stable's counts, and whether they are concurrent rather than from before this step."""
         if self._stable_now and ran_alongside(self._stable_now.total, self._candidate.total):
@@ -189,12 +197,12 @@ class _Evaluation:
         counts = self._stable_before
         return counts if counts and sum(counts.total) >= MIN_REQUESTS else None, False
 
-    @cached_property
+    @property
     def _stable_now(self) -> Counts | None:
         source = self._stable_source
         return self._read(source, self.grid) if source and not self.source.shared else None
 
-    @cached_property
+    @property
     def _stable_before(self) -> Counts | None:
         source = self._stable_source
         return self._read(source, self._grid_before_step) if source else None
@@ -204,7 +212,7 @@ class _Evaluation:
         end = self.soak.step_started
         return TimeGrid.between(end - 3 * max(DEFAULT_SOAK_SECONDS, self.soak.length), end, _SLICE_SECONDS)
 
-    @property
+    @cached_property
     def _stable_source(self) -> MetricSource | None:
         subject = self.soak.subject.stable
         return find_metric_source(subject, self.preset, self.check.engine) if subject else None
