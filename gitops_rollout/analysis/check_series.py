@@ -14,7 +14,7 @@ from gitops_rollout.analysis.comparisons import allowed_means, slow_edges
 from gitops_rollout.analysis.custom_check import excess_over_limits
 from gitops_rollout.analysis.equal_work import EqualWork
 from gitops_rollout.analysis.preset_check import QUANTILE, SHORT_WINDOW, tolerated_share
-from gitops_rollout.analysis.preset_queries import Counts, Query, TimeGrid, read_counts
+from gitops_rollout.analysis.preset_queries import Counts, Query, TimeGrid, read_counts, slice_ends
 from gitops_rollout.analysis.significance import Limit, Tally
 from gitops_rollout.analysis.work import WorkLog, read_work
 from gitops_rollout.api.metrics.pod_selectors import QuerySubject, find_metric_source
@@ -107,7 +107,7 @@ def _plot_custom_query(run: CheckRun, grid: TimeGrid, query: Query) -> Plot:
 
     def worst_values(promql: str) -> _Values:
         by_moment: dict[int, list[float]] = {}
-        for series in query(promql, [grid.time(index + 1) for index in range(grid.slice_count)]):
+        for series in query(promql, slice_ends(grid)):
             for at, value in series.samples:
                 if isfinite(value):
                     by_moment.setdefault(round(at), []).append(value)

@@ -110,8 +110,13 @@ def slow_edges(candidate: Counts, stable: Counts) -> list[float]:
     """
     common = (candidate.buckets.keys() & stable.buckets.keys()) - {0, inf}
     edges = sorted(common or stable.buckets.keys() - {inf}) or [0]
-    shares = [sum(stable.slower_than(edge)) / sum(stable.total) for edge in edges]
-    index = next((index for index, share in enumerate(shares) if share <= SLOW_SHARE), len(edges) - 1)
+    total = sum(stable.total)
+    shares: list[float] = []
+    for edge in edges:
+        shares.append(sum(stable.slower_than(edge)) / total)
+        if shares[-1] <= SLOW_SHARE:
+            break
+    index = len(shares) - 1
     # Where stable's slow requests all lie just below that edge, more of them show only at the one before.
     if index and shares[index] < _ALMOST_NONE and shares[index - 1] <= 0.5:
         return edges[index - 1 : index + 1]

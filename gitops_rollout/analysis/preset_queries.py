@@ -8,6 +8,7 @@ names of each inference engine are in the `COUNTERS` table of the `api` package.
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from datetime import UTC, datetime
+from functools import lru_cache
 from math import inf, isfinite
 from operator import add, sub
 
@@ -57,6 +58,12 @@ class TimeGrid:
     def time(self, slices: int) -> datetime:
         """Return the time at which the first `slices` slices end."""
         return datetime.fromtimestamp(self.start + slices * self.step, UTC)
+
+
+@lru_cache(64)
+def slice_ends(grid: TimeGrid) -> tuple[datetime, ...]:
+    """Return the moments at which a query over the grid is evaluated."""
+    return tuple(grid.time(index + 1) for index in range(grid.slice_count))
 
 
 @dataclass(frozen=True, slots=True)
@@ -166,22 +173,37 @@ def read_counts(
     promql = _counts_query(source, counters, grid.step)
     if pods_query:
         promql += f" or {_label_part(pods_query, CounterRole.PODS)}"
-    scraped = [False] * grid.slice_count
+    scraped: set[int] = set()
     by_role: dict[str, list[float]] = {}
     buckets: dict[float, list[float]] = {}
-    moments = [grid.time(index + 1) for index in range(grid.slice_count)]
-    for series in query(promql, moments) if moments else ():
-        role, edge = series.labels.get("part", ""), _bucket_edge(series)
-        if role == CounterRole.BUCKETS and edge is not None:
-            values = buckets.setdefault(edge, [0.0] * grid.slice_count)
+    ends = tuple(float(grid.start + grid.step * (index + 1)) for index in range(grid.slice_count))
+    for series in query(promql, slice_ends(grid)) if ends else ():
+        values, filled = _by_slice(series, grid, ends)
+        role = series.labels.get("part", "")
+        # One edge can have two spellings, such as 1 and 1.0.
+        if role == CounterRole.BUCKETS and (edge := _bucket_edge(series)) is not None:
+            buckets[edge] = list(map(add, buckets[edge], values)) if edge in buckets else values
         else:
-            values = by_role.setdefault(role, [0.0] * grid.slice_count)
-        for second, value in series.samples:
-            index = round((second - grid.start) / grid.step) - 1
-            if 0 <= index < grid.slice_count and isfinite(value) and value >= 0:
-                values[index] += value
-                scraped[index] |= role in counters and role not in _SHOW_NO_FAILURES
-    return Counts(scraped, by_role, buckets)
+            by_role[role] = list(map(add, by_role[role], values)) if role in by_role else values
+        if len(scraped) < len(ends) and role in counters and role not in _SHOW_NO_FAILURES:
+            scraped.update(filled)
+    return Counts([index in scraped for index in range(grid.slice_count)], by_role, buckets)
+
+
+def _by_slice(series: Series, grid: TimeGrid, ends: tuple[float, ...]) -> tuple[list[float], Sequence[int]]:
+    """Return a series' value in each slice, and the slices that have a usable sample."""
+    if len(series.samples) == len(ends):
+        # The usual series is complete, and needs no loop over its samples.
+        seconds, numbers = zip(*series.samples, strict=True)
+        if seconds == ends and isfinite(sum(numbers)) and min(numbers) >= 0:
+            return list(numbers), range(len(ends))
+    values, filled = [0.0] * len(ends), []
+    for second, value in series.samples:
+        index = round((second - grid.start) / grid.step) - 1
+        if 0 <= index < len(ends) and isfinite(value) and value >= 0:
+            values[index] += value
+            filled.append(index)
+    return values, filled
 
 
 def _bucket_edge(series: Series) -> float | None:

@@ -6,14 +6,19 @@ cannot pass a check.
 """
 
 import base64
-import json
-from collections.abc import Mapping, Sequence
+import string
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import dataclass
 from datetime import datetime, timedelta
+from operator import lt
 from pathlib import Path
+from typing import Any, Literal
 
+from pydantic import BaseModel, Field
 from requests import Session
 
-from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
+from gitops_rollout.api.json_values import Json, sequence, text
 from gitops_rollout.api.settings.settings import MetricsSettings
 from gitops_rollout.api.settings.settings import Secret as SecretSetting
 from gitops_rollout.errors import BadSettings, CredentialsRefused, MetricsUnavailable, NoAnswer
@@ -31,8 +36,26 @@ from gitops_rollout.ports import Series
 
 _QUERY_ERROR_TYPES = {"bad_data", "execution", "timeout", "canceled", "unprocessable"}
 """The `errorType` values that concern only one query, so that other queries may still succeed."""
+_NOT_PROMETHEUS = "its response is not from Prometheus"
+_UNRESERVED = f"{string.ascii_letters}{string.digits}_.-~".encode()
 PAUSES = Pauses()
 """Retry-After pauses. All clients of the process share them, because each pass opens a new client."""
+
+
+@dataclass(slots=True)
+class _Series:
+    metric: dict[str, str] | None = None
+    values: tuple[tuple[float, float], ...] | None = None
+    histograms: Any = None
+
+
+class _Matrix(BaseModel):
+    result_type: Literal["matrix"] = Field(alias="resultType")
+    result: list[_Series] | None = None
+
+
+class _Response(BaseModel, extra="allow"):
+    data: _Matrix | Any = Field(None, union_mode="left_to_right")
 
 
 class PrometheusClient:
@@ -50,6 +73,12 @@ class PrometheusClient:
         self._settings, self._timeout_seconds = settings, timeout_seconds
         self._session, self._pauses = Session(), pauses or PAUSES
         self._tenant = f"{settings.url} {settings.headers}"
+        self._ca_file = settings.ca_file
+        # Read the proxy and CA variables once. `requests` would scan the environment for each query.
+        with suppress(ValueError):  # an invalid URL fails the queries, not the pass
+            found = self._session.merge_environment_settings(settings.url, {}, None, settings.ca_file, None)
+            self._session.proxies, self._session.trust_env = dict(found["proxies"]), False
+            self._ca_file = found["verify"] if isinstance(found["verify"], str) else None
 
     def at(self, query: str, moments: Sequence[datetime]) -> tuple[Series, ...]:
         first, last = moments[0], moments[-1]
@@ -73,26 +102,22 @@ class PrometheusClient:
         # The server gets 90 % of our timeout, so that a slow query fails alone instead of making the server
         # count as unavailable. It is in milliseconds because Prometheus does not accept fractions such as
         # `4.5s`.
-        parameters = {
-            **arguments,
-            "timeout": f"{int(900 * self._timeout_seconds)}ms",
-        }
+        form = _encode_form({**arguments, "timeout": f"{int(900 * self._timeout_seconds)}ms"})
         url = f"{self._settings.url}/api/v1/{endpoint}"
         try:
-            request = HttpRequest(
-                "POST", url, parameters, headers=self._request_headers(), ca_file=self._settings.ca_file
-            )
+            request = HttpRequest("POST", url, form, headers=self._request_headers(), ca_file=self._ca_file)
             response = send_request(self._session, request, self._timeout_seconds)
             self._obey_retry_after(response)
-            body = mapping(json.loads(response.body))
+            parsed = _Response.model_validate_json(response.body)
         except TooMuch as error:
             raise NoAnswer(f"{error}: sum it up in the query") from None
         except (CredentialsRefused, Unanswered) as error:
             raise MetricsUnavailable(str(error)) from None
-        except (ValueError, RecursionError):
+        except ValueError:
             raise MetricsUnavailable(
                 f"it answers with {response.status}, and not as Prometheus does"
             ) from None
+        body = parsed.model_extra or {}
         if body.get("status") != "success":
             message = self._sanitize(body.get("error")) or f"it answers with {response.status}"
             raise (NoAnswer if body.get("errorType") in _QUERY_ERROR_TYPES else MetricsUnavailable)(message)
@@ -102,7 +127,7 @@ class PrometheusClient:
             # Thanos passes on PromQL's notes as warnings, although no data is missing.
             if "PromQL info:" not in text(warning):
                 raise NoAnswer(f"it gives a partial result: {self._sanitize(warning)}")
-        return _parse_matrix(body)
+        return tuple(_to_series(parsed.data))
 
     def _obey_retry_after(self, response: HttpResponse) -> None:
         seconds = parse_retry_after(response.headers.get("Retry-After", ""))
@@ -116,7 +141,9 @@ class PrometheusClient:
 
     def _request_headers(self) -> dict[str, str]:
         """Build the request headers: the credentials, and the configured ones such as the tenant."""
-        settings, headers = self._settings, {"Accept": "application/json", **dict(self._settings.headers)}
+        settings = self._settings
+        headers = {"Accept": "application/json", "Content-Type": "application/x-www-form-urlencoded"}
+        headers.update(settings.headers)
         if settings.token is not None:
             headers["Authorization"] = f"Bearer {_read_secret(settings.token)}"
         elif settings.username is not None and settings.password is not None:
@@ -132,29 +159,29 @@ class PrometheusClient:
         )
 
 
-def _parse_matrix(value: Object) -> tuple[Series, ...]:
-    if at(value, "data", "resultType") != "matrix":
-        raise MetricsUnavailable("its response is not from Prometheus")
-    try:
-        return tuple(_parse_series(mapping(series)) for series in sequence(at(value, "data", "result")))
-    except ValueError:
-        raise MetricsUnavailable("its response is not from Prometheus") from None
+def _to_series(matrix: _Matrix | Json) -> Iterator[Series]:
+    if not isinstance(matrix, _Matrix):
+        raise MetricsUnavailable(_NOT_PROMETHEUS)
+    for series in matrix.result or ():
+        if series.histograms is not None:
+            raise NoAnswer("it answers with histograms: write a query that gives numbers")
+        samples = series.values or ()
+        times = [time for time, _ in samples]
+        if not all(map(lt, times, times[1:])):
+            raise MetricsUnavailable(_NOT_PROMETHEUS)
+        yield Series(series.metric or {}, samples)
 
 
-def _parse_series(value: Object) -> Series:
-    if "histograms" in value:
-        raise NoAnswer("it answers with histograms: write a query that gives numbers")
-    labels = {name: text(label) for name, label in mapping(value.get("metric")).items()}
-    samples = tuple(_parse_sample(sample) for sample in sequence(value.get("values")))
-    times = [when for when, _ in samples]
-    if times != sorted(set(times)):
-        raise ValueError("not in the order of time")
-    return Series(labels, samples)
-
-
-def _parse_sample(value: Json) -> tuple[float, float]:
-    when, number = sequence(value)
-    return float(str(when)), float(text(number))
+def _encode_form(fields: Mapping[str, str]) -> bytes:
+    """Encode a form as `urlencode` does. That loops over the bytes, and a query has thousands."""
+    pairs = []
+    for name, value in fields.items():
+        raw = value.encode()
+        special = set(raw.translate(None, _UNRESERVED + b"% "))
+        for byte in (ord("%"), *special):
+            raw = raw.replace(bytes([byte]), b"%%%02X" % byte)
+        pairs.append(name.encode() + b"=" + raw.replace(b" ", b"+"))
+    return b"&".join(pairs)
 
 
 def _read_secret(secret: SecretSetting) -> str:

@@ -9,7 +9,7 @@ from dataclasses import replace
 from math import isfinite
 
 from gitops_rollout.analysis.evaluate import evaluate_check
-from gitops_rollout.analysis.preset_queries import Counts, Query, TimeGrid, read_counts
+from gitops_rollout.analysis.preset_queries import Counts, Query, TimeGrid, read_counts, slice_ends
 from gitops_rollout.analysis.significance import MAX_INCONCLUSIVE_SOAKS, MIN_REQUESTS
 from gitops_rollout.analysis.silence import count_arrivals, expected_requests
 from gitops_rollout.api.metrics.pod_selectors import QuerySubject, find_metric_source
@@ -97,7 +97,7 @@ def _count_due_requests(check: Check, soak: Soak, grid: TimeGrid, query: Query) 
 def _find_values(check: Check, soak: Soak, subject: QuerySubject, grid: TimeGrid, query: Query) -> list[bool]:
     """Return for each slice whether a custom query has a value for a revision."""
     promql = build_check_query(check, subject, query_window_seconds(soak.length))
-    moments = [grid.time(index + 1) for index in range(grid.slice_count)]
+    moments = slice_ends(grid)
     samples = (sample for series in query(promql, moments) for sample in series.samples)
     seconds = {round(second) for second, value in samples if isfinite(value)}
     return [moment.timestamp() in seconds for moment in moments]

@@ -65,6 +65,18 @@ def test_the_proxy_variables_apply(monkeypatch, no_proxy, requests):
     assert (len(proxy.asked), len(server.asked)) == requests
 
 
+def test_an_invalid_port_makes_the_server_unavailable(monkeypatch):
+    monkeypatch.setenv("no_proxy", "localhost")
+    with pytest.raises(MetricsUnavailable, match="InvalidURL"):
+        ask(MetricsSettings("http://127.0.0.1:99999"))
+
+
+@pytest.mark.parametrize("number", ["NaN", "+Inf", "-Inf", "1e-320", "0.30000000000000004"])
+def test_every_kind_of_number_arrives_exactly(prometheus, number):
+    (series,) = ask(MetricsSettings(prometheus), f"vector({number})")
+    assert repr(series.samples[0][1]) == repr(float(number))
+
+
 def test_basic_auth_works_over_tls_with_a_custom_ca(tmp_path: Path, monkeypatch) -> None:
     authority = trustme.CA()
     leaf = authority.issue_cert("127.0.0.1")
