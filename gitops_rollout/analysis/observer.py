@@ -47,6 +47,18 @@ _NO_PROMETHEUS_MESSAGE = (
 )
 
 
+@dataclass(frozen=True, slots=True)
+class StepChecks:
+    """Everything that the results of a step's checks depend on, apart from the metrics."""
+
+    soak: Soak
+    deadline: int | None
+    """The seconds after which an undecided check times out; None if it never does."""
+
+    def at(self, now: datetime) -> "StepChecks":
+        return StepChecks(replace(self.soak, now=int(now.timestamp())), self.deadline)
+
+
 @dataclass
 class MetricsObserver:
     """Runs the metric queries of one pass.
@@ -60,30 +72,37 @@ class MetricsObserver:
     """The error that made the server count as unavailable; empty until then."""
     failures: set[Failure] = field(default_factory=set)
     """The reasons why queries of this pass returned no usable result."""
+    repeatable: dict[WorkloadKey, StepChecks] = field(default_factory=dict)
+    """The checks of this pass that a later one can run again, while Git and the cluster stay the same."""
 
     def add_check_results(self, inputs: PlanInput, published: PublishedState) -> PlanInput:
         """Add the results of the current step's checks to the plan input.
 
         Only a soaking workload is queried.
         """
-        # `under` selects the variant of the kind for the workload's strategy.
-        kind = inputs.kind.under(published.file.state.strategy)
-        soak = current_soak(kind, inputs.key, published.history, published.file.state, inputs.now)
-        cluster_proof = published.file.state.accepted.parsed_policy.proof is Proof.CLUSTER
+        state = published.file.state
+        kind, policy = inputs.kind.under(state.strategy), state.accepted.parsed_policy
+        self.repeatable.pop(inputs.key, None)
+        soak = current_soak(kind, inputs.key, published.history, state, inputs.now)
+        cluster_proof = policy.proof is Proof.CLUSTER
         if soak is None or (self.metrics is None and not cluster_proof):
             return inputs
-        soak = _add_weight(_add_health(soak, inputs, published.file.state), inputs, published.file.state)
-        deadline = published.file.state.accepted.parsed_policy.timeouts.progress if cluster_proof else None
-        # Run the checks in parallel, so that together they take at most one deadline.
-        with ThreadPoolExecutor(max(1, len(soak.checks))) as pool:
-            results = pool.map(
-                lambda check: self._check_result(check, soak, inputs.key, deadline), soak.checks
-            )
-            findings = {
-                Fact(FactType.PASSED, check.name): finding
-                for check, finding in zip(soak.checks, results, strict=True)
-            }
-        return _with_findings(inputs, findings)
+        soak = _add_weight(_add_health(soak, inputs, state), inputs, state)
+        checks = StepChecks(soak, policy.timeouts.progress if cluster_proof else None)
+        if not soak.interrupted:  # time alone ends an interruption
+            self.repeatable[inputs.key] = checks
+        return _with_findings(inputs, self.run_checks({inputs.key: checks})[inputs.key])
+
+    def run_checks(self, steps: Mapping[WorkloadKey, StepChecks]) -> dict[WorkloadKey, dict[Fact, Finding]]:
+        """Return the results of each workload's checks."""
+        jobs = [(key, check, step) for key, step in steps.items() for check in step.soak.checks]
+        results: dict[WorkloadKey, dict[Fact, Finding]] = {key: {} for key in steps}
+        # A step's checks run in parallel, so that together they take at most one deadline.
+        with ThreadPoolExecutor(max((len(step.soak.checks) for step in steps.values()), default=1)) as pool:
+            findings = pool.map(lambda job: self._check_result(*job), jobs)
+            for (key, check, _), finding in zip(jobs, findings, strict=True):
+                results[key][Fact(FactType.PASSED, check.name)] = finding
+        return results
 
     def add_drain_status(self, inputs: PlanInput, published: PublishedState) -> PlanInput:
         """Add to the plan input whether the requests to a draining revision have finished.
@@ -142,7 +161,8 @@ class MetricsObserver:
             self._record_failure(f"Prometheus: {error}")
             return ()
 
-    def _check_result(self, check: Check, soak: Soak, key: WorkloadKey, deadline: int | None) -> Finding:
+    def _check_result(self, key: WorkloadKey, check: Check, step: StepChecks) -> Finding:
+        soak, deadline = step.soak, step.deadline
         if self._outage or self.metrics is None:
             if reason := why_unmeasurable(check, soak.subject) or self._outage:
                 return Finding(Answer.UNKNOWN, reason)

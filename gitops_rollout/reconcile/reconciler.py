@@ -218,7 +218,13 @@ class Reconciler:
         )
         decisions = PassDecisions()
         waiting = WaitingRollouts(
-            self.report_store, self.pipeline, snapshot, self.cluster_observer, self.commands, now
+            self.report_store,
+            self.pipeline,
+            snapshot,
+            self.cluster_observer,
+            self.commands,
+            now,
+            metrics=self.metrics_observer,
         )
         total = len(snapshot.workload_kinds) - len(unchanged)
         for done, (location, decision) in enumerate(

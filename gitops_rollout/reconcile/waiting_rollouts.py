@@ -1,9 +1,10 @@
-"""Reuse the report of a rollout that waits at a gate, for as long as none of its inputs changes.
+"""Reuse the report of a rollout that soaks or waits at a gate, for as long as none of its inputs changes.
 
 A plan is a function of Git, the cluster, metrics and the time. A pass that planned a rollout and left its
 folder alone stores the report with a fingerprint of the inputs from Git, the versions of everything that it
-read from the cluster, and the plan's `valid_until`. The next pass repeats those reads. It plans the rollout
-again unless all three still match. A reused report writes nothing: no commit, and no gate.
+read from the cluster, and the plan's `valid_until`. The next pass repeats those reads, and runs the metric
+checks again. It plans the rollout unless all of this still matches and every check gives the same answer. A
+reused report shows the new measurements, but writes nothing: no commit, and no gate.
 """
 
 from collections.abc import Callable, Collection, Iterable, Mapping
@@ -14,6 +15,7 @@ from functools import cache, cached_property, lru_cache
 
 from pydantic import TypeAdapter
 
+from gitops_rollout.analysis.observer import MetricsObserver, StepChecks
 from gitops_rollout.api.policy.strategy import is_parallel
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.settings.settings import Pipeline
@@ -29,6 +31,8 @@ from gitops_rollout.rollout.state.facts import Answer, Fact, Finding
 
 MAX_AGE = timedelta(hours=1)
 """A report is not reused for longer, whatever its plan says."""
+_PREFIX = "waiting-2"
+"""Raise its number with each new condition for reuse, which an older copy of the service would ignore."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -41,6 +45,15 @@ class WaitingRollout:
     config_maps: tuple[str, ...]
     """The names of the ConfigMaps that its revisions use. No other ConfigMap changes its plan."""
     valid_until: datetime | None = None
+
+    def remeasured(self, results: Mapping[Fact, Finding]) -> "WaitingRollout | None":
+        """Return it with new results of its checks, or None if more than their descriptions has changed."""
+        seen = self.report.seen
+        for fact, result in results.items():
+            if replace(seen.findings[fact], description=result.description) != result:
+                return None
+        seen = replace(seen, findings={**seen.findings, **results})
+        return replace(self, report=replace(self.report, seen=seen))
 
 
 @dataclass(frozen=True)
@@ -56,6 +69,7 @@ class _Entry:
     findings: tuple[tuple[Fact, Answer, Finding], ...]
     warnings: tuple[Problem, ...]
     config_maps: tuple[str, ...]
+    checks: StepChecks | None = None
 
     def is_valid_at(self, now: datetime) -> bool:
         return self.planned_at <= now < self.expires_at
@@ -88,7 +102,7 @@ class ReportStore:
     """The `settings_fingerprint` under which they are valid."""
 
     def load(self, key: WorkloadKey) -> _Entry | None:
-        stored = self.cache.get(f"waiting/{key}")
+        stored = self.cache.get(f"{_PREFIX}/{key}")
         try:
             return _parse_entry(stored) if stored else None
         except ValueError:
@@ -99,20 +113,20 @@ class ReportStore:
         try:
             stored = _entry_adapter().dump_json(entry, exclude_defaults=True, warnings=False)
             if _parse_entry(stored) == entry:
-                self.cache.put(f"waiting/{key}", stored)
+                self.cache.put(f"{_PREFIX}/{key}", stored)
         except ValueError:
             return
 
     def find_undisturbed(
         self, keys: Iterable[WorkloadKey], observer: ClusterObserver, now: datetime
     ) -> set[WorkloadKey]:
-        """Return the rollouts that only waited in the last pass, and for which the cluster is the same."""
-        entries = {key: entry for key in keys if (entry := self.load(key))}
+        """Return the waiting rollouts that have no metric checks, and for which the cluster is the same."""
+        entries = {key: entry for key in keys if (entry := self.load(key)) and entry.checks is None}
         logs = {key: entry.cluster_reads for key, entry in entries.items() if entry.is_valid_at(now)}
         return observer.find_unchanged(logs)
 
     def discard(self, key: WorkloadKey) -> None:
-        self.cache.put(f"waiting/{key}", b"")
+        self.cache.put(f"{_PREFIX}/{key}", b"")
 
 
 @dataclass(frozen=True)
@@ -128,6 +142,7 @@ class WaitingRollouts:
     now: datetime
     _reads: dict[WorkloadKey, ReadLog] = field(default_factory=dict)
     """The cluster reads of the workloads that were planned."""
+    metrics: MetricsObserver = field(default_factory=MetricsObserver)
 
     def find(self, keys: Iterable[WorkloadKey]) -> dict[WorkloadKey, WaitingRollout]:
         """Return the stored reports of those workloads for which planning again would give the same one."""
@@ -138,9 +153,14 @@ class WaitingRollouts:
         if self.observer is not None:
             logs = {key: entry.cluster_reads for key, entry in current.items()}
             current = {key: current[key] for key in self.observer.find_unchanged(logs)}
-        for key in stored.keys() - current.keys():
+        reusable = {key: entry.rollout for key, entry in current.items() if entry.checks is None}
+        checks = {key: entry.checks.at(self.now) for key, entry in current.items() if entry.checks}
+        for key, results in self.metrics.run_checks(checks).items():
+            if rollout := current[key].rollout.remeasured(results):
+                reusable[key] = rollout
+        for key in stored.keys() - reusable.keys():
             self.store.discard(key)
-        return {key: entry.rollout for key, entry in current.items()}
+        return reusable
 
     def _is_current(self, key: WorkloadKey, entry: _Entry) -> bool:
         """Return whether an entry still holds as far as the time and Git are concerned."""
@@ -174,7 +194,8 @@ class WaitingRollouts:
                 continue
             # The slot of a rollout that has not started depends on the other rollouts.
             may_be_queued = self.pipeline.max_concurrent is not None and report.state.candidate is None
-            if may_be_queued or not self._may_reuse(report.key):
+            checks = self.metrics.repeatable.get(report.key)
+            if may_be_queued or not self._may_reuse(report.key) or (report.metric_checks and checks is None):
                 continue
             entry = _Entry(
                 self._git_inputs(after_pass, rollout),
@@ -185,6 +206,7 @@ class WaitingRollouts:
                 tuple((fact, seen.answer_to(fact), finding) for fact, finding in seen.findings.items()),
                 rollout.warnings,
                 rollout.config_maps,
+                checks,
             )
             self.store.save(report.key, entry)
 

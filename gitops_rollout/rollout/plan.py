@@ -134,7 +134,10 @@ class Plan(Progress):
 
     @property
     def valid_until(self) -> datetime | None:
-        """Return until when this plan holds if Git and the cluster stay the same; None if only for now."""
+        """Return until when this plan holds; None if only for now.
+
+        Git, the cluster and the answers of the metric checks must stay the same. Measured values may differ.
+        """
         if self.timers is None:
             return None
         times = filter(None, (self.gate_from, self.look_again, *self.timers))
@@ -228,8 +231,11 @@ def plan(inputs: PlanInput, published: PublishedState) -> Plan:
         )
     else:
         planned = _finish_plan(plan_inputs, builder)
-        if not changed and _is_only_waiting(plan_inputs, planned):
-            planned = replace(planned, timers=timing.upcoming_timers(plan_inputs, builder))
+        if not changed and _is_only_waiting(planned):
+            timers = timing.upcoming_timers(plan_inputs, builder)
+            if any(fact.type is FactType.PASSED for fact in planned.unproven):
+                timers += (timing.progress_deadline(plan_inputs, builder, planned.gate),)
+            planned = replace(planned, timers=timers)
     return replace(planned, seen=observation.for_report, spelling=detect_respelling(plan_inputs, builder))
 
 
@@ -321,19 +327,18 @@ def _finish_plan(inputs: PlanInput, builder: PlanBuilder) -> Plan:
     )
 
 
-def _is_only_waiting(inputs: PlanInput, planned: Plan) -> bool:
-    """Return whether a healthy rollout waits for a merge, a verdict or a known time. An abort never does."""
+def _is_only_waiting(planned: Plan) -> bool:
+    """Return whether a healthy rollout waits for a merge, a check or a known time. An abort never does."""
     state, gate = planned.state, planned.gate
     if gate is None or not state.offered or state.candidate not in (None, state.offered) or state.withdraw:
         return False
     return not (
-        # A progress deadline runs while a fact is missing, or while the candidate does not serve.
-        any(fact.type is not FactType.VERDICT for fact in planned.unproven)
+        # Several deadlines run while the cluster lacks a fact, or while the candidate does not serve.
+        any(fact.type not in (FactType.VERDICT, FactType.PASSED) for fact in planned.unproven)
         or (state.health is not None and state.health.notServingSince)
         # An automatic step that nothing holds back waits only for `timeouts.settle`.
         or (planned.follows and planned.gate_from is None and planned.hold is None)
-        # Metrics and probes can give another answer at any time.
-        or any(fact.type is FactType.PASSED for fact in inputs.observation.findings)
+        # A drain and a probe can end at any time.
         or any(fact.type is FactType.DRAINED for fact in required_facts(state, gate))
         or due_probes(state, lambda: gate)
     )

@@ -99,6 +99,7 @@ def print_rows(many=1_000):
         open_gates(fleet)
         waiting = fleet.best(at_gates=many).cost
         with halfway_through_soak(fleet):
+            fleet.once(at_gates=0)  # the checks give their first answers, so each rollout is planned
             soaking = fleet.once(at_gates=0).cost
         assert_all_checks_measure(fleet)
     ratio = soaking.cpu / waiting.cpu

@@ -251,6 +251,10 @@ def waiting_since(inputs: PlanInput, builder: PlanBuilder, gate: Gate | None) ->
     return max(latest, _soak_end(inputs, builder, gate) or latest)
 
 
+def progress_deadline(inputs: PlanInput, builder: PlanBuilder, gate: Gate | None) -> datetime:
+    return waiting_since(inputs, builder, gate) + timedelta(seconds=builder.policy.timeouts.progress)
+
+
 def waits_for_freezes(gate: Gate) -> bool:
     """Return whether a gate is subject to windows, freezes and the other prerequisites.
 

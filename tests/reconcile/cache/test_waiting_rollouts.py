@@ -2,7 +2,9 @@
 
 import shutil
 from copy import deepcopy
+from dataclasses import replace
 from datetime import timedelta
+from threading import Barrier
 from types import SimpleNamespace
 from unittest.mock import patch
 
@@ -42,10 +44,9 @@ def poll(world, command=None):
     assert report.workloads == tuple(other for other in expected.workloads if other.key in reported)
     assert (report.commits, report.gate_branch_updates) == (expected.commits, expected.gate_branch_updates)
     if len(reported) == len(expected.workloads):
-        assert (report.warnings, set(report.failures)) == (
-            expected.warnings,
-            {*report.failures, *expected.failures},
-        )
+        assert report.warnings == expected.warnings
+        # Only a real pass records since when a failure lasts.
+        assert set(expected.failures) <= {replace(failure, since="") for failure in report.failures}
     return report, {call.args[2].key.name for call in spy.call_args_list}
 
 
@@ -293,6 +294,74 @@ def test_checks_are_evaluated_in_every_pass_while_the_gate_is_open(waiting):
     report, planned = poll(waiting)
     assert (planned, waiting.gates("chat/")) == ({"chat"}, [])
     assert chat_of(report).state.rejected is not None, codes(report)
+
+
+def start_soak(world, value, on_failure="Rollback"):
+    world.metrics = Gauge()
+    world.metrics.value = value
+    check = f"{{name: queue, query: 'max(queue)', max: 1, onFailure: {on_failure}}}"
+    set_policy(world, f"soak: 20m, timeouts: {{progress: 10m}}, checks: [{check}]")
+    converge(world)
+    world.later(minutes=6)
+    world.poll()
+
+
+def test_a_soaking_rollout_is_measured_in_every_pass_but_planned_only_for_a_new_answer(waiting):
+    start_soak(waiting, 0.0)
+    for value, planned, shown in (
+        (0.25, set(), "0.25"),
+        (None, {"chat"}, "it does not answer"),
+        (None, set(), "it does not answer"),
+        (0.5, {"chat"}, "0.5"),
+        (0.75, set(), "0.75"),
+    ):
+        waiting.later(minutes=1)
+        waiting.metrics.value = value
+        report, names = poll(waiting)
+        assert (names, bool(report.failures)) == (planned, value is None)
+        assert shown in str(chat_of(report).metric_checks["queue"])
+    waiting.later(minutes=10)
+    assert chat_of(poll(waiting)[0]).gate_branch
+
+
+@pytest.mark.parametrize("value", [None, 5.0])
+def test_a_check_that_does_not_pass_makes_the_rollout_stuck_at_its_deadline(waiting, value):
+    start_soak(waiting, value, "Hold")
+    for minutes, planned, is_stuck in ((15, {"chat"}, False), (1, set(), False), (9, {"chat"}, True)):
+        waiting.later(minutes=minutes)
+        report, names = poll(waiting)
+        assert (names, bool(chat_of(report).stuck)) == (planned, is_stuck)
+
+
+def test_a_failed_check_rolls_back_before_a_new_source_commit_is_built(waiting):
+    start_soak(waiting, 0.0)
+    assert poll(waiting)[1] == set()
+    waiting.metrics.value = 5.0
+    waiting.commit({"specs/third.yaml": serving("third")})
+    with patch.object(Reconciler, "reconcile", autospec=True, side_effect=Reconciler.reconcile) as spy:
+        waiting.poll()
+    assert chat_of(spy.call_args.args[0].urgent_report).state.rejected is not None
+
+
+def test_the_presets_of_a_reused_plan_send_the_same_queries_side_by_side(waiting):
+    sent, both_in_flight = [], Barrier(2, timeout=30)
+
+    def answer(query, moments):
+        sent.append((query, tuple(moments)))
+        both_in_flight.wait()
+        return ()
+
+    waiting.metrics = SimpleNamespace(at=answer)
+    checks = "{preset: ttft, max: 1s, engine: vllm}, {preset: itl, max: 1s, engine: vllm}"
+    set_policy(waiting, f"soak: 20m, checks: [{checks}]")
+    converge(waiting)
+    waiting.later(minutes=6)
+    waiting.poll()
+    waiting.later(minutes=1)
+    sent.clear()
+    assert poll(waiting)[1] == set()
+    assert len(sent) == 4
+    assert set(sent[:2]) == set(sent[2:])
 
 
 def test_a_waiting_rollout_keeps_its_slot(waiting):

@@ -294,8 +294,7 @@ def _reset_soak(builder: PlanBuilder) -> PlanBuilder:
 
 def is_past_progress_deadline(inputs: PlanInput, builder: PlanBuilder, gate: Gate | None = None) -> bool:
     """Return whether the rollout has waited for longer than the progress deadline."""
-    waited = inputs.now - timing.waiting_since(inputs, builder, gate)
-    return waited >= timedelta(seconds=builder.policy.timeouts.progress)
+    return inputs.now >= timing.progress_deadline(inputs, builder, gate)
 
 
 def describe_stuck(inputs: PlanInput, builder: PlanBuilder, gate: Gate | None) -> str:
