@@ -2,8 +2,8 @@
 
 Start with `factory.open_forge`, then read `github`, `gitlab` or `gitea`. All requests go through
 `api_client.ForgeApi`, within the budget kept in `rate_limit.ForgeAccount`. `credentials` and `github_app`
-supply tokens, for Git as well as for the API. `issue_comments`, `reviews` and `commit_statuses` handle the
-formats that several forges share, and `permissions` finds what an account lacks.
+supply tokens, for Git as well as for the API. `base`, `issue_comments`, `reviews` and `commit_statuses` have
+the code that several forges share, and `permissions` finds what an account lacks.
 
 `reviews`, `commit_statuses`, `rate_limit` and `github_graphql` do no I/O.
 """

@@ -116,6 +116,10 @@ class ForgeApi:
             self.account.cache_response(url, response)
         return response
 
+    def get(self, path: str, *, tolerate: tuple[int, ...] = (), query: Query = _NO_QUERY) -> Json:
+        """Send a GET request, and return only its body."""
+        return self.request("GET", path, tolerate=tolerate, query=query).value
+
     def pages(self, path: str, **query: str | int) -> Iterator[Json]:
         """Yield the items of a paginated list, fetching each page only when it is needed."""
         page, items_seen, previous_items = 1, 0, None

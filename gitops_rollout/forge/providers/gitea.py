@@ -7,7 +7,7 @@ requests, but a lookup by branch returns only one of them.
 
 import time
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from contextlib import AbstractContextManager
+from dataclasses import replace
 from datetime import datetime
 from fnmatch import fnmatchcase
 from functools import cached_property
@@ -23,13 +23,13 @@ from gitops_rollout.api.pull_request import (
     MissingPermission,
     PullRequest,
     PullRequestContent,
-    PullRequestState,
     ReviewApproval,
     parse_time,
 )
 from gitops_rollout.errors import ForgeChanged, ForgeRefused
 from gitops_rollout.forge.providers import issue_comments, permissions
 from gitops_rollout.forge.providers.api_client import PAGE_SIZE, ForgeApi, Query
+from gitops_rollout.forge.providers.base import GitHubStyleClient, current_request, parse_pull
 from gitops_rollout.forge.providers.commit_statuses import parse_statuses
 from gitops_rollout.forge.providers.gitea_teams import WRITE_PERMISSIONS, GiteaTeams
 from gitops_rollout.forge.providers.issue_comments import int_field, user_login
@@ -56,23 +56,20 @@ def auth_headers(token: str) -> dict[str, str]:
     return {"Authorization": f"token {token}"}
 
 
-class Gitea:
-    """The pull requests into the branch `base` of one Gitea or Forgejo repository.
-
-    The Forge protocol documents the methods. In them, `says` is the title, body, labels and reviewers to set.
-    """
+class Gitea(GitHubStyleClient):
+    """The pull requests into the branch `base` of one Gitea or Forgejo repository."""
 
     def __init__(self, api: ForgeApi, repository: str, base: str, *, forks: bool = False) -> None:
         """`repository` is `owner/name`. No request is sent yet."""
-        self._api, self._base, self._forks = api, base, forks
         self._repo_path = "/api/v1/repos/" + "/".join(quote(part, safe="") for part in repository.split("/"))
+        super().__init__(api, f"{self._repo_path}/pulls", base, forks=forks)
 
     def latest(self) -> Sequence[PullRequest]:
         query: Query = {"state": "all", "sort": "recentupdate", "limit": PAGE_SIZE}
-        response = self._api.request("GET", f"{self._repo_path}/pulls", query=query, tolerate=(404,))
+        response = self._api.request("GET", self._requests_path, query=query, tolerate=(404,))
         if response.status == 404:
             # A repository without commits has no list of pull requests yet.
-            if at(self._api.request("GET", self._repo_path).value, "empty") is True:
+            if at(self._api.get(self._repo_path), "empty") is True:
                 return ()
             raise ForgeRefused("pull requests are switched off there, or our account may not see them")
         page = sequence(response.value)
@@ -100,15 +97,11 @@ class Gitea:
             candidates += [request] if request.branch == branch else []
             if request.number == looked_up.number:
                 break
-        return max(
-            candidates,
-            key=lambda request: (request.state is PullRequestState.OPEN, request.number),
-            default=None,
-        )
+        return current_request(candidates)
 
     def propose(self, branch: str, says: PullRequestContent) -> PullRequest:
         payload = {"base": self._base, "head": branch, "title": _title(says), "body": says.body}
-        response = self._api.request("POST", f"{self._repo_path}/pulls", payload, tolerate=(409,))
+        response = self._api.request("POST", self._requests_path, payload, tolerate=(409,))
         # Concurrent calls each create a pull request (seen on Gitea 1.25). Keep the oldest.
         open_requests = sorted(
             (request for request in self._list_requests("open") if request.branch == branch),
@@ -123,7 +116,7 @@ class Gitea:
         raise ForgeChanged(f"the pull request of {branch} was closed at once")
 
     def revise(self, request: PullRequest, says: PullRequestContent) -> PullRequest:
-        current, path = request.content, f"{self._repo_path}/pulls/{request.number}"
+        current, path = request.content, self._path(request)
         changes: Object = {}
         if (current.title, current.draft) != (says.title, says.draft):
             changes["title"] = _title(says)
@@ -138,15 +131,13 @@ class Gitea:
             )
         if missing := says.reviewers - current.reviewers:
             self.request_reviews(request, missing)
-        return _parse_request(mapping(self._api.request("GET", path).value))
+        return _parse_request(mapping(self._api.get(path)))
 
     def withdraw(self, request: PullRequest) -> None:
-        self._api.request(
-            "PATCH", f"{self._repo_path}/pulls/{request.number}", {"state": "closed"}, tolerate=(412,)
-        )
+        self._api.request("PATCH", self._path(request), {"state": "closed"}, tolerate=(412,))
 
     def reopen(self, request: PullRequest) -> bool:
-        path = f"{self._repo_path}/pulls/{request.number}"
+        path = self._path(request)
         return self._api.request("PATCH", path, {"state": "open"}, tolerate=(409, 412, 422)).status < 300
 
     def closed_by(self, request: PullRequest) -> str | None:
@@ -160,19 +151,16 @@ class Gitea:
         return None if login in ("", self._own_login) else login
 
     def comments(self, request: PullRequest) -> Sequence[Comment]:
-        items = self._api.request("GET", f"{self._repo_path}/issues/{request.number}/comments").value
+        items = self._api.get(f"{self._repo_path}/issues/{request.number}/comments")
         return issue_comments.parse_comments(sequence(items), self._own_login)
-
-    def comment(self, request: PullRequest, body: str, instead: Comment | None = None) -> Comment:
-        return issue_comments.post_comment(self._api, self._repo_path, request, body, instead)
 
     def review_comments(self, request: PullRequest) -> Sequence[Comment]:
         reviews = list(submitted_reviews(self._reviews(request)))
         comments = list(issue_comments.parse_comments(reviews, self._own_login, CommentKind.REVIEW))
         for review in reviews:
             if int_field(review, "comments_count"):
-                path = f"{self._repo_path}/pulls/{request.number}/reviews/{int_field(review, 'id')}/comments"
-                inline = sequence(self._api.request("GET", path).value)
+                path = f"{self._path(request)}/reviews/{int_field(review, 'id')}/comments"
+                inline = sequence(self._api.get(path))
                 comments += issue_comments.parse_comments(inline, self._own_login, CommentKind.INLINE)
         return comments
 
@@ -187,7 +175,7 @@ class Gitea:
     def request_reviews(self, request: PullRequest, reviewers: frozenset[str]) -> Mapping[str, str]:
         valid = (review for review in self._reviews(request) if at(review, "dismissed") is not True)
         need_no_request = {name.lower() for name in (request.author, *map(user_login, valid))}
-        path, refused = f"{self._repo_path}/pulls/{request.number}/requested_reviewers", {}
+        path, refused = f"{self._path(request)}/requested_reviewers", {}
         # One at a time, because Gitea stops at the first name that it refuses.
         for name in sorted(name for name in reviewers if name.lower() not in need_no_request):
             team = name.partition("/")[2]
@@ -214,32 +202,21 @@ class Gitea:
     def requires_review(self, request: PullRequest) -> bool:  # noqa: ARG002
         return int_field(self._branch(), "required_approvals") > 0
 
-    def merged_by(self, request: PullRequest) -> str | None:
-        pull = self._api.request("GET", f"{self._repo_path}/pulls/{request.number}").value
-        return text(at(pull, "merged_by", "login")) or None
-
     def commit_authors(self, commit: str) -> frozenset[str]:
         query = dict.fromkeys(("stat", "verification", "files"), "false")
-        details = self._api.request(
-            "GET", f"{self._repo_path}/git/commits/{commit}", query=query, tolerate=(404, 422)
-        ).value
+        details = self._api.get(f"{self._repo_path}/git/commits/{commit}", query=query, tolerate=(404, 422))
         return frozenset(filter(None, [text(at(details, "author", "login"))]))
 
     def needs_update(self, request: PullRequest) -> bool:  # noqa: ARG002
         # Only administrators see the rule.
         if rule := text(self._branch().get("effective_branch_protection_name")):
             path = f"{self._repo_path}/branch_protections/{quote(rule, safe='')}"
-            if (
-                at(self._api.request("GET", path, tolerate=(403, 404)).value, "block_on_outdated_branch")
-                is True
-            ):
+            if at(self._api.get(path, tolerate=(403, 404)), "block_on_outdated_branch") is True:
                 return True
         return self._merge_style() == "fast-forward-only"
 
     def update_branch(self, request: PullRequest) -> None:
-        self._api.request(
-            "POST", f"{self._repo_path}/pulls/{request.number}/update", query={"style": "merge"}
-        )
+        self._api.request("POST", f"{self._path(request)}/update", query={"style": "merge"})
 
     def set_status(self, commit: str, name: str, outcome: CommitState, words: str, link: str = "") -> None:
         payload = {"context": name, "state": str(outcome), "description": words, "target_url": link}
@@ -253,21 +230,14 @@ class Gitea:
             return missing
         payload = {"Do": self._merge_style(), "head_commit_id": request.commit}
         for _ in range(_MERGE_TRIES):
-            response = self._api.request(
-                "POST", f"{self._repo_path}/pulls/{request.number}/merge", payload, tolerate=(405,)
-            )
-            blocker = (
-                self._api.sanitize(at(response.value, "message")) or "it waits"
-                if response.status == 405
-                else ""
-            )
+            response = self._api.request("POST", f"{self._path(request)}/merge", payload, tolerate=(405,))
+            if response.status != 405:
+                return ""
+            blocker = self._api.sanitize(at(response.value, "message")) or "it waits"
             if "try again later" not in blocker:
                 return blocker
             time.sleep(_MERGE_PAUSE)
         return "Gitea is still checking it, or it conflicts with the branch"
-
-    def ref(self, request: PullRequest) -> str:
-        return f"refs/pull/{request.number}/head"
 
     def may_write(self, login: str) -> bool:
         path = f"{self._repo_path}/collaborators/{quote(login, safe='')}/permission"
@@ -309,22 +279,13 @@ class Gitea:
             required_statuses=frozenset(map(text, sequence(statuses))),
         )
 
-    def own_login(self) -> str:
-        return self._own_login
-
-    def urgently(self) -> AbstractContextManager[None]:
-        return self._api.urgently()
-
-    def close(self) -> None:
-        self._api.close()
-
     @cached_property
     def _own_login(self) -> str:
-        return text(at(self._api.request("GET", "/api/v1/user").value, "login"))
+        return text(at(self._api.get("/api/v1/user"), "login"))
 
     def _list_requests(self, state: str) -> Iterator[PullRequest]:
         query = {"state": state, "sort": "recentupdate"}
-        return self._parse_matching(self._api.pages(f"{self._repo_path}/pulls", **query))
+        return self._parse_matching(self._api.pages(self._requests_path, **query))
 
     def _parse_matching(self, items: Iterable[Json]) -> Iterator[PullRequest]:
         """Parse the pull requests into the base branch, skipping those from forks unless `forks` is set."""
@@ -343,15 +304,8 @@ class Gitea:
         ).value
         return int_field(mapping(created), "id")
 
-    def _reviews(self, request: PullRequest) -> Iterator[Json]:
-        return self._api.pages(f"{self._repo_path}/pulls/{request.number}/reviews")
-
-    def _branch(self) -> Object:
-        path = f"{self._repo_path}/branches/{quote(self._base, safe='')}"
-        return mapping(self._api.request("GET", path, tolerate=(404,)).value)
-
     def _merge_style(self) -> str:
-        settings = mapping(self._api.request("GET", self._repo_path).value)
+        settings = mapping(self._api.get(self._repo_path))
         return next((style for style, allows in _MERGE_STYLES.items() if settings.get(allows)), "merge")
 
     def _unmet_rule(self, request: PullRequest) -> str:
@@ -394,25 +348,12 @@ def _title(content: PullRequestContent) -> str:
 
 
 def _parse_request(value: Object) -> PullRequest:
-    title, merged = text(value.get("title")), value.get("merged") is True
+    request = parse_pull(value, is_merged=value.get("merged") is True)
+    title = request.content.title
     prefix = next((marker for marker in _DRAFT_PREFIXES if title.upper().startswith(marker)), "")
-    unmerged_state = PullRequestState.CLOSED if value.get("state") == "closed" else PullRequestState.OPEN
-    state = PullRequestState.MERGED if merged else unmerged_state
-    reviewers = frozenset(text(at(user, "login")) for user in sequence(value.get("requested_reviewers")))
-    return PullRequest(
-        number=int_field(value, "number"),
-        url=text(value.get("html_url")),
-        branch=text(at(value, "head", "label")) or text(at(value, "head", "ref")),
-        commit=text(at(value, "head", "sha")),
-        state=state,
-        content=PullRequestContent(
-            title[len(prefix) :].lstrip(),
-            text(value.get("body")),
-            bool(prefix),
-            frozenset(text(at(label, "name")) for label in sequence(value.get("labels"))),
-            reviewers,
-        ),
-        updated=text(value.get("updated_at")),
-        author=user_login(value),
+    return replace(
+        request,
+        branch=text(at(value, "head", "label")) or request.branch,
+        content=replace(request.content, title=title[len(prefix) :].lstrip(), draft=bool(prefix)),
         locked=value.get("is_locked") is True,
     )

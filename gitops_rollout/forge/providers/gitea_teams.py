@@ -31,7 +31,7 @@ class GiteaTeams:
     def allow_push(self, login: str) -> bool:
         """Check whether a team lets the user push. Raises ForgeRefused if Gitea does not reveal enough."""
         # 405: the repository belongs to a user and has no teams.
-        listed = self.api.request("GET", f"{self.repository_path}/teams", tolerate=(404, 405)).value
+        listed = self.api.get(f"{self.repository_path}/teams", tolerate=(404, 405))
         teams = [team for team in map(mapping, sequence(listed)) if _makes_assignable(team)]
         if not any(map(_may_push, teams)) or not self._is_assignable(login):
             return False
@@ -52,7 +52,7 @@ class GiteaTeams:
         )
 
     def _is_assignable(self, login: str) -> bool:
-        assignees = sequence(self.api.request("GET", f"{self.repository_path}/assignees").value)
+        assignees = sequence(self.api.get(f"{self.repository_path}/assignees"))
         return any(text(at(user, "login")) == login for user in assignees)
 
     def _has_member(self, team: Object, login: str) -> bool | None:
@@ -66,7 +66,7 @@ class GiteaTeams:
     def _recent_writers(self) -> Iterator[str]:
         """Yield the users who merged a pull request or submitted an official review within the last day."""
         query: Query = {"state": "all", "sort": "recentupdate", "limit": PAGE_SIZE}
-        page = sequence(self.api.request("GET", f"{self.repository_path}/pulls", query=query).value)
+        page = sequence(self.api.get(f"{self.repository_path}/pulls", query=query))
         requests = [request for request in map(mapping, page) if _is_recent(request.get("updated_at"))]
         for request in requests:
             if _is_recent(request.get("merged_at")):

@@ -10,7 +10,8 @@ A pull request cannot be reopened after its branch was re-created.
 """
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from contextlib import AbstractContextManager, suppress
+from contextlib import suppress
+from dataclasses import replace
 from datetime import datetime
 from functools import cached_property
 from urllib.parse import quote, urlsplit
@@ -32,6 +33,7 @@ from gitops_rollout.errors import ForgeChanged, ForgeRefused, ForgeUnavailable
 from gitops_rollout.forge.providers import github_graphql as queries
 from gitops_rollout.forge.providers import issue_comments, permissions
 from gitops_rollout.forge.providers.api_client import PAGE_SIZE, ForgeApi, Query
+from gitops_rollout.forge.providers.base import GitHubStyleClient, current_request, first_merged, parse_pull
 from gitops_rollout.forge.providers.commit_statuses import parse_statuses
 from gitops_rollout.forge.providers.issue_comments import int_field, user_login
 from gitops_rollout.forge.providers.reviews import latest_verdicts, submitted_reviews
@@ -78,24 +80,24 @@ def rest_prefix(url: str) -> str:
     return "" if is_cloud(url) else "/api/v3"
 
 
-class GitHub:
-    """The pull requests into the branch `base` of one GitHub repository.
+def repository_path(url: str, repository: str) -> str:
+    owner, _, name = repository.partition("/")
+    return f"{rest_prefix(url)}/repos/{quote(owner, safe='')}/{quote(name, safe='')}"
 
-    The Forge protocol documents the methods. In them, `says` is the title, body, labels and reviewers to set.
-    """
+
+class GitHub(GitHubStyleClient):
+    """The pull requests into the branch `base` of one GitHub repository."""
 
     def __init__(self, api: ForgeApi, repository: str, base: str, *, forks: bool = False) -> None:
         """`repository` is `owner/name`. No request is sent yet."""
-        self._api, self._base, self._forks = api, base, forks
         self._owner, _, self._name = repository.partition("/")
-        self._repo_path = (
-            f"{rest_prefix(api.url)}/repos/{quote(self._owner, safe='')}/{quote(self._name, safe='')}"
-        )
+        self._repo_path = repository_path(api.url, repository)
+        super().__init__(api, f"{self._repo_path}/pulls", base, forks=forks)
 
     def latest(self) -> Sequence[PullRequest]:
         order: Query = {"sort": "updated", "direction": "desc", "per_page": PAGE_SIZE}
         query: Query = {"state": "all", "base": self._base, **order}
-        page = sequence(self._api.request("GET", f"{self._repo_path}/pulls", query=query).value)
+        page = sequence(self._api.get(self._requests_path, query=query))
         by_number = {request.number: request for request in self._parse_matching(page)}
         if len(page) >= PAGE_SIZE:  # open pull requests without recent updates may be on later pages
             by_number |= {request.number: request for request in self._list_requests(state="open")}
@@ -105,29 +107,12 @@ class GitHub:
         return self._list_requests(state="all", sort="updated", direction="desc")
 
     def merged_request(self, commit: str) -> PullRequest | None:
-        items = self._api.request(
-            "GET", f"{self._repo_path}/commits/{commit}/pulls", tolerate=(404, 409, 422)
-        ).value
-        return next(
-            (
-                request
-                for request in self._parse_matching(sequence(items))
-                if request.state is PullRequestState.MERGED
-            ),
-            None,
-        )
+        items = self._api.get(f"{self._repo_path}/commits/{commit}/pulls", tolerate=(404, 409, 422))
+        return first_merged(self._parse_matching(sequence(items)))
 
     def find(self, branch: str) -> PullRequest | None:
-        candidates = [
-            request
-            for request in self._list_requests(state="all", head=f"{self._owner}:{branch}")
-            if request.branch == branch
-        ]
-        return max(
-            candidates,
-            key=lambda request: (request.state is PullRequestState.OPEN, request.number),
-            default=None,
-        )
+        requests = self._list_requests(state="all", head=f"{self._owner}:{branch}")
+        return current_request(request for request in requests if request.branch == branch)
 
     def propose(self, branch: str, says: PullRequestContent) -> PullRequest:
         payload = {
@@ -137,7 +122,7 @@ class GitHub:
             "body": says.body,
             "draft": says.draft,
         }
-        response = self._api.request("POST", f"{self._repo_path}/pulls", payload, tolerate=(422,))
+        response = self._api.request("POST", self._requests_path, payload, tolerate=(422,))
         if response.status != 422:
             return self.revise(self._parse_request(mapping(response.value)), says)
         existing = self.find(branch)
@@ -148,7 +133,7 @@ class GitHub:
         return self.revise(existing, says)
 
     def revise(self, request: PullRequest, says: PullRequestContent) -> PullRequest:
-        current, path = request.content, f"{self._repo_path}/pulls/{request.number}"
+        current, path = request.content, self._path(request)
         changes = {"title": says.title} if current.title != says.title else {}
         changes |= {"body": says.body} if current.body != says.body else {}
         try:
@@ -156,7 +141,7 @@ class GitHub:
                 self._api.request("PATCH", path, changes)
         finally:  # a merge depends on the draft state, but not on the text
             if current.draft != says.draft:
-                node_id = text(at(self._api.request("GET", path).value, "node_id"))
+                node_id = text(at(self._api.get(path), "node_id"))
                 self._graphql(queries.DRAFT if says.draft else queries.READY, id=node_id)
         if missing := current.missing_labels(says.labels):
             self._api.request(
@@ -164,18 +149,14 @@ class GitHub:
             )
         if missing := says.reviewers - current.reviewers:
             self.request_reviews(request, missing)
-        return self._parse_request(mapping(self._api.request("GET", path).value))
+        return self._parse_request(mapping(self._api.get(path)))
 
     def withdraw(self, request: PullRequest) -> None:
-        self._api.request(
-            "PATCH", f"{self._repo_path}/pulls/{request.number}", {"state": "closed"}, tolerate=(422,)
-        )
+        self._api.request("PATCH", self._path(request), {"state": "closed"}, tolerate=(422,))
 
     def reopen(self, request: PullRequest) -> bool:
         # GitHub cannot reopen a pull request whose branch was deleted or force-pushed after it was closed.
-        response = self._api.request(
-            "PATCH", f"{self._repo_path}/pulls/{request.number}", {"state": "open"}, tolerate=(422,)
-        )
+        response = self._api.request("PATCH", self._path(request), {"state": "open"}, tolerate=(422,))
         return response.status < 300
 
     def closed_by(self, request: PullRequest) -> str | None:
@@ -190,15 +171,12 @@ class GitHub:
         items = self._api.pages(f"{self._repo_path}/issues/{request.number}/comments")
         return issue_comments.parse_comments(items, self._own_login)
 
-    def comment(self, request: PullRequest, body: str, instead: Comment | None = None) -> Comment:
-        return issue_comments.post_comment(self._api, self._repo_path, request, body, instead)
-
     def review_comments(self, request: PullRequest) -> Sequence[Comment]:
         reviews = list(submitted_reviews(self._reviews(request)))
         if not reviews:  # every inline comment belongs to a review
             return ()
         review_ids = {int_field(review, "id") for review in reviews}
-        items = map(mapping, self._api.pages(f"{self._repo_path}/pulls/{request.number}/comments"))
+        items = map(mapping, self._api.pages(f"{self._path(request)}/comments"))
         inline = [comment for comment in items if int_field(comment, "pull_request_review_id") in review_ids]
         return (
             *issue_comments.parse_comments(reviews, self._own_login, CommentKind.REVIEW),
@@ -235,20 +213,16 @@ class GitHub:
             any(mapping(rule).values()) for rule in (at(pull, "baseRef", "refUpdateRule"), *rulesets)
         )
 
-    def merged_by(self, request: PullRequest) -> str | None:
-        pull = self._api.request("GET", f"{self._repo_path}/pulls/{request.number}").value
-        return text(at(pull, "merged_by", "login")) or None
-
     def commit_authors(self, commit: str) -> frozenset[str]:
-        details = self._api.request("GET", f"{self._repo_path}/commits/{commit}", tolerate=(404, 422)).value
+        details = self._api.get(f"{self._repo_path}/commits/{commit}", tolerate=(404, 422))
         return frozenset(filter(None, [text(at(details, "author", "login"))]))
 
     def needs_update(self, request: PullRequest) -> bool:
-        pull = self._api.request("GET", f"{self._repo_path}/pulls/{request.number}").value
+        pull = self._api.get(self._path(request))
         return at(pull, "mergeable_state") == "behind"
 
     def update_branch(self, request: PullRequest) -> None:
-        path = f"{self._repo_path}/pulls/{request.number}/update-branch"
+        path = f"{self._path(request)}/update-branch"
         self._api.request("PUT", path, {"expected_head_sha": request.commit})
 
     def set_status(self, commit: str, name: str, outcome: CommitState, words: str, link: str = "") -> None:
@@ -271,17 +245,12 @@ class GitHub:
         if blocker := _merge_blocker(pull):
             return blocker
         payload = {"sha": request.commit, "merge_method": _merge_method(mapping(settings))}
-        response = self._api.request(
-            "PUT", f"{self._repo_path}/pulls/{request.number}/merge", payload, tolerate=(405,)
-        )
+        response = self._api.request("PUT", f"{self._path(request)}/merge", payload, tolerate=(405,))
         return self._error_message(response.value) if response.status == 405 else ""
-
-    def ref(self, request: PullRequest) -> str:
-        return f"refs/pull/{request.number}/head"
 
     def may_write(self, login: str) -> bool:
         path = f"{self._repo_path}/collaborators/{quote(login, safe='')}/permission"
-        permission = text(at(self._api.request("GET", path, tolerate=(404,)).value, "permission"))
+        permission = text(at(self._api.get(path, tolerate=(404,)), "permission"))
         return permission in ("admin", "write")
 
     def may_publish(self) -> bool | None:
@@ -293,9 +262,7 @@ class GitHub:
             return None
         with suppress(ForgeRefused):
             rulesets = {int_field(rule, "ruleset_id") for rule in self._ruleset_rules()}
-            details = (
-                self._api.request("GET", f"{self._repo_path}/rulesets/{id_}").value for id_ in rulesets
-            )
+            details = (self._api.get(f"{self._repo_path}/rulesets/{id_}") for id_ in rulesets)
             if rulesets and all(at(item, "current_user_can_bypass") in _BYPASS_MODES for item in details):
                 return True
         return None
@@ -336,22 +303,9 @@ class GitHub:
         protected = is_classic or bool(rules)
         return BranchRules(protected, protected and not stops_pushes, reviewed, frozenset(statuses))
 
-    def own_login(self) -> str:
-        return self._own_login
-
-    def urgently(self) -> AbstractContextManager[None]:
-        return self._api.urgently()
-
-    def close(self) -> None:
-        self._api.close()
-
     @cached_property
     def _own_login(self) -> str:
         return text(at(self._graphql(queries.VIEWER), "viewer", "login"))
-
-    def _branch(self) -> Object:
-        path = f"{self._repo_path}/branches/{quote(self._base, safe='')}"
-        return mapping(self._api.request("GET", path, tolerate=(404,)).value)
 
     def _lacks_label(self, name: str) -> bool:
         path = f"{self._repo_path}/labels/{quote(name, safe='')}"
@@ -363,7 +317,7 @@ class GitHub:
         return list(map(mapping, self._api.pages(path)))
 
     def _list_requests(self, **query: str) -> Iterator[PullRequest]:
-        return self._parse_matching(self._api.pages(f"{self._repo_path}/pulls", base=self._base, **query))
+        return self._parse_matching(self._api.pages(self._requests_path, base=self._base, **query))
 
     def _parse_matching(self, items: Iterable[Json]) -> Iterator[PullRequest]:
         """Parse the pull requests into the base branch, skipping those from forks unless `forks` is set."""
@@ -373,24 +327,9 @@ class GitHub:
                 yield self._parse_request(value)
 
     def _parse_request(self, value: Object) -> PullRequest:
-        teams = (f"{self._owner}/{text(at(team, 'slug'))}" for team in sequence(value.get("requested_teams")))
-        users = (text(at(user, "login")) for user in sequence(value.get("requested_reviewers")))
-        content = PullRequestContent(
-            text(value.get("title")),
-            text(value.get("body")),
-            value.get("draft") is True,
-            frozenset(text(at(label, "name")) for label in sequence(value.get("labels"))),
-            frozenset((*users, *teams)),
-        )
-        branch, commit = text(at(value, "head", "ref")), text(at(value, "head", "sha"))
-        number, url = int_field(value, "number"), text(value.get("html_url"))
-        updated, locked = text(value.get("updated_at")), value.get("locked") is True
-        return PullRequest(
-            number, url, branch, commit, _state(value), content, updated, user_login(value), locked
-        )
-
-    def _reviews(self, request: PullRequest) -> Iterator[Json]:
-        return self._api.pages(f"{self._repo_path}/pulls/{request.number}/reviews")
+        request = parse_pull(value, is_merged=value.get("merged_at") is not None)
+        teams = {f"{self._owner}/{text(at(team, 'slug'))}" for team in sequence(value.get("requested_teams"))}
+        return replace(request, content=replace(request.content, reviewers=request.content.reviewers | teams))
 
     def _request_reviewers(self, request: PullRequest, names: Sequence[str]) -> dict[str, str]:
         """Request reviews, and return the reason for each name that GitHub refuses.
@@ -403,7 +342,7 @@ class GitHub:
             "reviewers": [name for name in names if "/" not in name],
             "team_reviewers": [name.partition("/")[2] for name in names if "/" in name],
         }
-        path = f"{self._repo_path}/pulls/{request.number}/requested_reviewers"
+        path = f"{self._path(request)}/requested_reviewers"
         response = self._api.request("POST", path, payload, tolerate=(422,))
         if response.status != 422:
             return {}
@@ -465,9 +404,7 @@ def _merge_blocker(pull: Object) -> str:
 def _merge_method(settings: Object) -> str:
     """Choose the first of merge, squash and rebase that the repository and the branch rules allow."""
     base = at(settings, "pullRequest", "baseRef")
-    allowed = [
-        name for name in ("merge", "squash", "rebase") if settings.get(_MERGE_METHOD_SETTINGS[name]) is True
-    ]
+    allowed = [name for name, setting in _MERGE_METHOD_SETTINGS.items() if settings.get(setting) is True]
     linear = at(base, "refUpdateRule", "requiresLinearHistory") is True
     for rule in sequence(at(base, "rules", "nodes")):
         linear = linear or text(at(rule, "type")) == "REQUIRED_LINEAR_HISTORY"
@@ -482,9 +419,3 @@ _MERGE_METHOD_SETTINGS = {
     "squash": "squashMergeAllowed",
     "rebase": "rebaseMergeAllowed",
 }
-
-
-def _state(value: Object) -> PullRequestState:
-    if value.get("merged_at") is not None:
-        return PullRequestState.MERGED
-    return PullRequestState.CLOSED if value.get("state") == "closed" else PullRequestState.OPEN

@@ -12,12 +12,11 @@ from dataclasses import dataclass, field
 from functools import cache
 from pathlib import Path
 from threading import Lock
-from urllib.parse import quote
 
 from gitops_rollout.api.json_values import Object, at, mapping, text
 from gitops_rollout.errors import CredentialsRefused, ForgeRefused, ForgeUnavailable, RemoteUnavailable
 from gitops_rollout.forge.providers.api_client import ForgeApi
-from gitops_rollout.forge.providers.github import api_url, auth_headers, rest_prefix
+from gitops_rollout.forge.providers.github import api_url, auth_headers, repository_path, rest_prefix
 
 _RENEW_AFTER_SECONDS, _RETRY_AFTER_SECONDS = 600, 300
 _VALID_SECONDS = 3600
@@ -75,10 +74,9 @@ class AppToken:
         """Look up the App's installation on the repository, and request a new token for it."""
         app, url = self.app, api_url(self.app.server)
         api = ForgeApi(url, _AppJwt(app, self.clock), auth_headers, _TIMEOUT_SECONDS, app.ca_file)
-        owner, _, name = app.repository.partition("/")
+        _, _, name = app.repository.partition("/")
         try:
-            path = f"{rest_prefix(url)}/repos/{quote(owner, safe='')}/{quote(name, safe='')}/installation"
-            installation = at(api.request("GET", path).value, "id")
+            installation = at(api.get(f"{repository_path(url, app.repository)}/installation"), "id")
             response = api.request(
                 "POST",
                 f"{rest_prefix(url)}/app/installations/{installation}/access_tokens",

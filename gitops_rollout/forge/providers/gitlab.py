@@ -11,7 +11,6 @@ request (unverified).
 
 import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from contextlib import AbstractContextManager
 from datetime import datetime, timedelta
 from fnmatch import fnmatchcase
 from functools import cached_property
@@ -33,8 +32,9 @@ from gitops_rollout.api.pull_request import (
 from gitops_rollout.errors import ForgeChanged, ForgeRefused
 from gitops_rollout.forge.providers import permissions
 from gitops_rollout.forge.providers.api_client import PAGE_SIZE, ForgeApi, Query
+from gitops_rollout.forge.providers.base import ForgeClient, current_request, first_merged
 from gitops_rollout.forge.providers.commit_statuses import parse_statuses
-from gitops_rollout.forge.providers.issue_comments import explaining_lock
+from gitops_rollout.forge.providers.issue_comments import explaining_lock, int_field
 
 _DRAFT = "Draft: "
 _DRAFT_PREFIXES = re.compile(r"^\s*(\[draft\]|draft:|\(draft\))\s*", re.IGNORECASE)
@@ -72,22 +72,18 @@ def auth_headers(token: str) -> dict[str, str]:
     return {"Authorization": f"Bearer {token}"}
 
 
-class GitLab:
-    """The merge requests into the branch `base` of one GitLab project.
-
-    The Forge protocol documents the methods. In them, `says` is the title, body, labels and reviewers to set.
-    """
+class GitLab(ForgeClient):
+    """The merge requests into the branch `base` of one GitLab project."""
 
     def __init__(self, api: ForgeApi, repository: str, base: str, *, forks: bool = False) -> None:
         """`repository` is the project's full path, including its groups. No request is sent yet."""
-        self._api, self._base, self._forks = api, base, forks
         self._project_path = f"/api/v4/projects/{quote(repository, safe='')}"
-        self._requests_path = f"{self._project_path}/merge_requests"
+        super().__init__(api, f"{self._project_path}/merge_requests", base, forks=forks)
 
     def latest(self) -> Sequence[PullRequest]:
         order: Query = {"order_by": "updated_at", "sort": "desc", "per_page": PAGE_SIZE}
         query: Query = {"state": "all", "target_branch": self._base, **order}
-        page = sequence(self._api.request("GET", self._requests_path, query=query).value)
+        page = sequence(self._api.get(self._requests_path, query=query))
         by_number = {request.number: request for request in self._parse_matching(page)}
         if len(page) >= PAGE_SIZE:  # open merge requests without recent updates may be on later pages
             by_number |= {request.number: request for request in self._list_requests(state="opened")}
@@ -101,22 +97,10 @@ class GitLab:
             "GET", f"{self._project_path}/repository/commits/{commit}/merge_requests", tolerate=(404,)
         )
         into_base = (value for value in sequence(items.value) if at(value, "target_branch") == self._base)
-        return next(
-            (
-                request
-                for request in self._parse_matching(into_base)
-                if request.state is PullRequestState.MERGED
-            ),
-            None,
-        )
+        return first_merged(self._parse_matching(into_base))
 
     def find(self, branch: str) -> PullRequest | None:
-        candidates = self._list_requests(state="all", source_branch=branch)
-        return max(
-            candidates,
-            key=lambda request: (request.state is PullRequestState.OPEN, request.number),
-            default=None,
-        )
+        return current_request(self._list_requests(state="all", source_branch=branch))
 
     def propose(self, branch: str, says: PullRequestContent) -> PullRequest:
         payload = {"source_branch": branch, "target_branch": self._base, **_request_fields(says)}
@@ -136,35 +120,31 @@ class GitLab:
             changes["add_labels"] = ",".join(sorted(missing))
         if says.reviewers:
             self.request_reviews(request, says.reviewers)
-        path = f"{self._requests_path}/{request.number}"
+        path = self._path(request)
         if changes:
             return _parse_request(mapping(self._api.request("PUT", path, changes).value))
-        return _parse_request(mapping(self._api.request("GET", path).value))
+        return _parse_request(mapping(self._api.get(path)))
 
     def withdraw(self, request: PullRequest) -> None:
-        self._api.request("PUT", f"{self._requests_path}/{request.number}", {"state_event": "close"})
+        self._api.request("PUT", self._path(request), {"state_event": "close"})
 
     def reopen(self, request: PullRequest) -> bool:
-        path, refusals = f"{self._requests_path}/{request.number}", (400, 409, 422)
+        path, refusals = self._path(request), (400, 409, 422)
         response = self._api.request("PUT", path, {"state_event": "reopen"}, tolerate=refusals)
         return text(at(response.value, "state")) == "opened"
 
     def closed_by(self, request: PullRequest) -> str | None:
-        closer = mapping(
-            at(self._api.request("GET", f"{self._requests_path}/{request.number}").value, "closed_by")
-        )
+        closer = mapping(at(self._api.get(self._path(request)), "closed_by"))
         name = text(closer.get("username"))
         if name in ("", self._own_login):
             return None
         # A user who is hidden or deleted counts as a person.
-        user = self._api.request(
-            "GET", f"/api/v4/users/{_int_field(closer, 'id')}", tolerate=(403, 404)
-        ).value
+        user = self._api.get(f"/api/v4/users/{int_field(closer, 'id')}", tolerate=(403, 404))
         return None if at(user, "bot") is True else name
 
     def comments(self, request: PullRequest) -> Sequence[Comment]:
         order = {"order_by": "created_at", "sort": "asc"}
-        notes = map(mapping, self._api.pages(f"{self._requests_path}/{request.number}/notes", **order))
+        notes = map(mapping, self._api.pages(f"{self._path(request)}/notes", **order))
         return tuple(
             _parse_comment(note, _author(note) == self._own_login)
             for note in notes
@@ -172,7 +152,7 @@ class GitLab:
         )
 
     def comment(self, request: PullRequest, body: str, instead: Comment | None = None) -> Comment:
-        path, payload = f"{self._requests_path}/{request.number}/notes", {"body": _escape_quick_actions(body)}
+        path, payload = f"{self._path(request)}/notes", {"body": _escape_quick_actions(body)}
         with explaining_lock(request):
             if instead is None:
                 response = self._api.request("POST", path, payload)
@@ -193,8 +173,8 @@ class GitLab:
         if request.content.reviewers:  # some editions take only one reviewer: keep whoever was chosen
             return {}
         users = {name: self._find_user(name) for name in sorted(reviewers)}
-        if numbers := [_int_field(user_record, "id") for user_record in users.values() if user_record]:
-            self._api.request("PUT", f"{self._requests_path}/{request.number}", {"reviewer_ids": numbers})
+        if numbers := [int_field(user_record, "id") for user_record in users.values() if user_record]:
+            self._api.request("PUT", self._path(request), {"reviewer_ids": numbers})
         return {name: "there is no such user" for name, user_record in users.items() if not user_record}
 
     def approvals(self, request: PullRequest) -> Sequence[ReviewApproval]:
@@ -206,32 +186,30 @@ class GitLab:
         return frozenset()  # the REST API neither lists reset approvals nor requests a review again
 
     def requires_review(self, request: PullRequest) -> bool:
-        return _int_field(self._approval_state(request), "approvals_required") > 0
+        return int_field(self._approval_state(request), "approvals_required") > 0
 
     def merged_by(self, request: PullRequest) -> str | None:
-        merge_request = self._api.request("GET", f"{self._requests_path}/{request.number}").value
+        merge_request = self._api.get(self._path(request))
         return text(at(merge_request, "merge_user", "username")) or None
 
     def commit_authors(self, commit: str) -> frozenset[str]:
-        details = self._api.request(
-            "GET", f"{self._project_path}/repository/commits/{commit}", tolerate=(404,)
-        ).value
+        details = self._api.get(f"{self._project_path}/repository/commits/{commit}", tolerate=(404,))
         mail = text(at(details, "author_email"))
         if private := _PRIVATE_MAIL.match(mail):
             return frozenset({private[1]})
         if "@" not in mail:
             return frozenset()
         # A search for a full address matches exactly: a user's public address, or any for administrators.
-        users = sequence(self._api.request("GET", "/api/v4/users", query={"search": mail}).value)
+        users = sequence(self._api.get("/api/v4/users", query={"search": mail}))
         return frozenset(text(at(user, "username")) for user in users)
 
     def needs_update(self, request: PullRequest) -> bool:
-        merge_request = self._api.request("GET", f"{self._requests_path}/{request.number}").value
+        merge_request = self._api.get(self._path(request))
         return at(merge_request, "detailed_merge_status") == "need_rebase"
 
     def update_branch(self, request: PullRequest) -> None:
         # 409: a rebase is already in progress.
-        self._api.request("PUT", f"{self._requests_path}/{request.number}/rebase", {}, tolerate=(409,))
+        self._api.request("PUT", f"{self._path(request)}/rebase", {}, tolerate=(409,))
 
     def set_status(self, commit: str, name: str, outcome: CommitState, words: str, link: str = "") -> None:
         payload = {"name": name, "state": _OUTCOMES[outcome], "description": words[:_MAX_STATUS_CHARS]}
@@ -248,16 +226,14 @@ class GitLab:
         return parse_statuses(self._api.pages(f"{self._project_path}/repository/commits/{commit}/statuses"))
 
     def merge(self, request: PullRequest) -> str:
-        path = f"{self._requests_path}/{request.number}"
-        current = mapping(self._api.request("GET", path).value)
+        path = self._path(request)
+        current = mapping(self._api.get(path))
         if text(current.get("sha")) != request.commit:
             raise ForgeChanged(f"the branch of !{request.number} has moved")
         if (status := text(current.get("detailed_merge_status"))) not in _MERGEABLE_STATUSES:
             return _MERGE_BLOCKERS.get(status, f"GitLab says {status.replace('_', ' ')}")
-        project, payload = (
-            mapping(self._api.request("GET", self._project_path).value),
-            Object(sha=request.commit),
-        )
+        project = mapping(self._api.get(self._project_path))
+        payload = Object(sha=request.commit)
         if project.get("squash_option") == "always":
             payload["squash"] = True
         if project.get("merge_trains_enabled") is True:
@@ -273,14 +249,14 @@ class GitLab:
     def may_write(self, login: str) -> bool:
         if not (user_record := self._find_user(login)):
             return False
-        member = self._api.request(
-            "GET", f"{self._project_path}/members/all/{_int_field(user_record, 'id')}", tolerate=(404,)
-        ).value
-        return _int_field(mapping(member), "access_level") >= _DEVELOPER
+        member = self._api.get(
+            f"{self._project_path}/members/all/{int_field(user_record, 'id')}", tolerate=(404,)
+        )
+        return int_field(mapping(member), "access_level") >= _DEVELOPER
 
     def may_publish(self) -> bool | None:
         path = f"{self._project_path}/repository/branches/{quote(self._base, safe='')}"
-        can_push = at(self._api.request("GET", path, tolerate=(404,)).value, "can_push")
+        can_push = at(self._api.get(path, tolerate=(404,)), "can_push")
         return can_push if isinstance(can_push, bool) else None
 
     def missing_permissions(
@@ -291,7 +267,7 @@ class GitLab:
         return permissions.of_gitlab(self._api, self._project_path)
 
     def branch_rules(self) -> BranchRules:
-        project = mapping(self._api.request("GET", self._project_path).value)
+        project = mapping(self._api.get(self._project_path))
         protections = self._covering(self._api.pages(f"{self._project_path}/protected_branches"))
         # Of several rules for one branch, the most permissive applies.
         push_levels = [level for rule in protections for level in sequence(at(rule, "push_access_levels"))]
@@ -302,18 +278,9 @@ class GitLab:
             requires_pipeline=project.get("only_allow_merge_if_pipeline_succeeds") is True,
         )
 
-    def own_login(self) -> str:
-        return self._own_login
-
-    def urgently(self) -> AbstractContextManager[None]:
-        return self._api.urgently()
-
-    def close(self) -> None:
-        self._api.close()
-
     @cached_property
     def _own_login(self) -> str:
-        return text(at(self._api.request("GET", "/api/v4/user").value, "username"))
+        return text(at(self._api.get("/api/v4/user"), "username"))
 
     def _list_requests(self, **query: str) -> Iterator[PullRequest]:
         return self._parse_matching(self._api.pages(self._requests_path, target_branch=self._base, **query))
@@ -336,12 +303,12 @@ class GitLab:
             return None
         for rule in map(mapping, sequence(response.value)):  # the Community Edition has none: 404
             branches = sequence(rule.get("protected_branches"))
-            if _int_field(rule, "approvals_required") and (not branches or self._covering(branches)):
+            if int_field(rule, "approvals_required") and (not branches or self._covering(branches)):
                 return True
         return False
 
     def _approval_state(self, request: PullRequest) -> Object:
-        return mapping(self._api.request("GET", f"{self._requests_path}/{request.number}/approvals").value)
+        return mapping(self._api.get(f"{self._path(request)}/approvals"))
 
     def _join_train(self, request: PullRequest, payload: Object) -> str:
         train = f"{self._project_path}/merge_trains/merge_requests/{request.number}"
@@ -353,9 +320,7 @@ class GitLab:
 
     def _find_user(self, login: str) -> Object:
         """Find a user by login; return an empty object if there is none."""
-        users = map(
-            mapping, sequence(self._api.request("GET", "/api/v4/users", query={"username": login}).value)
-        )
+        users = map(mapping, sequence(self._api.get("/api/v4/users", query={"username": login})))
         return next((user for user in users if text(user.get("username")).lower() == login.lower()), {})
 
     def _status_state(self, commit: str, name: str) -> str:
@@ -364,7 +329,7 @@ class GitLab:
         GitLab answers 400 when a status is set to the state it already has.
         """
         path = f"{self._project_path}/repository/commits/{commit}/statuses"
-        statuses = sequence(self._api.request("GET", path, query={"name": name}).value)
+        statuses = sequence(self._api.get(path, query={"name": name}))
         return text(at(statuses[0], "status")) if statuses else ""
 
     def _error_message(self, value: Json) -> str:
@@ -406,7 +371,7 @@ def _parse_request(value: Object) -> PullRequest:
         frozenset(text(at(user, "username")) for user in sequence(value.get("reviewers"))),
     )
     state = _STATES.get(text(value.get("state")), PullRequestState.OPEN)
-    number, url = _int_field(value, "iid"), text(value.get("web_url"))
+    number, url = int_field(value, "iid"), text(value.get("web_url"))
     branch, commit = text(value.get("source_branch")), text(value.get("sha"))
     updated, locked = text(value.get("updated_at")), value.get("discussion_locked") is True
     return PullRequest(number, url, branch, commit, state, content, updated, _author(value), locked)
@@ -414,13 +379,8 @@ def _parse_request(value: Object) -> PullRequest:
 
 def _parse_comment(note: Object, ours: bool) -> Comment:
     body, updated = _unescape_quick_actions(note.get("body")), text(note.get("updated_at"))
-    return Comment(_int_field(note, "id"), _author(note), body, ours, updated=updated)
+    return Comment(int_field(note, "id"), _author(note), body, ours, updated=updated)
 
 
 def _author(note: Object) -> str:
     return text(at(note, "author", "username"))
-
-
-def _int_field(value: Object, name: str) -> int:
-    number = value.get(name)
-    return number if isinstance(number, int) else 0

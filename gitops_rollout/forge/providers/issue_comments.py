@@ -23,15 +23,12 @@ def post_comment(
     api: ForgeApi, repository_path: str, request: PullRequest, body: str, existing: Comment | None
 ) -> Comment:
     """Post a comment, or edit `existing` if it is given. `repository_path` is the path in the API."""
+    issues, payload = f"{repository_path}/issues", {"body": body}
     with explaining_lock(request):
         if existing is None:
-            response = api.request(
-                "POST", f"{repository_path}/issues/{request.number}/comments", {"body": body}
-            )
+            response = api.request("POST", f"{issues}/{request.number}/comments", payload)
         else:
-            response = api.request(
-                "PATCH", f"{repository_path}/issues/comments/{existing.number}", {"body": body}
-            )
+            response = api.request("PATCH", f"{issues}/comments/{existing.number}", payload)
     return _parse(mapping(response.value), True, CommentKind.CONVERSATION)
 
 

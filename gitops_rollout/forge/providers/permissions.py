@@ -62,8 +62,8 @@ def of_gitlab(api: ForgeApi, project_path: str) -> list[MissingPermission] | Non
     token = api.request("GET", "/api/v4/personal_access_tokens/self", tolerate=(400, 403, 404))
     if token.status == 200 and "api" not in sequence(at(token.value, "scopes")):
         return [MissingPermission("the scope api", "to open and merge gates")]
-    user = mapping(api.request("GET", "/api/v4/user").value)
-    member = api.request("GET", f"{project_path}/members/all/{int_field(user, 'id')}", tolerate=(404,)).value
+    user = mapping(api.get("/api/v4/user"))
+    member = api.get(f"{project_path}/members/all/{int_field(user, 'id')}", tolerate=(404,))
     if int_field(mapping(member), "access_level") < _GITLAB_DEVELOPER and user.get("is_admin") is not True:
         return [MissingPermission("the role Developer or higher", "to push, and to merge gates")]
     return [] if token.status == 200 else None

@@ -1,0 +1,90 @@
+"""The parts of the Forge protocol that several providers implement alike.
+
+The protocol documents the methods. In them, `says` is the title, body, labels and reviewers to set.
+"""
+
+from abc import ABC, abstractmethod
+from collections.abc import Iterable, Iterator
+from contextlib import AbstractContextManager
+from functools import cached_property
+from urllib.parse import quote
+
+from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
+from gitops_rollout.api.pull_request import Comment, PullRequest, PullRequestContent, PullRequestState
+from gitops_rollout.forge.providers.api_client import ForgeApi
+from gitops_rollout.forge.providers.issue_comments import int_field, post_comment, user_login
+
+
+class ForgeClient(ABC):
+    def __init__(self, api: ForgeApi, requests_path: str, base: str, *, forks: bool) -> None:
+        self._api, self._requests_path, self._base, self._forks = api, requests_path, base, forks
+
+    def own_login(self) -> str:
+        return self._own_login
+
+    def urgently(self) -> AbstractContextManager[None]:
+        return self._api.urgently()
+
+    def close(self) -> None:
+        self._api.close()
+
+    @cached_property
+    @abstractmethod
+    def _own_login(self) -> str: ...
+
+    def _path(self, request: PullRequest) -> str:
+        return f"{self._requests_path}/{request.number}"
+
+
+class GitHubStyleClient(ForgeClient):
+    """The endpoints that Gitea has taken over from GitHub."""
+
+    _repo_path: str
+
+    def comment(self, request: PullRequest, body: str, instead: Comment | None = None) -> Comment:
+        return post_comment(self._api, self._repo_path, request, body, instead)
+
+    def merged_by(self, request: PullRequest) -> str | None:
+        pull = self._api.get(self._path(request))
+        return text(at(pull, "merged_by", "login")) or None
+
+    def ref(self, request: PullRequest) -> str:
+        return f"refs/pull/{request.number}/head"
+
+    def _reviews(self, request: PullRequest) -> Iterator[Json]:
+        return self._api.pages(f"{self._path(request)}/reviews")
+
+    def _branch(self) -> Object:
+        path = f"{self._repo_path}/branches/{quote(self._base, safe='')}"
+        return mapping(self._api.get(path, tolerate=(404,)))
+
+
+def parse_pull(value: Object, *, is_merged: bool) -> PullRequest:
+    """Parse a pull request in GitHub's format. Its reviewers are only the users, without teams."""
+    unmerged_state = PullRequestState.CLOSED if value.get("state") == "closed" else PullRequestState.OPEN
+    return PullRequest(
+        number=int_field(value, "number"),
+        url=text(value.get("html_url")),
+        branch=text(at(value, "head", "ref")),
+        commit=text(at(value, "head", "sha")),
+        state=PullRequestState.MERGED if is_merged else unmerged_state,
+        content=PullRequestContent(
+            text(value.get("title")),
+            text(value.get("body")),
+            value.get("draft") is True,
+            frozenset(text(at(label, "name")) for label in sequence(value.get("labels"))),
+            frozenset(text(at(user, "login")) for user in sequence(value.get("requested_reviewers"))),
+        ),
+        updated=text(value.get("updated_at")),
+        author=user_login(value),
+        locked=value.get("locked") is True,
+    )
+
+
+def current_request(requests: Iterable[PullRequest]) -> PullRequest | None:
+    """Return the open one of a branch's pull requests, or else the newest."""
+    return max(requests, key=lambda pull: (pull.state is PullRequestState.OPEN, pull.number), default=None)
+
+
+def first_merged(requests: Iterable[PullRequest]) -> PullRequest | None:
+    return next((request for request in requests if request.state is PullRequestState.MERGED), None)
