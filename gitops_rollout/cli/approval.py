@@ -30,7 +30,7 @@ from gitops_rollout.rollout.state.inputs import Command
 
 def approve_gate(delivery: Delivery, step: str | None) -> CommandOutcome:
     """Merge the workload's open gate. If `step` is given, refuse a gate for any other step."""
-    if delivery.target.selected_pipeline.pipeline.forge is None:
+    if delivery.pipeline.forge is None:
         return delivery.cache.run(lambda runner: _merge_branch(delivery, runner, step), repeatable=False)
     if delivery.is_service:
         return delivery.cache.run(lambda runner: _merge_as_service(delivery, runner, step), repeatable=False)
@@ -50,7 +50,7 @@ def promote_to(delivery: Delivery, command: Command) -> CommandOutcome:
     With a forge, gates are skipped only if the output branch requires no reviews, and only by the service. A
     user's command that would skip a gate is therefore sent to the service as a comment.
     """
-    pipeline, name = delivery.target.selected_pipeline.pipeline, workload_ref(delivery.target.key)
+    pipeline, name = delivery.pipeline, workload_ref(delivery.target.key)
     # No pull requests, so there is no review to get around.
     if pipeline.forge is None:
         return delivery.deliver(command)
@@ -145,9 +145,7 @@ def _find_open_gate(delivery: Delivery, runner: PipelineRunner, step: str | None
 def _merge_pull_request(delivery: Delivery, forge: Forge, step: str | None, branch: str = "") -> PullRequest:
     """Merge the workload's open pull request, which must come from `branch` if one is given."""
     name = workload_ref(delivery.target.key)
-    request = newest_gate(
-        forge, delivery.target.selected_pipeline.pipeline.output.branch_and_root, delivery.target.key
-    )
+    request = newest_gate(forge, delivery.pipeline.output.branch_and_root, delivery.target.key)
     gate = gate_of(request) if request is not None else None
     if request is None or gate is None or request.state is not PullRequestState.OPEN:
         raise Refused(f"{name} has no open pull request; see gitops-rollout status {name}")
@@ -173,19 +171,13 @@ def _why_not_ready(delivery: Delivery, forge: Forge, request: PullRequest, keys:
     """
     if request.content.draft:
         return "it is still a draft"
-    statuses = [
-        status for status in forge.statuses(request.commit) if status.name == gate_status.GATE_STATUS_NAME
-    ]
-    if statuses:
-        passed = statuses[-1].outcome is CommitState.SUCCESS
-        return (
-            ""
-            if passed
-            else f"{gate_status.GATE_STATUS_NAME}, as of the last pass: {statuses[-1].description}"
-        )
+    for status in reversed(forge.statuses(request.commit)):
+        if status.name == gate_status.GATE_STATUS_NAME:
+            passed = status.outcome is CommitState.SUCCESS
+            return "" if passed else f"{status.name}, as of the last pass: {status.description}"
     if not delivery.is_service:  # no pass has checked this commit yet, so it may be a manual edit
         gate = GateToMerge(request.branch, keys)
         delivery.cache.run(lambda runner: check_gate(runner.output, runner.pipeline, gate, runner.committer))
-    forge_settings = delivery.target.selected_pipeline.pipeline.forge
+    forge_settings = delivery.pipeline.forge
     required = forge_settings is not None and forge_settings.independent_approval
     return f"no pass has set its status {gate_status.GATE_STATUS_NAME} yet" if required else ""

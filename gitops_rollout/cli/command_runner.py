@@ -138,7 +138,7 @@ def _read_status(delivery: Delivery) -> Report:
     """Read the current state. If that fails, return an empty report."""
     with suppress(RolloutError):
         return delivery.cache.run(lambda runner: runner.status(datetime.now(UTC)))
-    return Report(delivery.target.selected_pipeline.pipeline.name, "", None, ())
+    return Report(delivery.pipeline.name, "", None, ())
 
 
 def _command_in_cluster() -> str:

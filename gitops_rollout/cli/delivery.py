@@ -17,6 +17,7 @@ from datetime import UTC, datetime
 from functools import cached_property
 
 from gitops_rollout.api.duration import format_duration
+from gitops_rollout.api.settings.settings import Pipeline
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.cli.fallback_cache import FallbackCache
 from gitops_rollout.cli.selection import SelectedWorkload
@@ -29,7 +30,6 @@ from gitops_rollout.errors import (
     NotSigned,
     Refused,
     RemoteUnavailable,
-    RolloutError,
 )
 from gitops_rollout.forge.commands.client import SentCommand, find_reply, send_command
 from gitops_rollout.forge.commands.comments import Reply, ReplyResult
@@ -82,9 +82,13 @@ class Delivery:
     verbose: bool = False
     """Whether to print the whole pass after the command's result."""
 
+    @property
+    def pipeline(self) -> Pipeline:
+        return self.target.selected_pipeline.pipeline
+
     @cached_property
     def cache(self) -> FallbackCache:
-        return FallbackCache(self.target.selected_pipeline.settings, self.target.selected_pipeline.pipeline)
+        return FallbackCache(self.target.selected_pipeline.settings, self.pipeline)
 
     @cached_property
     def is_service(self) -> bool:
@@ -94,10 +98,7 @@ class Delivery:
         opened any of the latest gates, which includes there being no gate yet. False if the forge cannot be
         asked.
         """
-        if (
-            self.target.selected_pipeline.uses_user_token
-            or self.target.selected_pipeline.pipeline.forge is None
-        ):
+        if self.target.selected_pipeline.uses_user_token or self.pipeline.forge is None:
             return not self.target.selected_pipeline.uses_user_token
         with suppress(*FORGE_ERRORS), self.open_forge() as forge:
             authors = {request.author for request in forge.latest() if gate_of(request) is not None}
@@ -106,13 +107,9 @@ class Delivery:
 
     def open_forge(self) -> closing[Forge]:
         """Connect to the pipeline's forge."""
-        pipeline = self.target.selected_pipeline.pipeline
+        pipeline, timeout = self.pipeline, self.target.selected_pipeline.settings.timeout
         assert pipeline.forge is not None  # noqa: S101  # callers check
-        return closing(
-            connect_forge(
-                pipeline.forge, pipeline.output.branch, self.target.selected_pipeline.settings.timeout
-            )
-        )
+        return closing(connect_forge(pipeline.forge, pipeline.output.branch, timeout))
 
     def deliver(self, command: Command) -> CommandOutcome:
         """Publish a command with a local pass, or else ask the service to run it.
@@ -120,9 +117,7 @@ class Delivery:
         The service is asked only if there is a forge, the command has a `/rollout` form, and either
         publishing failed or a user's abort was pushed but could not be applied to the cluster.
         """
-        can_send = (
-            self.target.selected_pipeline.pipeline.forge is not None and command.kind not in _WITHOUT_COMMENT
-        )
+        can_send = self.pipeline.forge is not None and command.kind not in _WITHOUT_COMMENT
         self.cache.is_urgent = stops_rollouts({self.target.key: command})
         try:
             outcome = self.cache.run(lambda runner: self.publish(runner, command))
@@ -181,7 +176,7 @@ class Delivery:
 
         `command` is None after a gate merge.
         """
-        root = self.target.selected_pipeline.pipeline.output.root
+        root = self.pipeline.output.root
         return CommandOutcome([command_result(report, key, command, root) for key in keys], report)
 
     def send_as_comment(self, command: Command, why: str) -> CommandOutcome:
@@ -189,12 +184,15 @@ class Delivery:
 
         `why` explains, for error messages, why the command could not be published directly.
         """
-        key, output = self.target.key, self.target.selected_pipeline.pipeline.output.branch_and_root
+        key, output = self.target.key, self.pipeline.output.branch_and_root
         with self.open_forge() as forge:
             try:
                 sent = send_command(forge, output, key, command, together=self.together)
             except (*FORGE_ERRORS, Refused) as error:
-                raise _explain_send_failure(error, command, why) from None
+                error.args = (f"{why}; sending the command through the forge failed too: {error}",)
+                comment = command_line(command)
+                error.add_note(f"comment `{comment}` on the workload's newest pull request, or try again")
+                raise error from None
             reply = self._await_reply(forge, sent)
         url = sent.request.url
         if reply is None:
@@ -237,10 +235,3 @@ def _without_gates(report: Report) -> Report:
     """`BranchOnly` pushed no gate branches, so do not report any as opened."""
     unopened = tuple(replace(workload, gate_branch="") for workload in report.workloads)
     return replace(report, workloads=unopened, gate_branch_updates=0)
-
-
-def _explain_send_failure(error: RolloutError, command: Command, why: str) -> RolloutError:
-    """Extend the error of a failed comment with the first failure, and with the comment to post by hand."""
-    error.args = (f"{why}; sending the command through the forge failed too: {error}",)
-    error.add_note(f"comment `{command_line(command)}` on the workload's newest pull request, or try again")
-    return error

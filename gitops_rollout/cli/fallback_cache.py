@@ -13,6 +13,7 @@ from pathlib import Path
 from typing import TypeVar
 
 from gitops_rollout.api.settings.settings import Pipeline, Settings
+from gitops_rollout.cli.selection import SelectedPipeline
 from gitops_rollout.errors import CloneBusy, CloneDamaged, CredentialsRefused
 from gitops_rollout.forge.providers.credentials import secret_from_settings
 from gitops_rollout.git.clone import CacheUnwritable, Clone, ForeignFolder
@@ -74,8 +75,9 @@ class FallbackCache:
 
 
 @contextmanager
-def open_for_reading(settings: Settings, pipeline: Pipeline) -> Iterator[PipelineRunner]:
+def open_for_reading(selected: SelectedPipeline) -> Iterator[PipelineRunner]:
     """Open a pipeline for a command that publishes nothing, in a copy of its cache if a pass holds that."""
+    settings, pipeline = selected.settings, selected.pipeline
     with ExitStack() as stack:
         try:
             _await_locks(settings, pipeline, LOCK_SECONDS)

@@ -50,7 +50,7 @@ def print_help_page(command: Any, context: Any, _formatter: object) -> None:
         *sorted(options, key=lambda entry: entry[0] != _OWN_OPTIONS),
     ]
     blocks = [
-        _wrap(" ".join(usage), width, "Usage: ", "  "),
+        fill(" ".join(usage), width, "Usage: ", "  "),
         *_paragraphs(command.help, width),
         *_sections(entries, width),
         *_paragraphs(command.epilog, width),
@@ -93,9 +93,9 @@ def _sections(entries: Sequence[_Entry], width: int) -> Iterator[str]:
     column = max(len(name) for _, name, _ in entries if len(name) <= _MAX_NAME_WIDTH)
     indent = " " * (column + 4)
     for heading in dict.fromkeys(heading for heading, _, _ in entries):
-        lines = [_bold(f"{heading}:")]
+        lines = [typer.style(f"{heading}:", bold=True)]
         for _, name, description in (entry for entry in entries if entry[0] == heading):
-            text = _wrap(description, width, indent, indent)
+            text = fill(description, width, indent, indent)
             lines.append(
                 f"  {name:{column}}  {text.lstrip()}" if len(name) <= column else f"  {name}\n{text}"
             )
@@ -106,11 +106,12 @@ def _paragraphs(text: str | None, width: int) -> Iterator[str]:
     for paragraph in filter(None, re.split(r"\n\s*\n", inspect.cleandoc(text or ""))):
         runs = groupby(paragraph.splitlines(), lambda line: line.startswith(" "))
         yield "\n".join(
-            "\n".join(lines) if is_indented else _wrap(" ".join(lines), width) for is_indented, lines in runs
+            "\n".join(lines) if is_indented else fill(" ".join(lines), width) for is_indented, lines in runs
         )
 
 
-def _wrap(text: str, width: int, first: str = "", following: str = "") -> str:
+def fill(text: str, width: int, first: str = "", following: str = "") -> str:
+    """Wrap a text between words. `first` and `following` are the indents of its lines."""
     return textwrap.fill(
         text,
         width,
@@ -119,7 +120,3 @@ def _wrap(text: str, width: int, first: str = "", following: str = "") -> str:
         break_on_hyphens=False,
         break_long_words=False,
     )
-
-
-def _bold(text: str) -> str:
-    return typer.style(text, bold=True)

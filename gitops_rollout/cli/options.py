@@ -1,18 +1,18 @@
 """Options and arguments that several commands share, as annotated types for Typer."""
 
-import functools
-import inspect
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from enum import StrEnum
 from os.path import expanduser
 from pathlib import Path
-from typing import Annotated, Any, TypeVar, get_type_hints
+from typing import Annotated, Any, TypeVar
 
 import typer
 
 from gitops_rollout.api.controllers import LATEST_KTHENA, Dynamo, Kthena
 from gitops_rollout.api.settings.settings import ConfigMapMode
 from gitops_rollout.api.spelling.choices import parse_choice
+from gitops_rollout.errors import BadSettings
 
 PIPELINE_PANEL = "Pipeline"
 """The `--help` heading of the options that select a pipeline."""
@@ -25,6 +25,19 @@ def expand_home(value: Any) -> Any:
     if isinstance(value, list):
         return list(map(expand_home, value))
     return value and Path(expanduser(value))
+
+
+def file_option(flag: str, description: str) -> object:
+    return typer.Option(flag, metavar="FILE", help=description, callback=expand_home)
+
+
+@contextmanager
+def parsing_option(flag: str) -> Iterator[None]:
+    """Turn a ValueError into BadSettings that names the option."""
+    try:
+        yield
+    except ValueError as error:
+        raise BadSettings(f"{flag}: {error}") from None
 
 
 Config = Annotated[
@@ -167,6 +180,10 @@ FormatOption = Annotated[
     OutputFormat,
     typer.Option("-o", metavar="text|json", parser=enum_parser(OutputFormat), help="Output format"),
 ]
+LogFormat = Annotated[
+    OutputFormat,
+    typer.Option("--log-format", metavar="text|json", parser=enum_parser(OutputFormat), help="Log format"),
+]
 ConfigMapsOption = Annotated[
     ConfigMapMode | None,
     typer.Option(
@@ -193,19 +210,3 @@ Workload = Annotated[
 Namespace = Annotated[
     str | None, typer.Option("-n", "--namespace", help="Namespace of the workload, if its name is not unique")
 ]
-
-
-def options_from(fields: type) -> Callable[[Callable[[Any], None]], Callable[..., None]]:
-    """Make a dataclass's fields the parameters of a command, and pass the command one instance."""
-
-    def decorate(command: Callable[[Any], None]) -> Callable[..., None]:
-        @functools.wraps(command)
-        def run(*arguments: object, **options: object) -> None:
-            command(fields(*arguments, **options))
-
-        # Typer reads a command's parameters from its signature.
-        vars(run)["__signature__"] = inspect.signature(fields).replace(return_annotation=None)
-        run.__annotations__ = get_type_hints(fields, include_extras=True)
-        return run
-
-    return decorate

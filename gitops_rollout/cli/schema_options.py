@@ -7,6 +7,7 @@ from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.settings.lint import SETTING_INEFFECTIVE
 from gitops_rollout.api.settings.relaxed_rules import RelaxedRule, parse_relaxed_rule, why_never_matches
 from gitops_rollout.cache.content_cache import MemoryCache
+from gitops_rollout.cli.options import parsing_option
 from gitops_rollout.errors import BadSettings
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.kinds.registry import InstalledSchemas, list_spec_schemas
@@ -27,10 +28,8 @@ def read_crd_option(paths: Sequence[Path] | None, configured: Iterable[str] = ()
 
 def parse_relax_option(entries: Iterable[str] | None) -> tuple[RelaxedRule, ...]:
     """Parse the values of `--relax-rule`. Raises BadSettings if one is malformed."""
-    try:
+    with parsing_option("--relax-rule"):
         return tuple(map(parse_relaxed_rule, entries or ()))
-    except ValueError as error:
-        raise BadSettings(f"--relax-rule: {error}") from None
 
 
 def lint_relax_option(

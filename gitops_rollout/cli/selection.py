@@ -7,15 +7,15 @@ options to a command's signature, where Typer finds them, and pass the command a
 """
 
 import functools
-import inspect
 import shlex
 import sys
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, replace
+from inspect import Parameter, Signature, signature
 from os.path import expanduser
 from pathlib import Path
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING
 
 from gitops_rollout.api.controllers import Dynamo, Kthena, parse_dynamo_mode, parse_kthena_version
 from gitops_rollout.api.duration import parse_duration
@@ -41,6 +41,7 @@ from gitops_rollout.cli.options import (
     SourceBranch,
     TokenFile,
     Workload,
+    parsing_option,
 )
 from gitops_rollout.cli.printing.each_pipeline import run_for_each_pipeline
 from gitops_rollout.cli.user_token import token_host, user_token, warn_of_missing_ca_files, with_user_token
@@ -51,8 +52,6 @@ from gitops_rollout.pipeline.settings_file import load_settings, select_pipeline
 if TYPE_CHECKING:
     from gitops_rollout.report.status_formatter import StatusFormatter
     from gitops_rollout.report.workload_status import Tense
-
-_Options = TypeVar("_Options")
 
 
 @dataclass(frozen=True, slots=True)
@@ -102,8 +101,8 @@ def with_all_pipelines(command: Callable[..., None]) -> Callable[..., None]:
     --source … --output …`. If the command declares an option of the same name, its own wins. Typer does not
     see the command's first parameter.
     """
-    own = list(inspect.signature(command).parameters.values())[1:]
-    shared = dict(inspect.signature(PipelineOptions).parameters)
+    own = list(signature(command).parameters.values())[1:]
+    shared = dict(signature(PipelineOptions).parameters)
     for parameter in own:
         shared.pop(parameter.name, None)
 
@@ -112,12 +111,7 @@ def with_all_pipelines(command: Callable[..., None]) -> Callable[..., None]:
         options = PipelineOptions(**{name: arguments.pop(name) for name in shared})  # type: ignore[arg-type]
         command(_select_pipelines(options), **arguments)
 
-    parameters = [
-        parameter.replace(kind=inspect.Parameter.KEYWORD_ONLY) for parameter in (*own, *shared.values())
-    ]
-    vars(run)["__signature__"] = inspect.Signature(parameters)
-    run.__annotations__ = {parameter.name: parameter.annotation for parameter in parameters}
-    return run
+    return _declare_keywords(run, (*own, *shared.values()))
 
 
 def with_pipeline(command: Callable[..., None]) -> Callable[..., None]:
@@ -176,34 +170,36 @@ def with_workload(command: Callable[..., None]) -> Callable[..., None]:
             command(target, **arguments)
 
     # The first three parameters of `run` (pipelines, workload, namespace) replace the command's first.
-    selectors = list(inspect.signature(run).parameters.values())[:3]
-    own = list(inspect.signature(command).parameters.values())[1:]
+    selectors = list(signature(run).parameters.values())[:3]
+    own = list(signature(command).parameters.values())[1:]
     functools.update_wrapper(run, command)
-    vars(run)["__signature__"] = inspect.Signature(
-        [parameter.replace(kind=inspect.Parameter.KEYWORD_ONLY) for parameter in (*selectors, *own)]
-    )
-    return with_all_pipelines(run)
+    return with_all_pipelines(_declare_keywords(run, (*selectors, *own)))
 
 
-def with_options(
-    options: type[_Options],
-) -> Callable[[Callable[[SelectedWorkload, _Options], None]], Callable[..., None]]:
-    """Expose the fields of a dataclass as options, and pass the command an instance of it.
+def with_options(options: type) -> Callable[[Callable[..., None]], Callable[..., None]]:
+    """Expose the fields of a dataclass as options, and pass an instance as the command's last argument."""
 
-    Use it below `with_workload`, for commands with many options.
-    """
+    def decorate(command: Callable[..., None]) -> Callable[..., None]:
+        *leading, _ = signature(command).parameters.values()
 
-    def decorate(command: Callable[[SelectedWorkload, _Options], None]) -> Callable[..., None]:
         @functools.wraps(command)
-        def run(aim: SelectedWorkload, **arguments: object) -> None:
-            command(aim, options(**arguments))
+        def run(*arguments: object, **fields: object) -> None:
+            command(*arguments[: len(leading)], options(*arguments[len(leading) :], **fields))
 
-        aim = inspect.Parameter("aim", inspect.Parameter.POSITIONAL_OR_KEYWORD, annotation=SelectedWorkload)
-        fields = inspect.signature(options).parameters.values()
-        vars(run)["__signature__"] = inspect.Signature([aim, *fields])
-        return run
+        return _declare(run, [*leading, *signature(options).parameters.values()])
 
     return decorate
+
+
+def _declare(run: Callable[..., None], parameters: Sequence[Parameter]) -> Callable[..., None]:
+    """Set the signature from which Typer reads a command's parameters."""
+    vars(run)["__signature__"] = Signature(parameters)
+    run.__annotations__ = {parameter.name: parameter.annotation for parameter in parameters}
+    return run
+
+
+def _declare_keywords(run: Callable[..., None], parameters: Iterable[Parameter]) -> Callable[..., None]:
+    return _declare(run, [parameter.replace(kind=parameter.KEYWORD_ONLY) for parameter in parameters])
 
 
 def _select_pipelines(options: PipelineOptions) -> list[SelectedPipeline]:
@@ -266,42 +262,32 @@ def _completing_commands(options: str) -> Iterator[None]:
 
 def timeout_seconds(timeout: str) -> int:
     """Parse `--timeout`. Raises BadSettings if it is not a duration."""
-    try:
+    with parsing_option("--timeout"):
         return parse_duration(timeout)
-    except ValueError as error:
-        raise BadSettings(f"--timeout: {error}") from None
 
 
 def parse_kthena_option(version: str | None) -> Kthena | None:
     """Parse a Kthena version. Raises BadSettings, which lists the known ones."""
-    try:
+    with parsing_option("--kthena"):
         return None if version is None else parse_kthena_version(version)
-    except ValueError as error:
-        raise BadSettings(f"--kthena: {error}") from None
 
 
 def parse_dynamo_option(mode: str | None) -> Dynamo | None:
     """Parse `--dynamo`, how the operator runs graphs. Raises BadSettings, which lists the known values."""
-    try:
+    with parsing_option("--dynamo"):
         return None if mode is None else parse_dynamo_mode(mode)
-    except ValueError as error:
-        raise BadSettings(f"--dynamo: {error}") from None
 
 
 def parse_dynamo_version_option(version: str | None) -> str | None:
     """Parse `--dynamo-version`. Raises BadSettings if it is not a release."""
-    try:
+    with parsing_option("--dynamo-version"):
         return None if version is None else parse_dynamo_version(version)
-    except ValueError as error:
-        raise BadSettings(f"--dynamo-version: {error}") from None
 
 
 def parse_known_fields(paths: Iterable[str] | None) -> tuple[str, ...]:
     """Parse the field paths of `--known-field`. Raises BadSettings if one is malformed."""
-    try:
+    with parsing_option("--known-field"):
         return tuple(map(check_field_path, paths or ()))
-    except ValueError as error:
-        raise BadSettings(f"--known-field: {error}") from None
 
 
 def _format_options(options: PipelineOptions) -> str:

@@ -173,6 +173,12 @@ class JsonLogFormatter(logging.Formatter):
         return json.dumps(log_fields(record), ensure_ascii=False)
 
 
+def start_logging(*, as_json: bool) -> None:
+    handler = logging.StreamHandler()
+    handler.setFormatter(JsonLogFormatter() if as_json else TextLogFormatter())
+    logging.basicConfig(handlers=[handler], level=logging.INFO)
+
+
 def log_fields(record: logging.LogRecord) -> dict[str, str]:
     """Return the time, level, pipeline, workload, commit and message of a log record."""
     fields: dict[str, str] = getattr(record, "fields", {})

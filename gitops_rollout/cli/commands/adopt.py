@@ -15,7 +15,7 @@ import typer
 from rich.markup import escape
 
 from gitops_rollout.api.json_values import Object, text
-from gitops_rollout.api.settings.settings import ClusterSettings, Pipeline
+from gitops_rollout.api.settings.settings import ClusterSettings
 from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.cli.exit_codes import ExitCode
 from gitops_rollout.cli.options import FormatOption, OutputFormat
@@ -44,6 +44,7 @@ from gitops_rollout.pipeline.runner import PipelineRunner, open_pipeline
 from gitops_rollout.report.json_output import problems_json
 from gitops_rollout.report.pass_report import WorkloadReport
 from gitops_rollout.report.printed_commands import complete_text
+from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.strategies.traits import strategy_traits
 from gitops_rollout.source.lint.steps import why_one_step
 from gitops_rollout.source.restriction import restriction_of
@@ -102,7 +103,8 @@ def adopt(
                 f"some changes are not published yet; first run: gitops-rollout once{where.cli_options}"
             )
         output = read_output(runner.output, report.output_commit, runner.pipeline.output.root)
-        adopter = _build_adopter(runner.pipeline, former_pipeline)
+        resolved = replace(runner.pipeline.output, url=resolve_repository_url(runner.pipeline.output.url))
+        adopter = Adopter(resolved, restriction_of(runner.pipeline), former_pipeline)
         hand_over = HandOver(editor, runner.pipeline.output, _published_objects(output), accepted)
         survey = hand_over.survey()
         by_folder = plan_adoption(output, cluster, take=takes_fields, adopter=adopter)
@@ -143,11 +145,10 @@ def adopt(
         )
         console.show_problems((*report.problems, *refusals, *problems), report.warnings, fold=True)
         _show_owners(survey, where.cli_options)
-        console.out.print(
-            _NO_CHANGES_MESSAGE
-            if not would_change
-            else "Some objects would change or were refused; see above."
-        )
+        if would_change:
+            console.out.print("Some objects would change or were refused; see above.")
+        else:
+            console.out.print("No running object would change, and nothing would be removed.")
     is_incomplete = take and (
         survey.is_blocked or any(owner.state is OwnerState.ACTIVE for owner in survey.owners)
     )
@@ -207,9 +208,6 @@ def _show_owners(survey: Survey, cli_options: str) -> None:
             console.out.print(escape(printable), soft_wrap=True)
 
 
-_NO_CHANGES_MESSAGE = "No running object would change, and nothing would be removed."
-
-
 _TERMINAL_WORDS = {
     AdoptionEffect.NEW.value: "would be created",
     "beside each other": "Parallel",
@@ -226,27 +224,22 @@ def _for_terminal(row: dict[str, str]) -> dict[str, str]:
     }
 
 
-def _build_adopter(pipeline: Pipeline, former_owner: str) -> Adopter:
-    output = replace(pipeline.output, url=resolve_repository_url(pipeline.output.url))
-    return Adopter(output, restriction_of(pipeline), former_owner)
-
-
 def _table_row(report: WorkloadReport, adoption: Adoption | None, runner: PipelineRunner) -> dict[str, str]:
+    kind = runner.kinds.get(report.key.kind)
+    setting = kind.controller_setting() if kind else None
+    managers = adoption.replica_managers if adoption is not None else ()
     return {
         "WORKLOAD": workload_ref(report.key),
         "CLUSTER": adoption.effect.value if adoption is not None else "not published",
         "REVISION": report.state.stable if report.state is not None else "",
-        "STRATEGY": escape(_describe_strategy(report, runner)),
-        "CONTROLLER": _describe_controller(runner.kinds.get(report.key.kind), runner.pipeline),
-        "REPLICAS BY": escape(sanitize_cluster_text(", ".join(adoption.replica_managers)))
-        if adoption is not None
-        else "",
+        "STRATEGY": escape(_describe_strategy(kind, report.state)),
+        "CONTROLLER": str(getattr(runner.pipeline, setting.name) or setting.fallback) if setting else "",
+        "REPLICAS BY": escape(sanitize_cluster_text(", ".join(managers))),
     }
 
 
-def _describe_strategy(report: WorkloadReport, runner: PipelineRunner) -> str:
+def _describe_strategy(kind: Kind | None, state: State | None) -> str:
     """Describe how the workload moves to a new revision, with the reason if it cannot move in steps."""
-    kind, state = runner.kinds.get(report.key.kind), report.state
     if kind is None or state is None:
         return ""
     kind = kind.under(state.strategy)
@@ -254,9 +247,3 @@ def _describe_strategy(report: WorkloadReport, runner: PipelineRunner) -> str:
         return "beside each other"
     one_step_reason = why_one_step(kind, state.accepted.controls)
     return f"as a whole: {one_step_reason}" if one_step_reason else "in place, by steps"
-
-
-def _describe_controller(kind: Kind | None, pipeline: Pipeline) -> str:
-    """Return the controller version that planning uses, marked as assumed if the settings name none."""
-    setting = kind.controller_setting() if kind else None
-    return str(getattr(pipeline, setting.name) or setting.fallback) if setting else ""

@@ -13,11 +13,10 @@ from rich.markup import escape
 
 from gitops_rollout.cli.command_runner import deliver_and_exit
 from gitops_rollout.cli.fallback_cache import open_for_reading
-from gitops_rollout.cli.options import FormatOption, OutputFormat, Reason
+from gitops_rollout.cli.options import FormatOption, OutputFormat, Reason, parsing_option
 from gitops_rollout.cli.printing import console
 from gitops_rollout.cli.selection import SelectedWorkload, with_options, with_workload
 from gitops_rollout.cli.workload_lookup import find_workload
-from gitops_rollout.errors import BadSettings
 from gitops_rollout.gates.text.external_checks_section import describe_external_check
 from gitops_rollout.kinds.registry import workload_ref
 from gitops_rollout.report.json_output import external_check_json
@@ -55,10 +54,7 @@ class VerdictOptions:
 def list_checks(aim: SelectedWorkload, form: FormatOption = OutputFormat.TEXT) -> None:
     """List a rollout's external checks, with the revision, attempt and canary header."""
     where = aim.selected_pipeline
-    with (
-        open_for_reading(where.settings, where.pipeline) as runner,
-        console.spinner("Reading both repositories"),
-    ):
+    with open_for_reading(where) as runner, console.spinner("Reading both repositories"):
         checks = StatusFormatter(Tense.IS).external_checks(
             find_workload(runner.status(datetime.now(UTC)), aim)
         )
@@ -100,10 +96,8 @@ def report_failure(aim: SelectedWorkload, options: VerdictOptions) -> None:
 
 
 def _record_verdict(target: SelectedWorkload, options: VerdictOptions, *, passed: bool) -> None:
-    try:
+    with parsing_option("--link"):
         link = parse_link(options.link)
-    except ValueError as error:
-        raise BadSettings(f"--link: {error}") from None
     name, revision, reason = map(single_line, (options.name, options.revision, options.reason))
     verdict = CheckVerdict(name, revision, options.attempt, passed, link, reason)
     deliver_and_exit(target, Command(CommandKind.CHECK, verdict=verdict), options.form)

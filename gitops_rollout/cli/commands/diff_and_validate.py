@@ -2,9 +2,6 @@
 
 They use no cluster, forge or network, and need no settings file. To start fast in CI and in hooks, they must
 not import the code that runs a pass.
-
-Their arguments are declared as the fields of `DiffOptions` and `ValidateOptions`. The functions themselves
-take `**options`, and the loop below `validate` gives them the signatures of those classes for Typer.
 """
 
 import json
@@ -40,7 +37,6 @@ from gitops_rollout.cli.options import (
     PipelineName,
     RelaxedRules,
     enum_parser,
-    options_from,
 )
 from gitops_rollout.cli.printing import console
 from gitops_rollout.cli.schema_options import lint_relax_option, parse_relax_option, read_crd_option
@@ -49,15 +45,11 @@ from gitops_rollout.cli.selection import (
     parse_dynamo_version_option,
     parse_known_fields,
     parse_kthena_option,
+    with_options,
 )
 from gitops_rollout.diff.comparison import Comparison, compare_locations
 from gitops_rollout.diff.locations import STANDARD_INPUT, Location, is_in_source
-from gitops_rollout.diff.objects import (
-    Action,
-    field_line,
-    holds_secrets,
-    markdown_lines,
-)
+from gitops_rollout.diff.objects import Action, field_line, holds_secrets, markdown_lines
 from gitops_rollout.diff.read_side import SideReader
 from gitops_rollout.diff.validation import find_unrelated, validate_locations
 from gitops_rollout.diff.workloads import WorkloadComparison
@@ -183,7 +175,7 @@ class ValidateOptions:
     ] = False
 
 
-@options_from(DiffOptions)
+@with_options(DiffOptions)
 def diff(args: DiffOptions) -> None:
     """Show what a change restarts, in pods and GPUs, and which fields cause it.
 
@@ -209,7 +201,7 @@ def diff(args: DiffOptions) -> None:
     raise typer.Exit(ExitCode.RESTARTS if args.exit_code and result.may_disrupt else ExitCode.FINE)
 
 
-@options_from(ValidateOptions)
+@with_options(ValidateOptions)
 def validate(args: ValidateOptions) -> None:
     """Check specs and policies with the rules of a pass, and list every problem.
 

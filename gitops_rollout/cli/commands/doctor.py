@@ -68,14 +68,14 @@ def check(where: SelectedPipeline, form: FormatOption = OutputFormat.TEXT) -> No
     """
     if where.uses_user_token:
         raise BadSettings("doctor tests the service's credentials: run it without a token of your own")
-    with open_for_reading(where.settings, where.pipeline) as runner, console.spinner("Checking the pipeline"):
+    with open_for_reading(where) as runner, console.spinner("Checking the pipeline"):
         findings = run_doctor_checks(runner)
     if form is OutputFormat.JSON:
-        rows = {
-            name: {"fine": finding.answer.value, "what": finding.description}
+        rows: list[Json] = [
+            {"check": name, "fine": finding.answer.value, "what": finding.description}
             for name, finding in findings.items()
-        }
-        console.show_json({"checks": [{"check": name, **row} for name, row in rows.items()]})
+        ]
+        console.show_json({"checks": rows})
     else:
         _show_findings(findings)
     failed = any(finding.answer is Answer.NO for finding in findings.values())
@@ -127,10 +127,7 @@ def upgrade(
     """
     if kthena is None and dynamo is None:
         raise BadSettings("name the target version: --kthena VERSION or --dynamo VERSION")
-    with (
-        open_for_reading(where.settings, where.pipeline) as runner,
-        console.spinner("Checking every workload"),
-    ):
+    with open_for_reading(where) as runner, console.spinner("Checking every workload"):
         old_kthena = parse_kthena_option(runs) or runner.pipeline.kthena or LATEST_KTHENA
         predictors: dict[str, UpgradePredictor] = {}
         upgraded: dict[str, Kind] = {}
@@ -167,19 +164,12 @@ def _show_upgrade(
         [dict(zip(_UPGRADE_COLUMNS, (escape(str(cell)) for cell in row), strict=True)) for row in rows],
         _UPGRADE_COLUMNS,
     )
-    pods, gpus = (
-        sum(impact.footprint.pods for _, impact in impacts),
-        sum(impact.footprint.gpus for _, impact in impacts),
-    )
-    nothing_restarts = all(impact.restarts == "no" for _, impact in impacts)
-    console.out.print(
-        heading
-        + (
-            "Nothing restarts."
-            if nothing_restarts
-            else f"Up to {pods} pods with {gpus} GPUs restart, without a gate."
-        )
-    )
+    if all(impact.restarts == "no" for _, impact in impacts):
+        console.out.print(f"{heading}Nothing restarts.")
+    else:
+        pods = sum(impact.footprint.pods for _, impact in impacts)
+        gpus = sum(impact.footprint.gpus for _, impact in impacts)
+        console.out.print(f"{heading}Up to {pods} pods with {gpus} GPUs restart, without a gate.")
     lines = [
         *(f"BREAKS {workload_ref(key)}: {line}" for key, impact in impacts for line in impact.breakage),
         *(f"NOTE {workload_ref(key)}: {line}" for key, impact in impacts for line in impact.notes),

@@ -3,12 +3,12 @@
 import re
 from collections.abc import Collection, Sequence
 from difflib import get_close_matches
-from textwrap import fill
 from typing import Annotated
 
 import typer
 
 from gitops_rollout.api.codes import EXPLANATION_SECTIONS, load_explanations
+from gitops_rollout.cli.help_page import fill
 from gitops_rollout.cli.options import FormatOption, OutputFormat
 from gitops_rollout.cli.printing import console
 from gitops_rollout.errors import BadSettings
@@ -81,12 +81,6 @@ def _unknown_name_message(word: str, phrase: str, names: Collection[str]) -> str
 def _format_section(title: str, text: str) -> str:
     """Wrap a text beside its title. A command stays on one line, so that it can be copied."""
     label = f"  {title:<10}  "
-    wrapped = fill(
-        _CODE_SPAN.sub(lambda span: span[0].replace(" ", _NO_BREAK_SPACE), text),
-        min(_WIDTH, console.out.width),
-        initial_indent=label,
-        subsequent_indent=" " * len(label),
-        break_long_words=False,
-        break_on_hyphens=False,
-    )
+    unbreakable = _CODE_SPAN.sub(lambda span: span[0].replace(" ", _NO_BREAK_SPACE), text)
+    wrapped = fill(unbreakable, min(_WIDTH, console.out.width), label, " " * len(label))
     return wrapped.replace(_NO_BREAK_SPACE, " ")

@@ -42,10 +42,7 @@ def list_gates(
     where: SelectedPipeline, form: FormatOption = OutputFormat.TEXT, verbose: Verbose = False
 ) -> None:
     """List the open gates and the step that each one proposes."""
-    with (
-        open_for_reading(where.settings, where.pipeline) as runner,
-        console.spinner("Reading both repositories"),
-    ):
+    with open_for_reading(where) as runner, console.spinner("Reading both repositories"):
         report = complete_commands(runner.status(datetime.now(UTC)), where.cli_options)
         groups = runner.gate_groups.mergeable_groups() if where.pipeline.gate_group else ()
     gated = [workload for workload in report.workloads if workload.gate is not None and workload.gate_branch]
@@ -110,14 +107,8 @@ def decline(
     verbose: Verbose = False,
 ) -> None:
     """Decline the open step and keep the rollout where it is. The revision gets no new gate until `retry`."""
-    deliver_and_exit(
-        aim,
-        Command(CommandKind.DECLINE, reason=reason),
-        form,
-        together=together,
-        timeout=timeout,
-        verbose=verbose,
-    )
+    command = Command(CommandKind.DECLINE, reason=reason)
+    deliver_and_exit(aim, command, form, together=together, timeout=timeout, verbose=verbose)
 
 
 @gate.command("retry")

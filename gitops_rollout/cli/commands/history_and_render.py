@@ -14,6 +14,7 @@ from typing import Annotated
 import typer
 from rich.markup import escape
 
+from gitops_rollout.api.json_values import Object, mapping
 from gitops_rollout.api.workload import WHOLE
 from gitops_rollout.cli.fallback_cache import open_for_reading
 from gitops_rollout.cli.options import FormatOption, OutputFormat
@@ -34,6 +35,7 @@ from gitops_rollout.report import json_output
 from gitops_rollout.revision.record import Revision, build_copy
 from gitops_rollout.rollout.controller_profile import select_profile
 from gitops_rollout.rollout.state.inputs import PublishedState
+from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.strategies.in_place.partitions import controls_to_render
 from gitops_rollout.rollout.strategies.traits import strategy_traits
 
@@ -53,16 +55,21 @@ def history(
     unique prefix of its name.
     """
     published = _read_published_state(aim)
-    audit_events = _read_events(aim) if show is None and diff is None else []
     if show is not None:
         shown = require_revision(published, show)
-        _print_document(dict(shown.text), form)
+        _print_document(shown.text, form)
         _print_config_maps(aim, shown, form)
         return
     if diff is not None:
-        _print_revision_diff(aim, published, diff, form)
+        impact = compare_revisions(_workload_kind(aim), published, *diff)
+        if form is OutputFormat.JSON:
+            compared = {**json_output.key_json(aim.key), "from": diff[0], "to": diff[1]}
+            console.show_json({**compared, **json_output.impact_json(impact)})
+        else:
+            console.out.print(f"[bold]{workload_ref(aim.key)}[/]: {console.verdict_markup(impact.verdict)}")
+            console.show_impact(impact)
         return
-    rows = json_output.history_json(published)
+    rows, audit_events = json_output.history_json(published), _read_events(aim)
     if form is OutputFormat.JSON:
         entries = [event.to_json() for event in audit_events]
         console.show_json({**json_output.key_json(aim.key), "revisions": [*rows], "events": [*entries]})
@@ -77,7 +84,7 @@ _MAX_EVENTS = 30
 def _read_events(target: SelectedWorkload) -> list[Event]:
     """Read the workload's recent events, and add their approvers from the forge if there is one."""
     settings, pipeline = target.selected_pipeline.settings, target.selected_pipeline.pipeline
-    with open_for_reading(settings, pipeline) as runner, console.spinner("Reading the history"):
+    with open_for_reading(target.selected_pipeline) as runner, console.spinner("Reading the history"):
         output_history = fetch_output_history(runner)
         recent = (
             list(read_events(output_history, target.key, _MAX_EVENTS)) if output_history is not None else []
@@ -128,18 +135,13 @@ def render(
     selected, controls = require_revision(published, name), controls_to_render(kind, state)
     # For `--ordinal`, show what Kthena would really create: most versions combine the ordinal's revision with
     # the plugins of the published object.
-    spec_text = (
-        selected.text
-        if revision is not None
-        else kind.recreated_text(selected.text, _published_revision(published).text)
-    )
+    spec_text = selected.text
+    if revision is None:
+        spec_text = kind.recreated_text(spec_text, published.history[_published_revision(state)].text)
     # `injection` holds the labels that were added to this revision's pod templates.
     manifest = kind.render(spec_text, controls, selected.injection, None)
-    metadata = manifest.get("metadata")
-    identity = {"name": aim.key.name, "namespace": aim.key.namespace}
-    _print_document(
-        {**manifest, "metadata": {**(metadata if isinstance(metadata, dict) else {}), **identity}}, form
-    )
+    metadata = {**mapping(manifest.get("metadata")), "name": aim.key.name, "namespace": aim.key.namespace}
+    _print_document({**manifest, "metadata": metadata}, form)
     _print_config_maps(aim, selected, form)
 
 
@@ -162,16 +164,14 @@ def _print_manifests(files: list[bytes], output_format: OutputFormat) -> None:
 
 def _published_manifests(published: PublishedState) -> list[bytes]:
     """Return the published manifests of the workload, its ConfigMap copies, its route and its pools."""
+    # Only files directly in these folders. That leaves out the ControllerRevisions in capacity/revisions/.
+    folders = ("capacity", "capacity/configmaps", "traffic")
     kustomizations = ("capacity/kustomization.yaml", "traffic/kustomization.yaml")
-    files = [
-        path for path in sorted(published.file.files) if path.endswith(".yaml") and path not in kustomizations
+    return [
+        raw
+        for path, raw in sorted(published.file.files.items())
+        if path.endswith(".yaml") and path not in kustomizations and path.rpartition("/")[0] in folders
     ]
-    # Only files directly in these folders, such as traffic/httproute.yaml. That leaves out the
-    # ControllerRevisions in capacity/revisions/.
-    served = [
-        path for path in files if path.rpartition("/")[0] in ("capacity", "capacity/configmaps", "traffic")
-    ]
-    return [published.file.files[path] for path in served]
 
 
 def _revision_of_ordinal(kind: Kind, published: PublishedState, ordinal: int, component: str | None) -> str:
@@ -198,22 +198,17 @@ def _revision_of_ordinal(kind: Kind, published: PublishedState, ordinal: int, co
     partition = (state.partition or {}).get(scope, 0)
     if partition and not kind.guarantees(state.accepted.controls).can_raise_partition:
         raise BadSettings("this Kthena makes a replaced group past the last ordinal: name a --revision")
-    # `offered` is the revision that the rollout is heading for. A rollback has none, and publishes stable.
-    candidate = state.candidate if state.offered is not None else None
-    return candidate if candidate is not None and ordinal >= partition else state.stable
+    return _published_revision(state) if ordinal >= partition else state.stable
 
 
-def _published_revision(published: PublishedState) -> Revision:
-    """Return the revision from which the published object is currently rendered."""
-    state = published.file.state
-    return published.history[
-        state.candidate if state.offered is not None and state.candidate else state.stable
-    ]
+def _published_revision(state: State) -> str:
+    """Return the revision from which the published object is rendered. A rollback publishes stable."""
+    return state.candidate if state.offered is not None and state.candidate else state.stable
 
 
 def _read_published_state(target: SelectedWorkload) -> PublishedState:
     """Read the workload's state from the output branch. Raises Refused if it is not published."""
-    with open_for_reading(target.selected_pipeline.settings, target.selected_pipeline.pipeline) as runner:
+    with open_for_reading(target.selected_pipeline) as runner:
         output_history = fetch_output_history(runner)
         published = read_recorded_workload(output_history, target.key) if output_history is not None else None
     if published is None:
@@ -230,26 +225,8 @@ def _workload_kind(target: SelectedWorkload) -> Kind:
     return kinds[target.key.kind]
 
 
-def _print_revision_diff(
-    target: SelectedWorkload, published: PublishedState, names: tuple[str, str], output_format: OutputFormat
-) -> None:
-    impact = compare_revisions(_workload_kind(target), published, *names)
+def _print_document(value: Object, output_format: OutputFormat) -> None:
     if output_format is OutputFormat.JSON:
-        console.show_json(
-            {
-                **json_output.key_json(target.key),
-                "from": names[0],
-                "to": names[1],
-                **json_output.impact_json(impact),
-            }
-        )
+        console.show_json(value)
     else:
-        console.out.print(f"[bold]{workload_ref(target.key)}[/]: {console.verdict_markup(impact.verdict)}")
-        console.show_impact(impact)
-
-
-def _print_document(value: dict[str, object], output_format: OutputFormat) -> None:
-    if output_format is OutputFormat.JSON:
-        console.show_json(value)  # type: ignore[arg-type]
-    else:
-        typer.echo(emit(value), nl=False)  # type: ignore[arg-type]
+        typer.echo(emit(value), nl=False)

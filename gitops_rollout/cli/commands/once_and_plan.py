@@ -58,10 +58,7 @@ def plan(
 
     Exit codes: 0 success, 1 an error, 2 bad settings, 3 some input is refused.
     """
-    with (
-        open_for_reading(where.settings, where.pipeline) as runner,
-        console.spinner("Planning the next pass"),
-    ):
+    with open_for_reading(where) as runner, console.spinner("Planning the next pass"):
         report = complete_commands(runner.preview(datetime.now(UTC)), where.cli_options)
         origins = runner.policy_origins() if explain_policy else {}
     formatter = where.formatter(Tense.WOULD)

@@ -8,8 +8,6 @@ package.
 import asyncio
 import logging
 import signal
-import sys
-from collections.abc import Iterable
 from dataclasses import dataclass
 from pathlib import Path
 from socket import AF_INET, AF_INET6, create_server, socket
@@ -19,9 +17,10 @@ import typer
 from typer import Option
 
 from gitops_rollout.cli.commands.router_conformance import conformance
-from gitops_rollout.cli.options import OutputFormat, enum_parser, expand_home, options_from
+from gitops_rollout.cli.options import LogFormat, OutputFormat, file_option, parsing_option
+from gitops_rollout.cli.selection import with_options
 from gitops_rollout.errors import BadSettings
-from gitops_rollout.report.pass_log import JsonLogFormatter, TextLogFormatter
+from gitops_rollout.report.pass_log import start_logging
 
 if TYPE_CHECKING:
     from gitops_rollout.router.reference.listeners import Ports
@@ -52,37 +51,19 @@ class RouterOptions:
     ] = "0.0.0.0:9090"
     token_file: Annotated[
         Path | None,
-        Option(
-            "--token-file",
-            help="File with the bearer tokens that the API accepts, one per line",
-            callback=expand_home,
-        ),
+        file_option("--token-file", "File with the bearer tokens that the API accepts, one per line"),
     ] = None
     client_ca: Annotated[
-        Path | None,
-        Option(
-            "--client-ca",
-            metavar="FILE",
-            help="CA of the client certificates that the API accepts (PEM)",
-            callback=expand_home,
-        ),
+        Path | None, file_option("--client-ca", "CA of the client certificates that the API accepts (PEM)")
     ] = None
     client_name: Annotated[
         list[str] | None,
         Option("--client-name", help="DNS name or URI that a client certificate must carry; may be repeated"),
     ] = None
     certificate: Annotated[
-        Path | None,
-        Option(
-            "--certificate", metavar="FILE", help="Server certificate of the API (PEM)", callback=expand_home
-        ),
+        Path | None, file_option("--certificate", "Server certificate of the API (PEM)")
     ] = None
-    key: Annotated[
-        Path | None,
-        Option(
-            "--key", metavar="FILE", help="Private key of the server certificate (PEM)", callback=expand_home
-        ),
-    ] = None
+    key: Annotated[Path | None, file_option("--key", "Private key of the server certificate (PEM)")] = None
     worker: Annotated[
         list[str] | None,
         Option("--worker", metavar="URL", help="Fixed worker of the router's revision; may be repeated"),
@@ -99,22 +80,17 @@ class RouterOptions:
             "--linger", metavar="SECONDS", min=0, help="How long to keep accepting requests after SIGTERM"
         ),
     ] = 5
-    log_format: Annotated[
-        OutputFormat,
-        Option("--log-format", metavar="text|json", parser=enum_parser(OutputFormat), help="Log format"),
-    ] = OutputFormat.TEXT
+    log_format: LogFormat = OutputFormat.TEXT
 
 
-@options_from(RouterOptions)
+@with_options(RouterOptions)
 def serve(args: RouterOptions) -> None:
     """Run the reference router: a proxy that serves each request from one revision.
 
     It serves no request until it gets a router policy that names its revision. It answers /livez, /readyz
     and /metrics itself, and sends everything else to workers. After SIGTERM it drains, then exits.
     """
-    handler = logging.StreamHandler(sys.stderr)
-    handler.setFormatter(JsonLogFormatter() if args.log_format is OutputFormat.JSON else TextLogFormatter())
-    logging.basicConfig(handlers=[handler], level=logging.INFO)
+    start_logging(as_json=args.log_format is OutputFormat.JSON)
     # Imported lazily: only this command needs the router and its HTTP server.
     from gitops_rollout.router.reference.listeners import Ports  # noqa: PLC0415
 
@@ -133,6 +109,7 @@ router.command("conformance")(conformance)
 def _build_config(args: RouterOptions) -> "RouterConfig":
     """Build the router's configuration from the options. Raises BadSettings if they are inconsistent."""
     from gitops_rollout.router.reference.listeners import Certificates  # noqa: PLC0415
+    from gitops_rollout.router.reference.registration import parse_worker_url  # noqa: PLC0415
     from gitops_rollout.router.reference.server import RouterConfig  # noqa: PLC0415
     from gitops_rollout.router.reference.state import AGGREGATED, DISAGGREGATED  # noqa: PLC0415
 
@@ -143,6 +120,8 @@ def _build_config(args: RouterOptions) -> "RouterConfig":
     certificates = None
     if args.certificate is not None and args.key is not None:
         certificates = Certificates(args.certificate, args.key, args.client_ca)
+    with parsing_option("--worker"):
+        workers = tuple(map(parse_worker_url, args.worker or ()))
     return RouterConfig(
         revision=args.revision,
         token_file=args.token_file,
@@ -150,17 +129,8 @@ def _build_config(args: RouterOptions) -> "RouterConfig":
         certificates=certificates,
         roles=DISAGGREGATED if args.disaggregated else AGGREGATED,
         health_path=args.health,
-        workers=_parse_worker_urls(args.worker or ()),
+        workers=workers,
     )
-
-
-def _parse_worker_urls(urls: Iterable[str]) -> tuple[str, ...]:
-    from gitops_rollout.router.reference.registration import parse_worker_url  # noqa: PLC0415
-
-    try:
-        return tuple(map(parse_worker_url, urls))
-    except ValueError as error:
-        raise BadSettings(f"--worker: {error}") from None
 
 
 def _listen(option: str, address: str) -> socket:

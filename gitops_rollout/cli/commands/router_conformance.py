@@ -15,8 +15,9 @@ from typer import Argument, Option
 from gitops_rollout.api.json_values import Object
 from gitops_rollout.api.policy.router_settings import ROUTER_POLICY_PATH
 from gitops_rollout.cli.exit_codes import ExitCode
-from gitops_rollout.cli.options import FormatOption, OutputFormat, expand_home, options_from
+from gitops_rollout.cli.options import FormatOption, OutputFormat, file_option
 from gitops_rollout.cli.printing import console
+from gitops_rollout.cli.selection import with_options
 from gitops_rollout.errors import BadSettings
 from gitops_rollout.net.secrets import SecretReader
 
@@ -49,28 +50,14 @@ class ConformanceOptions:
         ),
     ] = None
     token_file: Annotated[
-        Path | None, Option("--token-file", help="File with a bearer token for the API", callback=expand_home)
+        Path | None, file_option("--token-file", "File with a bearer token for the API")
     ] = None
     certificate: Annotated[
-        Path | None,
-        Option(
-            "--certificate", metavar="FILE", help="Client certificate for the API (PEM)", callback=expand_home
-        ),
+        Path | None, file_option("--certificate", "Client certificate for the API (PEM)")
     ] = None
-    key: Annotated[
-        Path | None,
-        Option(
-            "--key", metavar="FILE", help="Private key of the client certificate (PEM)", callback=expand_home
-        ),
-    ] = None
+    key: Annotated[Path | None, file_option("--key", "Private key of the client certificate (PEM)")] = None
     ca: Annotated[
-        Path | None,
-        Option(
-            "--ca",
-            metavar="FILE",
-            help="CA of the router's certificate (PEM; default: the system's)",
-            callback=expand_home,
-        ),
+        Path | None, file_option("--ca", "CA of the router's certificate (PEM; default: the system's)")
     ] = None
     server_name: Annotated[
         str | None, Option("--server-name", help="Name in the router's certificate, if URL has an IP address")
@@ -120,7 +107,7 @@ class ConformanceOptions:
     form: FormatOption = OutputFormat.TEXT
 
 
-@options_from(ConformanceOptions)
+@with_options(ConformanceOptions)
 def conformance(args: ConformanceOptions) -> None:
     r"""Test a router against the management API.
 

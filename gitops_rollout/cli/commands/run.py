@@ -1,7 +1,6 @@
 """The `run` command: set up logging and start the long-running `Service`."""
 
 import logging
-import sys
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
@@ -12,17 +11,13 @@ from pydantic import TypeAdapter, ValidationError
 
 from gitops_rollout.api.settings.field_types import Address
 from gitops_rollout.api.settings.settings import Settings
-from gitops_rollout.cli.options import Config, OutputFormat, enum_parser
+from gitops_rollout.cli.options import Config, LogFormat, OutputFormat
 from gitops_rollout.errors import BadSettings
 from gitops_rollout.pipeline.settings_file import default_settings_file, load_settings
-from gitops_rollout.report.pass_log import JsonLogFormatter, TextLogFormatter
+from gitops_rollout.report.pass_log import start_logging
 from gitops_rollout.service.main_loop import Service
 from gitops_rollout.service.settings_reload import SettingsFile
 
-LogFormat = Annotated[
-    OutputFormat,
-    typer.Option("--log-format", metavar="text|json", parser=enum_parser(OutputFormat), help="Log format"),
-]
 MetricsListen = Annotated[
     str | None,
     typer.Option(
@@ -46,9 +41,7 @@ def run(
     """
     file = SettingsFile(config or default_settings_file(), partial(_load_with_default, metrics_listen))
     settings = file.read(file.path)
-    handler = logging.StreamHandler(sys.stderr)
-    handler.setFormatter(JsonLogFormatter() if log_format is OutputFormat.JSON else TextLogFormatter())
-    logging.basicConfig(handlers=[handler], level=logging.INFO)
+    start_logging(as_json=log_format is OutputFormat.JSON)
     # APScheduler warns about every tick that it skips because a pass is still running. That is expected.
     logging.getLogger("apscheduler").setLevel(logging.ERROR)
     logging.getLogger("uvicorn").setLevel(logging.WARNING)

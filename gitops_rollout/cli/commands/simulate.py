@@ -32,7 +32,8 @@ from gitops_rollout.cli.options import (
     OutputFormat,
     RelaxedRules,
     expand_home,
-    options_from,
+    file_option,
+    parsing_option,
 )
 from gitops_rollout.cli.printing import console
 from gitops_rollout.cli.schema_options import lint_relax_option, parse_relax_option, read_crd_option
@@ -41,6 +42,7 @@ from gitops_rollout.cli.selection import (
     parse_dynamo_version_option,
     parse_known_fields,
     parse_kthena_option,
+    with_options,
 )
 from gitops_rollout.documents.load import Limits
 from gitops_rollout.errors import BadSettings
@@ -92,24 +94,14 @@ class SimulateOptions:
     ]
     policy: Annotated[
         list[Path] | None,
-        typer.Option(
-            "--policy",
-            metavar="FILE",
-            help="File with the workload's policy or route; may be repeated",
-            callback=expand_home,
-        ),
+        file_option("--policy", "File with the workload's policy or route; may be repeated"),
     ] = None
     faults: Annotated[str, typer.Option("--faults", help=_FAULTS_HELP)] = "none"
     seed: Annotated[
         int, typer.Option("--seed", help="Random seed for faults; the same seed gives the same run")
     ] = 0
     form: FormatOption = OutputFormat.TEXT
-    svg: Annotated[
-        Path | None,
-        typer.Option(
-            "--svg", metavar="FILE", help="Write a chart of the run to this file", callback=expand_home
-        ),
-    ] = None
+    svg: Annotated[Path | None, file_option("--svg", "Write a chart of the run to this file")] = None
     kthena: KthenaOption = None
     dynamo: DynamoOption = None
     known_field: KnownFields = None
@@ -122,7 +114,7 @@ class SimulateOptions:
     dynamo_version: DynamoVersionOption = None
 
 
-@options_from(SimulateOptions)
+@with_options(SimulateOptions)
 def simulate(args: SimulateOptions) -> None:
     """Simulate a whole rollout without a cluster, and check its safety invariants.
 
@@ -137,7 +129,8 @@ def simulate(args: SimulateOptions) -> None:
     Exit codes: 0 passed, 1 an invariant was violated or the rollout does not end, 2 bad usage, 3 input was
     refused.
     """
-    faults = _parse_faults(args.faults)
+    with parsing_option("--faults"):
+        faults = Faults.parse(args.faults)
     try:
         with console.spinner("Simulating"):
             source = _read_input(args)
@@ -148,19 +141,15 @@ def simulate(args: SimulateOptions) -> None:
     console.show_problems((), (*source.warnings, *lint_relax_option(args.relax_rule)))
     if args.svg is not None:
         title = f"{args.before.name} → {args.after.name}"
-        _write_svg(args.svg, render_timeline_svg(title, run.timeline, run.revisions))
+        try:
+            args.svg.write_text(render_timeline_svg(title, run.timeline, run.revisions), encoding="utf-8")
+        except OSError as error:
+            raise BadSettings(f"--svg {args.svg}: {error.strerror}") from None
     if args.form is OutputFormat.JSON:
         console.show_json(_run_json(run, faults, args.seed))
     else:
         _print_text(run, faults, args.seed)
     raise typer.Exit(ExitCode.FINE if run.succeeded else ExitCode.FAILED)
-
-
-def _parse_faults(fault_names: str) -> Faults:
-    try:
-        return Faults.parse(fault_names)
-    except ValueError as error:
-        raise BadSettings(f"--faults: {error}") from None
 
 
 def _read_input(args: SimulateOptions) -> SimulatedSource:
@@ -211,13 +200,6 @@ def _read_file(path: Path, limits: Limits) -> bytes:
         raise BadSettings(f"{path}: {error.strerror}") from None
 
 
-def _write_svg(path: Path, text: str) -> None:
-    try:
-        path.write_text(text, encoding="utf-8")
-    except OSError as error:
-        raise BadSettings(f"--svg {path}: {error.strerror}") from None
-
-
 def _print_text(run: SimulationResult, faults: Faults, seed: int) -> None:
     for revision, file in run.revisions.items():
         console.out.print(f"{revision}  {escape(file)}")
@@ -228,7 +210,7 @@ def _print_text(run: SimulationResult, faults: Faults, seed: int) -> None:
         console.out.print(_timeline_table(rows))
     else:
         for row in rows:
-            typer.echo("  ".join(part for part in (*_event_cells(row), *_state_cells(row)) if part))
+            typer.echo("  ".join(part for part in _cells(row) if part))
     _print_verdict(run)
 
 
@@ -238,26 +220,21 @@ def _timeline_table(rows: tuple[TimelineRow, ...]) -> Table:
         table.add_column(name, no_wrap=name != "EVENT")
     for row in rows:
         colour = _ACTOR_COLOURS.get(row.actor, "default")
-        step, time, actor, action = _event_cells(row)
-        table.add_row(step, time, f"[{colour}]{actor}[/]", escape(action), *map(escape, _state_cells(row)))
+        step, time, actor, *texts = _cells(row)
+        table.add_row(step, time, f"[{colour}]{actor}[/]", *map(escape, texts))
     return table
 
 
-def _event_cells(row: TimelineRow) -> tuple[str, str, str, str]:
-    """Return the TICK, TIME, ACTOR and EVENT cells of a timeline row."""
+def _cells(row: TimelineRow) -> tuple[str, ...]:
+    """Return the TICK, TIME, ACTOR, EVENT, REPLICAS and TRAFFIC cells of a timeline row."""
     # The simulator's own words stay in the JSON output, where scripts may match them.
     actor = "user" if row.actor == "people" else row.actor
     action = re.sub(r"^asks ", "opens gate ", row.action).replace("takes over the route", "applies the route")
     # The event of a commit is its subject, "WORKLOAD: SUMMARY".
     workload, separator, summary = action.partition(": ")
     action = workload + separator + plain_summary(summary)
-    return f"{row.tick:>4}", f"{row.now:%d %b %H:%M:%S}", actor, action
-
-
-def _state_cells(row: TimelineRow) -> tuple[str, str]:
-    """Return the REPLICAS and TRAFFIC cells of a timeline row."""
-    traffic = format_traffic(row)
-    return format_replicas(row), f"traffic {traffic}" if traffic else ""
+    traffic = f"traffic {shares}" if (shares := format_traffic(row)) else ""
+    return f"{row.tick:>4}", f"{row.now:%d %b %H:%M:%S}", actor, action, format_replicas(row), traffic
 
 
 def _print_verdict(run: SimulationResult) -> None:

@@ -110,7 +110,7 @@ def _read_all(request: _Request) -> tuple[list[PipelineStatus], dict[str, Rollou
 
 def _read_report(selected: SelectedPipeline, key: WorkloadKey | None, namespace: str | None) -> Report:
     now = datetime.now(UTC)
-    with open_for_reading(selected.settings, selected.pipeline) as runner:
+    with open_for_reading(selected) as runner:
         report = runner.status(now) if key is None else runner.workload_status(now, key)
         if key is not None:
             workloads: tuple[WorkloadReport, ...] = (find_workload(report, SelectedWorkload(selected, key)),)
@@ -159,7 +159,7 @@ def _await_change(request: _Request, statuses: Sequence[PipelineStatus]) -> None
     while time.monotonic() < end:
         time.sleep(_POLL_SECONDS)
         for selected in (selected for selected, _ in request.targets if selected.pipeline.name in known):
-            with suppress(Transient), open_for_reading(selected.settings, selected.pipeline) as runner:
+            with suppress(Transient), open_for_reading(selected) as runner:
                 if runner.refs_fingerprint() != known[selected.pipeline.name]:
                     return
 
@@ -215,7 +215,7 @@ def _poll_once(selected: SelectedPipeline, previous: Report | None) -> Report | 
     """Return a new report, or None if nothing has changed since `previous` or a transient error occurred."""
     now = datetime.now(UTC)
     try:
-        with open_for_reading(selected.settings, selected.pipeline) as runner:
+        with open_for_reading(selected) as runner:
             due = (
                 previous is None
                 or (previous.wake_at is not None and previous.wake_at <= now)

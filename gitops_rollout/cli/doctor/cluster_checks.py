@@ -125,27 +125,18 @@ def check_controllers(
         definition = observer.read_crd(kind.observed.definition) if published else None
         if definition is None or isinstance(definition, Unreadable):
             continue  # `check_crds` has already reported the reason
-        versions = kind.observed.versions(definition)
-        finding = (
-            _check_kthena_version(versions, pipeline.kthena or LATEST_KTHENA)
-            if versions
-            else _check_controller_runs(observer, published)
-        )
+        versions, planned = kind.observed.versions(definition), pipeline.kthena or LATEST_KTHENA
+        if planned in versions:
+            finding = Finding(Answer.YES, f"its CRD matches Kthena {planned}")
+        elif versions:
+            message = f"its CRD belongs to Kthena {versions[0]}, not {planned}: write `kthena: {versions[0]}`"
+            finding = Finding(Answer.NO, message)
+        elif any(isinstance(live, dict) and live.get("status") for live in map(observer.live, published)):
+            finding = Finding(Answer.YES, "it has written a status; its CRD shows no version")
+        else:
+            finding = Finding(Answer.UNKNOWN, "no workload has a status yet, and its CRD shows no version")
         yield f"controller: {kind.kind}", finding
     yield from check_sync_tools(observer, pipeline, fleet)
-
-
-def _check_kthena_version(possible: Sequence[str], planned: str) -> Finding:
-    if planned in possible:
-        return Finding(Answer.YES, f"its CRD matches Kthena {planned}")
-    message = f"its CRD belongs to Kthena {possible[0]}, not {planned}: write `kthena: {possible[0]}`"
-    return Finding(Answer.NO, message)
-
-
-def _check_controller_runs(observer: ClusterObserver, published: Sequence[Object]) -> Finding:
-    if any(isinstance(live, dict) and live.get("status") for live in map(observer.live, published)):
-        return Finding(Answer.YES, "it has written a status; its CRD shows no version")
-    return Finding(Answer.UNKNOWN, "no workload has a status yet, and its CRD shows no version")
 
 
 def check_gateways(observer: ClusterObserver, fleet: Fleet, kthena: Kthena | None = None) -> NamedFindings:

@@ -15,6 +15,7 @@ from gitops_rollout.errors import RolloutError
 from gitops_rollout.forge.pull_requests.gate_status import GATE_STATUS_NAME
 from gitops_rollout.pipeline.connections import connect_forge
 from gitops_rollout.pipeline.runner import PipelineRunner
+from gitops_rollout.ports import Forge
 from gitops_rollout.report.pass_report import Report
 from gitops_rollout.rollout.state.facts import Answer, Finding
 
@@ -43,23 +44,24 @@ def check_branch_rules(
     runner: PipelineRunner, settings: ForgeSettings, report: Report | None
 ) -> Iterator[tuple[str, Finding]]:
     """Yield the findings about a reachable forge. `report` is a preview of the next pass, if there is one."""
-    pipeline, source_rules = runner.pipeline, None
+    pipeline, timeout, source_rules = runner.pipeline, runner.settings.timeout, None
     if (source_settings := source_forge(pipeline)) is not None:
         try:
-            source_rules = _read_rules(runner, source_settings, pipeline.source.branch)
-            source_finding = _check_source_rules(runner, source_settings, source_rules)
+            with closing(connect_forge(source_settings, pipeline.source.branch, timeout)) as forge:
+                source_rules = forge.branch_rules()
+                source_finding = _check_source_rules(runner, forge, source_rules)
         except RolloutError as error:
             source_finding = _unreadable(pipeline.source.branch, error)
         yield "source branch", source_finding
     try:
-        rules = _read_rules(runner, settings, pipeline.output.branch)
+        with closing(connect_forge(settings, pipeline.output.branch, timeout)) as forge:
+            rules = forge.branch_rules()
     except RolloutError as error:
         yield "output branch", _unreadable(pipeline.output.branch, error)
         return
-    yield (
-        "output branch",
-        check_output_rules(pipeline.output.branch, rules, settings, _gate_modes(report), source_rules),
-    )
+    states = [workload.state for workload in report.workloads if workload.state] if report else []
+    modes = frozenset(step.gate for state in states for step in state.accepted.parsed_policy.steps)
+    yield "output branch", check_output_rules(pipeline.output.branch, rules, settings, modes, source_rules)
 
 
 def check_output_rules(
@@ -110,7 +112,7 @@ def _check_required_review(
     )
 
 
-def _check_source_rules(runner: PipelineRunner, settings: ForgeSettings, rules: BranchRules) -> Finding:
+def _check_source_rules(runner: PipelineRunner, forge: Forge, rules: BranchRules) -> Finding:
     """Check that the source branch does not wait for the status that only gates get."""
     branch = runner.pipeline.source.branch
     if GATE_STATUS_NAME in rules.required_statuses:
@@ -118,7 +120,7 @@ def _check_source_rules(runner: PipelineRunner, settings: ForgeSettings, rules: 
             f"{branch} requires the status {GATE_STATUS_NAME}, which only gates get, so no other pull "
             "request can be merged: require it only on a separate output branch"
         )
-    if rules.requires_pipeline and not _runs_pipelines(runner, settings):
+    if rules.requires_pipeline and not _runs_pipelines(runner, forge):
         return _warning(
             f"'Pipelines must succeed' applies to {branch}, which never gets the status {GATE_STATUS_NAME} "
             "and seems to have no CI, so no merge request can be merged: add a pipeline, or move the output "
@@ -127,26 +129,11 @@ def _check_source_rules(runner: PipelineRunner, settings: ForgeSettings, rules: 
     return Finding(Answer.YES, f"{branch} does not require the status {GATE_STATUS_NAME}")
 
 
-def _runs_pipelines(runner: PipelineRunner, settings: ForgeSettings) -> bool:
+def _runs_pipelines(runner: PipelineRunner, forge: Forge) -> bool:
     """Check whether the source branch has a GitLab CI file, or a status from another CI."""
-    branch = runner.pipeline.source.branch
-    refs = runner.source.refs(f"refs/heads/{branch}")
+    refs = runner.source.refs(f"refs/heads/{runner.pipeline.source.branch}")
     runner.source.fetch(refs)
-    with closing(connect_forge(settings, branch, runner.settings.timeout)) as forge:
-        return any(
-            runner.source.tree(head, ".gitlab-ci.yml") or forge.statuses(head) for head in refs.values()
-        )
-
-
-def _read_rules(runner: PipelineRunner, settings: ForgeSettings, branch: str) -> BranchRules:
-    with closing(connect_forge(settings, branch, runner.settings.timeout)) as forge:
-        return forge.branch_rules()
-
-
-def _gate_modes(report: Report | None) -> frozenset[GateMode]:
-    """Return the ways in which the steps of the pipeline's workloads are approved."""
-    states = [workload.state for workload in report.workloads if workload.state] if report else []
-    return frozenset(step.gate for state in states for step in state.accepted.parsed_policy.steps)
+    return any(runner.source.tree(head, ".gitlab-ci.yml") or forge.statuses(head) for head in refs.values())
 
 
 def _unreadable(branch: str, error: RolloutError) -> Finding:

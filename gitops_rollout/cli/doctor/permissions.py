@@ -42,14 +42,9 @@ def required_permissions(
         yield "apply", {*_apply_permissions(fleet, resource_name_of, cluster.namespace), *copies}
     if cluster.status:
         yield "status", {*_status_permissions(fleet)}
-    if replicas is not None and (replicas.context, replicas.kubeconfig) == (
-        cluster.context,
-        cluster.kubeconfig,
-    ):
-        yield (
-            "replicas",
-            {*_permissions("list create patch delete", "coordination.k8s.io", "leases", replicas.namespace)},
-        )
+    if replicas and replicas.context == cluster.context and replicas.kubeconfig == cluster.kubeconfig:
+        leases = _permissions("list create patch delete", "coordination.k8s.io", "leases", replicas.namespace)
+        yield "replicas", set(leases)
 
 
 def check_permissions(

@@ -11,7 +11,7 @@ from gitops_rollout.api.json_values import Object
 from gitops_rollout.api.workload import Spec, WorkloadKey
 from gitops_rollout.cluster.observe.read_results import Unreadable
 from gitops_rollout.errors import ClusterUnavailable, Refused
-from gitops_rollout.history.output_history import fetch_output_history, read_recorded_workload
+from gitops_rollout.history.output_history import OutputHistory, fetch_output_history, read_recorded_workload
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.kinds.revision.controller_upgrade import UNREADABLE_WORKLOAD, UpgradeImpact
 from gitops_rollout.output.listing import read_output, read_workload_kind
@@ -34,31 +34,28 @@ def predict_upgrade_impact(
     Raises ClusterUnavailable if the pipeline's cluster cannot be read. The published object is no substitute
     then, because a partition protects nothing until it is applied.
     """
-    refs = runner.output.refs(f"refs/heads/{runner.pipeline.output.branch}")
-    if not refs:
+    history = fetch_output_history(runner)
+    if history is None:
         raise Refused("nothing is published yet; first run: gitops-rollout once")
-    runner.output.fetch(refs)
-    (head,) = refs.values()
-    output = read_output(runner.output, head, runner.pipeline.output.root)
+    output = read_output(history.output, history.head, history.root)
     for namespace, name in sorted(output.workload_trees):
         if (kind := read_workload_kind(output, namespace, name) or "") in predictors:
             location = WorkloadLocation(
                 runner.output, output.root, WorkloadKey(namespace, kind, name), runner.kinds[kind]
             )
-            stuck = _find_blocked_abort(runner, location, head, (upgraded or {}).get(kind))
-            for key, impact in _predict_for_workload(runner, location, head, predictors[kind]):
+            stuck = _find_blocked_abort(history, location, (upgraded or {}).get(kind))
+            for key, impact in _predict_for_workload(runner, location, history.head, predictors[kind]):
                 yield key, replace(impact, breakage=(*stuck, *impact.breakage))
 
 
 def _find_blocked_abort(
-    runner: PipelineRunner, location: WorkloadLocation, head: str, upgraded: Kind | None
+    history: OutputHistory, location: WorkloadLocation, upgraded: Kind | None
 ) -> tuple[str, ...]:
     """Warn if the new controller would reject the update that takes a running rollout back to stable."""
-    file = location.version(head).file
+    file = location.version(history.head).file
     if upgraded is None or file is None or file.state.candidate is None:
         return ()
-    output_history = fetch_output_history(runner)
-    published = read_recorded_workload(output_history, location.key) if output_history is not None else None
+    published = read_recorded_workload(history, location.key)
     if published is None:
         return ()
     state = published.file.state

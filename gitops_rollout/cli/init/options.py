@@ -12,9 +12,7 @@ from gitops_rollout.api.gateway_profiles import PROFILES
 from gitops_rollout.api.json_values import Object
 from gitops_rollout.api.settings.locations import normalize_folder
 from gitops_rollout.api.settings.settings import Pipeline
-from gitops_rollout.cli.options import (
-    expand_home,
-)
+from gitops_rollout.cli.options import expand_home, parsing_option
 from gitops_rollout.errors import BadSettings
 from gitops_rollout.onboarding.deploy.sync import SyncTool
 from gitops_rollout.onboarding.live_cluster import current_context
@@ -159,14 +157,9 @@ def parse_paths(paths: Sequence[str], checkout: Checkout | None) -> tuple[str, .
     for path in paths:
         local = Path(path).resolve()
         is_local = checkout is not None and local.is_dir() and local.is_relative_to(checkout.root.resolve())
-        try:
-            folders.append(
-                normalize_folder(
-                    os.path.relpath(local, checkout.root.resolve()) if checkout and is_local else path
-                )
-            )
-        except ValueError as error:
-            raise BadSettings(f"--path: {error}") from None
+        folder = os.path.relpath(local, checkout.root.resolve()) if checkout and is_local else path
+        with parsing_option("--path"):
+            folders.append(normalize_folder(folder))
     return tuple(dict.fromkeys(folders))
 
 

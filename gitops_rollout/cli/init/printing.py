@@ -1,11 +1,11 @@
 """Print the summary, the warnings and the next steps of `init`."""
 
-import textwrap
 from collections.abc import Iterable, Mapping
 from pathlib import Path
 
 import typer
 
+from gitops_rollout.cli.help_page import fill
 from gitops_rollout.cli.init.next_steps import NextSteps
 from gitops_rollout.cli.printing import console
 from gitops_rollout.errors import CredentialsRefused
@@ -28,18 +28,7 @@ def show_sections(sections: Iterable[tuple[str, list[str]]]) -> None:
     for heading, entries in sections:
         console.out.print(heading, style="bold", markup=False, emoji=False)
         for entry in entries:
-            typer.echo(_fill(entry, "  "))
-
-
-def _fill(sentences: str, indent: str) -> str:
-    return textwrap.fill(
-        sentences,
-        min(console.out.width, 100),
-        initial_indent=indent,
-        subsequent_indent=f"{indent}  ",
-        break_long_words=False,
-        break_on_hyphens=False,
-    )
+            typer.echo(fill(entry, min(console.out.width, 100), "  ", "    "))
 
 
 def show_files(files: Mapping[Path, str] | Mapping[str, str]) -> None:

@@ -6,7 +6,6 @@ output), warnings and errors to `err`. Nearly every command imports this module,
 
 import json
 import re
-import textwrap
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
 
@@ -18,6 +17,7 @@ from rich.text import Text
 from gitops_rollout.api.impact import Impact, Verdict
 from gitops_rollout.api.json_values import Json
 from gitops_rollout.api.problems import Problem
+from gitops_rollout.cli.help_page import fill
 from gitops_rollout.net.progress import listening
 from gitops_rollout.output.render.diff_text import BLOCK_INDENT, change_lines, component_line
 
@@ -114,10 +114,8 @@ def show_message(level: str, message: str) -> None:
 def _wrap_message(line: str) -> str:
     """Wrap a line between words. A command and the text after it stay on one line, so it can be copied."""
     prose, *command = _COMMAND_START.split(line, maxsplit=1)
-    parts = textwrap.wrap(
-        prose, err.width, subsequent_indent="  ", break_long_words=False, break_on_hyphens=False
-    )
-    return line if len(line) <= err.width else "\n  ".join(filter(None, ["\n".join(parts), *command]))
+    wrapped = fill(prose, err.width, following="  ")
+    return line if len(line) <= err.width else "\n  ".join(filter(None, [wrapped, *command]))
 
 
 def show_problems(

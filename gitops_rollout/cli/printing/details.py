@@ -7,16 +7,19 @@ from datetime import timedelta
 from gitops_rollout.api.hold import HoldKind
 from gitops_rollout.api.impact import Verdict
 from gitops_rollout.api.text.wording import plural
+from gitops_rollout.cli.printing.console import show_impact
 from gitops_rollout.cli.printing.layout import (
     HEALTH_MARKS,
     cut,
     cut_middle,
+    plain,
     show_command,
     show_field,
     show_line,
     width,
 )
 from gitops_rollout.gates.text.external_checks_section import report_command
+from gitops_rollout.gates.text.step_phrases import format_pods_and_gpus
 from gitops_rollout.kinds.registry import workload_ref
 from gitops_rollout.output.render.diff_text import change_lines
 from gitops_rollout.report.check_rows import CheckResult
@@ -26,6 +29,7 @@ from gitops_rollout.report.pass_report import WorkloadReport
 from gitops_rollout.report.reasons import Health, Reason
 from gitops_rollout.report.revision_rows import RevisionRow
 from gitops_rollout.report.status_formatter import StatusFormatter
+from gitops_rollout.report.workload_status import Tense, Waiting
 from gitops_rollout.report.workload_view import StepState, WorkloadView, split_image
 from gitops_rollout.rollout.state.facts import Answer, ObservedPod, PodState
 from gitops_rollout.rollout.state.timestamps import parse_timestamp
@@ -69,6 +73,20 @@ class Details:
     report: WorkloadReport
     view: WorkloadView
     formatter: StatusFormatter
+
+    def show_all(self, pipeline: str, *, long: bool) -> None:
+        self.show_heading(pipeline)
+        self.show_summary(explain=long)
+        if long and self.report.change_summary and self.formatter.tense is not Tense.IS:
+            show_field("Commit", self.report.shown_change)
+        if long and self.report.impact is not None:
+            show_impact(self.report.impact, plain)
+        else:
+            self.show_changed_values()
+        self.show_revisions()
+        self.show_pods(show_all=long)
+        self.show_checks()
+        self.show_next()
 
     def show_heading(self, pipeline: str) -> None:
         name, key = workload_ref(self.view.key).partition(" ")[0], self.view.key
@@ -146,15 +164,12 @@ class Details:
             yield "Pods", f"Readiness is unknown: {report.seen.read_error}", "yellow"
         if sync is not None and sync.message != report.seen.read_error:
             yield "Cluster", sync.message, "" if sync.answer is Answer.YES else "yellow"
-        route = routing.published_route(report.state) if report.state is not None else None
-        if route is not None and any(row.header for row in self.view.revisions):
+        state = report.state
+        if state is None or (route := routing.published_route(state)) is None:
+            return
+        if any(row.header for row in self.view.revisions):
             yield "Header", f"{route.header.name}: {route.header.value} reaches the candidate", ""
-        if (
-            route is not None
-            and report.state
-            and report.state.routed
-            and report.state.routed.stage == "beside"
-        ):
+        if state.routed and state.routed.stage == "beside":
             yield "Route", f"Your route {route.replaces} keeps the traffic while it exists.", "yellow"
 
     def show_pods(self, *, show_all: bool = False) -> None:
@@ -193,13 +208,12 @@ class Details:
         if self.view.pull_request:
             show_field("Review", self.view.pull_request)
         if waiting is not None:
-            show_field("Next", self._describe_next())
+            show_field("Next", self._describe_next(waiting))
         for purpose, command in dict(self._commands()).items():
             show_command(purpose, command)
 
-    def _describe_next(self) -> str:
-        waiting, report = self.view.status.waiting, self.report
-        assert waiting is not None  # noqa: S101  # the caller checks
+    def _describe_next(self, waiting: Waiting) -> str:
+        report = self.report
         if self.view.status.reason == Reason.SOAKING:
             outcome = "it continues automatically" if report.follows else "the next gate opens"
             return f"After the soak, {outcome}."
@@ -227,14 +241,11 @@ class Details:
         for check in self.report.awaited_checks:
             for result in () if check.is_running else ("pass", "fail"):
                 yield f"To {result} {check.name}", report_command(check, target, result)
+        pods_fail = any(pod.state is PodState.FAILING for pod in self.report.seen.observed_pods or ())
         if self.report.can_abort:
             yield "To abort", f"gitops-rollout abort {target}"
-        elif state is not None and state.candidate is None and state.stables and self._pods_fail:
+        elif state is not None and state.candidate is None and state.stables and pods_fail:
             yield "To return to the previous revision", f"gitops-rollout rollback {target} --now"
-
-    @property
-    def _pods_fail(self) -> bool:
-        return any(pod.state is PodState.FAILING for pod in self.report.seen.observed_pods or ())
 
 
 def describe_cost(report: WorkloadReport) -> str:
@@ -243,8 +254,7 @@ def describe_cost(report: WorkloadReport) -> str:
     affected = [part for part in components if part.verdict in (Verdict.RESTART, Verdict.TOPOLOGY)]
     pods, gpus = sum(abs(part.pods) for part in affected), sum(abs(part.gpus) for part in affected)
     verb = "replaces" if all(part.verdict is Verdict.RESTART for part in affected) else "changes"
-    with_gpus = f" with {plural(gpus, 'GPU')}" if gpus else ""
-    return f"{verb} {plural(pods, 'pod')}{with_gpus}" if pods else ""
+    return f"{verb} {format_pods_and_gpus(pods, gpus)}" if pods else ""
 
 
 def _revision_cells(row: RevisionRow) -> dict[str, str]:

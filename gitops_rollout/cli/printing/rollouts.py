@@ -13,9 +13,9 @@ from rich.markup import escape
 from gitops_rollout.api.policy.merge import FieldOrigin
 from gitops_rollout.api.text.wording import first_few, plural
 from gitops_rollout.api.workload import WorkloadKey
-from gitops_rollout.cli.printing.console import out, show_impact, show_message, show_problems
+from gitops_rollout.cli.printing.console import out, show_message, show_problems
 from gitops_rollout.cli.printing.details import Details, describe_cost
-from gitops_rollout.cli.printing.layout import plain, show_command, show_field, show_line
+from gitops_rollout.cli.printing.layout import show_command, show_field, show_line
 from gitops_rollout.cli.printing.overview import Line, show_lines, sort_lines
 from gitops_rollout.kinds.registry import workload_ref
 from gitops_rollout.report.failures import FAILURE_WARNINGS, failures_of
@@ -122,19 +122,7 @@ def show_workload(
     report: WorkloadReport, formatter: StatusFormatter, *, long: bool = False, pipeline: str = ""
 ) -> None:
     """Print one workload in detail. With `long`, add its full message and every changed field."""
-    details = Details(report, formatter.view(report), formatter)
-    details.show_heading(pipeline)
-    details.show_summary(explain=long)
-    if long and report.change_summary and formatter.tense is not Tense.IS:
-        show_field("Commit", report.shown_change)
-    if long and report.impact is not None:
-        show_impact(report.impact, plain)
-    else:
-        details.show_changed_values()
-    details.show_revisions()
-    details.show_pods(show_all=long)
-    details.show_checks()
-    details.show_next()
+    Details(report, formatter.view(report), formatter).show_all(pipeline, long=long)
 
 
 def show_all_problems(

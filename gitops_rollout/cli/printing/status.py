@@ -3,9 +3,10 @@
 from collections.abc import Sequence
 from dataclasses import dataclass
 
+from gitops_rollout.cli.printing.details import Details
 from gitops_rollout.cli.printing.layout import cut, show_line, width
 from gitops_rollout.cli.printing.overview import Line, describe_briefly, show_lines, show_totals, sort_lines
-from gitops_rollout.cli.printing.rollouts import show_all_problems, show_workload
+from gitops_rollout.cli.printing.rollouts import show_all_problems
 from gitops_rollout.report.pass_report import Report
 from gitops_rollout.report.reasons import Health
 from gitops_rollout.report.status_formatter import StatusFormatter
@@ -59,11 +60,12 @@ def show_details(pipelines: Sequence[PipelineStatus], *, verbose: bool) -> None:
     is_first = True
     for pipeline in pipelines:
         report, formatter = pipeline.report, pipeline.formatter
-        for workload in sorted(report.workloads, key=lambda workload: formatter.view(workload).health.rank):
+        workloads = [Details(workload, formatter.view(workload), formatter) for workload in report.workloads]
+        for details in sorted(workloads, key=lambda details: details.view.health.rank):
             if not is_first:
                 show_line("")
             is_first = False
-            show_workload(workload, formatter, long=verbose, pipeline=report.pipeline)
+            details.show_all(report.pipeline, long=verbose)
         # This includes the pipeline's own problems: a file that cannot be parsed may contain the workload.
         label = report.pipeline * (len(pipelines) > 1)
         show_all_problems(report, impacts=() if verbose else report.workloads, pipeline=label)

@@ -20,41 +20,21 @@ def show_rows(rows: Sequence[dict[str, str]], columns: Sequence[str]) -> None:
     """Print rows as a table, or as blocks of lines if the terminal is too narrow."""
     if not rows:
         return
-    table = _build_table(rows, columns)
-    if not out.is_terminal:
-        typer.echo(_render_plain(table))
-    elif _natural_width(table) <= out.width:
-        out.print(table)
-    else:
-        for row in rows:
-            _show_as_block(row, columns)
-
-
-def _show_as_block(row: dict[str, str], columns: Sequence[str]) -> None:
-    """Print one row as a heading with an indented line for each further cell that is not empty."""
-    first, second, *rest = columns
-    out.print(f"{row[first]}: {row[second]}")
-    for name in rest:
-        if row[name]:
-            out.print(f"  {name.lower()}: {row[name]}")
-
-
-def _render_plain(table: Table) -> str:
-    """Render a table without colours, width limit or trailing spaces."""
-    wide = Console(width=_UNLIMITED_WIDTH, color_system=None)
-    with wide.capture() as captured:
-        wide.print(table)
-    return "\n".join(line.rstrip() for line in captured.get().splitlines())
-
-
-def _build_table(rows: Sequence[dict[str, str]], columns: Sequence[str]) -> Table:
     table = Table(box=None, pad_edge=False)
     for name in columns:
         table.add_column(name, no_wrap=True)
     for row in rows:
         table.add_row(*(row[name] for name in columns))
-    return table
-
-
-def _natural_width(table: Table) -> int:
-    return Measurement.get(out, out.options.update(max_width=_UNLIMITED_WIDTH), table).maximum
+    if not out.is_terminal:
+        wide = Console(width=_UNLIMITED_WIDTH, color_system=None)
+        with wide.capture() as captured:
+            wide.print(table)
+        typer.echo("\n".join(line.rstrip() for line in captured.get().splitlines()))
+    elif Measurement.get(out, out.options.update(max_width=_UNLIMITED_WIDTH), table).maximum <= out.width:
+        out.print(table)
+    else:
+        first, second, *rest = columns
+        for row in rows:
+            out.print(f"{row[first]}: {row[second]}")
+            for name in filter(row.get, rest):
+                out.print(f"  {name.lower()}: {row[name]}")
