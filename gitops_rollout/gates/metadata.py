@@ -1,7 +1,7 @@
 """The identity of a gate, parsed from the `Rollout-` trailers of its commit message or pull request. Pure."""
 
 import re
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 
 from gitops_rollout.api.pull_request import PullRequest
 from gitops_rollout.api.workload import WorkloadKey
@@ -81,22 +81,20 @@ def parse_gate_metadata(text: str) -> GateMetadata | None:
     attempt, follows = trailers.get("Rollout-Attempt", ""), trailers.get("Rollout-Follows", "0")
     if len(parts) != 3 or not (attempt.isdecimal() and follows.isdecimal()):
         return None
-    revision, step = trailers.get("Rollout-Revision", ""), trailers.get("Rollout-Step", "")
-    output = trailers.get("Rollout-Output", "")
-    automatic = trailers.get("Rollout-Gate") == "Automatic"
-    gate = GateMetadata(output, WorkloadKey(*parts), revision, int(attempt), step, int(follows), automatic)
-    members = tuple(_MEMBER.findall(trailers.get("Rollout-Members", "")))
-    workloads = tuple((WorkloadKey(*key_parts), int(number)) for *key_parts, number in members)
-    checks = tuple(_CHECK.findall(trailers.get("Rollout-Checks", "")))
-    commits = tuple(_OBJECT_ID.findall(trailers.get("Rollout-Commits", "")))
-    source, pipeline = trailers.get("Rollout-Source", ""), trailers.get("Rollout-Pipeline", "")
-    return replace(
-        gate,
-        source_commit=source,
-        members=workloads,
-        checks=checks,
-        awaiting_commits=commits,
-        pipeline=pipeline,
+    members = _MEMBER.findall(trailers.get("Rollout-Members", ""))
+    return GateMetadata(
+        output=trailers.get("Rollout-Output", ""),
+        key=WorkloadKey(*parts),
+        revision=trailers.get("Rollout-Revision", ""),
+        attempt=int(attempt),
+        step=trailers.get("Rollout-Step", ""),
+        previous_request=int(follows),
+        automatic=trailers.get("Rollout-Gate") == "Automatic",
+        source_commit=trailers.get("Rollout-Source", ""),
+        members=tuple((WorkloadKey(*key_parts), int(number)) for *key_parts, number in members),
+        checks=tuple(_CHECK.findall(trailers.get("Rollout-Checks", ""))),
+        awaiting_commits=tuple(_OBJECT_ID.findall(trailers.get("Rollout-Commits", ""))),
+        pipeline=trailers.get("Rollout-Pipeline", ""),
     )
 
 

@@ -12,7 +12,7 @@ change what a gate says, find the part here, from top to bottom:
   `context` has the heading that most of them share.
 - Checks and the diff: `metric_checks_section`, `external_checks_section` and `what_changes_section`.
 - The closing instructions ("Merge this gate") and the trailers: `message_layout`.
-- Which paragraphs are folded under "Details": `folding`.
+- Which paragraphs are folded under "Details": those that begin with a `context.DetailHeading`.
 - A gate for several workloads: `group_gate`.
 - Only on the forge (comment commands, the "Edited" warning and "Previous gate"): `pull_request_body`.
 

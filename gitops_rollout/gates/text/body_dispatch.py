@@ -6,12 +6,12 @@ therefore only asks to confirm things that were published earlier, never the eff
 """
 
 from collections.abc import Callable, Mapping
+from itertools import dropwhile
 
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.gates.text.complete_gate import complete_gate_lines
-from gitops_rollout.gates.text.context import GateContext, is_checked_by_service
+from gitops_rollout.gates.text.context import FactsHeading, GateContext, is_checked_by_service
 from gitops_rollout.gates.text.delete_gates import delete_gate_lines, unprotected_gate_lines
-from gitops_rollout.gates.text.folding import without_facts
 from gitops_rollout.gates.text.metric_checks_section import metric_check_lines, upcoming_checks
 from gitops_rollout.gates.text.replicas_gate import replicas_gate_lines
 from gitops_rollout.gates.text.route_gates import (
@@ -49,10 +49,19 @@ def gate_body_lines(key: WorkloadKey, context: GateContext, gate: Gate) -> list[
     """Return a gate's body and its sections on metric checks, as Markdown that also reads as plain text."""
     lines = _gate_lines(key, context, gate)
     return [
-        *(without_facts(lines) if is_checked_by_service(context.state, gate) else lines),
+        *(_without_facts(lines) if is_checked_by_service(context.state, gate) else lines),
         *metric_check_lines(key, context),
         *upcoming_checks(context, gate),
     ]
+
+
+def _without_facts(body: list[str]) -> list[str]:
+    """Remove the lists of facts to confirm, for a gate whose facts the service checks."""
+    for index, line in enumerate(body):
+        if isinstance(line, FactsHeading):
+            rest = dropwhile(lambda item: item.startswith(("- ", "  ")), body[index + 1 :])
+            return [*body[:index], *_without_facts([*rest])]
+    return body
 
 
 def _gate_lines(key: WorkloadKey, context: GateContext, gate: Gate) -> list[str]:
@@ -71,13 +80,10 @@ def _step_lines(key: WorkloadKey, context: GateContext, gate: Gate) -> list[str]
     traits = strategy_traits(context.kind)
     if traits.object_per_revision:  # the Parallel strategy
         return parallel_lines(context, gate)
-    # The first match wins. A kind that does not `split` can only be updated all at once.
-    renderers = (
-        (traits.is_in_place, in_place_lines),
-        (not context.kind.splits, whole_lines),
-        (True, ordinal_lines),
-    )
-    effect = next(render for applies, render in renderers if applies)(context, gate)
+    if traits.is_in_place:
+        effect = in_place_lines(context, gate)
+    else:  # a kind that does not `split` can only be updated all at once
+        effect = ordinal_lines(context, gate) if context.kind.splits else whole_lines(context, gate)
     return [*effect, "", *step_checklist(key, context, gate)]
 
 

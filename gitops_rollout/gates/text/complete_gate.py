@@ -117,20 +117,23 @@ def _complete_by_pod_count(context: GateContext, pod_commands: list[str]) -> lis
             "If a group below the partition was re-created, it may run that revision until the partition "
             "is lowered."
         )
-    ending = (
-        "no partition is written and nothing restarts"
-        if no_partition
-        else "the partition in the source applies again"
-    )
     # Parking keeps the partition at 100% between rollouts, so that upgrading Kthena restarts nothing.
     if state.accepted.parsed_policy.parking and not state.unparked:
         ending = "the parking partition of 100% returns without a restart"
+    elif no_partition:
+        ending = "no partition is written and nothing restarts"
+    else:
+        ending = "the partition in the source applies again"
     return [*lines, f"After the merge, {ending}, and {retired} is retired."]
 
 
 def parallel_complete_lines(context: GateContext) -> list[str]:
     """Return the body of a Parallel rollout's `complete` gate: confirm that the retired pods are gone."""
     state = context.state
+    retired = state.candidate if state.offered is None else state.stable
+    remaining = state.offered or state.stable
+    serving = state.graph(remaining)
+    all_serving = f"every replica of {serving.name if serving else remaining} is updated, ready and serving"
     # A `leaving` object has lost its prune protection and is about to be removed.
     retiring = [graph.name for graph in state.graphs if graph.stage == "leaving"]
     if retiring:
@@ -138,7 +141,7 @@ def parallel_complete_lines(context: GateContext) -> list[str]:
         facts = (
             f"{names} no longer {'have' if many else 'has'} prune protection in the cluster",
             f"none of {'their' if many else 'its'} pods is left",
-            f"every replica of {_remaining_object(context)} is updated, ready and serving",
+            all_serving,
         )
         file = "their files are" if many else "its file is"
         return confirmation_lines(
@@ -147,24 +150,12 @@ def parallel_complete_lines(context: GateContext) -> list[str]:
         )
     # No object is removed: the remaining revision has only routers, and uses the workers in the retired
     # revision's object. Only the components that the two do not share have to be gone.
-    retired, remaining = (
-        (state.candidate, state.stable) if state.offered is None else (state.stable, state.offered)
-    )
     graph = state.graph(retired)
     name = graph.name if graph is not None else retired
     components = sorted(graphs.unshared_components(state, context.kind.counts(state.accepted.controls)))
     fact = f"none of the pods of {', '.join(map(component_display_name, components))} is left in {name}"
-    all_serving = f"every replica of {_remaining_object(context)} is updated, ready and serving"
     return confirmation_lines(
         fact,
         all_serving,
         then=f"After the merge, {remaining} serves alone. It keeps using the workers of {name}.",
     )
-
-
-def _remaining_object(context: GateContext) -> str:
-    """Return the name of the object that serves alone once the rollout or rollback is over."""
-    state = context.state
-    remaining = state.stable if state.offered is None else state.offered
-    graph = state.graph(remaining)
-    return graph.name if graph is not None else remaining

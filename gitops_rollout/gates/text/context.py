@@ -1,9 +1,11 @@
 """The inputs for rendering a gate's text, and the "By merging you confirm" list that most gates share."""
 
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 
-from gitops_rollout.api.impact import Impact
+from gitops_rollout.api.impact import ComponentImpact, Impact, Verdict
 from gitops_rollout.api.policy.policy import Proof
+from gitops_rollout.api.workload import Spec, WorkloadKey
 from gitops_rollout.gates.text.rollback_notice import RollbackCause
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.output.attempts import AttemptRecord
@@ -15,6 +17,7 @@ from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.traffic import routing
 from gitops_rollout.rollout.transitions import required_facts
 
+DETAILS_HEADING = "Details:"
 STEP_HEADING = "In this step:"
 ROUTE_ACCEPTED = "each of its Gateways reports Accepted and ResolvedRefs for the newest generation"
 
@@ -85,6 +88,11 @@ class GateContext:
     setbacks: tuple[AttemptRecord, ...] = ()
     """The earlier attempts with this revision that failed or were aborted, newest first."""
 
+    def footprint(self, key: WorkloadKey, revision: str) -> Sequence[ComponentImpact]:
+        """Return the pods and GPUs of a recorded revision at its full size."""
+        text, controls = self.history[revision].text, self.state.accepted.controls
+        return self.kind.footprint(Spec(key, text, controls, claims=self.history.claims), Verdict.NEW)
+
 
 def is_checked_by_service(state: State, gate: Gate) -> bool:
     return state.accepted.parsed_policy.proof is Proof.CLUSTER and bool(required_facts(state, gate))
@@ -96,6 +104,14 @@ def describe_acceptance(state: State) -> str:
     if route is None or route.model_routing is None:
         return ROUTE_ACCEPTED
     return "its ModelServers exist, and no older ModelRoute matches the same requests"
+
+
+def step_section(state: State, gate: Gate, moves: Iterable[str]) -> list[str]:
+    """List the replicas that a step moves within one object, and the candidate that it abandons."""
+    lines = list(moves)
+    if state.candidate not in (None, gate.revision):
+        lines.append(f"- {state.candidate} is abandoned: its pods restart")
+    return [STEP_HEADING, *(lines or [f"- no pod moves: {gate.revision} continues from its current step"])]
 
 
 def confirmation_lines(*facts: str, then: str = "") -> list[str]:

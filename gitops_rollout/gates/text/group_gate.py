@@ -6,7 +6,7 @@ It has a table row per workload and lists shared changes once. It is assembled f
 from collections.abc import Iterator, Sequence
 
 from gitops_rollout.gates.metadata import GateBranch
-from gitops_rollout.gates.text.folding import DETAILS_HEADING
+from gitops_rollout.gates.text.context import DETAILS_HEADING
 from gitops_rollout.gates.text.member_summary import MemberSummary, read_member_summary
 from gitops_rollout.gates.text.message_layout import (
     OUTPUT_TRAILER,
@@ -32,17 +32,24 @@ _NOTICE_ORDER = (RETRY_PREFIX, WEAKENED_PREFIX, ROLLBACK_PREFIX, WARNING_PREFIX)
 def render_group_message(members: Sequence[GateBranch]) -> str:
     """Render a group's commit message, except for the `Gate-Base` trailer."""
     first = members[0].metadata
-    summaries = [(_name(member), _read_summary(member)) for member in members]
+    summaries, member_ids = [], []
+    for member in members:
+        gate, key = member.metadata, member.metadata.key
+        name = f"{key.namespace}/{key.name}"
+        summaries.append((name, read_member_summary(member.message, in_pipeline(name, gate.pipeline))))
+        member_ids.append(f"{key.namespace}/{key.kind}/{key.name}@{gate.attempt}")
     changes = [summary.changes for _, summary in summaries]
     versions = {summary.version for _, summary in summaries}
     common = [line for line in changes[0] if all(line in others for others in changes)]
     subject = in_pipeline(f"{len(members)} workloads", first.pipeline)
     decline = f"gitops-rollout gate decline {command_target(first.key, first.pipeline)} --together"
     can_abort = any(summary.abort_command for _, summary in summaries)
-    change_lines = [
-        *(["What changes over the whole rollout, in each of them:", "", *common, ""] if common else []),
-        *_individual_changes(summaries, common),
-    ]
+    change_lines = (
+        ["What changes over the whole rollout, in each of them:", "", *common, ""] if common else []
+    )
+    for name, summary in summaries:
+        if individual := [line for line in summary.changes if line not in common]:
+            change_lines += [f"In {name}:", "", *individual, ""]
     diffs = {tuple(summary.diff) for _, summary in summaries}
     diff = diffs.pop() if len(diffs) == 1 else ()
     lines = [
@@ -65,8 +72,7 @@ def render_group_message(members: Sequence[GateBranch]) -> str:
         "",
         *([DETAILS_HEADING, "", *change_lines] if diff else ()),
         f"Rollout-Workload: {GROUP}/{COMMIT}/{first.source_commit[:10]}",
-        "Rollout-Members: "
-        f"{' '.join(f'{_member_path(member)}@{member.metadata.attempt}' for member in members)}",
+        f"Rollout-Members: {' '.join(member_ids)}",
         f"Rollout-Revision: {first.revision}",
         f"Rollout-Step: {first.step}",
         "Rollout-Attempt: 0",
@@ -94,24 +100,5 @@ def _checklists(summaries: _Summaries) -> Iterator[str]:
             yield from (f"For {name}:", "", *(f"{section}\n" for section in sections))
 
 
-def _name(member: GateBranch) -> str:
-    return f"{member.metadata.key.namespace}/{member.metadata.key.name}"
-
-
-def _read_summary(member: GateBranch) -> MemberSummary:
-    return read_member_summary(member.message, in_pipeline(_name(member), member.metadata.pipeline))
-
-
 def _row(name: str, summary: MemberSummary) -> str:
     return f"| {' | '.join(cell.replace('|', '/') for cell in (name, summary.effect, summary.pods))} |"
-
-
-def _individual_changes(summaries: _Summaries, common: Sequence[str]) -> Iterator[str]:
-    """Yield each member's changes that are not common to all members."""
-    for name, summary in summaries:
-        if individual := [line for line in summary.changes if line not in common]:
-            yield from (f"In {name}:", "", *individual, "")
-
-
-def _member_path(member: GateBranch) -> str:
-    return f"{member.metadata.key.namespace}/{member.metadata.key.kind}/{member.metadata.key.name}"

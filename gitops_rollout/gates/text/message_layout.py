@@ -10,14 +10,19 @@ the service more careful: a branch without it counts as a user's and is not over
 
 import re
 from collections.abc import Iterator
-from itertools import takewhile
+from itertools import groupby, takewhile
 
 from gitops_rollout.api.text.markdown import break_closing_keywords
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.gates.text.body_dispatch import gate_body_lines
-from gitops_rollout.gates.text.context import ChecklistHeading, GateContext, is_checked_by_service
+from gitops_rollout.gates.text.context import (
+    DETAILS_HEADING,
+    ChecklistHeading,
+    DetailHeading,
+    GateContext,
+    is_checked_by_service,
+)
 from gitops_rollout.gates.text.external_checks_section import external_check_lines, external_check_trailers
-from gitops_rollout.gates.text.folding import DETAILS_HEADING, split_details
 from gitops_rollout.gates.text.member_summary import MemberSummary
 from gitops_rollout.gates.text.metric_checks_section import evidence_lines
 from gitops_rollout.gates.text.rollback_notice import describe_setback, is_rollback, rollback_line
@@ -70,8 +75,9 @@ def render_gate_message(
     summary = summary_lines(key, context, gate, is_draft=bool(wait_reason))
     opening = [*_notices(context, gate, wait_reason), *summary]
     body = draft_checklist(context, gate) if wait_reason else gate_body_lines(key, context, gate)
-    visible, folded = split_details(body)
+    visible, folded = _split_details(body)
     running = context.state.offered is not None
+    may_be_grouped = context.may_be_grouped and not wait_reason
     if impact is not None and (gate.partition is not None or step_position(context, gate)):
         visible = [*short_diff(impact), *warning_lines(impact), *visible]
         folded += what_changes_section(key, context, impact)
@@ -97,22 +103,28 @@ def render_gate_message(
         *external_check_trailers(context.external_checks if running else ()),
         *(["Rollout-Gate: Automatic"] if is_automatic(context.kind, context.state, gate) else []),
         *([f"Rollout-Pipeline: {context.pipeline}"] if context.pipeline else []),
-        *(
-            [_summarize(key, context, gate, body).trailer]
-            if context.may_be_grouped and not wait_reason
-            else []
-        ),
+        *([_summarize(key, name, context, gate, body).trailer] if may_be_grouped else []),
         f"{OUTPUT_TRAILER}: {output}",
     ]
     return "\n".join(map(break_closing_keywords, lines)) + "\n"
 
 
-def _summarize(key: WorkloadKey, context: GateContext, gate: Gate, body: list[str]) -> MemberSummary:
+def _split_details(body: list[str]) -> tuple[list[str], list[str]]:
+    """Return the visible and the folded paragraphs, each after an empty line."""
+    visible: list[str] = []
+    folded: list[str] = []
+    for has_text, lines in groupby(body, bool):
+        if has_text:
+            paragraph = [*lines]
+            (folded if isinstance(paragraph[0], DetailHeading) else visible).extend(["", *paragraph])
+    return visible, folded
+
+
+def _summarize(
+    key: WorkloadKey, name: str, context: GateContext, gate: Gate, body: list[str]
+) -> MemberSummary:
     """Collect the parts of a gate that its group repeats."""
-    name, items = (
-        in_pipeline(f"{key.namespace}/{key.name}", context.pipeline),
-        summary_items(key, context, gate),
-    )
+    items = summary_items(key, context, gate)
     checklists = [
         "\n".join(map(break_closing_keywords, takewhile(bool, body[index:])))
         for index, line in enumerate(body)
@@ -197,31 +209,26 @@ def is_same_draft(message: str, other_message: str) -> bool:
 
 def _instructions(key: WorkloadKey, context: GateContext, gate: Gate, wait_reason: str) -> list[str]:
     """Return the closing instructions: how to approve, and only such alternatives as work for this gate."""
-    how_to_approve = (
-        "Merge this gate to approve it."
-        if not wait_reason
-        else "You can merge this gate when it is no longer a draft."
-    )
     state = context.state
-    if context.needs_no_merge:
-        how_to_approve = (
+    if not wait_reason and is_automatic(context.kind, state, gate):
+        approve = "This gate is merged automatically as soon as the branch protection rules allow."
+    elif context.needs_no_merge:
+        approve = (
             "This gate needs no merge: when its checks have passed, it closes and the rollout continues."
         )
-    if not wait_reason and is_automatic(context.kind, state, gate):
-        how_to_approve = "This gate is merged automatically as soon as the branch protection rules allow."
+    elif wait_reason:
+        approve = "You can merge this gate when it is no longer a draft."
+    else:
+        approve = "Merge this gate to approve it."
     if state.withdraw is not None:  # the workload is being deleted
-        return [f"{how_to_approve} To keep the workload, put its spec back in the source."]
+        return [f"{approve} To keep the workload, put its spec back in the source."]
     # These gates change the route or the owner of the replica counts, and roll out no revision.
     if gate.route_digest or gate.step == REPLICAS:
-        return [f"{how_to_approve} Nothing changes until you do."]
+        return [f"{approve} Nothing changes until you do."]
     if state.offered is None:  # no new revision is proposed: a rollback to stable
         retry = ["", f"    gitops-rollout gate retry {context.cli_target}"]
-        return (
-            [f"{how_to_approve} To try the aborted revision again:", *retry]
-            if state.rejected
-            else [how_to_approve]
-        )
-    return [how_to_approve, *mid_update_rollback_lines(key, context)]
+        return [f"{approve} To try the aborted revision again:", *retry] if state.rejected else [approve]
+    return [approve, *mid_update_rollback_lines(key, context)]
 
 
 def base_of(message: str) -> str:
@@ -233,12 +240,7 @@ def base_of(message: str) -> str:
 def output_of(message: str) -> str:
     """Return the `branch:root` in a gate message's `Rollout-Output` trailer, or "" if it has none."""
     # It is the last line, or the one before `Gate-Base`.
-    lines = message.rstrip("\n").splitlines()[-2:]
-    return next(
-        (
-            line.removeprefix(f"{OUTPUT_TRAILER}: ")
-            for line in lines
-            if line.startswith(f"{OUTPUT_TRAILER}: ")
-        ),
-        "",
-    )
+    for line in message.rstrip("\n").splitlines()[-2:]:
+        if line.startswith(f"{OUTPUT_TRAILER}: "):
+            return line.removeprefix(f"{OUTPUT_TRAILER}: ")
+    return ""

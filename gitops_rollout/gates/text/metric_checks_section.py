@@ -43,15 +43,9 @@ def metric_check_lines(key: WorkloadKey, context: GateContext) -> list[str]:
     if step is None:
         return []
     subject = subject_of(key, context.history, context.state, kind=context.kind)
-    evaluated = _is_evaluated(step, context.observation)
-    return [
-        "",
-        *(
-            _result_lines(subject, step, context.observation)
-            if evaluated
-            else _manual_query_lines(subject, step, context.state)
-        ),
-    ]
+    if _is_evaluated(step, context.observation):
+        return ["", *_result_lines(subject, step, context.observation)]
+    return ["", *_manual_query_lines(subject, step, context.state)]
 
 
 def summarize_metric_checks(context: GateContext) -> list[str]:

@@ -2,12 +2,13 @@
 
 from gitops_rollout.api.impact import Verdict
 from gitops_rollout.api.policy.policy import ReplicasFrom
-from gitops_rollout.api.workload import WHOLE, Spec, Thresholds, WorkloadKey
+from gitops_rollout.api.workload import WHOLE, Thresholds, WorkloadKey
 from gitops_rollout.gates.text.context import GateContext
 from gitops_rollout.gates.text.step_phrases import (
     describe_step_restarts,
     describe_surge,
     format_pods_and_gpus,
+    sum_pods_and_gpus,
 )
 from gitops_rollout.rollout.state.gate import Gate
 from gitops_rollout.rollout.strategies import graphs
@@ -29,9 +30,7 @@ def describe_moved_pods(key: WorkloadKey, context: GateContext, gate: Gate) -> s
     restarting = [
         component for component in context.impact.components if component.verdict is Verdict.RESTART
     ]
-    total = format_pods_and_gpus(
-        sum(component.pods for component in restarting), sum(component.gpus for component in restarting)
-    )
+    total = format_pods_and_gpus(*sum_pods_and_gpus(restarting))
     this_step = describe_step_restarts(context, gate) or total
     return f"restarts {this_step}" + ("" if this_step == total else f" (whole rollout: {total})")
 
@@ -58,11 +57,7 @@ def describe_deleted_pods(key: WorkloadKey, context: GateContext) -> str:
     is_autoscaled = state.accepted.parsed_policy.replicas_from is not ReplicasFrom.SOURCE
     if stable is None or state.candidate is not None or is_autoscaled:
         return "stops all of its pods"
-    spec = Spec(key, stable.text, state.accepted.controls, claims=context.history.claims)
-    components = context.kind.footprint(spec, Verdict.NEW)
-    amount = format_pods_and_gpus(
-        sum(component.pods for component in components), sum(component.gpus for component in components)
-    )
+    amount = format_pods_and_gpus(*sum_pods_and_gpus(context.footprint(key, state.stable)))
     return f"stops all of its pods (in its spec: {amount})"
 
 
@@ -87,10 +82,8 @@ def _pods_and_gpus(
     key: WorkloadKey, context: GateContext, counts: Thresholds, revision: str, replicas: Thresholds
 ) -> tuple[int, int]:
     """Return the pods and GPUs that `replicas` of a revision use, where `counts` is its full size."""
-    spec_text, pods, gpus = context.history[revision].text, 0, 0
-    for component in context.kind.footprint(
-        Spec(key, spec_text, context.state.accepted.controls, claims=context.history.claims), Verdict.NEW
-    ):
+    pods, gpus = 0, 0
+    for component in context.footprint(key, revision):
         name = component.name if component.name in counts else WHOLE
         count, running = counts.get(name, 0), replicas.get(name, 0)
         if count:

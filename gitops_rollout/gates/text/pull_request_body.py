@@ -15,8 +15,8 @@ from dataclasses import replace
 from gitops_rollout.api.pull_request import PullRequest, PullRequestContent
 from gitops_rollout.api.text.markdown import escape_markdown
 from gitops_rollout.gates.metadata import GateBranch
+from gitops_rollout.gates.text.context import DETAILS_HEADING
 from gitops_rollout.gates.text.external_checks_section import AWAITING_VERDICT
-from gitops_rollout.gates.text.folding import DETAILS_HEADING
 from gitops_rollout.gates.text.title_and_summary import STAYS
 from gitops_rollout.gates.text.what_changes_section import DIFF_HEADING
 from gitops_rollout.output.render.diff_text import BLOCK_INDENT
@@ -77,23 +77,18 @@ def render_pull_request(
         text = _COMMIT.sub(rf"\1[\2]({source_url}/commit/\2)", text)
     text = _DIFF.sub(_fence_diff, _fold_details(text), count=1)
     hidden_trailers = [line for line in trailers.splitlines() if line.startswith("Rollout-")]
-    predecessor = [f"Previous gate: #{previous_number}.", ""] if previous_number else []
-    hidden_trailers += [f"Rollout-Follows: {previous_number}"] if previous_number else []
+    if gate.edited:
+        text = f"{_EDITED_WARNING}\n\n{text}"
+    if previous_number:
+        text += f"\n\nPrevious gate: #{previous_number}."
+        hidden_trailers.append(f"Rollout-Follows: {previous_number}")
     if gate.commit not in awaiting_commits and any(
         state in AWAITING_VERDICT for _, state in gate.metadata.checks
     ):
         awaiting_commits = (*awaiting_commits, gate.commit)
     listed = dict.fromkeys((*awaiting_commits[:_KEPT_COMMITS], *awaiting_commits[-_KEPT_COMMITS:]))
     hidden_trailers += [f"Rollout-Commits: {' '.join(listed)}"] if listed else []
-    body = [
-        *([_EDITED_WARNING, ""] if gate.edited else []),
-        text,
-        "",
-        *predecessor,
-        "<!--",
-        *hidden_trailers,
-        "-->",
-    ]
+    body = [text, "", "<!--", *hidden_trailers, "-->"]
     return PullRequestContent(title[:_MAX_TITLE_CHARS], "\n".join(body), gate.draft)
 
 

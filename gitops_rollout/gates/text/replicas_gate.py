@@ -5,7 +5,6 @@ default. The text shows what that would cost, how to check the owners, and how t
 """
 
 import json
-from collections.abc import Collection
 
 from gitops_rollout.api.impact import Verdict
 from gitops_rollout.api.json_values import Json, Object, mapping
@@ -21,9 +20,21 @@ _HANDOVER = "handover-to-autoscaler"
 
 def replicas_gate_lines(key: WorkloadKey, context: GateContext, gate: Gate) -> list[str]:
     """Ask the reviewer to confirm that another field manager owns the replica counts."""
-    with_scaling_adapter = (
-        context.kind.adapter_components(context.state.accepted.controls) & gate.counts.keys()
-    )
+    adapted = context.kind.adapter_components(context.state.accepted.controls) & gate.counts.keys()
+    if adapted:
+        how_to_keep, names = "take the scalingAdapter out of the source", ", ".join(sorted(adapted))
+        advice = [
+            f"{names}: a scaling adapter owns the count; Dynamo rejects other changes to it.",
+            "Until the adapter scales once, only Git owns the field, and Dynamo refuses the graph",
+            "without it. So hand the count over before you merge. This changes no pod:",
+        ]
+    else:
+        how_to_keep = "write `replicasFrom: Source`"
+        advice = [
+            "An autoscaler owns the count only after it changes it, and the next sync reverts such a change.",
+            "So hand the count over before you merge. This changes no pod:",
+        ]
+    resource = f"{context.kind.kind.lower()}.{context.kind.api_versions[0].partition('/')[0]}"
     managers = "(Flux: kustomize-controller, Argo CD: argocd-controller)"
     lines = [
         ChecklistHeading("By merging you confirm that another field manager owns these counts:"),
@@ -35,34 +46,14 @@ def replicas_gate_lines(key: WorkloadKey, context: GateContext, gate: Gate) -> l
         f"Without another owner, {describe_fallback_to_default(key, context, gate)}. Check first: "
         "the list of field managers has",
         f"to name one besides your GitOps tool {managers}:",
-        f"    kubectl -n {key.namespace} get {_resource(context)} {_object_name(key, context)} -o yaml "
+        f"    kubectl -n {key.namespace} get {resource} {_object_name(key, context)} -o yaml "
         "--show-managed-fields",
-    ]
-    lines += ["", *(_adapter_advice(with_scaling_adapter) if with_scaling_adapter else _AUTOSCALER_ADVICE)]
-    lines += [
+        "",
+        *advice,
         f"    echo '{_handover_manifest(key, context, gate)}' |",
         f"        kubectl apply --server-side --field-manager={_HANDOVER} -f -",
     ]
-    how_to_keep = (
-        "take the scalingAdapter out of the source"
-        if with_scaling_adapter
-        else "write `replicasFrom: Source`"
-    )
     return [*lines, "", f"To keep the count in Git, {how_to_keep}, or leave this gate open."]
-
-
-_AUTOSCALER_ADVICE = (
-    "An autoscaler owns the count only after it changes it, and the next sync reverts such a change.",
-    "So hand the count over before you merge. This changes no pod:",
-)
-
-
-def _adapter_advice(names: Collection[str]) -> tuple[str, ...]:
-    return (
-        f"{', '.join(sorted(names))}: a scaling adapter owns the count; Dynamo rejects other changes to it.",
-        "Until the adapter scales once, only Git owns the field, and Dynamo refuses the graph",
-        "without it. So hand the count over before you merge. This changes no pod:",
-    )
 
 
 def describe_fallback_to_default(key: WorkloadKey, context: GateContext, gate: Gate) -> str:
@@ -82,11 +73,6 @@ def describe_fallback_to_default(key: WorkloadKey, context: GateContext, gate: G
     verb = "are removed" if pods > 0 else "are added"
     amounts = f"{plural(abs(pods), 'pod')} and {plural(abs(gpus), 'GPU')}"
     return f"{amounts} {verb}"
-
-
-def _resource(context: GateContext) -> str:
-    group = context.kind.api_versions[0].partition("/")[0]
-    return f"{context.kind.kind.lower()}.{group}"
 
 
 def _object_name(key: WorkloadKey, context: GateContext) -> str:

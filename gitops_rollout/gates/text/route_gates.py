@@ -19,10 +19,8 @@ from gitops_rollout.traffic.resolve import format_picker
 
 def attach_gate_lines(_key: WorkloadKey, context: GateContext, gate: Gate) -> list[str]:
     """Return the body of the gate that publishes the managed route."""
-    published_route, wanted_route = (
-        routing.published_route(context.state),
-        routing.wanted_route(context.state),
-    )
+    published_route = routing.published_route(context.state)
+    wanted_route = routing.wanted_route(context.state)
     route_lines = _route_lines(published_route, wanted_route, gate.revision)
     if wanted_route is not None and adds_only_rate_limit(published_route, wanted_route):
         fact = f"the source's ModelRoute {wanted_route.replaces} is no longer in the cluster"
@@ -32,11 +30,8 @@ def attach_gate_lines(_key: WorkloadKey, context: GateContext, gate: Gate) -> li
         return [*confirmation_lines(fact, then=then), *route_lines]
     stable_pool = pool_of_gate(context, gate)
     name = stable_pool.name if stable_pool is not None else gate.revision
-    labels = (
-        ",".join(f"{label}={value}" for label, value in sorted(stable_pool.selector.items()))
-        if stable_pool
-        else ""
-    )
+    selector = stable_pool.selector if stable_pool else {}
+    labels = ",".join(f"{label}={value}" for label, value in sorted(selector.items()))
     facts = [
         f"{name} is applied and selects the serving pods of {gate.revision}: `{labels}`",
         *picker_facts(stable_pool),

@@ -4,7 +4,7 @@ They give the step's position (`2/3`), a readable version name (`vllm 0.10.2`), 
 with 8 GPUs`), and the gate that comes next.
 """
 
-from collections.abc import Iterator
+from collections.abc import Sequence
 
 from gitops_rollout.api.duration import format_duration
 from gitops_rollout.api.impact import ComponentImpact, Impact, Surge, Verdict
@@ -111,42 +111,28 @@ def describe_next_gate(context: GateContext, gate: Gate) -> str:
 
 def describe_step_restarts(context: GateContext, gate: Gate) -> str:
     """Describe the pods and GPUs that this step alone restarts; empty if none can be attributed to it."""
-    replaces_candidate = context.state.candidate is not None and context.state.candidate != gate.revision
+    state, after = context.state, gate.partition or {}
+    replaces_candidate = state.candidate is not None and state.candidate != gate.revision
+    # A partition is the number of replicas that stay on stable. Without one, all of them do.
+    current = (state.partition or {}) if state.candidate == gate.revision else {}
     pods, gpus, exact, moves_all = 0, 0, True, True
-    for (all_pods, all_gpus), moved, count in _moving_components(
-        context, gate, replaces_candidate=replaces_candidate
-    ):
-        # Add the fraction moved/count of the component's pods and GPUs, rounded up.
-        pods += -(-all_pods * moved // count)
-        gpus += -(-all_gpus * moved // count)
-        exact = exact and all_pods * moved % count == 0
-        moves_all = moves_all and moved == count
+    for component in restarting_components(context.impact):
+        # If the rollout counts whole groups, all components share the count under WHOLE.
+        name = component.name if component.name in gate.counts else WHOLE
+        count = gate.counts.get(name, 0)
+        moved = min(current.get(name, count), count) - after.get(name, count) + gate.renumbered.get(name, 0)
+        if count and moved > 0:
+            # Add the fraction moved/count of the component's pods and GPUs, rounded up.
+            pods += -(-component.pods * moved // count)
+            gpus += -(-component.gpus * moved // count)
+            exact = exact and component.pods * moved % count == 0
+            moves_all = moves_all and moved == count
     if not pods:
         return ""
     qualifier = "" if exact else "about "
     if replaces_candidate and not moves_all:
         qualifier = "at least "  # the abandoned candidate's pods restart too
     return f"{qualifier}{format_pods_and_gpus(pods, gpus)}"
-
-
-def _moving_components(
-    context: GateContext, gate: Gate, *, replaces_candidate: bool
-) -> Iterator[tuple[tuple[int, int], int, int]]:
-    """Yield for each component that moves in this step: its total (pods, GPUs), moved replicas, all
-    replicas.
-    """
-    state = context.state
-    # A partition is the number of replicas that stay on stable. Without one, all of them do.
-    current = {} if replaces_candidate or state.candidate is None else state.partition or {}
-    after = gate.partition or {}
-    for component in restarting_components(context.impact):
-        # If the rollout counts whole groups, all components share the count under WHOLE.
-        name = component.name if component.name in gate.counts else WHOLE
-        count = gate.counts.get(name, 0)
-        moved = min(current.get(name, count), count) - after.get(name, count)
-        moved += gate.renumbered.get(name, 0)
-        if count and moved > 0:
-            yield (component.pods, component.gpus), moved, count
 
 
 def restarting_components(impact: Impact | None) -> list[ComponentImpact]:
@@ -157,6 +143,10 @@ def restarting_components(impact: Impact | None) -> list[ComponentImpact]:
         for component in components
         if component.pods and component.verdict in (Verdict.RESTART, Verdict.TOPOLOGY)
     ]
+
+
+def sum_pods_and_gpus(components: Sequence[ComponentImpact]) -> tuple[int, int]:
+    return sum(part.pods for part in components), sum(part.gpus for part in components)
 
 
 def format_pods_and_gpus(pods: int, gpus: int) -> str:

@@ -67,26 +67,17 @@ def traffic_gate_lines(_key: WorkloadKey, context: GateContext, gate: Gate) -> l
         *picker_facts(pool),
     ]
     header = f"{route.header.name}: {route.header.value}" if route is not None else ""
-    possible_effects = (
-        (
-            gate.header and not state.published.header,
-            f"Requests with the header `{header}` then go to {gate.revision}.",
-        ),
-        (gate.weight == 100, f"All traffic then goes to {gate.revision}."),
-        (
-            not gate.header and bool(state.published.header),
-            f"The routing rule for the header `{header}` is removed.",
-        ),
-        (
-            0 < (gate.weight or 0) < 100,
-            f"{gate.weight}% of {'other' if gate.header else 'all'} traffic then goes to {gate.revision}.",
-        ),
-    )
-    effects = [sentence for applies, sentence in possible_effects if applies]
-    return [
-        *confirmation_lines(*facts, then=effects[0] if effects else "The merge moves no traffic."),
-        *effects[1:],
-    ]
+    effects = []
+    if gate.header and not state.published.header:
+        effects.append(f"Requests with the header `{header}` then go to {gate.revision}.")
+    if gate.weight == 100:
+        effects.append(f"All traffic then goes to {gate.revision}.")
+    if not gate.header and state.published.header:
+        effects.append(f"The routing rule for the header `{header}` is removed.")
+    if 0 < (gate.weight or 0) < 100:
+        share = f"{gate.weight}% of {'other' if gate.header else 'all'} traffic"
+        effects.append(f"{share} then goes to {gate.revision}.")
+    return [*confirmation_lines(*facts), *(effects or ["The merge moves no traffic."])]
 
 
 def parallel_drained_lines(context: GateContext, stable_replicas: Thresholds) -> list[str]:
@@ -96,14 +87,10 @@ def parallel_drained_lines(context: GateContext, stable_replicas: Thresholds) ->
     """
     state, retires_stable = context.state, not any(stable_replicas.values())
     current = graphs.replicas_of(state, state.stable)
-    fewer = [
-        (component, count)
-        for component, count in sorted(stable_replicas.items())
-        if count != current.get(component)
-    ]
     changes = ", ".join(
         f"{component_display_name(component)} {current.get(component, count)} → {count}"
-        for component, count in fewer
+        for component, count in sorted(stable_replicas.items())
+        if count != current.get(component)
     )
     facts = (
         f"the current route is applied, and {describe_acceptance(state)}",
@@ -118,27 +105,18 @@ def parallel_drained_lines(context: GateContext, stable_replicas: Thresholds) ->
         )
     # There are three outcomes. Stable shrinks; or its objects are scaled to zero; or, if the candidate uses
     # their workers, they keep those and lose the rest.
-    if not retires_stable:
-        losing = sorted(
-            {
-                graphs.graph_name_of(state, state.stable, component) or state.stable
-                for component in stable_replicas
-            }
-        )
-        names = _names_with_verb(losing, "keeps", "keep")
-        return confirmation_lines(
-            *facts, then=f"After the merge, {names} only the replicas that its traffic needs: {changes}."
-        )
+    objects = [graph.name for graph in graphs.graphs_of(state, state.stable)]
     shared = graphs.shared_graph_names(state, state.stable)
-    retiring = [graph.name for graph in graphs.graphs_of(state, state.stable) if graph.name not in shared]
-    if retiring:
-        names = _names_with_verb(retiring, "is", "are")
+    if not retires_stable:
+        losing = {graphs.graph_name_of(state, state.stable, name) or state.stable for name in stable_replicas}
+        keep = _names_with_verb(sorted(losing), "keeps", "keep")
+        outcome = f"{keep} only the replicas that its traffic needs: {changes}"
+    elif retiring := [name for name in objects if name not in shared]:
         last = "; components that others depend on stop last" if WHOLE not in stable_replicas else ""
-        return confirmation_lines(*facts, then=f"After the merge, {names} scaled to zero{last}.")
-    name = next((graph.name for graph in graphs.graphs_of(state, state.stable)), state.stable)
-    return confirmation_lines(
-        *facts, then=f"After the merge, {name} keeps its workers, which serve both: {changes}."
-    )
+        outcome = f"{_names_with_verb(retiring, 'is', 'are')} scaled to zero{last}"
+    else:
+        outcome = f"{next(iter(objects), state.stable)} keeps its workers, which serve both: {changes}"
+    return confirmation_lines(*facts, then=f"After the merge, {outcome}.")
 
 
 def _names_with_verb(names: Sequence[str], singular: str, plural: str) -> str:

@@ -72,7 +72,7 @@ def what_changes_section(key: WorkloadKey, context: GateContext, impact: Impact)
     interrupted = unconfirmed_candidate(context.kind, state)
     stable, new_revision = history.get(state.stable), history.get(state.offered)
     if not interrupted or stable is None or new_revision is None:
-        return ["", "What changes over the whole rollout:", "", *_inert_lines(impact)]
+        return _section("over the whole rollout", impact)
     specs = (
         Spec(
             key,
@@ -84,19 +84,12 @@ def what_changes_section(key: WorkloadKey, context: GateContext, impact: Impact)
         for revision in (stable, new_revision)
     )
     from_stable = compare_specs(context.kind, *specs)
-    from_published = [
-        "",
-        f"What changes from {interrupted}, which is published now:",
-        "",
-        *_inert_lines(impact),
-    ]
-    return [
-        *from_published,
-        "",
-        f"What changes from {state.stable}, which is stable:",
-        "",
-        *_inert_lines(from_stable),
-    ]
+    from_published = _section(f"from {interrupted}, which is published now", impact)
+    return [*from_published, *_section(f"from {state.stable}, which is stable", from_stable)]
+
+
+def _section(scope: str, impact: Impact) -> list[str]:
+    return ["", f"What changes {scope}:", "", *_inert_lines(impact)]
 
 
 def change_items(context: GateContext, gate: Gate) -> list[str]:

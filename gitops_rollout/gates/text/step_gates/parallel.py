@@ -5,9 +5,8 @@ the candidate (the new revision) next to stable's. For each component, the candi
 count minus the gate's partition.
 """
 
-from gitops_rollout.api.impact import Verdict
 from gitops_rollout.api.policy.policy import Proof
-from gitops_rollout.api.workload import WHOLE, Spec, WorkloadKey
+from gitops_rollout.api.workload import WHOLE, WorkloadKey
 from gitops_rollout.gates.text.context import (
     STEP_HEADING,
     DetailHeading,
@@ -49,40 +48,18 @@ def parallel_lines(context: GateContext, gate: Gate) -> list[str]:
         for graph_name in sorted(graphs.shared_graph_names(state, gate.revision))
     ]
     cautions = _autoscaled_component_lines(context, gate) if is_new else []
-    growth_lines += cautions
-    lines = [
-        *([start_line] if is_new else [f"- {name} is scaled up"]),
-        *shared_workers,
-        *growth_lines,
-        *shrink_lines,
-    ]
-    return [
-        STEP_HEADING if cautions else DetailHeading(STEP_HEADING),
-        *lines,
-        *_partial_step_note(context, gate),
-        *_observed_count_note(context),
-        "",
-        *confirmation_lines(*_preconditions(context)),
-    ]
-
-
-def _observed_count_note(context: GateContext) -> list[str]:
-    """Note where the counts come from, if an autoscaler owns them."""
-    if not observed_counts(context.state.accepted.controls):
-        return []
-    return [
-        "- these counts follow the autoscaler: both revisions grow with the load, and stable keeps more "
-        "replicas for as long as the autoscaler wants them"
-    ]
-
-
-def _partial_step_note(context: GateContext, gate: Gate) -> list[str]:
-    """Note that the step continues automatically, if `capacity` has no room for all of it at once."""
-    kind, state = context.kind, context.state
-    fits = step_reached(kind, state, replica_bounds(kind, context.history, state), gate) == gate.step
-    if fits or state.accepted.parsed_policy.proof is not Proof.CLUSTER:
-        return []
-    return ["- the rest of this step follows automatically, as `capacity` allows"]
+    lines = [STEP_HEADING if cautions else DetailHeading(STEP_HEADING)]
+    lines.append(start_line if is_new else f"- {name} is scaled up")
+    lines += [*shared_workers, *growth_lines, *cautions, *shrink_lines]
+    reached = step_reached(context.kind, state, replica_bounds(context.kind, context.history, state), gate)
+    if reached != gate.step and state.accepted.parsed_policy.proof is Proof.CLUSTER:
+        lines.append("- the rest of this step follows automatically, as `capacity` allows")
+    if observed_counts(state.accepted.controls):
+        lines.append(
+            "- these counts follow the autoscaler: both revisions grow with the load, and stable keeps more "
+            "replicas for as long as the autoscaler wants them"
+        )
+    return [*lines, "", *confirmation_lines(*_preconditions(context))]
 
 
 def _stable_scale_down_lines(context: GateContext, gate: Gate) -> list[str]:
@@ -108,14 +85,11 @@ def _autoscaled_component_lines(context: GateContext, gate: Gate) -> list[str]:
     spec_text, controls = context.history[gate.revision].text, state.accepted.controls
     autoscaled = sizing.cluster_scaled_components(kind, spec_text, controls)
     graph = state.graph(gate.revision)
-    footprint = kind.footprint(
-        Spec(WorkloadKey(kind.kind, "", ""), spec_text, controls, claims=context.history.claims), Verdict.NEW
-    )
     # A router-only object (`workers` names the object whose workers it uses) starts only the components
     # listed in `holds`.
     components = [
         component
-        for component in footprint
+        for component in context.footprint(WorkloadKey(kind.kind, "", ""), gate.revision)
         if component.name in autoscaled
         and (graph is None or not graph.workers or component.name in graph.holds)
     ]
