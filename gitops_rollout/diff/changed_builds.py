@@ -128,14 +128,11 @@ def _changed_names(before: Side, after: Side) -> set[tuple[str, str]]:
         for source in (before.source, after.source)
     )
     differing = {(key.namespace, key.name) for key in _differing(old, new)}
-    return differing.union(_swapped_config_maps(before.source, after.source))
-
-
-def _swapped_config_maps(before: Source, after: Source) -> Iterator[tuple[str, str]]:
-    """Yield the namespace and name of each ConfigMap that a workload starts or ceases to use."""
-    for key in before.specs.keys() & after.specs.keys():
-        for name in set(before.specs.config_maps(key)) ^ set(after.specs.config_maps(key)):
-            yield key.namespace, name
+    old_specs, new_specs = before.source.specs, after.source.specs
+    for key in old_specs.keys() & new_specs.keys():
+        swapped = set(old_specs.config_maps(key)) ^ set(new_specs.config_maps(key))
+        differing.update((key.namespace, name) for name in swapped)
+    return differing
 
 
 def _differing(old: Mapping[_Key, object], new: Mapping[_Key, object]) -> set[_Key]:

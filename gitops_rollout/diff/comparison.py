@@ -68,9 +68,12 @@ def compare_locations(reader: SideReader, old: Location, new: Location, *, build
         with_secrets = replace(reader, pipeline=replace(reader.pipeline, secrets=True))
         sources = (with_secrets.read(location, skipped).source for location in (old, new))
         encrypted = {change.key for change in objects}
-        objects += [change for change in _secret_changes(*sources) if change.key not in encrypted]
+        for change in compare_objects(*sources):
+            if (change.key.group, change.key.kind) == ("", "Secret") and change.key not in encrypted:
+                objects.append(replace(change, note="published only with secrets: true"))
     if not after.source.publishes_passthrough:
-        objects = _ignored_changes(before.source, after.source)
+        ignored = compare_objects(before.source, replace(after.source, publishes_passthrough=True))
+        objects = [replace(change, note="not published: others: Ignore") for change in ignored]
     # Changes that are refused although both specs are valid.
     rejected = (rejection for workload in workloads for rejection in workload.impact.rejections)
     # Removing a document is a way to fix its refusal, so it must not fail the comparison.
@@ -99,18 +102,3 @@ def _find_changed_unread(before: Side, after: Side, old: Location, new: Location
             if place not in reported and differs(warning.file, location, other):
                 reported.add(place)
                 yield from side.with_prefix([warning])
-
-
-def _ignored_changes(before: Source, after: Source) -> list[ObjectChange]:
-    """List the changes to objects that the pipeline leaves to another tool."""
-    changes = compare_objects(before, replace(after, publishes_passthrough=True))
-    return [replace(change, note="not published: others: Ignore") for change in changes]
-
-
-def _secret_changes(before: Source, after: Source) -> list[ObjectChange]:
-    """List the changes to plain Secrets, with a note: only the settings tell if they are published."""
-    return [
-        replace(change, note="published only with secrets: true")
-        for change in compare_objects(before, after)
-        if (change.key.group, change.key.kind) == ("", "Secret")
-    ]

@@ -80,7 +80,8 @@ def open_location(
     path = Path(os.path.expanduser(argument))
     folder = posixpath.normpath(folder).strip("/") if folder else ""
     if argument == STANDARD_INPUT:
-        return _open_stream(stack, Path("<stdin>"), _read_standard_input(max_file_bytes))
+        content = sys.stdin.buffer.read(max_file_bytes + 1) if sys.stdin else b""
+        return _open_stream(stack, Path("<stdin>"), content)
     if os.path.isdir(path):
         return _open_folder(path, folder, source_paths, max_file_bytes)
     if os.path.isfile(path) and path.name in _BUILD_FILES:
@@ -174,10 +175,6 @@ def read_values_file(path: Path, locations: Sequence[Location], max_bytes: int) 
     if any(len(content) > max_bytes for content in contents):
         raise BadSettings(f"{path} has more than {max_bytes} bytes (limits.fileBytes)")
     return contents
-
-
-def _read_standard_input(max_bytes: int) -> bytes:
-    return sys.stdin.buffer.read(max_bytes + 1) if sys.stdin else b""
 
 
 def _read_file(path: Path, max_bytes: int) -> bytes:

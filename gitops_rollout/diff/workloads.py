@@ -11,9 +11,10 @@ from dataclasses import dataclass, field, replace
 from functools import cached_property
 
 from gitops_rollout.api.impact import FieldChange, Impact, Verdict
+from gitops_rollout.api.json_values import Object
 from gitops_rollout.api.policy.merge import MergedPolicy
 from gitops_rollout.api.policy.parsing import RolloutPolicy
-from gitops_rollout.api.policy.policy import ReplicasFrom
+from gitops_rollout.api.policy.policy import Policy, ReplicasFrom
 from gitops_rollout.api.policy.strategy import Strategy, is_parallel
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.workload import Spec, WorkloadKey
@@ -83,40 +84,27 @@ class Side:
     @property
     def policy_problems(self) -> tuple[Problem, ...]:
         """Return the problems in the effective policies of this side's workloads."""
-        problems = [problem for key in sorted(self.source.specs) for problem in self.policy(key).problems]
-        relevant = (
-            problem
-            for problem in problems
-            if problem.code != "POLICY_UNKNOWN" or (self.is_complete and problem.file not in self.named_files)
-        )
-        return self.with_prefix(
-            _with_folder_hint(problem) if problem.code == "POLICY_UNKNOWN" else problem
-            for problem in relevant
-        )
+        problems = []
+        for key in sorted(self.source.specs):
+            for problem in self.policy(key).problems:
+                if problem.code != "POLICY_UNKNOWN":
+                    problems.append(problem)
+                elif self.is_complete and problem.file not in self.named_files:
+                    message = f"{problem.message}. If it is in another folder, name that folder, too"
+                    problems.append(replace(problem, message=message))
+        return self.with_prefix(problems)
 
     @property
     def warnings(self) -> tuple[Problem, ...]:
         """Return the warnings about this side's specs and policies, without duplicates."""
-        workload_warnings = [
-            warning for key in sorted(self.source.specs) for warning in self._policy_warnings(key)
-        ]
-        workload_warnings += self.with_prefix(
-            warning for key in sorted(self.source.specs) for warning in self.stranded_warnings(key, self)
-        )
-        document_warnings = [
-            warning
-            for policy in self.source.policies.rollout_policies.values()
-            for warning in lint_document(policy)
-        ]
-        return tuple(
-            dict.fromkeys(
-                (
-                    *self.with_prefix(self.source.warnings),
-                    *workload_warnings,
-                    *self.with_prefix(document_warnings),
-                )
-            )
-        )
+        warnings = list(self.with_prefix(self.source.warnings))
+        for key in sorted(self.source.specs):
+            warnings += self._policy_warnings(key)
+        for key in sorted(self.source.specs):
+            warnings += self.with_prefix(self.stranded_warnings(key, self))
+        for policy in self.source.policies.rollout_policies.values():
+            warnings += self.with_prefix(lint_document(policy))
+        return tuple(dict.fromkeys(warnings))
 
     @cached_property
     def selector_forecast(self) -> SelectorForecast:
@@ -234,11 +222,8 @@ class WorkloadComparison:
     @property
     def has_nothing_to_report(self) -> bool:
         """Return whether there is nothing to report: no change and no new warning."""
-        known = (
-            {_problem_identity(warning) for warning in self.old.warnings} if self.old is not None else set()
-        )
-        has_new_warnings = any(_problem_identity(warning) not in known for warning in self.impact.warnings)
-        return self.impact.verdict is Verdict.NO_CHANGE and not (self.impact.changes or has_new_warnings)
+        new_warnings = added_problems(self.old.warnings if self.old else (), self.impact.warnings)
+        return self.impact.verdict is Verdict.NO_CHANGE and not (self.impact.changes or new_warnings)
 
 
 def share_policies(sides: Iterable[Side]) -> list[Side]:
@@ -272,8 +257,13 @@ def compare_workloads(before: Side, after: Side) -> Iterator[WorkloadComparison]
 
 def new_policy_problems(before: Side, after: Side) -> tuple[Problem, ...]:
     """Return the policy problems that `after` has and `before` did not."""
-    known = {_problem_identity(problem) for problem in before.policy_problems}
-    return tuple(problem for problem in after.policy_problems if _problem_identity(problem) not in known)
+    return added_problems(before.policy_problems, after.policy_problems)
+
+
+def added_problems(before: Iterable[Problem], after: Iterable[Problem]) -> tuple[Problem, ...]:
+    """Return the problems of `after` that `before` did not have, in any file."""
+    known = set(map(_problem_identity, before))
+    return tuple(problem for problem in after if _problem_identity(problem) not in known)
 
 
 def source_warnings(before: Side, after: Side, has_changed: Callable[[str], bool]) -> tuple[Problem, ...]:
@@ -302,71 +292,45 @@ def _problem_identity(problem: Problem) -> tuple[str, str, str]:
 
 def _update_impact(kind: Kind, specs: tuple[Spec, Spec], before: Side, after: Side) -> Impact:
     """Compute the impact for a workload that exists on both sides."""
-    key = specs[0].key
-    kind = kind.under(after.strategy(key))
-    old, new = _with_published_counts(kind, specs, before, after)
-    routers = _router_only_change(kind, specs, before, after)
-    base_impact = replica_ownership.warn_of_unknown_count(
-        kind, after.policy(key).policy, new.controls, compare_specs(kind, old, new)
-    )
-    base_impact = image_updates.describe_planned_update(kind, after.policy(key).policy, old, new, base_impact)
-    impact = parallel_impact(kind, old, new, base_impact, routers.components, after.policy(key).policy)
+    old, new = specs
+    key = old.key
+    was, now = before.policy(key), after.policy(key)
+    kind = kind.under(now.policy.strategy)
+    routers = _router_only_change(kind, old, new, was.policy, now.policy)
+    # Compare the replica counts that a pass would publish, given who owns them.
+    old_controls = replica_ownership.controls_as_published(kind, was.policy, old.controls, old.controls)
+    controls = replica_ownership.controls_as_published(kind, now.policy, new.controls, old_controls)
+    old, new = replace(old, controls=old_controls), replace(new, controls=controls)
+    impact = compare_specs(kind, old, new)
+    impact = replica_ownership.warn_of_unknown_count(kind, now.policy, controls, impact)
+    impact = image_updates.describe_planned_update(kind, now.policy, old, new, impact)
+    impact = parallel_impact(kind, old, new, impact, routers.components, now.policy)
+    # These warnings matter when they are new, and whenever a rollout is about to begin.
+    earlier = () if impact.restarts else (*was.warnings, *before.stranded_warnings(key, before))
     warnings = (
         *impact.warnings,
         *note_routers_only(routers, "a rollout of it", "stable"),
         *_config_warnings(new, before, after),
+        *_replica_owner_warnings(kind, specs, controls, was.policy, now.policy),
+        *added_problems(earlier, (*now.warnings, *after.stranded_warnings(key, before))),
     )
-    # These warnings matter when they are new, and whenever a rollout is about to begin.
-    earlier = (
-        () if impact.restarts else (*before.policy(key).warnings, *before.stranded_warnings(key, before))
-    )
-    known = set(map(_problem_identity, earlier))
-    policy_warnings = (
-        warning
-        for warning in (*after.policy(key).warnings, *after.stranded_warnings(key, before))
-        if _problem_identity(warning) not in known
-    )
-    warnings = (*warnings, *_replica_owner_warnings(kind, specs, before, after), *policy_warnings)
     return replace(impact, warnings=warnings, changes=(*impact.changes, *_policy_changes(key, before, after)))
 
 
-def _with_published_counts(
-    kind: Kind, specs: tuple[Spec, Spec], before: Side, after: Side
-) -> tuple[Spec, Spec]:
-    """Return both specs with the replica counts that a pass would publish, given who owns those counts."""
-    (old, new), key = specs, specs[0].key
-    old_controls = replica_ownership.controls_as_published(
-        kind, before.policy(key).policy, old.controls, old.controls
-    )
-    new_controls = replica_ownership.controls_as_published(
-        kind, after.policy(key).policy, new.controls, old_controls
-    )
-    return replace(old, controls=old_controls), replace(new, controls=new_controls)
-
-
 def _replica_owner_warnings(
-    kind: Kind, specs: tuple[Spec, Spec], before: Side, after: Side
+    kind: Kind, specs: tuple[Spec, Spec], published_controls: Object, was: Policy, now: Policy
 ) -> Iterator[Problem]:
     """Warn if the source drops replica counts or hands them to the cluster.
 
     The published counts then stay in place until a gate approves their new owner.
     """
-    (old, spec), key = specs, specs[0].key
-    if kept_message := replica_ownership.describe_retained_counts(
-        kind, after.policy(key).policy, spec.controls, old.controls
-    ):
-        yield Problem(spec.file, spec.document, "", "REPLICAS_KEPT", kept_message)
-    was, now = (side.policy(key).policy.replicas_from for side in (before, after))
-    _, new = _with_published_counts(kind, specs, before, after)
-    counts = kind.written_counts(new.controls)
-    if was is not now and now is ReplicasFrom.CLUSTER and counts:
+    old, new = specs
+    if message := replica_ownership.describe_retained_counts(kind, now, new.controls, old.controls):
+        yield Problem(new.file, new.document, "", "REPLICAS_KEPT", message)
+    counts = kind.written_counts(published_controls)
+    if was.replicas_from is not now.replicas_from and now.replicas_from is ReplicasFrom.CLUSTER and counts:
         message = f"the cluster will own the replicas; {replica_ownership.describe_handover(counts)}"
         yield Problem(new.file, new.document, "replicas", "REPLICAS_UNSEEN", message)
-
-
-def _with_folder_hint(problem: Problem) -> Problem:
-    """Add a hint to an unknown-policy problem, for the case that the policy is in another folder."""
-    return replace(problem, message=f"{problem.message}. If it is in another folder, name that folder, too")
 
 
 def _policy_changes(key: WorkloadKey, before: Side, after: Side) -> Iterator[FieldChange]:
@@ -423,13 +387,10 @@ def _move_warnings(kind: Kind, new: Spec, before: Side, after: Side) -> Iterator
             yield Problem(new.file, new.document, "metadata", "LOOKS_MOVED", message)
 
 
-def _router_only_change(kind: Kind, specs: tuple[Spec, Spec], before: Side, after: Side) -> RouterOnlyUpdate:
+def _router_only_change(kind: Kind, old: Spec, new: Spec, was: Policy, now: Policy) -> RouterOnlyUpdate:
     """Determine whether the rollout would replace only the routers and keep the workers."""
-    was, spec, key = specs[0].text, specs[1], specs[1].key
-    declared, policy = before.policy(key).policy.contracts, after.policy(key).policy
-    parallel = kind.under(policy.strategy).parallel
-    if parallel is None or policy.gateway is None:
+    if (parallel := kind.parallel) is None or now.gateway is None:
         return RouterOnlyUpdate()
-    old = TextWithContracts(was, parallel.router_contracts(was, declared))
-    new = TextWithContracts(spec.text, parallel.router_contracts(spec.text, policy.contracts))
-    return parallel.plan_router_only_update(old, new, spec.controls, policy.gateway.component)
+    before = TextWithContracts(old.text, parallel.router_contracts(old.text, was.contracts))
+    after = TextWithContracts(new.text, parallel.router_contracts(new.text, now.contracts))
+    return parallel.plan_router_only_update(before, after, new.controls, now.gateway.component)

@@ -6,7 +6,7 @@ labels, so no text from the pull request can end up in it.
 
 from collections.abc import Sequence
 
-from gitops_rollout.timeline.rows import Timeline, TimelineRow
+from gitops_rollout.timeline.rows import Timeline
 
 # Mermaid's default first colour is barely visible on white.
 _COLOURS = """%%{init: {"themeVariables": {"xyChart": {"plotColorPalette": "#8c959f, #1f883d"}}}}%%"""
@@ -21,12 +21,11 @@ def render_replica_chart(timeline: Timeline, since_tick: int) -> str:
     baseline = [row for row in timeline.samples if row.tick < since_tick][-1:]
     samples = [*baseline, *(row for row in timeline.samples if row.tick >= since_tick)]
     stable_names = set(samples[0].replicas) if samples else set()
-    points = _downsample(
-        [
-            (_count_ready(row, stable_names, inside=True), _count_ready(row, stable_names, inside=False))
-            for row in samples
-        ]
-    )
+    points = []
+    for row in samples:
+        stable = sum(count.ready for name, count in row.replicas.items() if name in stable_names)
+        points.append((stable, sum(count.ready for count in row.replicas.values()) - stable))
+    points = _downsample(points)
     if len(points) < 2:
         return ""
     stable_ready, candidate_ready = zip(*points, strict=True)
@@ -40,11 +39,6 @@ def render_replica_chart(timeline: Timeline, since_tick: int) -> str:
         f"    line {list(candidate_ready)}",
     ]
     return "\n".join(lines)
-
-
-def _count_ready(row: TimelineRow, names: set[str], *, inside: bool) -> int:
-    """Count the ready replicas of the revisions in `names`, or of all others if `inside` is false."""
-    return sum(count.ready for name, count in row.replicas.items() if (name in names) is inside)
 
 
 def _downsample(points: Sequence[tuple[int, int]]) -> list[tuple[int, int]]:

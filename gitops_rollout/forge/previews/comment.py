@@ -7,7 +7,7 @@ from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 
-from gitops_rollout.api.impact import Impact, Verdict
+from gitops_rollout.api.impact import Verdict
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.pull_request import CommitState
 from gitops_rollout.api.text.markdown import code_span, escape_markdown
@@ -16,7 +16,12 @@ from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.diff.objects import Action, ObjectChange, markdown_lines
 from gitops_rollout.diff.unread import is_unread
 from gitops_rollout.diff.workloads import WorkloadComparison
-from gitops_rollout.gates.text.step_phrases import describe_surge, format_pods_and_gpus, restarting_components
+from gitops_rollout.gates.text.step_phrases import (
+    describe_surge,
+    format_pods_and_gpus,
+    restarting_components,
+    sum_pods_and_gpus,
+)
 from gitops_rollout.kinds.registry import workload_ref
 from gitops_rollout.output.render.diff_text import impact_lines, problem_item
 
@@ -116,9 +121,9 @@ class MergePreview:
             return "conflicts with its base branch, so it has no preview yet"
         count = len(self.new_problems)
         problems = f", and introduces {plural(count, 'problem')}" if count else ""
-        pods, gpus = _count_pods_and_gpus(
-            workload.impact for workload in self.changed_workloads if workload.impact.restarts
-        )
+        impacts = (workload.impact for workload in self.changed_workloads if workload.impact.restarts)
+        parts = [part for impact in impacts for part in restarting_components(impact) or impact.components]
+        pods, gpus = sum_pods_and_gpus(parts)
         actions = Counter(change.action for change in self.object_changes)
         objects = "".join(
             f", {verb} {plural(actions[action], 'other object')}"
@@ -149,18 +154,27 @@ def render_preview_comment(preview: MergePreview) -> str:
         return f"{preview_marker(preview.pipeline)}\nThis pull request {preview.headline}."
     notable = [workload for workload in preview.changed_workloads if not workload.has_nothing_to_report]
     pipeline = f" (pipeline {code_span(preview.pipeline_label)})" if preview.pipeline_label else ""
+    problems = [problem_item(located.problem, located.line) for located in preview.new_problems[:_MAX_ROWS]]
+    warnings = [problem_item(warning) for warning in preview.warnings[:_MAX_ROWS]]
+    if len(preview.warnings) > _MAX_ROWS:
+        warnings.append(f"- and {len(preview.warnings) - _MAX_ROWS} more")
+    objects = markdown_lines(preview.object_changes, _MAX_ROWS)
     parts = [
         *_weakened_policy_lines(preview.weakened_policies),
         *(_abandoned_line(rollout) for rollout in preview.abandoned_rollouts),
         f"\n**Merging this {preview.headline}.**{pipeline}",
         *_workload_table(notable),
-        *_object_lines(preview.object_changes),
-        *_problem_lines(preview.new_problems),
-        *_warning_lines(preview.warnings),
+        *_section("Other objects (published without a gate):", objects),
+        *_section("Refused (the last accepted spec stays in effect):", problems),
+        *_section("Warnings:", warnings),
         *_simulation_lines(preview.simulations),
         *_change_details(notable),
     ]
     return _truncate("\n".join([preview_marker(preview.pipeline), *parts]), preview.diff_command)
+
+
+def _section(heading: str, lines: Sequence[str]) -> list[str]:
+    return ["", heading, "", *lines] if lines else []
 
 
 def _weakened_policy_lines(weakened: Mapping[WorkloadKey, tuple[str, ...]]) -> Iterator[str]:
@@ -175,11 +189,6 @@ def _weakened_policy_lines(weakened: Mapping[WorkloadKey, tuple[str, ...]]) -> I
         )
 
 
-def _object_lines(changes: Sequence[ObjectChange]) -> Iterator[str]:
-    if changes:
-        yield from ("", "Other objects (published without a gate):", "", *markdown_lines(changes, _MAX_ROWS))
-
-
 def _workload_table(notable: Sequence[WorkloadComparison]) -> Iterator[str]:
     if notable:
         yield from ("", "| workload | effect | pods |", "|---|---|---|")
@@ -188,33 +197,14 @@ def _workload_table(notable: Sequence[WorkloadComparison]) -> Iterator[str]:
         yield f"\n… and {len(notable) - _MAX_ROWS} more."
 
 
-def _problem_lines(problems: Sequence[LocatedProblem]) -> Iterator[str]:
-    if problems:
-        yield from ("", "Refused (the last accepted spec stays in effect):", "")
-        yield from (problem_item(located.problem, located.line) for located in problems[:_MAX_ROWS])
-
-
-def _warning_lines(warnings: Sequence[Problem]) -> Iterator[str]:
-    if warnings:
-        yield from ("", "Warnings:", "", *map(problem_item, warnings[:_MAX_ROWS]))
-    if len(warnings) > _MAX_ROWS:
-        yield f"- and {len(warnings) - _MAX_ROWS} more"
-
-
 def _simulation_lines(simulations: Mapping[WorkloadKey, SimulatedRollout]) -> Iterator[str]:
-    if simulations:
-        yield from ("", "Simulated rollout:", "")
-        yield from (
-            f"- {code_span(workload_ref(key))}: {rollout.summary}" for key, rollout in simulations.items()
-        )
+    summaries = [f"- {code_span(workload_ref(key))}: {run.summary}" for key, run in simulations.items()]
+    yield from _section("Simulated rollout:", summaries)
     for key, rollout in simulations.items():
         if rollout.chart:
-            yield from ("", f"<details><summary>Chart of {_workload_label(key)}</summary>", "")
+            name = escape_markdown(f"{key.namespace}/{key.name}")
+            yield from ("", f"<details><summary>Chart of {name}</summary>", "")
             yield from ("```mermaid", rollout.chart, "```", "</details>")
-
-
-def _workload_label(key: WorkloadKey) -> str:
-    return escape_markdown(f"{key.namespace}/{key.name}")
 
 
 def _abandoned_line(rollout: AbandonedRollout) -> str:
@@ -230,8 +220,7 @@ def _abandoned_line(rollout: AbandonedRollout) -> str:
 
 def _workload_row(workload: WorkloadComparison) -> str:
     verdict = workload.impact.verdict
-    pods = sum(component.pods for component in workload.impact.components)
-    gpus = sum(component.gpus for component in workload.impact.components)
+    pods, gpus = sum_pods_and_gpus(workload.impact.components)
     sign = "+" if verdict in (Verdict.SCALE_ONLY, Verdict.NEW) and pods > 0 else ""
     count = f"{sign}{format_pods_and_gpus(pods, gpus)}" if pods and verdict is not Verdict.NO_CHANGE else ""
     if count and workload.impact.surge is not None:
@@ -241,27 +230,12 @@ def _workload_row(workload: WorkloadComparison) -> str:
     )
 
 
-def _change_details(notable: Sequence[WorkloadComparison]) -> Iterator[str]:
-    changes = [(workload, impact_lines(workload.impact)) for workload in notable[:_MAX_ROWS]]
-    if not any(lines for _, lines in changes):
-        return
-    yield from ("", "<details><summary>What changes</summary>", "")
-    for workload, lines in changes:
-        if lines:
-            yield from (
-                f"{code_span(workload_ref(workload.key))}",
-                "",
-                escape_markdown("\n".join(lines)),
-                "",
-            )
-    yield "</details>"
-
-
-def _count_pods_and_gpus(impacts: Iterator[Impact]) -> tuple[int, int]:
-    components = [
-        component for impact in impacts for component in (restarting_components(impact) or impact.components)
-    ]
-    return sum(component.pods for component in components), sum(component.gpus for component in components)
+def _change_details(notable: Sequence[WorkloadComparison]) -> list[str]:
+    body = []
+    for workload in notable[:_MAX_ROWS]:
+        if lines := impact_lines(workload.impact):
+            body += [code_span(workload_ref(workload.key)), "", escape_markdown("\n".join(lines)), ""]
+    return ["", "<details><summary>What changes</summary>", "", *body, "</details>"] if body else []
 
 
 def _truncate(text: str, command: str) -> str:

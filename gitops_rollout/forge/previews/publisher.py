@@ -22,7 +22,13 @@ from gitops_rollout.api.settings.settings import Pipeline
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.cache.files import CacheFile
 from gitops_rollout.diff.objects import compare_objects, note_versioned
-from gitops_rollout.diff.workloads import Side, compare_workloads, new_policy_problems, source_warnings
+from gitops_rollout.diff.workloads import (
+    Side,
+    added_problems,
+    compare_workloads,
+    new_policy_problems,
+    source_warnings,
+)
 from gitops_rollout.documents.line_numbers import line_of
 from gitops_rollout.errors import (
     CloneDamaged,
@@ -173,26 +179,17 @@ class PreviewPublisher:
             workload for workload in compare_workloads(before, after) if not workload.has_nothing_to_report
         ]
         # Report only the problems that the merge adds, not those that the source already has.
-        known_problems = {(problem.code, problem.path, problem.message) for problem in before.problems}
-        new_problems = [
-            problem
-            for problem in after.problems
-            if (problem.code, problem.path, problem.message) not in known_problems
-        ]
+        new_problems = added_problems(before.problems, after.problems)
         rejected = [problem for workload in compared for problem in workload.impact.rejections]
         refused = dict.fromkeys((*new_problems, *new_policy_problems(before, after), *rejected))
         # A dry-run pass on the merge shows which rollouts in progress it would abandon.
         planned = {workload.key: workload for workload in self.dry_run_at(merged).workloads}
-        abandoned = [
-            rollout
-            for workload in compared
-            if (rollout := self._abandoned_rollout(planned.get(workload.key))) is not None
-        ]
-        rolling = [
-            workload
-            for workload in compared
-            if workload.impact.verdict in (Verdict.RESTART, Verdict.TOPOLOGY)
-        ]
+        abandoned, rolling = [], []
+        for workload in compared:
+            if rollout := self._abandoned_rollout(planned.get(workload.key)):
+                abandoned.append(rollout)
+            if workload.impact.verdict in (Verdict.RESTART, Verdict.TOPOLOGY):
+                rolling.append(workload)
         simulations = {
             workload.key: simulate_rollout(workload, before, after, self.pipeline)
             for workload in rolling[:_MAX_SIMULATED_WORKLOADS]
@@ -260,17 +257,8 @@ class PreviewPublisher:
         ]
         reached = step_names.index(before.published.step) + 1 if before.published.step in step_names else 0
         step_position = f"{reached}/{len(step_names)}" if reached else ""
-        display_names = {
-            revision: planned.revision_names.get(revision, revision)
-            for revision in (before.offered, after.offered)
-            if revision
-        }
-        return AbandonedRollout(
-            planned.key,
-            display_names[before.offered],
-            step_position,
-            display_names.get(after.offered or "", ""),
-        )
+        old, new = (planned.revision_names.get(name, name) for name in (before.offered, after.offered or ""))
+        return AbandonedRollout(planned.key, old, step_position, new)
 
     def _post(self, request: PullRequest, preview: MergePreview) -> None:
         """Set the commit status, and create or update the preview comment if its text has changed.
