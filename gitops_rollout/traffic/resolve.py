@@ -47,12 +47,11 @@ def resolve_route(merged: MergedPolicy, route_input: RouteInput | None) -> Merge
     If there are problems, the returned policy has no route. That only affects a new workload, because others
     keep their last accepted policy.
     """
-    policy = merged.policy
     if route_input is None:
-        unrouted = tuple(_traffic_without_route(policy))
-        problems = (*merged.problems, *unrouted)
-        policy = replace(policy, steps=without_traffic(policy.steps)) if unrouted else policy
-        return replace(merged, policy=policy, problems=problems)
+        message = "traffic needs a route: write route or gateway in the workload's RevisionRollout"
+        routed = [index for index, step in enumerate(merged.policy.steps) if step.traffic is not None]
+        problems = [invalid_policy(f"steps[{index}].traffic", message) for index in routed]
+        return _without_route(merged, problems) if problems else merged
     resolve = _resolve_model_route if route_input.route_kind == MODEL_ROUTE else _resolve_http_route
     return resolve(merged, route_input)
 
@@ -98,14 +97,6 @@ def _without_route(merged: MergedPolicy, problems: Iterable[Problem]) -> MergedP
 def _with_route(merged: MergedPolicy, gateway: Gateway, origins: Iterable[FieldOrigin]) -> MergedPolicy:
     policy = replace(merged.policy, gateway=gateway, steps=with_default_traffic(merged.policy.steps))
     return replace(merged, policy=policy, origins=(*merged.origins, *origins, *_step_origins(merged.policy)))
-
-
-def _traffic_without_route(policy: Policy) -> Iterator[Problem]:
-    """Yield a problem for each step that sets traffic although the workload has no route."""
-    for index, step in enumerate(policy.steps):
-        if step.traffic is not None:
-            message = "traffic needs a route: write route or gateway in the workload's RevisionRollout"
-            yield invalid_policy(f"steps[{index}].traffic", message)
 
 
 def _gateway_profile(route_input: RouteInput) -> tuple[GatewayProfile, str, tuple[Problem, ...]]:
@@ -174,23 +165,24 @@ def _origins(route_input: RouteInput, gateway: Gateway, implementation: str) -> 
     source = f"HTTPRoute {route_input.routing.route}" if route_input.routing.route else settings_document
     parents = ", ".join(_format_parent(mapping(parent)) for parent in gateway.parents)
     header = f"{gateway.header.name}: {gateway.header.value}"
+    paths = ", ".join(str(at(match, "path", "value")) for match in gateway.matches)
+    port = str(gateway.port or "each revision's own")
+    filters, timeouts = [], []
+    for rule in gateway.rules:
+        filters += [text(at(rule_filter, "type")) for rule_filter in sequence(rule.get("filters"))]
+        timeouts += [f"{name} {value}" for name, value in mapping(rule.get("timeouts")).items()]
     # Each row: the field, its resolved value, the user's setting (false if absent), and its origin.
     rows: tuple[tuple[str, str, object, str], ...] = (
         ("gateway.parentRefs", parents, True, source),
         ("gateway.hostnames", ", ".join(gateway.hostnames) or "any", gateway.hostnames, source),
-        ("gateway.matches", _format_paths(gateway), route_input.routing.route or settings.matches, source),
+        ("gateway.matches", paths, route_input.routing.route or settings.matches, source),
         ("gateway.canaryHeader", header, settings.canary_header, settings_document),
         ("gateway.component", gateway.component, settings.component, settings_document),
         ("gateway.backend", gateway.backend.value, settings.backend, settings_document),
-        (
-            "gateway.targetPort",
-            str(gateway.port or "each revision's own"),
-            settings.target_port,
-            settings_document,
-        ),
+        ("gateway.targetPort", port, settings.target_port, settings_document),
         ("gateway.endpointPicker", format_picker(gateway), settings.endpoint_picker, settings_document),
-        ("gateway.filters", _format_filters(gateway), route_input.routing.route, source),
-        ("gateway.timeouts", _format_timeouts(gateway), route_input.routing.route, source),
+        ("gateway.filters", ", ".join(filters) or "none", route_input.routing.route, source),
+        ("gateway.timeouts", ", ".join(timeouts) or "none", route_input.routing.route, source),
         ("adopt.revisionLabel", "=".join(gateway.adopt or ("none",)), gateway.adopt, settings_document),
         ("gateway.implementation", implementation, settings.implementation, settings_document),
         ("gateway.name", gateway.name, None, settings_document),
@@ -221,23 +213,5 @@ def format_picker(gateway: Gateway) -> str:
     return f"{gateway.picker.name}:{gateway.picker.port}" if gateway.picker is not None else "none"
 
 
-def _format_filters(gateway: Gateway) -> str:
-    types = [
-        text(at(rule_filter, "type"))
-        for rule in gateway.rules
-        for rule_filter in sequence(rule.get("filters"))
-    ]
-    return ", ".join(types) or "none"
-
-
-def _format_timeouts(gateway: Gateway) -> str:
-    timeouts = [item for rule in gateway.rules for item in mapping(rule.get("timeouts")).items()]
-    return ", ".join(f"{name} {value}" for name, value in timeouts) or "none"
-
-
 def _format_parent(parent: Object) -> str:
     return "/".join(text(parent.get(field)) for field in ("namespace", "name") if parent.get(field))
-
-
-def _format_paths(gateway: Gateway) -> str:
-    return ", ".join(str(at(match, "path", "value")) for match in gateway.matches)

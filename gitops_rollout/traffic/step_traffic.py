@@ -55,48 +55,30 @@ def step_traffic_problems(
     highest = 0
     for index, step in enumerate(steps):
         traffic = step.traffic or _default_traffic(step)
-        weight = 0 if traffic.weight is None else traffic.weight
-        violations = (
-            (
-                traffic.header and not profile.headers,
-                "header",
-                f"this gateway skips matches with headers ({profile.evidence}); leave header out",
-            ),
-            (
-                backend is Backend.POOL and traffic.header and not profile.pool_per_rule,
-                "header",
-                f"requests with the canary header reach the wrong pool ({profile.evidence}); leave header "
-                "out, or use Services",
-            ),
-            (
-                backend is Backend.POOL and not profile.weighted_pools and _uses_both_backends(traffic),
-                "weight",
+        weight, uses_pools = traffic.weight or 0, backend is Backend.POOL
+        header_path, weight_path = f"[{index}].traffic.header", f"[{index}].traffic.weight"
+        if traffic.header and not profile.headers:
+            cause = f"this gateway skips matches with headers ({profile.evidence})"
+            yield header_path, f"{cause}; leave header out"
+        if uses_pools and traffic.header and not profile.pool_per_rule:
+            cause = f"requests with the canary header reach the wrong pool ({profile.evidence})"
+            yield header_path, f"{cause}; leave header out, or use Services"
+        if uses_pools and not profile.weighted_pools and (traffic.weight is None or 0 < weight < 100):
+            cause = (
                 f"{_describe_weight(step, traffic)} needs two weighted InferencePools in one rule, which "
-                f"this gateway is not known to do ({profile.evidence}); write weight: 0 or 100, or another "
-                "implementation",
-            ),
-            (
-                step.replicas.percent and weight > step.replicas.number,
-                "weight",
-                f"{weight} % of the traffic is too much for {step.replicas} of the replicas; lower the "
-                "weight to that percentage",
-            ),
-            (
-                traffic.weight is not None and weight < highest,
-                "weight",
-                f"{weight} is below the weight {highest} of an earlier step; weights must not decrease",
-            ),
-            (
-                step.replicas.is_100_percent and weight != 100,
-                "weight",
-                "the last step must send all traffic to the candidate: write weight: 100, or leave traffic "
-                "out",
-            ),
-        )
+                f"this gateway is not known to do ({profile.evidence})"
+            )
+            yield weight_path, f"{cause}; write weight: 0 or 100, or another implementation"
+        if step.replicas.percent and weight > step.replicas.number:
+            cause = f"{weight} % of the traffic is too much for {step.replicas} of the replicas"
+            yield weight_path, f"{cause}; lower the weight to that percentage"
+        if traffic.weight is not None and weight < highest:
+            cause = f"{weight} is below the weight {highest} of an earlier step"
+            yield weight_path, f"{cause}; weights must not decrease"
+        if step.replicas.is_100_percent and weight != 100:
+            cause = "the last step must send all traffic to the candidate"
+            yield weight_path, f"{cause}: write weight: 100, or leave traffic out"
         highest = max(highest, weight)
-        yield from (
-            (f"[{index}].traffic.{field}", message) for applies, field, message in violations if applies
-        )
 
 
 def before_traffic_problems(
@@ -113,10 +95,6 @@ def before_traffic_problems(
     yield from (
         (f"[{index}].checks", message) for index, step in enumerate(steps) if step.name in need_header
     )
-
-
-def _uses_both_backends(traffic: Traffic) -> bool:
-    return traffic.weight is None or 0 < traffic.weight < 100
 
 
 def _describe_weight(step: Step, traffic: Traffic) -> str:

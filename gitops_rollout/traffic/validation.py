@@ -7,6 +7,8 @@ checks the settings as written. `resolved_route_problems` then checks the route 
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
+from pydantic.alias_generators import to_camel
+
 from gitops_rollout.api.gateway_profiles import GatewayProfile
 from gitops_rollout.api.json_values import Object, at, mapping, sequence
 from gitops_rollout.api.policy import gateway_schema as documents
@@ -35,19 +37,12 @@ def settings_problems(
     inline_fields = [
         name for name in ("parent_refs", "hostnames", "matches") if getattr(settings, name) is not None
     ]
-    violations = (
-        (
-            bool(routing.route and inline_fields),
-            f"gateway.{_first_in_camel_case(inline_fields)}",
-            "the route named under `route` already sets this; keep one of the two",
-        ),
-        (
-            not routing.route and settings.parent_refs is None,
-            "gateway.parentRefs",
-            "a route needs a Gateway: write parentRefs, or name a route of the source",
-        ),
-    )
-    yield from (invalid_policy(path, message) for applies, path, message in violations if applies)
+    if routing.route and inline_fields:
+        message = "the route named under `route` already sets this; keep one of the two"
+        yield invalid_policy(f"gateway.{to_camel(inline_fields[0])}", message)
+    if not routing.route and settings.parent_refs is None:
+        message = "a route needs a Gateway: write parentRefs, or name a route of the source"
+        yield invalid_policy("gateway.parentRefs", message)
     yield from backend_problems(backend, profile)
     if routing.route and route_input.route is None:
         yield route_input.unknown_route_problem()
@@ -64,19 +59,12 @@ def settings_problems(
 
 def backend_problems(backend: Backend, profile: GatewayProfile) -> Iterator[Problem]:
     """Yield a problem if the gateway implementation does not support the backend type."""
-    violations = (
-        (
-            backend is Backend.POOL and not profile.pools,
-            "gateway.backend",
-            f"this gateway does not support InferencePools ({profile.evidence}); write Service",
-        ),
-        (
-            backend is Backend.SERVICE and not profile.services,
-            "gateway.backend",
-            f"this gateway does not support Service backends ({profile.evidence}); write InferencePool",
-        ),
-    )
-    yield from (invalid_policy(path, message) for applies, path, message in violations if applies)
+    if backend is Backend.POOL and not profile.pools:
+        message = f"this gateway does not support InferencePools ({profile.evidence}); write Service"
+        yield invalid_policy("gateway.backend", message)
+    if backend is Backend.SERVICE and not profile.services:
+        message = f"this gateway does not support Service backends ({profile.evidence}); write InferencePool"
+        yield invalid_policy("gateway.backend", message)
 
 
 def _component_problems(route_input: RouteInput) -> Iterator[Problem]:
@@ -133,15 +121,8 @@ def resolved_route_problems(
     path = "route" if route_input.routing.route else "gateway"
     origin = f"{path} {route_input.routing.route}".rstrip()
     for problem in preflight_route(route_input.key, gateway, profile, with_default_traffic(steps)):
-        yield replace(problem, path=path, message=_format_message(origin, problem))
-
-
-def _format_message(origin: str, problem: Problem) -> str:
-    return f"{origin}: {problem.path}: {problem.message}" if problem.path else f"{origin}: {problem.message}"
-
-
-def _first_in_camel_case(names: list[str]) -> str:
-    return {"parent_refs": "parentRefs"}.get(names[0], names[0]) if names else ""
+        place = f"{origin}: {problem.path}" if problem.path else origin
+        yield replace(problem, path=path, message=f"{place}: {problem.message}")
 
 
 def invalid_policy(path: str, message: str) -> Problem:

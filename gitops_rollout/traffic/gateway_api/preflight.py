@@ -19,7 +19,7 @@ from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.kinds.validation.names import LABEL_LENGTH, dns_1035_error
 from gitops_rollout.traffic.gateway_api.lint import lint_route
-from gitops_rollout.traffic.gateway_api.precedence import Request, route_request
+from gitops_rollout.traffic.gateway_api.precedence import Request, request_for, route_request
 from gitops_rollout.traffic.gateway_api.render import (
     TrafficSplit,
     is_redirect,
@@ -111,11 +111,9 @@ def _misrouting_problems(
     """Yield a problem for each match where the canary header does not select the candidate."""
     header_route = render_route(key, gateway, TrafficSplit(stable, candidate, header=True, weight=0))
     for match in gateway.matches:
-        request = _sample_request(gateway, match)
-        plain_backends, canary_backends = (
-            _backends(header_route, request),
-            _backends(header_route, _with_canary_header(request, gateway)),
-        )
+        request = request_for(gateway.hostnames[0] if gateway.hostnames else "any.example", match)
+        canary = replace(request, headers={**request.headers, gateway.header.name: gateway.header.value})
+        plain_backends, canary_backends = _backends(header_route, request), _backends(header_route, canary)
         # If the plain request is redirected, the canary request must be too.
         if (
             canary_backends != ({candidate.name} if plain_backends else set())
@@ -127,11 +125,6 @@ def _misrouting_problems(
 
 def _backends(route: Object, request: Request) -> set[str]:
     return {backend.name for backend in route_request([route], request) or () if backend.weight > 0}
-
-
-def _with_canary_header(request: Request, gateway: Gateway) -> Request:
-    headers = {**request.headers, gateway.header.name: gateway.header.value}
-    return Request(request.host, request.path, request.method, headers, request.query)
 
 
 def _uses_regex(gateway: Gateway) -> bool:
@@ -146,21 +139,6 @@ def _uses_regex(gateway: Gateway) -> bool:
         for part in (match.get("path"), *sequence(match.get("headers")), *sequence(match.get("queryParams")))
     ]
     return any(at(part, "type") == "RegularExpression" for part in parts)
-
-
-def _sample_request(gateway: Gateway, match: Object) -> Request:
-    """Build a request that satisfies a match."""
-    host = gateway.hostnames[0] if gateway.hostnames else "any.example"
-    return Request(
-        host.replace("*", "any", 1),
-        text(at(match, "path", "value")),
-        text(match.get("method")) or "GET",
-        {text(at(header, "name")): text(at(header, "value")) for header in sequence(match.get("headers"))},
-        {
-            text(at(parameter, "name")): text(at(parameter, "value"))
-            for parameter in sequence(match.get("queryParams"))
-        },
-    )
 
 
 def _placeholder_pool(revision: str, gateway: Gateway) -> Pool:

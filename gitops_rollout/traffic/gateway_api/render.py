@@ -117,7 +117,14 @@ def render_pool(key: WorkloadKey, pool: Pool) -> Object:
     """Render a pool as an InferencePool or a Service, with all defaults spelled out."""
     metadata = pool_metadata(key, pool)
     if pool.backend is Backend.SERVICE:
-        return {"apiVersion": "v1", "kind": "Service", "metadata": metadata, "spec": _service_spec(pool)}
+        service: Object = {
+            "type": "ClusterIP",
+            "selector": dict(pool.selector),
+            "ports": [{"name": "http", "port": pool.port, "protocol": "TCP", "targetPort": pool.port}],
+            "sessionAffinity": "None",
+            "internalTrafficPolicy": "Cluster",
+        }
+        return {"apiVersion": "v1", "kind": "Service", "metadata": metadata, "spec": service}
     inherited = pool.picker_template.pool if pool.picker_template else {}
     port: Json = {"number": pool.port}
     spec: Object = {
@@ -135,13 +142,3 @@ def render_pool(key: WorkloadKey, pool: Pool) -> Object:
         }
     api_version = f"{INFERENCE_GROUP}/v1"
     return {"apiVersion": api_version, "kind": "InferencePool", "metadata": metadata, "spec": spec}
-
-
-def _service_spec(pool: Pool) -> Object:
-    return {
-        "type": "ClusterIP",
-        "selector": dict(pool.selector),
-        "ports": [{"name": "http", "port": pool.port, "protocol": "TCP", "targetPort": pool.port}],
-        "sessionAffinity": "None",
-        "internalTrafficPolicy": "Cluster",
-    }

@@ -67,15 +67,10 @@ def resolve_model_route(route_input: RouteInput, steps: Sequence[Step]) -> Gatew
         adopt=route_input.adopt,
         model_routing=routing,
     )
+    faults = [f"ModelServer {own[0]}: {why}" for why in _server_faults(route_input, server, endpoints)]
+    faults += [f"ModelRoute {gateway.replaces}: {why}" for why in _split_faults(gateway, steps)]
     problems = (
-        *(
-            invalid_policy("route", f"ModelServer {routing.server_name}: {why}")
-            for why in _server_faults(route_input, server, endpoints)
-        ),
-        *(
-            invalid_policy("route", f"ModelRoute {gateway.replaces}: {why}")
-            for why in _split_faults(gateway, steps)
-        ),
+        *(invalid_policy("route", fault) for fault in faults),
         *_role_problems(route_input, gateway, roles),
         *_rival_problems(route_input, gateway),
     )
@@ -127,14 +122,11 @@ def _server_faults(
         yield f"it selects by {label}, which not all pods of {route_input.key.name} share; remove that label"
     if why := selection.why_unservable(server, endpoints):
         yield why
-    if not _is_between(at(server, "workloadPort", "port"), 1, 65535):
+    port = at(server, "workloadPort", "port")
+    if not isinstance(port, int) or isinstance(port, bool) or not 1 <= port <= 65535:
         yield "write the pods' port, from 1 to 65535, as spec.workloadPort.port"
     if not text(server.get("inferenceEngine")):
         yield "write spec.inferenceEngine, such as vLLM"
-
-
-def _is_between(value: Json, lowest: int, highest: int) -> bool:
-    return isinstance(value, int) and not isinstance(value, bool) and lowest <= value <= highest
 
 
 def _split_faults(gateway: Gateway, steps: Sequence[Step]) -> Iterator[str]:

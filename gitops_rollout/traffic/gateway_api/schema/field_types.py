@@ -5,8 +5,17 @@ The patterns are those of the Gateway API v1.6.1 (standard channel) and Inferenc
 """
 
 import re
+from collections.abc import Sequence
 
-from gitops_rollout.traffic.gateway_api.schema.nodes import Choice, Fields, Number, StringFormat, Table, Text
+from gitops_rollout.traffic.gateway_api.schema.nodes import (
+    Choice,
+    Fields,
+    Number,
+    SchemaNode,
+    StringFormat,
+    Table,
+    Text,
+)
 
 _DNS = r"[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*"
 # The documentation forbids IP addresses as hostnames, but the CRD's pattern accepts them.
@@ -62,6 +71,7 @@ PORT = Number(1, 65535)
 
 LABEL_VALUE = Text(0, 63, _LABEL_VALUE)
 
+REFERENCE: dict[str, SchemaNode] = {"group": GROUP, "kind": KIND, "name": NAME}
 METADATA = Fields(
     {"name": SUBDOMAIN, "namespace": NAMESPACE, "labels": Table(LABEL_KEY, LABEL_VALUE, nullable=True)},
     ("name",),
@@ -82,3 +92,8 @@ def api_version_field(*versions: str) -> Choice:
 def kind_field(name: str) -> Choice:
     """Build the schema of an object's own `kind` field."""
     return Choice((name,), code="KIND")
+
+
+def object_schema(kind: str, versions: Sequence[str], **fields: SchemaNode) -> Fields:
+    header: dict[str, SchemaNode] = {"apiVersion": api_version_field(*versions), "kind": kind_field(kind)}
+    return Fields({**header, "metadata": METADATA, **fields}, ("apiVersion", "kind", "metadata", "spec"))

@@ -11,12 +11,10 @@ from collections.abc import Iterator
 from gitops_rollout.api.json_values import Json, Object, mapping, text
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.traffic.gateway_api.schema.field_types import (
-    GROUP,
-    KIND,
-    NAME,
     NAMESPACE,
     PORT,
     PRECISE_HOST,
+    REFERENCE,
     TOKEN,
 )
 from gitops_rollout.traffic.gateway_api.schema.matches import METHODS, repeated_headers
@@ -155,7 +153,7 @@ _REWRITE = Fields({"hostname": PRECISE_HOST, "path": _PATH})
 _MIRROR = Fields(
     {
         "backendRef": Fields(
-            {"group": GROUP, "kind": KIND, "name": NAME, "namespace": NAMESPACE, "port": PORT},
+            {**REFERENCE, "namespace": NAMESPACE, "port": PORT},
             ("name",),
             rules=(check_service_port,),
         ),
@@ -202,7 +200,7 @@ _FILTER = Fields(
         "requestMirror": _MIRROR,
         "requestRedirect": _REDIRECT,
         "urlRewrite": _REWRITE,
-        "extensionRef": Fields({"group": GROUP, "kind": KIND, "name": NAME}, ("group", "kind", "name")),
+        "extensionRef": Fields(REFERENCE, ("group", "kind", "name")),
         "cors": _CORS,
     },
     ("type",),

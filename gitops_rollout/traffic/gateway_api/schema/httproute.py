@@ -18,14 +18,13 @@ from gitops_rollout.traffic.gateway_api.schema.field_types import (
     GROUP,
     HOST,
     KIND,
-    METADATA,
     NAME,
     NAMESPACE,
     PORT,
+    REFERENCE,
     STATUS,
     SUBDOMAIN,
-    api_version_field,
-    kind_field,
+    object_schema,
 )
 from gitops_rollout.traffic.gateway_api.schema.filters import FILTERS, check_service_port
 from gitops_rollout.traffic.gateway_api.schema.matches import MATCH
@@ -40,6 +39,7 @@ from gitops_rollout.traffic.gateway_api.schema.nodes import (
 )
 
 GATEWAY_GROUP = "gateway.networking.k8s.io"
+API_VERSIONS = (f"{GATEWAY_GROUP}/v1", f"{GATEWAY_GROUP}/v1beta1")
 MAX_WEIGHT = 1_000_000
 MAX_RULES = 16
 MAX_MATCHES = 128
@@ -170,9 +170,7 @@ _PARENT_REF = Fields(
 
 _BACKEND_REF = Fields(
     {
-        "group": GROUP,
-        "kind": KIND,
-        "name": NAME,
+        **REFERENCE,
         "namespace": NAMESPACE,
         "port": PORT,
         "weight": Number(0, MAX_WEIGHT),
@@ -196,22 +194,14 @@ _RULE = Fields(
     rules=(_check_redirect_has_no_backends, _check_prefix_replacement),
 )
 
-ROUTE = Fields(
+_SPEC = Fields(
     {
-        "apiVersion": api_version_field(f"{GATEWAY_GROUP}/v1", f"{GATEWAY_GROUP}/v1beta1"),
-        "kind": kind_field("HTTPRoute"),
-        "metadata": METADATA,
-        "spec": Fields(
-            {
-                "parentRefs": Items(_PARENT_REF, 32, rules=(_check_parents,)),
-                "hostnames": Items(HOST, 16),
-                "rules": Items(_RULE, MAX_RULES, 1, rules=(_check_match_count,)),
-            }
-        ),
-        "status": STATUS,
-    },
-    ("apiVersion", "kind", "metadata", "spec"),
+        "parentRefs": Items(_PARENT_REF, 32, rules=(_check_parents,)),
+        "hostnames": Items(HOST, 16),
+        "rules": Items(_RULE, MAX_RULES, 1, rules=(_check_match_count,)),
+    }
 )
+ROUTE = object_schema("HTTPRoute", API_VERSIONS, spec=_SPEC, status=STATUS)
 
 
 def backend_refs(route: Json) -> list[Object]:

@@ -10,16 +10,12 @@ from collections.abc import Iterator
 from gitops_rollout.api.json_values import Json, Object, mapping
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.traffic.gateway_api.schema.field_types import (
-    GROUP,
-    KIND,
     LABEL_KEY,
     LABEL_VALUE,
-    METADATA,
-    NAME,
     PORT,
+    REFERENCE,
     STATUS,
-    api_version_field,
-    kind_field,
+    object_schema,
 )
 from gitops_rollout.traffic.gateway_api.schema.nodes import (
     Choice,
@@ -54,32 +50,18 @@ def _check_picker_port(ref: Object) -> Iterator[Problem]:
 _PORT = Fields({"number": PORT}, ("number",))
 
 _PICKER = Fields(
-    {
-        "group": GROUP,
-        "kind": KIND,
-        "name": NAME,
-        "port": _PORT,
-        "failureMode": Choice(("FailOpen", "FailClose")),
-    },
+    {**REFERENCE, "port": _PORT, "failureMode": Choice(("FailOpen", "FailClose"))},
     ("name",),
     rules=(_check_picker_port,),
 )
 
-POOL = Fields(
+_SPEC = Fields(
     {
-        "apiVersion": api_version_field(f"{POOL_GROUP}/v1"),
-        "kind": kind_field("InferencePool"),
-        "metadata": METADATA,
-        "spec": Fields(
-            {
-                "selector": Fields({"matchLabels": Table(LABEL_KEY, LABEL_VALUE, 1, 64)}, ("matchLabels",)),
-                "targetPorts": Items(_PORT, 8, 1, rules=(_repeated_ports,)),
-                "appProtocol": Choice(("http", "kubernetes.io/h2c")),
-                "endpointPickerRef": _PICKER,
-            },
-            ("selector", "targetPorts"),
-        ),
-        "status": STATUS,
+        "selector": Fields({"matchLabels": Table(LABEL_KEY, LABEL_VALUE, 1, 64)}, ("matchLabels",)),
+        "targetPorts": Items(_PORT, 8, 1, rules=(_repeated_ports,)),
+        "appProtocol": Choice(("http", "kubernetes.io/h2c")),
+        "endpointPickerRef": _PICKER,
     },
-    ("apiVersion", "kind", "metadata", "spec"),
+    ("selector", "targetPorts"),
 )
+POOL = object_schema("InferencePool", [f"{POOL_GROUP}/v1"], spec=_SPEC, status=STATUS)

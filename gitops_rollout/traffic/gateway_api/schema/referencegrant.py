@@ -10,13 +10,11 @@ from gitops_rollout.api.problems import Problem
 from gitops_rollout.traffic.gateway_api.schema.field_types import (
     GROUP,
     KIND,
-    METADATA,
-    NAME,
     NAMESPACE,
-    api_version_field,
-    kind_field,
+    REFERENCE,
+    object_schema,
 )
-from gitops_rollout.traffic.gateway_api.schema.httproute import GATEWAY_GROUP
+from gitops_rollout.traffic.gateway_api.schema.httproute import API_VERSIONS
 from gitops_rollout.traffic.gateway_api.schema.nodes import Fields, Items
 
 
@@ -26,14 +24,7 @@ def grant_problems(grant: Object) -> tuple[Problem, ...]:
 
 
 _FROM = Fields({"group": GROUP, "kind": KIND, "namespace": NAMESPACE}, ("group", "kind", "namespace"))
-_TO = Fields({"group": GROUP, "kind": KIND, "name": NAME}, ("group", "kind"))
+_TO = Fields(REFERENCE, ("group", "kind"))
 
-GRANT = Fields(
-    {
-        "apiVersion": api_version_field(f"{GATEWAY_GROUP}/v1", f"{GATEWAY_GROUP}/v1beta1"),
-        "kind": kind_field("ReferenceGrant"),
-        "metadata": METADATA,
-        "spec": Fields({"from": Items(_FROM, 16, 1), "to": Items(_TO, 16, 1)}, ("from", "to")),
-    },
-    ("apiVersion", "kind", "metadata", "spec"),
-)
+_SPEC = Fields({"from": Items(_FROM, 16, 1), "to": Items(_TO, 16, 1)}, ("from", "to"))
+GRANT = object_schema("ReferenceGrant", API_VERSIONS, spec=_SPEC)
