@@ -273,9 +273,8 @@ class PullRequestSync:
                     self.forge.update_branch(request)
                     updated = True
                 elif self.cache.last_read(request) >= self._began or not self.cache.is_up_to_date(request):
-                    self._reviewers.request_dismissed_reviews(
-                        request
-                    )  # it has had activity since the last pass
+                    # It has had activity since the last pass.
+                    self._reviewers.request_dismissed_reviews(request)
         return updated
 
     def remind(self, snapshot: GateSnapshot, since: datetime) -> None:

@@ -74,43 +74,23 @@ def detailed_conditions(report: WorkloadReport) -> tuple[Condition, ...]:
 
     They cover the cluster's sync state if it was observed, a rollout in progress, and conflicting gates.
     """
-    return (*_applied_conditions(report), *_rollout_conditions(report), *_conflict_conditions(report))
-
-
-def _conflict_conditions(report: WorkloadReport) -> Iterator[Condition]:
+    conditions, state, sync = [], report.state, report.sync_status
+    if sync is not None:
+        conditions.append(Condition("Applied", _CONDITION_STATUS[sync.answer], sync.reason, sync.message))
+    if report.blocked:
+        conditions.append(Condition("RevisionResolved", "False", "HistoryUnknown", report.blocked[0].message))
+    elif state is not None and (state.candidate or state.offered):
+        conditions += _rollout_conditions(report, state)
     if messages := [note.message for note in report.notes if note.code == "MERGE_BLOCKED_BY_CONFLICT"]:
-        yield Condition("MergeBlockedByConflict", "True", "EditedByPeople", "; ".join(messages))
+        conditions.append(Condition("MergeBlockedByConflict", "True", "EditedByPeople", "; ".join(messages)))
+    return tuple(conditions)
 
 
 _CONDITION_STATUS = {Answer.YES: "True", Answer.NO: "False", Answer.UNKNOWN: "Unknown"}
 
 
-def _applied_conditions(report: WorkloadReport) -> Iterator[Condition]:
-    if report.sync_status is not None:
-        yield Condition(
-            "Applied",
-            _CONDITION_STATUS[report.sync_status.answer],
-            report.sync_status.reason,
-            report.sync_status.message,
-        )
-
-
-def _rollout_conditions(report: WorkloadReport) -> tuple[Condition, ...]:
-    """Return the conditions of a blocked workload or a rollout in progress; none for an idle workload."""
-    state = report.state
-    if report.blocked:
-        return (Condition("RevisionResolved", "False", "HistoryUnknown", report.blocked[0].message),)
-    if state is None or (state.candidate is None and state.offered is None):
-        return ()
-    return (
-        Condition("RevisionResolved", "True", "Recorded", f"{state.offered or state.candidate} is recorded"),
-        *_fact_conditions(report, state),
-        _gate_condition(report),
-        _draining_condition(state),
-    )
-
-
-def _fact_conditions(report: WorkloadReport, state: State) -> Iterator[Condition]:
+def _rollout_conditions(report: WorkloadReport, state: State) -> Iterator[Condition]:
+    yield Condition("RevisionResolved", "True", "Recorded", f"{state.offered or state.candidate} is recorded")
     if state.candidate is not None:
         yield _fact_condition(report, state, FactType.ROUTABLE, "CandidateRoutable")
         if router_policy.manages_routers(state):
@@ -119,6 +99,14 @@ def _fact_conditions(report: WorkloadReport, state: State) -> Iterator[Condition
         yield _fact_condition(report, state, FactType.ACCEPTED, "RouteAccepted")
     if uses_component_partitions(state.strategy):
         yield _field_kept_condition(report)
+    if report.gate is None:
+        yield Condition("GatePassed", "True", "NothingAsked", "no gate is due")
+    else:
+        yield Condition("GatePassed", "False", "Waiting", f"gate {report.gate.step} is due")
+    if state.since.drain is None:
+        yield Condition("Draining", "False", "NothingDrains", "")
+    else:
+        yield Condition("Draining", "True", "RequestsLeave", "it gets no new requests; its pods still run")
 
 
 def _field_kept_condition(report: WorkloadReport) -> Condition:
@@ -142,15 +130,3 @@ def _fact_condition(report: WorkloadReport, state: State, fact_type: FactType, n
         finding = report.seen.findings.get(missing)
         return Condition(name, "False", "NotProven", f"{missing}: {finding or 'not observed yet'}")
     return Condition(name, "True", "Observed", "")
-
-
-def _gate_condition(report: WorkloadReport) -> Condition:
-    if report.gate is None:
-        return Condition("GatePassed", "True", "NothingAsked", "no gate is due")
-    return Condition("GatePassed", "False", "Waiting", f"gate {report.gate.step} is due")
-
-
-def _draining_condition(state: State) -> Condition:
-    drains = state.since.drain is not None
-    message = "it gets no new requests; its pods still run" if drains else ""
-    return Condition("Draining", str(drains), "RequestsLeave" if drains else "NothingDrains", message)

@@ -80,28 +80,16 @@ def build_outline(
 ) -> Outline:
     """Build the outline for `states`: the one after the pass, and the one before it."""
     state, before = states
-    previous = {
-        revision.id: tuple(
-            _outline_components(
-                kind.under(before.strategy), key, revision, before.accepted.controls, history.claims
-            )
-        )
-        for revision in history
-        if before is not None
-        and before.accepted.controls != state.accepted.controls
-        and revision.id in (before.stable, before.candidate)
-    }
+    previous = {}
+    if before is not None and before.accepted.controls != state.accepted.controls:
+        old_kind, controls = kind.under(before.strategy), before.accepted.controls
+        for old in filter(None, map(history.get, (before.stable, before.candidate))):
+            previous[old.id] = tuple(_outline_components(old_kind, key, old, controls, history.claims))
     kind = kind.under(state.strategy)
-    in_use = {
-        revision
-        for known in filter(None, states)
-        for revision in (
-            known.stable,
-            known.candidate,
-            known.offered,
-            known.rejected and known.rejected.revision,
-        )
-    }
+    in_use: set[str | None] = set()
+    for known in filter(None, states):
+        rejected = known.rejected.revision if known.rejected else None
+        in_use |= {known.stable, known.candidate, known.offered, rejected}
     revisions = {
         revision.id: RevisionOutline(
             _shared(tuple(dict.fromkeys(list_images(revision.text)))),

@@ -47,20 +47,13 @@ class PassLogger:
             self.logged_problems |= self._log_new_problems(report)
             return
         commit = report.commits[0] if report.commits else ""
-        for workload_report in report.workloads:
-            if workload_report.change_summary:
-                summary = workload_report.shown_change
-                self._log(logging.INFO, summary, str(workload_report.key), commit)
-            if workload_report.gate is not None and workload_report.gate_branch not in (
-                "",
-                self.gate_branches.get(str(workload_report.key)),
-            ):
-                self._log(
-                    logging.INFO,
-                    f"gate {workload_report.gate.step} is open: {workload_report.gate_branch}",
-                    str(workload_report.key),
-                )
-            self.gate_branches[str(workload_report.key)] = workload_report.gate_branch
+        for entry in report.workloads:
+            name, branch = str(entry.key), entry.gate_branch
+            if entry.change_summary:
+                self._log(logging.INFO, entry.shown_change, name, commit)
+            if entry.gate is not None and branch not in ("", self.gate_branches.get(name)):
+                self._log(logging.INFO, f"gate {entry.gate.step} is open: {branch}", name)
+            self.gate_branches[name] = branch
         if commit and not any(workload_report.change_summary for workload_report in report.workloads):
             self._log(logging.INFO, "updated pass-through objects from the source", commit=commit)
         lines = self._log_new_problems(report)
@@ -100,10 +93,8 @@ class PassLogger:
         components = frozenset(failure.component for failure in failures)
         for component in sorted(self.failed_components - components):
             self._log(logging.INFO, f"{component} has recovered")
-        self.logged_failures, self.failed_components = (
-            frozenset(str(failure.problem) for failure in failures),
-            components,
-        )
+        self.logged_failures = frozenset(str(failure.problem) for failure in failures)
+        self.failed_components = components
 
     def log_error(self, error: RolloutError) -> None:
         """Log an error that ended a pass, unless the previous pass failed for the same reason."""

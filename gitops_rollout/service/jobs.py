@@ -224,22 +224,15 @@ class ServiceJobs:
         spared_gpus = Counter(self.metrics.record_pass(report, now, seconds))
         parking_monitor = self.parking_monitors[report.pipeline]
         parking_monitor.update_after_pass(report)
-        for key, size in (
-            parking_monitor.avoided_restarts(runner.cluster_observer, runner.kinds, now)
-            if runner.cluster_observer
-            else ()
-        ):
+        if (observer := runner.cluster_observer) is None:
+            return
+        for key, size in parking_monitor.avoided_restarts(observer, runner.kinds, now):
             labels: tuple[str, ...] = (report.pipeline, key.namespace, key.kind, key.name)
             self.metrics.count_avoided_restarts(labels, size.pods, size.gpus)
             spared_gpus[labels] += size.gpus
         for labels, gpus in spared_gpus.items():
             _, namespace, kind, name = labels
-            key = WorkloadKey(namespace, kind, name)
-            startup_seconds = (
-                runner.cluster_observer.startup_seconds(runner.kinds[key.kind], key)
-                if runner.cluster_observer
-                else None
-            )
+            startup_seconds = observer.startup_seconds(runner.kinds[kind], WorkloadKey(namespace, kind, name))
             if startup_seconds is not None:
                 self.metrics.count_saved_gpu_minutes(labels, gpus * startup_seconds / 60)
 

@@ -193,10 +193,8 @@ class CommandExecutor:
 
     def _run_pass(self, commands: Mapping[WorkloadKey, Command]) -> None:
         before, after = self.report, self.run_pass_with(commands)
-        commits, gate_changes = (
-            (*before.commits, *after.commits),
-            before.gate_branch_updates + after.gate_branch_updates,
-        )
+        commits = (*before.commits, *after.commits)
+        gate_changes = before.gate_branch_updates + after.gate_branch_updates
         self.report = replace(after, commits=commits, gate_branch_updates=gate_changes)
 
 

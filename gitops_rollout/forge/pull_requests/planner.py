@@ -130,12 +130,8 @@ class PullRequestPlanner:
         if has_closing_note(request) or (merged and successor is None) or request.number in self.uneditable:
             return
         if successor is not None:
-            note = (
-                f"Merged. The next gate is #{successor.number}."
-                if merged
-                else f"Replaced by #{successor.number}."
-            )
-            yield Revise(request, with_closing_note(request, note))
+            relation = "Merged. The next gate is" if merged else "Replaced by"
+            yield Revise(request, with_closing_note(request, f"{relation} #{successor.number}."))
         elif all(open_gate.metadata.key != gate.key for open_gate in self.open_gates):
             # The workload has no open gate. If it had one, the note would wait for that gate's pull request.
             yield Revise(request, with_closing_note(request, "This gate is no longer needed."))

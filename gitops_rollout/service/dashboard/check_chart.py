@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from itertools import groupby
 from math import ceil, floor, log10
 
-from gitops_rollout.analysis.check_series import FRACTION, SECONDS, Plot, Point
+from gitops_rollout.analysis.check_series import FRACTION, SECONDS, Plot
 from gitops_rollout.analysis.wording import format_fraction
 
 _MIN_LABEL_DISTANCE = 16
@@ -96,10 +96,10 @@ class CheckChart:
 
 def build_check_chart(plot: Plot, events: Sequence[tuple[int, str]]) -> CheckChart:
     """Choose the scale of a plot. `events` are times with labels, oldest first."""
-    values = [
-        0.0,
-        *(_bounded(value) for point in plot.points for value in _values(point) if value is not None),
-    ]
+    values = [0.0]
+    for point in plot.points:
+        lines = (point.candidate, point.stable, point.maximum, point.minimum)
+        values += [_bounded(value) for value in lines if value is not None]
     # The headroom keeps a limit off the edge, so that the area beyond it shows.
     low, high = min(values) * 1.1, max(values) * 1.1
     if high - low < 1 / _LARGEST:
@@ -113,10 +113,6 @@ def build_check_chart(plot: Plot, events: Sequence[tuple[int, str]]) -> CheckCha
     return CheckChart(
         plot, tuple(step * index for index in range(floor(low / step), ceil(high / step) + 1)), events
     )
-
-
-def _values(point: Point) -> tuple[float | None, ...]:
-    return point.candidate, point.stable, point.maximum, point.minimum
 
 
 def _bounded(value: float) -> float:

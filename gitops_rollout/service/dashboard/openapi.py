@@ -35,6 +35,7 @@ _REVISION_PARAMETER = {
 @cache
 def openapi_document() -> dict[str, Any]:
     """Build the document served at /api/v1/openapi.json."""
+    nonempty = {"type": "string", "minLength": 1}
     return {
         "openapi": "3.1.0",
         "info": {"title": "gitops-rollout", "version": __version__, "license": {"name": "Apache-2.0"}},
@@ -46,7 +47,7 @@ def openapi_document() -> dict[str, Any]:
                 ),
                 "parameters": [
                     *(
-                        {"name": name, "in": "path", "required": True, "schema": _nonempty_string()}
+                        {"name": name, "in": "path", "required": True, "schema": nonempty}
                         for name in _PATH_PARAMETERS
                     ),
                     *({"name": name, "in": "query", **_REVISION_PARAMETER} for name in ("from", "to")),
@@ -81,7 +82,8 @@ def _schemas() -> dict[str, Any]:
         schemas[name] = schema
     schemas["Rollout"]["properties"]["href"] = {"type": "string"}
     schemas["Rollout"]["required"].append("href")
-    listed = {"version": {"type": "integer"}, "failing": _string_map(), "rollouts": _array_of("Rollout")}
+    strings = {"type": "object", "additionalProperties": {"type": "string"}}
+    listed = {"version": {"type": "integer"}, "failing": strings, "rollouts": _array_of("Rollout")}
     schemas["Rollouts"] = _object({**listed, "failures": _array_of("Failure")})
     detail = {"steps": _array_of("Step"), "revisions": _array_of("Revision"), "events": _array_of("Event")}
     detail |= {"failures": _array_of("Failure"), "series": _array_of("CheckSeries")}
@@ -114,11 +116,3 @@ def _ref(name: str) -> dict[str, Any]:
 
 def _array_of(name: str) -> dict[str, Any]:
     return {"type": "array", "items": _ref(name)}
-
-
-def _nonempty_string() -> dict[str, Any]:
-    return {"type": "string", "minLength": 1}
-
-
-def _string_map() -> dict[str, Any]:
-    return {"type": "object", "additionalProperties": {"type": "string"}}

@@ -137,16 +137,11 @@ class StatusBoard:
 
     def failure_summaries(self, *, detailed: bool = True) -> dict[str, str]:
         """Return one line per failing pipeline or receiver: the messages, or only the codes."""
-        return {
-            name: first_few(
-                [
-                    *dict.fromkeys(
-                        failure.problem if detailed else failure.problem.code for failure in failures
-                    )
-                ]
-            )
-            for name, failures in self.current_failures().items()
-        }
+        summaries = {}
+        for name, failures in self.current_failures().items():
+            causes = (failure.problem if detailed else failure.problem.code for failure in failures)
+            summaries[name] = first_few(list(dict.fromkeys(causes)))
+        return summaries
 
     def forget(self, pipeline: str) -> None:
         """Remove the rows and failures of a pipeline."""

@@ -45,11 +45,8 @@ class Endpoints:
         """
         before = self.main_address, self._metrics_address, self._auth
         # While the listeners move, require a token if either the old or the new settings do.
-        self.main_address, self._metrics_address, self._auth = (
-            settings.listen,
-            settings.metrics_listen,
-            settings.auth or self._auth,
-        )
+        self._auth = settings.auth or self._auth
+        self.main_address, self._metrics_address = settings.listen, settings.metrics_listen
         try:
             self._rebind()
         except BadSettings:

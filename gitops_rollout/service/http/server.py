@@ -32,25 +32,17 @@ def serve_http(
         app, log_config=None, access_log=False, timeout_graceful_shutdown=_SHUTDOWN_SECONDS
     )
     server = uvicorn.Server(config)
-    host, _ = address
-    with _bind(address, setting) as bound:
+    host, port = address
+    family, url_host = (socket.AF_INET6, f"[{host}]") if ":" in host else (socket.AF_INET, host)
+    try:
+        bound = socket.create_server(address, family=family)
+    except OSError as error:
+        raise BadSettings(f"{setting}: cannot bind {host}:{port}: {error.strerror}") from None
+    with bound:
         thread = Thread(target=server.run, args=([bound],), name="http", daemon=True)
         thread.start()
         try:
-            yield f"http://{_url_host(host)}:{bound.getsockname()[1]}"
+            yield f"http://{url_host}:{bound.getsockname()[1]}"
         finally:
             server.should_exit = True
             thread.join()
-
-
-def _bind(address: tuple[str, int], setting: str) -> socket.socket:
-    host, port = address
-    family = socket.AF_INET6 if ":" in host else socket.AF_INET
-    try:
-        return socket.create_server(address, family=family)
-    except OSError as error:
-        raise BadSettings(f"{setting}: cannot bind {host}:{port}: {error.strerror}") from None
-
-
-def _url_host(host: str) -> str:
-    return f"[{host}]" if ":" in host else host

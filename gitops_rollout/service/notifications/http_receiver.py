@@ -40,7 +40,9 @@ class HttpReceiver:
 
         Raises ReceiverUnavailable if the message is not accepted.
         """
-        url = self._url()
+        url = self._settings.url
+        if self._settings.url_file:  # a chat's webhook URL is itself a secret
+            url = SecretReader(Path(self._settings.url_file)).read()
         if not PAUSES.wait(url, deadline=PAUSES.clock() + _LONGEST_WAIT):
             raise ReceiverUnavailable(
                 f"{self._settings.name}: messages pause until its Retry-After has passed"
@@ -60,14 +62,6 @@ class HttpReceiver:
     def close(self) -> None:
         """Close the HTTP connections."""
         self._session.close()
-
-    def _url(self) -> str:
-        """Return the URL. It may come from a file, because a chat's webhook URL is itself a secret."""
-        return (
-            SecretReader(Path(self._settings.url_file)).read()
-            if self._settings.url_file
-            else self._settings.url
-        )
 
     def _signature_headers(self, message_id: str, raw: bytes, now: datetime) -> dict[str, str]:
         """Return headers that sign the id, time and body, so a receiver can reject replays and tampering."""

@@ -97,12 +97,10 @@ class FailureNotification:
     @property
     def detail_lines(self) -> tuple[str, ...]:
         """Return the lines below the headline."""
-        more = (
-            [f"and {len(self.failures) - _MAX_LISTED_FAILURES} more"]
-            if len(self.failures) > _MAX_LISTED_FAILURES
-            else []
-        )
-        return *(str(failure.problem) for failure in self.failures[:_MAX_LISTED_FAILURES]), *more
+        lines = [str(failure.problem) for failure in self.failures]
+        if rest := lines[_MAX_LISTED_FAILURES:]:
+            lines[_MAX_LISTED_FAILURES:] = [f"and {len(rest)} more"]
+        return tuple(lines)
 
     @property
     def event_attributes(self) -> Object:
