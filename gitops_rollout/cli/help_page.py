@@ -38,12 +38,10 @@ def print_help_page(command: Any, context: Any, _formatter: object) -> None:
     arguments = [parameter for parameter in parameters if parameter.param_type_name == "argument"]
     options = [_option_entry(parameter) for parameter in parameters if parameter not in arguments]
     subcommands = [each for each in getattr(command, "commands", {}).values() if not each.hidden]
-    usage = [
-        context.command_path,
-        *map(_usage_word, arguments),
-        *["COMMAND"][: len(subcommands)],
-        "[OPTIONS]",
-    ]
+    usage = [context.command_path]
+    for argument in arguments:
+        usage.append(_argument_name(argument) if argument.required else f"[{_argument_name(argument)}]")
+    usage.append("COMMAND [OPTIONS]" if subcommands else "[OPTIONS]")
     entries = [
         *map(_command_entry, subcommands),
         *(("Arguments", _argument_name(argument), argument.help or "") for argument in arguments),
@@ -65,10 +63,6 @@ def _command_entry(command: Any) -> _Entry:
 
 def _argument_name(argument: Any) -> str:
     return str(argument.metavar or argument.name.upper())
-
-
-def _usage_word(argument: Any) -> str:
-    return _argument_name(argument) if argument.required else f"[{_argument_name(argument)}]"
 
 
 def _option_entry(option: Any) -> _Entry:

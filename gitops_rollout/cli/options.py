@@ -176,14 +176,12 @@ def enum_parser(choices: type[_Choice]) -> Callable[[str], _Choice]:
     return read
 
 
-FormatOption = Annotated[
-    OutputFormat,
-    typer.Option("-o", metavar="text|json", parser=enum_parser(OutputFormat), help="Output format"),
-]
-LogFormat = Annotated[
-    OutputFormat,
-    typer.Option("--log-format", metavar="text|json", parser=enum_parser(OutputFormat), help="Log format"),
-]
+def choice_option(flag: str, choices: type[StrEnum], description: str) -> object:
+    return typer.Option(flag, metavar="|".join(choices), parser=enum_parser(choices), help=description)
+
+
+FormatOption = Annotated[OutputFormat, choice_option("-o", OutputFormat, "Output format")]
+LogFormat = Annotated[OutputFormat, choice_option("--log-format", OutputFormat, "Log format")]
 ConfigMapsOption = Annotated[
     ConfigMapMode | None,
     typer.Option(

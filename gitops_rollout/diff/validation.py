@@ -77,10 +77,16 @@ def validate_locations(
     problems += [warning for warning in warnings if warning.code == POOL_UNSERVABLE]
     warnings = [warning for warning in warnings if warning.code != POOL_UNSERVABLE]
     # An argument that several groups share has its workloads, and its RevisionRollouts, in each of them.
-    workloads = dict.fromkeys(place for side in sides for place in _locate_workloads(side))
-    applied = {place for side in sides for place in _locate_applied_rollouts(side)}
+    workloads, applied = [], set()
+    for side in sides:
+        for key, spec in sorted(side.source.specs.items()):
+            # A workload that is built from a base or a chart belongs to its side, not to a file.
+            place = display_name(spec.file, side.prefix, side.origin) if spec.document else str(id(side))
+            workloads.append((key, place))
+            if (rollout := side.source.policies.revision_rollouts.get(key)) is not None:
+                applied.add((display_name(rollout.file, side.prefix, side.origin), rollout.document))
     return Validation(
-        tuple(key for key, _ in workloads),
+        tuple(key for key, _ in dict.fromkeys(workloads)),
         tuple(dict.fromkeys(problems)),
         tuple(
             warning
@@ -149,18 +155,6 @@ def _combine(arguments: Sequence[_Argument]) -> Location:
         is_single_file=all(named[path] for path in paths),
         named_files=frozenset(path for path in paths if named[path]),
     )
-
-
-def _locate_workloads(side: Side) -> Iterator[tuple[WorkloadKey, str]]:
-    """Yield each workload with its plain file, or with the side that builds it from a base or a chart."""
-    for key, spec in sorted(side.source.specs.items()):
-        yield key, display_name(spec.file, side.prefix, side.origin) if spec.document else str(id(side))
-
-
-def _locate_applied_rollouts(side: Side) -> Iterator[tuple[str, int]]:
-    for key, rollout in side.source.policies.revision_rollouts.items():
-        if key in side.source.specs:
-            yield display_name(rollout.file, side.prefix, side.origin), rollout.document
 
 
 def find_unrelated(

@@ -158,7 +158,9 @@ def protection_script(forge: ForgeSettings, branch: str, app_id: str | None) -> 
             values["app_id"], bypass = app_id, _GITHUB_APP
         else:
             values["client_id"], bypass = app_id, _GITHUB_CLIENT_ID + _GITHUB_APP
-        steps = _GH + bypass + _GITHUB + "".join(map(_create_github_label, forge.labels))
+        steps = _GH + bypass + _GITHUB
+        for name in forge.labels:
+            steps += _GITHUB_LABEL.format(in_url=quote(name, safe=""), field=shlex.quote(f"name={name}"))
     elif forge.kind is ForgeKind.GITLAB:
         values["api"] = f"{forge.url}/api/v4/projects/{quote(forge.repository, safe='')}"
         steps = _CURL + _GITLAB
@@ -172,7 +174,3 @@ def protection_script(forge: ForgeSettings, branch: str, app_id: str | None) -> 
     return (
         f"{_HEADER}{account_help}set -eu\n{assignments}{account}APPROVALS=${{APPROVALS:-1}}\n{steps}{_DONE}"
     )
-
-
-def _create_github_label(name: str) -> str:
-    return _GITHUB_LABEL.format(in_url=quote(name, safe=""), field=shlex.quote(f"name={name}"))

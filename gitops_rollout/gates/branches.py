@@ -137,12 +137,8 @@ def gates_of_output(repository: Repository, refs: Mapping[str, str], owner: Gate
     Gates are built on the output branch, so if any exist while that branch is missing, it was deleted rather
     than never created.
     """
-    return [
-        ref
-        for ref, commit in sorted(refs.items())
-        if _gate_commit(repository, commit, owner.committer) is not None
-        and not belongs_to_other_output(repository, commit, owner)
-    ]
+    gates = {ref: _gate_commit(repository, commit, owner.committer) for ref, commit in refs.items()}
+    return sorted(ref for ref, gate in gates.items() if gate and output_of(gate.message) == owner.output)
 
 
 def without_drafts(repository: Repository, refs: Mapping[str, str]) -> dict[str, str]:

@@ -54,12 +54,11 @@ def describe_unproven(report: WorkloadReport) -> str:
     """Describe the required facts that do not hold yet, with what was observed instead; empty if all hold."""
     # If this pass committed a change, the observations predate it and no longer apply.
     observed = {} if report.change_summary else report.seen.findings
-    evidence = (
-        ": ".join(str(part) for part in (fact, observed.get(fact)) if part) for fact in report.unproven
-    )
-    return "; ".join(
-        f"{AWAITED_FACTS[fact.type]} ({seen})" for fact, seen in zip(report.unproven, evidence, strict=True)
-    )
+    descriptions = []
+    for fact in report.unproven:
+        evidence = f"{fact}: {finding}" if (finding := observed.get(fact)) else fact
+        descriptions.append(f"{AWAITED_FACTS[fact.type]} ({evidence})")
+    return "; ".join(descriptions)
 
 
 def inspection_command(report: WorkloadReport) -> str:

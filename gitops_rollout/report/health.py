@@ -132,12 +132,8 @@ def _cluster_faults(evidence: Evidence) -> Iterator[Diagnosis]:
         is_outage = sync is not None or any(
             failure.component is Component.CLUSTER for failure in evidence.failures
         )
-        why = (
-            report.seen.read_error
-            if not is_outage and report.seen.read_error
-            else "the cluster cannot be read"
-        )
-        yield Diagnosis(Health.WARNING, why)
+        why = "" if is_outage else report.seen.read_error
+        yield Diagnosis(Health.WARNING, why or "the cluster cannot be read")
     for failure in evidence.failures:
         if failure.workload and failure.component is Component.APPLY:
             yield Diagnosis(Health.FAILED, f"not applied: {failure.problem.code}")

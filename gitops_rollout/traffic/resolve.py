@@ -52,8 +52,13 @@ def resolve_route(merged: MergedPolicy, route_input: RouteInput | None) -> Merge
         routed = [index for index, step in enumerate(merged.policy.steps) if step.traffic is not None]
         problems = [invalid_policy(f"steps[{index}].traffic", message) for index in routed]
         return _without_route(merged, problems) if problems else merged
-    resolve = _resolve_model_route if route_input.route_kind == MODEL_ROUTE else _resolve_http_route
-    return resolve(merged, route_input)
+    if route_input.route_kind != MODEL_ROUTE:
+        return _resolve_http_route(merged, route_input)
+    gateway = resolve_model_route(route_input, merged.policy.steps)
+    if isinstance(gateway, tuple):
+        return _without_route(merged, gateway)
+    merged = replace(merged, warnings=(*merged.warnings, *bypass_warnings(route_input, gateway)))
+    return _with_route(merged, gateway, model_route_origins(route_input, gateway))
 
 
 def _resolve_http_route(merged: MergedPolicy, route_input: RouteInput) -> MergedPolicy:
@@ -79,14 +84,6 @@ def _resolve_http_route(merged: MergedPolicy, route_input: RouteInput) -> Merged
     return _with_route(
         merged, gateway, _origins(route_input, gateway, f"{profile_name} ({profile.feature_list})")
     )
-
-
-def _resolve_model_route(merged: MergedPolicy, route_input: RouteInput) -> MergedPolicy:
-    gateway = resolve_model_route(route_input, merged.policy.steps)
-    if isinstance(gateway, tuple):
-        return _without_route(merged, gateway)
-    merged = replace(merged, warnings=(*merged.warnings, *bypass_warnings(route_input, gateway)))
-    return _with_route(merged, gateway, model_route_origins(route_input, gateway))
 
 
 def _without_route(merged: MergedPolicy, problems: Iterable[Problem]) -> MergedPolicy:

@@ -36,7 +36,7 @@ from gitops_rollout.cli.options import (
     OutputFormat,
     PipelineName,
     RelaxedRules,
-    enum_parser,
+    choice_option,
 )
 from gitops_rollout.cli.printing import console
 from gitops_rollout.cli.schema_options import lint_relax_option, parse_relax_option, read_crd_option
@@ -114,12 +114,7 @@ class DiffOptions:
         ),
     ]
     new: Annotated[str, typer.Argument(metavar="B", help="The new specs, in any of the same forms")]
-    form: Annotated[
-        DiffFormat,
-        typer.Option(
-            "-o", metavar="|".join(DiffFormat), parser=enum_parser(DiffFormat), help="Output format"
-        ),
-    ] = DiffFormat.TEXT
+    form: Annotated[DiffFormat, choice_option("-o", DiffFormat, "Output format")] = DiffFormat.TEXT
     exit_code: Annotated[
         bool,
         typer.Option("--exit-code", help="Exit with 4 if something would or might restart or be deleted"),
@@ -339,7 +334,7 @@ def _print_text(result: Comparison) -> None:
             f"{unread.file}: CHANGED, BUT NOT COMPARED", style="bold", markup=False, emoji=False
         )
         console.out.print(f"  {unread.message} [{unread.code}]", markup=False, emoji=False)
-    for line in filter(None, (unchanged, _unchanged_builds_line(result))):
+    for line in unchanged:
         console.out.print(line, style="dim")
     if not (
         result.workloads or result.objects or result.errors or result.not_compared or result.unchanged_builds
@@ -348,24 +343,19 @@ def _print_text(result: Comparison) -> None:
     console.show_problems(result.errors, result.warnings)
 
 
-def _unchanged_builds_line(result: Comparison) -> str:
-    count = result.unchanged_builds
-    return (
-        f"Overlays and releases with unchanged files: {count}, not built (--all builds them)" if count else ""
-    )
-
-
-def _split_unchanged(result: Comparison) -> tuple[list[WorkloadComparison], str]:
-    """Return the workloads to list individually, and a line that counts the unchanged ones."""
+def _split_unchanged(result: Comparison) -> tuple[list[WorkloadComparison], list[str]]:
+    """Return the workloads to list individually, and lines that count unchanged workloads and builds."""
     unchanged = sum(workload.has_nothing_to_report for workload in result.workloads)
     changed = [workload for workload in result.workloads if not workload.has_nothing_to_report]
+    line = f"Overlays and releases with unchanged files: {result.unchanged_builds}, not built"
+    builds = [f"{line} (--all builds them)"] if result.unchanged_builds else []
     if unchanged and (result.objects or result.not_compared):
         # Printing NO_CHANGE here would read as the verdict on the whole diff, although something changed.
-        return changed, f"{plural(unchanged, 'workload')}: same spec"
+        return changed, [f"{plural(unchanged, 'workload')}: same spec", *builds]
     # Several unchanged workloads are only counted; a single one is listed by name.
     if unchanged > 1:
-        return changed, f"{unchanged} workloads: {Verdict.NO_CHANGE}"
-    return [*result.workloads], ""
+        return changed, [f"{unchanged} workloads: {Verdict.NO_CHANGE}", *builds]
+    return [*result.workloads], builds
 
 
 def _print_json(result: Comparison) -> None:
@@ -431,7 +421,7 @@ def _print_markdown(result: Comparison) -> None:
     ):
         if problems:
             typer.echo(f"### {title}\n\n{join_lines(map(problem_item, problems))}")
-    for line in filter(None, (unchanged, _unchanged_builds_line(result))):
+    for line in unchanged:
         typer.echo(f"{line}\n")
     console.show_problems(result.errors, ())
 

@@ -214,14 +214,10 @@ def _sleep_before(end: float) -> bool:
 def _poll_once(selected: SelectedPipeline, previous: Report | None) -> Report | None:
     """Return a new report, or None if nothing has changed since `previous` or a transient error occurred."""
     now = datetime.now(UTC)
+    known = None if previous is None or _is_due(previous, now) else previous.refs_fingerprint
     try:
         with open_for_reading(selected) as runner:
-            due = (
-                previous is None
-                or (previous.wake_at is not None and previous.wake_at <= now)
-                or _awaits_cluster(previous)
-            )
-            if not due and previous is not None and runner.refs_fingerprint() == previous.refs_fingerprint:
+            if known is not None and runner.refs_fingerprint() == known:
                 return None
             return runner.with_sync_status(runner.status(now))
     except Transient as error:
@@ -229,7 +225,7 @@ def _poll_once(selected: SelectedPipeline, previous: Report | None) -> Report | 
         return None
 
 
-def _awaits_cluster(report: Report) -> bool:
-    """Return whether an external check may become ready without any commit."""
-    checks = (check for workload in report.workloads for check in workload.external_checks)
-    return any(check.state is CheckState.STARTING for check in checks)
+def _is_due(report: Report, now: datetime) -> bool:
+    """Return whether a timer has expired, or an external check may become ready without any commit."""
+    states = (check.state for workload in report.workloads for check in workload.external_checks)
+    return (report.wake_at is not None and report.wake_at <= now) or CheckState.STARTING in states

@@ -8,7 +8,7 @@ import typer
 
 from gitops_rollout.cli.commands.status import poll_reports
 from gitops_rollout.cli.exit_codes import ExitCode
-from gitops_rollout.cli.options import enum_parser
+from gitops_rollout.cli.options import choice_option
 from gitops_rollout.cli.printing import console
 from gitops_rollout.cli.printing.overview import Line, describe_briefly, show_lines
 from gitops_rollout.cli.selection import SelectedWorkload, timeout_seconds, with_workload
@@ -35,12 +35,7 @@ _FINAL_REASONS = {
 """The status reasons that satisfy each goal. Gates and checks are detected separately."""
 _STUCK_REASONS = reasons_with(Trait.ENDS_WAIT)
 
-GoalOption = Annotated[
-    WaitGoal,
-    typer.Option(
-        "--for", metavar="|".join(WaitGoal), parser=enum_parser(WaitGoal), help="The state to wait for"
-    ),
-]
+GoalOption = Annotated[WaitGoal, choice_option("--for", WaitGoal, "The state to wait for")]
 
 
 Timeout = Annotated[str, typer.Option("--timeout", help="Give up after this time, such as 30m")]

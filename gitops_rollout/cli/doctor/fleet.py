@@ -40,14 +40,10 @@ class Fleet:
         """Return (apiVersion, kind, namespace) of all objects, and of the routes and backends still
         to come.
         """
-        kinds = {
-            (
-                text(manifest["apiVersion"]),
-                text(manifest["kind"]),
-                text(at(manifest, "metadata", "namespace")),
-            )
-            for manifest in self.objects
-        }
+        kinds = set()
+        for manifest in self.objects:
+            namespace = text(at(manifest, "metadata", "namespace"))
+            kinds.add((text(manifest["apiVersion"]), text(manifest["kind"]), namespace))
         route, pool, service = TRAFFIC_KINDS
         for key, _, gateway in self.routed_workloads():
             if gateway.model_routing is not None:

@@ -38,8 +38,8 @@ def required_permissions(
         return
     yield "observe", {*_observe_permissions(fleet, resource_name_of)}
     if pipeline.apply:
-        copies = _copy_permissions(fleet) if pipeline.versions_config_maps else ()
-        yield "apply", {*_apply_permissions(fleet, resource_name_of, cluster.namespace), *copies}
+        own_state = _permissions("list create update delete", "", "configmaps", cluster.namespace)
+        yield "apply", {*own_state, *_apply_permissions(pipeline, fleet, resource_name_of)}
     if cluster.status:
         yield "status", {*_status_permissions(fleet)}
     if replicas and replicas.context == cluster.context and replicas.kubeconfig == cluster.kubeconfig:
@@ -112,25 +112,16 @@ def _route_permissions(fleet: Fleet, resource_name_of: ResourceLookup) -> Iterat
 
 
 def _apply_permissions(
-    fleet: Fleet, resource_name_of: ResourceLookup, own_namespace: str
+    pipeline: Pipeline, fleet: Fleet, resource_name_of: ResourceLookup
 ) -> Iterator[Permission]:
-    """Yield the permissions for applying the output, and for the ConfigMaps in the service's own
-    namespace.
-    """
-    yield from _permissions("list create update delete", "", "configmaps", own_namespace)
+    verbs = "get list create patch delete"
     for version, kind, namespace in fleet.kinds():
-        group = version.rpartition("/")[0]
-        yield from _permissions(
-            "get list create patch delete", group, resource_name_of(version, kind), namespace
-        )
-
-
-def _copy_permissions(fleet: Fleet) -> Iterator[Permission]:
-    """Yield the permissions for the copies of ConfigMaps, which appear only with the first change."""
-    for manifest in fleet.objects:
+        yield from _permissions(verbs, version.rpartition("/")[0], resource_name_of(version, kind), namespace)
+    # The copies of ConfigMaps appear only with the first change.
+    for manifest in fleet.objects if pipeline.versions_config_maps else ():
         namespace = text(at(manifest, "metadata", "namespace"))
         if kind_of(manifest) is not None and find_config_maps(manifest, namespace):
-            yield from _permissions("get list create patch delete", "", "configmaps", namespace)
+            yield from _permissions(verbs, "", "configmaps", namespace)
 
 
 def _status_permissions(fleet: Fleet) -> Iterator[Permission]:

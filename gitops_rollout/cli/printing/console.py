@@ -76,20 +76,13 @@ def show_impact(impact: Impact, fit: Callable[[str], str] = str) -> None:
         if component.verdict is not Verdict.NO_CHANGE:
             out.print(f"  [{_VERDICT_COLOURS[component.verdict]}]{escape(component_line(component))}[/]")
     for change in impact.changes:
-        for line in _truncate(change_lines(change)):
+        lines = change_lines(change)
+        if out.is_terminal and (rest := lines[_MAX_VALUE_LINES:]):
+            lines = [*lines[:_MAX_VALUE_LINES], f"{BLOCK_INDENT}… {len(rest)} more lines; -o json has all"]
+        for line in lines:
             out.print(f"  {fit(line)}", markup=False, emoji=False)
     for warning in impact.warnings:
         out.print(f"  [yellow]warning[/] {escape(str(warning))}")
-
-
-def _truncate(lines: list[str]) -> list[str]:
-    """Truncate a long value on a terminal; return all lines for a pipe."""
-    if not out.is_terminal or len(lines) <= _MAX_VALUE_LINES:
-        return lines
-    return [
-        *lines[:_MAX_VALUE_LINES],
-        f"{BLOCK_INDENT}… {len(lines) - _MAX_VALUE_LINES} more lines; -o json has all",
-    ]
 
 
 def verdict_markup(verdict: Verdict) -> str:
@@ -130,9 +123,15 @@ def show_problems(
     With `fold`, a persistent warning that many files share is printed for one file, with a count of the
     others.
     """
-    listed, more = _fold_warnings(warnings) if fold else (list(dict.fromkeys(warnings)), {})
+    listed, omitted = [], dict[str, int]()
+    for warning in dict.fromkeys(warnings):
+        if fold and warning.code in _PERSISTENT_CODES and warning.code in omitted:
+            omitted[warning.code] += 1
+        else:
+            listed.append(warning)
+            omitted[warning.code] = 0
     for warning in listed:
-        count = more.get(warning.code, 0)
+        count = omitted[warning.code]
         suffix = f" (and {count} more; all of them: gitops-rollout validate)" if count else ""
         show_warning(f"{warning}{suffix}")
     refused = [problem for problem in dict.fromkeys(problems) if problem not in shown]
@@ -144,15 +143,3 @@ def show_problems(
 
 _PERSISTENT_CODES = {"RUNTIME_VERSION"}
 """Codes of warnings that recur at every command until the file is edited, and affect nothing that runs."""
-
-
-def _fold_warnings(warnings: Iterable[Problem]) -> tuple[list[Problem], dict[str, int]]:
-    """Return the warnings to print, and for each code the number of warnings that were left out."""
-    listed, omitted = [], dict[str, int]()
-    for warning in dict.fromkeys(warnings):
-        if warning.code in _PERSISTENT_CODES and warning.code in omitted:
-            omitted[warning.code] += 1
-        else:
-            listed.append(warning)
-            omitted.setdefault(warning.code, 0)
-    return listed, omitted

@@ -104,13 +104,9 @@ class GateStatuses:
             self.problems.append(Problem(code="FORGE_REFUSED", message=message))
 
     def _is_current(self, commit: str, outcome: CommitState, description: str) -> bool:
-        newest = next(
-            (status for status in reversed(self.forge.statuses(commit)) if status.name == GATE_STATUS_NAME),
-            None,
-        )
-        if newest is None or newest.outcome is not outcome:
-            return False
-        # GitLab cannot change the description of a pending status.
-        return newest.description == description or (
-            self.forge_kind is ForgeKind.GITLAB and outcome is CommitState.PENDING
-        )
+        for status in reversed(self.forge.statuses(commit)):
+            if status.name == GATE_STATUS_NAME:
+                # GitLab cannot change the description of a pending status.
+                is_fixed = self.forge_kind is ForgeKind.GITLAB and outcome is CommitState.PENDING
+                return status.outcome is outcome and (is_fixed or status.description == description)
+        return False

@@ -61,11 +61,9 @@ class IndependentApproval:
         """Return the authors of all changes that a gate would approve; None if the gate is exempt."""
         if open_gate.commit in self._cached:
             return Authors(frozenset(self._cached[open_gate.commit]))
-        changes = [
-            change
-            for key, _ in open_gate.metadata.workload_attempts
-            for change in self._changes(key, open_gate)
-        ]
+        changes: list[SourceChange] = []
+        for key, _ in open_gate.metadata.workload_attempts:
+            changes += self._changes(key, open_gate)
         if not changes:
             return None
         authors = Authors()

@@ -174,11 +174,9 @@ class Dashboard:
 
 def error_response(request: Request, error: Exception) -> Response:
     """Render an error as JSON for API paths, and as HTML otherwise."""
-    status, why = (
-        (error.status_code, error.detail)
-        if isinstance(error, HTTPException)
-        else (500, "unexpected error; see the log")
-    )
+    status, why = 500, "unexpected error; see the log"
+    if isinstance(error, HTTPException):
+        status, why = error.status_code, error.detail
     if request.url.path.startswith("/api/"):
         response: Response = _json_response({"error": why}, status)
     else:

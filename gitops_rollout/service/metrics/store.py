@@ -174,10 +174,8 @@ class MetricsStore:
             last_success_at, pass_errors = dict(self.last_success_at), dict(self.pass_errors)
             failures = sorted(labels for series in self.failures.values() for labels in series)
         yield from ((name, labels, count) for (name, labels), count in counters)
-        yield from (
-            ("rollout_last_pass_timestamp_seconds", (name,), when.timestamp())
-            for name, when in last_success_at.items()
-        )
+        for name, when in last_success_at.items():
+            yield "rollout_last_pass_timestamp_seconds", (name,), when.timestamp()
         yield from (("rollout_pipeline_failing", labels, 1) for labels in pass_errors.items())
         yield from (("rollout_failure", labels, 1) for labels in failures)
         for reading in readings:
@@ -214,8 +212,6 @@ class MetricsStore:
 
 
 def _readings(report: Report) -> Iterator[WorkloadMetrics]:
-    return (
-        workload_metrics_of(report.pipeline, workload)
-        for workload in report.workloads
-        if not workload.removed
-    )
+    for workload in report.workloads:
+        if not workload.removed:
+            yield workload_metrics_of(report.pipeline, workload)

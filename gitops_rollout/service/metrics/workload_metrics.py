@@ -135,12 +135,10 @@ def workload_metrics_of(pipeline: str, report: WorkloadReport) -> WorkloadMetric
 
 def _observed_samples(observation: Observation) -> Iterator[tuple[str, tuple[str, ...], float]]:
     for revision, components in observation.serving_replicas.items():
-        yield from (
-            ("rollout_routable_replicas", (revision, name), count) for name, count in components.items()
-        )
-    yield from (
-        ("rollout_inflight_requests", (revision,), count) for revision, count in observation.in_flight.items()
-    )
+        for name, replicas in components.items():
+            yield "rollout_routable_replicas", (revision, name), replicas
+    for revision, requests in observation.in_flight.items():
+        yield "rollout_inflight_requests", (revision,), requests
 
 
 def _wanted_revision(state: State) -> str:

@@ -44,7 +44,10 @@ def preflight_route(
     stable, candidate = _placeholder_pool("stable", gateway), _placeholder_pool("candidate", gateway)
     problems = [*_header_problems(gateway), *_rule_problems(key, gateway)]
     problems += lint_route(render_route(key, gateway, TrafficSplit(stable)))
-    problems += _unsupported_match_problems(gateway, profile) if profile.paths_only else []
+    for field in _NON_PATH_FIELDS if profile.paths_only else ():
+        if any(match.get(field) for match in gateway.matches):
+            message = f"this gateway {profile.evidence}; match only on paths"
+            problems.append(Problem(path=f"matches.{field}", code="POLICY_INVALID", message=message))
     if gateway.backend is Backend.POOL:
         problems += pool_problems(render_pool(key, stable))
     for grant in render_reference_grants(key, gateway).values():
@@ -96,13 +99,6 @@ def _rule_problems(key: WorkloadKey, gateway: Gateway) -> Iterator[Problem]:
 
 _ANY_REVISION = "r0123456789"
 """A placeholder with the length of a real revision name."""
-
-
-def _unsupported_match_problems(gateway: Gateway, profile: GatewayProfile) -> list[Problem]:
-    """Return a problem for each type of match that a gateway with only path matching would ignore."""
-    skipped = sorted({field for match in gateway.matches for field in _NON_PATH_FIELDS if match.get(field)})
-    message = f"this gateway {profile.evidence}; match only on paths"
-    return [Problem(path=f"matches.{field}", code="POLICY_INVALID", message=message) for field in skipped]
 
 
 def _misrouting_problems(

@@ -20,15 +20,12 @@ def backend_port(route_input: RouteInput) -> int | None:
             text(reference.get("kind")) or "Service", text(reference.get("name"))
         )
         is_local = reference.get("namespace") in (None, route_input.key.namespace)
-        port = (
-            pod_port(backend, reference.get("port")) if is_local and _may_select(backend, endpoint) else None
-        )
+        if not is_local or not _may_select(backend, endpoint):
+            continue
+        port = pod_port(backend, reference.get("port"))
         if isinstance(port, str):
-            ports.update(
-                _ports_named(
-                    port, route_input.kind.components(route_input.source_text)[route_input.component]
-                )
-            )
+            component = route_input.kind.components(route_input.source_text)[route_input.component]
+            ports.update(_ports_named(port, component))
         elif isinstance(port, int):
             ports.add(port)
     engine_ports = {port for port, is_main in endpoint.ports.items() if is_main}

@@ -54,13 +54,9 @@ def lint_pools(route_input: RouteInput, gateway: Gateway, profile: GatewayProfil
 
 def why_unservable(picker: Picker | None, profile: GatewayProfile) -> str:
     """Explain why a gateway cannot serve generated pools with this picker setting; empty if it can."""
-    if picker is None:
-        return (
-            f"this gateway fails the requests to an InferencePool without an endpoint picker; {_REMEDY}"
-            if profile.needs_picker
-            else ""
-        )
-    if profile.calls_picker and picker.template is None and "{revision}" not in picker.name:
+    if picker is None and profile.needs_picker:
+        return f"this gateway fails the requests to an InferencePool without an endpoint picker; {_REMEDY}"
+    if picker and profile.calls_picker and picker.template is None and "{revision}" not in picker.name:
         return f"all revisions would share the picker {picker.name}, which serves only one pool; {_REMEDY}"
     return ""
 
