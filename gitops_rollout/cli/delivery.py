@@ -106,7 +106,6 @@ class Delivery:
         return False
 
     def open_forge(self) -> closing[Forge]:
-        """Connect to the pipeline's forge."""
         pipeline, timeout = self.pipeline, self.target.selected_pipeline.settings.timeout
         assert pipeline.forge is not None  # noqa: S101  # callers check
         return closing(connect_forge(pipeline.forge, pipeline.output.branch, timeout))

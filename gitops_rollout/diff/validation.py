@@ -28,8 +28,6 @@ _OWN_API = b"gitops-rollout.io/"
 
 @dataclass(frozen=True, slots=True)
 class Validation:
-    """The result of `validate`."""
-
     workloads: tuple[WorkloadKey, ...]
     problems: tuple[Problem, ...]
     warnings: tuple[Problem, ...]

@@ -8,13 +8,8 @@ verdicts, promote commands, pull request updates, and branch updates. A stage th
 new round. Anything that can stop a rollout thus takes effect before anything is merged. A forge error
 on one pull request holds only that gate's workloads (`isolation`).
 
-Terms:
-- A pass is one run of the reconciler. `executor` runs another one for each command or merge, and keeps the
-  latest `report` or the `failure`. So `executor.report is not before` means that a pass has run since.
-- A command is a comment such as `/rollout abort`. `promote` advances a rollout, so it is handled last.
-- A "closing" is a user closing a gate's pull request without merging it, which declines the gate.
-- A verdict is an external check's pass or fail, reported as a commit status.
-- `forge.urgently()` lets requests use the part of the API rate limit that is reserved for aborts.
+`executor` runs another pass for each command or merge, and keeps the latest `report` or the `failure`. So
+`executor.report is not before` means that a pass has run since.
 """
 
 import time

@@ -30,8 +30,6 @@ _CLEANUP_CODES = frozenset({"LEFT_BEHIND"})
 
 @dataclass(frozen=True, slots=True)
 class CommandResult:
-    """The result of one command for one workload."""
-
     took_effect: bool
     message: str
     apply_failed: bool = False

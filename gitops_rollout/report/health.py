@@ -232,7 +232,6 @@ def _describe_shortfall(revisions: Sequence[RevisionRow]) -> str:
 
 
 def describe_rejection(rejected: Rejected) -> str:
-    """Describe why a revision failed."""
     if rejected.unhealthy:
         return rejected.unhealthy.removeprefix("is unhealthy: ")
     return f"failed check {rejected.said}" if rejected.said else "not serving at its progress deadline"

@@ -26,7 +26,6 @@ from gitops_rollout.rollout.traffic import routing
 
 
 def problem_json(problem: Problem) -> Object:
-    """Serialize a problem."""
     return {
         "file": problem.file,
         "document": problem.document,
@@ -37,17 +36,14 @@ def problem_json(problem: Problem) -> Object:
 
 
 def problems_json(problems: tuple[Problem, ...]) -> Json:
-    """Serialize a list of problems."""
     return [problem_json(problem) for problem in problems]
 
 
 def key_json(key: WorkloadKey) -> Object:
-    """Serialize a workload key."""
     return {"kind": key.kind, "namespace": key.namespace, "name": key.name}
 
 
 def impact_json(impact: Impact) -> Object:
-    """Serialize the semantic diff of one workload."""
     return {
         "verdict": impact.verdict.value,
         "components": [

@@ -29,8 +29,6 @@ _Item = TypeVar("_Item", bound=Hashable)
 
 @dataclass(frozen=True, slots=True)
 class StepOutline:
-    """One step of the current rollout."""
-
     name: str
     label: str
     """The candidate's traffic weight, or else its replicas: `10%`, `1 replica`, `header`."""
@@ -52,8 +50,6 @@ class ComponentOutline:
 
 @dataclass(frozen=True, slots=True)
 class RevisionOutline:
-    """The images, origin and components of one revision."""
-
     images: tuple[str, ...] = ()
     commit: str = ""
     subject: str = ""

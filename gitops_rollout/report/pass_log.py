@@ -133,8 +133,6 @@ def _problem_lines(report: Report) -> Iterator[tuple[int, str, str]]:
 
 @dataclass(slots=True)
 class PassLoggers:
-    """The loggers of all pipelines, by pipeline name."""
-
     by_pipeline: dict[str, PassLogger] = field(default_factory=dict)
 
     def for_pipeline(self, pipeline: str) -> PassLogger:

@@ -234,5 +234,4 @@ DISPLAYS: Mapping[str, Display] = {
 
 
 def reasons_with(trait: Trait) -> frozenset[str]:
-    """Return the values of the states that have a trait."""
     return frozenset(reason.value for reason in Reason if trait in DISPLAYS[reason].traits)

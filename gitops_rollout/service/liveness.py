@@ -21,7 +21,6 @@ class Liveness:
     """The pipelines that have finished at least one pass since the process started."""
 
     def record_start(self, pipeline: str, now: float) -> None:
-        """Record that a pass has started."""
         self.running_since[pipeline] = now
 
     def record_end(self, pipeline: str) -> None:

@@ -54,7 +54,6 @@ class ActiveSettings:
         self.activate(self.settings)
 
     def activate(self, settings: Settings) -> None:
-        """Switch to new settings."""
         by_name = {pipeline.name: pipeline for pipeline in settings.pipelines}
         self.settings, self.reload_error = settings, ""
         self.pipelines.update(by_name)

@@ -19,8 +19,6 @@ LONG_PASS_SECONDS = 2.0
 
 @dataclass(frozen=True, slots=True)
 class UrgentPasses:
-    """The urgent passes of all pipelines."""
-
     run: Callable[[str, int], None]
     """Runs one, given the pipeline's name and a number that counts up."""
     _requests: dict[str, Event] = field(default_factory=dict)

@@ -105,8 +105,6 @@ _ReleaseOption = Annotated[
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class DiffOptions:
-    """The arguments and options of `diff`."""
-
     old: Annotated[
         str,
         typer.Argument(
@@ -146,8 +144,6 @@ class DiffOptions:
 
 @dataclass(frozen=True, slots=True)
 class ValidateOptions:
-    """The arguments and options of `validate`."""
-
     paths: Annotated[
         list[str],
         typer.Argument(metavar="PATH…", help="Files, folders, Git revisions, or - for standard input"),

@@ -2,10 +2,6 @@
 
 `history` lists the revisions and the audit events. `render` prints complete manifests, either as published or
 rebuilt from a recorded revision.
-
-A revision's `text` is its spec as the source wrote it. Its controls (replica counts, partition, update
-strategy) are not part of it, and are taken from the current state. An ordinal is the index of a replica, as
-in a StatefulSet: those below the partition stay on the stable revision.
 """
 
 from contextlib import closing

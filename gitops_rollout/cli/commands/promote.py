@@ -18,8 +18,6 @@ from gitops_rollout.rollout.state.inputs import Command, CommandKind
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class PromoteOptions:
-    """The options of `promote`."""
-
     to: Annotated[
         str, typer.Option("--to", parser=normalize_step_name, help="A step, such as 50%, or complete")
     ]

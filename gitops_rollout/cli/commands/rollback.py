@@ -18,8 +18,6 @@ from gitops_rollout.rollout.state.inputs import Command, CommandKind
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RollbackOptions:
-    """The options of `rollback`."""
-
     to: Annotated[
         str,
         typer.Option(

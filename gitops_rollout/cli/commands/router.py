@@ -37,8 +37,6 @@ log = logging.getLogger("gitops_rollout.router")
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RouterOptions:
-    """The options of `router serve`."""
-
     revision: Annotated[
         str,
         Option("--revision", help="The router's revision: the label gitops-rollout.io/revision of its pod"),

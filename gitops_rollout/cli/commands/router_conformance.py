@@ -30,8 +30,6 @@ _COLOURS = {"pass": "green", "fail": "red", "not tested": "yellow"}
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ConformanceOptions:
-    """The arguments and options of `router conformance`."""
-
     url: Annotated[
         str,
         Argument(
@@ -143,7 +141,6 @@ def conformance(args: ConformanceOptions) -> None:
 
 
 def _build_target(args: ConformanceOptions) -> "Target":
-    """Build the addresses and credentials of the router under test from the options."""
     from gitops_rollout.router.conformance.bench import Target  # noqa: PLC0415
 
     scheme, _, rest = args.url.partition("://")

@@ -83,8 +83,6 @@ _FAULTS_HELP = (
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SimulateOptions:
-    """The arguments and options of `simulate`."""
-
     before: Annotated[
         Path,
         typer.Argument(metavar="BEFORE", help="The manifest as it is published now", callback=expand_home),

@@ -67,7 +67,6 @@ class Deployment:
         yield f"{kubectl} -n {NAMESPACE} exec deploy/gitops-rollout -- gitops-rollout doctor"
 
     def to_json(self) -> Object:
-        """Describe it for `init -o json`."""
         return {
             "folder": str(self.folder),
             "files": [*self.installation.files],

@@ -56,7 +56,6 @@ def show_overview(
 
 
 def show_details(pipelines: Sequence[PipelineStatus], *, verbose: bool) -> None:
-    """Print every workload of these reports in detail."""
     is_first = True
     for pipeline in pipelines:
         report, formatter = pipeline.report, pipeline.formatter

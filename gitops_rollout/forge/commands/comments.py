@@ -39,8 +39,6 @@ MERGED = "merged"
 
 
 class ReplyResult(StrEnum):
-    """The result of a command."""
-
     DONE = "done"
     REFUSED = "refused"
     """The command had no effect and will not be retried."""
@@ -199,7 +197,6 @@ def has_reply_marker(comment: Comment) -> bool:
 
 
 def latest_own_reply(comments: Sequence[Comment]) -> Comment | None:
-    """Return the service's newest reply comment."""
     return next(
         (comment for comment in reversed(comments) if comment.ours and has_reply_marker(comment)), None
     )

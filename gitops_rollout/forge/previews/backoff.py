@@ -64,7 +64,6 @@ class PreviewBackoff:
 
     @property
     def messages(self) -> list[str]:
-        """Return the message of each refusal."""
         return [failure.message for failure in self.by_number.values() if failure.message]
 
     def write(self) -> None:

@@ -65,8 +65,6 @@ class LocatedProblem:
 
 @dataclass(frozen=True, slots=True)
 class SimulatedRollout:
-    """The result of simulating a rollout."""
-
     summary: str
     """A one-sentence summary."""
     chart: str = ""

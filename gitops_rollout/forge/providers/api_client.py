@@ -138,7 +138,6 @@ class ForgeApi:
                 return
 
     def close(self) -> None:
-        """Close the connections."""
         self.session.close()
 
     def _send(self, method: str, url: str, body: Body, etag: str | None) -> HttpResponse:

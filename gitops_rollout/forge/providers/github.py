@@ -76,7 +76,6 @@ def is_cloud(url: str) -> bool:
 
 
 def rest_prefix(url: str) -> str:
-    """Return the path prefix of the REST API at `url`."""
     return "" if is_cloud(url) else "/api/v3"
 
 

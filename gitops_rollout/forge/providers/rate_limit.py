@@ -42,7 +42,6 @@ _WRITE_URGENCIES = (
 
 
 def urgency(method: str, path: str) -> Urgency:
-    """Classify a request by its method and path."""
     if method == "GET":
         return Urgency.GATE
     return next((urgency for ending, urgency in _WRITE_URGENCIES if ending.search(path)), Urgency.GATE)

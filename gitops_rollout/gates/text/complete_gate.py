@@ -4,8 +4,6 @@ The reviewer confirms that only one revision still runs: the candidate (the new 
 stable after a rollback. There are three variants: for the Parallel (blue/green) strategy, where each revision
 has its own object, called a graph; for Kthena versions whose status is unreliable, where the gate lists
 `kubectl` commands that find leftover pods; and the default.
-
-`state.offered` is the revision that the rollout is heading for; it is None during a rollback to stable.
 """
 
 from collections.abc import Iterator

@@ -54,11 +54,6 @@ class GateContext:
     """Everything that is needed to render the text of one workload's gate."""
 
     state: State
-    """The rollout's state.
-
-    In it, `offered` is the revision that the gates propose, `candidate` is the new revision once a step of it
-    is merged, and `accepted` holds the last valid spec and policy from the source.
-    """
     impact: Impact | None
     """The semantic diff of the revision: what changes and what restarts."""
     revision_description: str

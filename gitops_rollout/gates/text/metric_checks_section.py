@@ -2,9 +2,6 @@
 
 One section shows the results for the current step, or, if the service has not run the checks, the PromQL
 queries for the reviewer to run. Another announces the checks of the step that the gate starts.
-
-Results come from an Observation, which answers yes, no or unknown for each Fact, such as "check X has
-passed". A step's soak is the time that it must run before the next gate opens.
 """
 
 import re

@@ -57,10 +57,7 @@ def replicas_gate_lines(key: WorkloadKey, context: GateContext, gate: Gate) -> l
 
 
 def describe_fallback_to_default(key: WorkloadKey, context: GateContext, gate: Gate) -> str:
-    """Describe how many pods and GPUs would be removed or added if the counts fell back to their default.
-
-    The counts are among the controls, which are the spec's fields that restart nothing.
-    """
+    """Describe how many pods and GPUs would be removed or added if the counts fell back to their default."""
     spec_text, controls = context.history[gate.revision].text, context.state.accepted.controls
     before, after = (
         context.kind.footprint(

@@ -3,8 +3,7 @@
 The summary is meant to be enough for a reviewer who reads no further. Its lines are "On merge", "Change",
 "Pods", "Checks", "Next", "To abort" and "To decline"; a gate leaves out those that do not apply to it.
 
-A gate's partition is the number of replicas that stay on stable after its merge; the others run the
-candidate, which is the new revision. A gate without a partition moves no replicas.
+A gate without a partition moves no replicas.
 """
 
 from collections.abc import Mapping

@@ -35,12 +35,10 @@ class CheckChart:
     events: Sequence[tuple[int, str]]
 
     def x(self, moment: float) -> float:
-        """Return the horizontal position of a moment."""
         first, last = self.plot.points[0].at, self.plot.points[-1].at
         return round(100 * (moment - first) / (last - first or 1), 2)
 
     def y(self, value: float) -> float:
-        """Return the vertical position of a value."""
         return round(100 * (self.ticks[-1] - _bounded(value)) / (self.ticks[-1] - self.ticks[0]), 2)
 
     def path(self, line: str) -> str:

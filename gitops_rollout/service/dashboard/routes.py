@@ -110,7 +110,6 @@ class Dashboard:
         return StreamingResponse(changes, media_type="text/event-stream", headers=SECURITY_HEADERS)
 
     def list_json(self, _request: Request) -> Response:
-        """Return all rollouts as JSON."""
         rows = [row.to_json() for row in self._rows()]
         failures = {"failing": self.board.failure_summaries(), "failures": self._failures_json()}
         return _json_response({"version": self.board.version, **failures, "rollouts": rows})
@@ -136,7 +135,6 @@ class Dashboard:
         ]
 
     def openapi_json(self, _request: Request) -> Response:
-        """Return the OpenAPI description of this API."""
         return _json_response(openapi_document())
 
     def _rows(self) -> tuple[Row, ...]:

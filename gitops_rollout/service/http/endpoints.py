@@ -57,7 +57,6 @@ class Endpoints:
         self._auth = settings.auth
 
     def close(self) -> None:
-        """Stop all listeners."""
         while self._listeners:
             _, (_, listener) = self._listeners.popitem()
             listener.close()

@@ -35,7 +35,6 @@ class HealthProbes:
     """
 
     def routes(self) -> list[BaseRoute]:
-        """Return the routes of both probes."""
         return [Route("/livez", self.answer_livez), Route("/readyz", self.answer_readyz)]
 
     def answer_livez(self, _request: Request) -> Response:

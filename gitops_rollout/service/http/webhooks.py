@@ -43,7 +43,6 @@ class Webhooks:
     """The pipeline and body digest of recent deliveries, so that a replayed delivery triggers nothing."""
 
     def routes(self) -> list[BaseRoute]:
-        """Return both webhook routes."""
         return [
             Route("/webhooks", self.receive, methods=["POST"]),
             Route("/webhooks/{pipeline}", self.receive, methods=["POST"]),

@@ -78,7 +78,6 @@ class MetricsStore:
     """Pipeline or receiver → the label values of its `rollout_failure` series."""
 
     def has_baseline(self, pipeline: str) -> bool:
-        """Return whether the pipeline's baseline has been recorded."""
         return pipeline in self.baselined_pipelines
 
     def forget(self, pipeline: str) -> None:
@@ -153,7 +152,6 @@ class MetricsStore:
             self.counters["rollout_gpu_minutes_avoided", labels] += minutes  # type: ignore[assignment]
 
     def record_error(self, pipeline: str, reason: str, seconds: float) -> None:
-        """Record a pass that ended with an error."""
         with self._lock:
             self._count_pass(pipeline, "failed", seconds)
             self.pass_errors[pipeline] = reason
@@ -168,7 +166,6 @@ class MetricsStore:
             self.failures[name] = series
 
     def samples(self, now: datetime) -> Iterator[Sample]:
-        """Yield all current samples."""
         with self._lock:
             readings, counters = [*self.readings.values()], [*self.counters.items()]
             last_success_at, pass_errors = dict(self.last_success_at), dict(self.pass_errors)

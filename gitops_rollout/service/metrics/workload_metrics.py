@@ -99,7 +99,6 @@ class WorkloadMetrics:
 
 
 def workload_metrics_of(pipeline: str, report: WorkloadReport) -> WorkloadMetrics:
-    """Extract the metric values from a workload's report."""
     view = view_of(report, datetime.now(UTC))
     key, state, status = view.key, view.state, view.status
     labels = (pipeline, key.namespace, key.kind, key.name)

@@ -60,7 +60,6 @@ class HttpReceiver:
             raise ReceiverUnavailable(f"{self._settings.name}: it answers with {response.status}")
 
     def close(self) -> None:
-        """Close the HTTP connections."""
         self._session.close()
 
     def _signature_headers(self, message_id: str, raw: bytes, now: datetime) -> dict[str, str]:

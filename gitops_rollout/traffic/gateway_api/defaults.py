@@ -11,7 +11,6 @@ MATCH_ALL: Object = {"path": {"type": "PathPrefix", "value": "/"}}
 
 
 def parent_with_defaults(parent: Object) -> Object:
-    """Return a parentRef with its default group and kind."""
     return {"group": GATEWAY_GROUP, "kind": "Gateway", **parent}
 
 
@@ -32,7 +31,6 @@ def matches_with_defaults(matches: Json) -> list[Json]:
 
 
 def filters_with_defaults(filters: Json) -> list[Json]:
-    """Return a rule's filters with their defaults."""
     return [_filter_with_defaults(mapping(entry)) for entry in sequence(filters)]
 
 

@@ -4,8 +4,6 @@ The route must be valid with stable alone and with a candidate. If it is, and so
 header, a sample request is routed for every production match, that is, every match that the user wrote. With
 the header it must reach the candidate, and without the header it must not, as long as the candidate has no
 weight. No samples are routed at all if any match uses a regular expression.
-
-A `GatewayProfile` lists the features that the user's gateway implementation supports.
 """
 
 from collections.abc import Iterator, Sequence

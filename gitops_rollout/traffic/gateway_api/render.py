@@ -19,7 +19,6 @@ from gitops_rollout.traffic.pools import TrafficSplit as TrafficSplit  # noqa: P
 
 
 def render_route(key: WorkloadKey, gateway: Gateway, split: TrafficSplit) -> Object:
-    """Render the HTTPRoute."""
     spec: Object = {"parentRefs": [*gateway.parents]}
     if gateway.hostnames:
         spec["hostnames"] = [*gateway.hostnames]

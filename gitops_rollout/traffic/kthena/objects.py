@@ -46,7 +46,6 @@ def routing_of(gateway: Gateway) -> ModelRouting:
 
 
 def rules_of(route: Json) -> list[Object]:
-    """Return the rules of a ModelRoute."""
     return [mapping(rule) for rule in sequence(at(route, "spec", "rules"))]
 
 

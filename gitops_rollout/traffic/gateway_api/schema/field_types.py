@@ -85,12 +85,10 @@ STATUS = Fields({}, rejects_unknown=False)
 
 
 def api_version_field(*versions: str) -> Choice:
-    """Build the schema of an `apiVersion` field."""
     return Choice(versions, code="KIND")
 
 
 def kind_field(name: str) -> Choice:
-    """Build the schema of an object's own `kind` field."""
     return Choice((name,), code="KIND")
 
 

@@ -98,7 +98,6 @@ def _check_match_count(rules: list[Json]) -> Iterator[Problem]:
 
 
 def _check_redirect_has_no_backends(rule: Object) -> Iterator[Problem]:
-    """Forbid backends in a rule that redirects."""
     redirects = [
         i
         for i, rule_filter in enumerate(sequence(rule.get("filters")))

@@ -29,8 +29,6 @@ _TYPE_NAMES = {
 
 
 class SchemaNode(Protocol):
-    """A node of a schema."""
-
     def problems(self, value: Json) -> Iterator[Problem]:
         """Yield every problem of the value."""
         ...
