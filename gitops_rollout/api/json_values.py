@@ -4,6 +4,7 @@ Manifests are handled as plain dicts and lists. The accessors return an empty va
 callers can read nested fields without checking each level.
 """
 
+from collections.abc import Sequence
 from typing import TypeAlias
 
 from pydantic import JsonValue
@@ -42,3 +43,16 @@ def at(value: Json, *path: str) -> Json:
     for name in path:
         value = value.get(name) if isinstance(value, dict) else None
     return value
+
+
+def with_at(value: Json, path: Sequence[str | int], new: Json) -> Object:
+    """Return a copy of a mapping with `new` at `path`. Missing mappings are added; numbers index lists."""
+
+    def put(part: Json, step: str | int, *rest: str | int) -> Json:
+        if isinstance(step, str):
+            return {**mapping(part), step: put(at(part, step), *rest) if rest else new}
+        items = list(sequence(part))
+        items[step] = put(items[step], *rest) if rest else new
+        return items
+
+    return mapping(put(value, *path))

@@ -23,6 +23,15 @@ _SHARE = re.compile(r"mem|(?<!neuron)core|percent|ratio|tiles|monitoring", re.IG
 _INTERCONNECT = re.compile(r"compute-?domain|channel|imex|rdma|roce|dranet|\b(?:efa|ib|nics?|net|network)\b")
 
 
+def uses_accelerator(container: Json) -> bool:
+    """Return whether a container has a resource claim, or a limit with a domain such as nvidia.com/gpu.
+
+    This finds a model server even on a device that `count_accelerators` does not know by name.
+    """
+    limits = mapping(at(container, "resources", "limits"))
+    return bool(at(container, "resources", "claims")) or any("/" in resource for resource in limits)
+
+
 def count_accelerators(template: Json, claims: DeviceClaims) -> int:
     """Count the devices of a pod's resource limits, as the scheduler does, and those of its claims."""
     running = peak = 0

@@ -6,7 +6,7 @@ messages, so credentials are masked and the size is bounded.
 """
 
 import base64
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from functools import lru_cache
 
@@ -98,11 +98,8 @@ def _describe(pairs: Sequence[tuple[ConfigMapVersion, ConfigMapVersion]]) -> Ite
 
 
 def _changed_keys(old: ConfigMapContent, new: ConfigMapContent) -> list[str]:
-    return sorted(_differing(old.data, new.data) | _differing(old.binary_data, new.binary_data))
-
-
-def _differing(old: Mapping[str, str], new: Mapping[str, str]) -> set[str]:
-    return {key for key, _ in old.items() ^ new.items()}
+    differing = (old.data.items() ^ new.data.items()) | (old.binary_data.items() ^ new.binary_data.items())
+    return sorted({key for key, _ in differing})
 
 
 def _size(content: ConfigMapContent, key: str) -> str | None:

@@ -9,7 +9,7 @@ import json
 from collections.abc import Iterator
 from dataclasses import dataclass
 
-from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
+from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text, with_at
 from gitops_rollout.api.workload import WHOLE, WorkloadKey
 from gitops_rollout.kinds.dynamograph.schema import KIND as GRAPH
 from gitops_rollout.kinds.rendering.prune_protection import with_annotations
@@ -102,12 +102,12 @@ def section_of(autoscaler: Object, target: Target) -> Object:
 
 def with_section(autoscaler: Object, target: Target, section: Json) -> Object:
     """Replace the part that `section_of` returns."""
-    return mapping(_replace_at(autoscaler, ("spec", *target.section), section))
+    return with_at(autoscaler, ("spec", *target.section), section)
 
 
 def with_target_name(autoscaler: Object, target: Target, name: str) -> Object:
     """Point a target at another object of the same kind."""
-    return mapping(_replace_at(autoscaler, ("spec", *target.path, "name"), name))
+    return with_at(autoscaler, ("spec", *target.path, "name"), name)
 
 
 def with_minimum(autoscaler: Object, target: Target, replicas: int) -> Object:
@@ -141,15 +141,6 @@ def _value_at(value: Json, path: Path) -> Json:
     for step in path:
         value = at(value, step) if isinstance(step, str) else sequence(value)[step]
     return value
-
-
-def _replace_at(value: Json, path: Path, new: Json) -> Json:
-    if not path:
-        return new
-    step, rest = path[0], path[1:]
-    if isinstance(step, str):
-        return {**mapping(value), step: _replace_at(at(value, step), rest, new)}
-    return [_replace_at(item, rest, new) if i == step else item for i, item in enumerate(sequence(value))]
 
 
 def possible_owners(namespace: str, kind: str, name: str) -> Iterator[tuple[WorkloadKey, str]]:

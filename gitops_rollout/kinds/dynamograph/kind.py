@@ -86,7 +86,7 @@ class DynamoGraphKind(Kind):
     def warning_applies(self, warning: Problem) -> bool:
         """Return whether a validation warning applies under this strategy."""
         # Validation assumes strategy Whole. The other strategies can honour pauses, partitions and affinity.
-        return not (self.splits and _applies_only_to_whole(warning))
+        return not (self.splits and warning.code in ("HOLDS_WHOLE_GRAPH", "AFFINITY_NOT_KEPT"))
 
     def waives_errors(self, spec: Spec, contracts: Sequence[Contract]) -> bool:
         return policy_rules.contracts_excuse_groups(spec, contracts)
@@ -96,11 +96,7 @@ class DynamoGraphKind(Kind):
 
     def guarantees(self, controls: Object) -> ControllerGuarantees:
         """Report the pauses and partitions that block the graph, which they do only under strategy Whole."""
-        return (
-            ControllerGuarantees()
-            if self.splits
-            else ControllerGuarantees(blocked_reason=_controls.describe_holds(controls))
-        )
+        return ControllerGuarantees(blocked_reason="" if self.splits else _controls.describe_holds(controls))
 
     def mid_update_effects(
         self, key: WorkloadKey, before: Object, after: Object, controls: Object
@@ -290,11 +286,6 @@ class InPlaceKind(DynamoGraphKind):
 def _switches_provider(old: Object, new: Object) -> bool:
     """Return whether both controls name a provider. Naming or omitting the one in use changes nothing."""
     return all(at(controls, "metadata", "annotations", WORKLOAD_PROVIDER) for controls in (old, new))
-
-
-def _applies_only_to_whole(warning: Problem) -> bool:
-    """Return whether a warning is about a `spec.rollout` setting that strategy Whole cannot honour."""
-    return warning.code in ("HOLDS_WHOLE_GRAPH", "AFFINITY_NOT_KEPT")
 
 
 DYNAMO_GRAPH: Kind = DynamoGraphKind()

@@ -4,7 +4,7 @@ v1alpha1 has a mapping of services and v1beta1 a list of components. `GraphManif
 `Component` objects in v1beta1 form, and keeps each one's original value and path for error messages.
 """
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass
 
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
@@ -15,6 +15,7 @@ from gitops_rollout.kinds.dynamograph.constants import (
     DEPLOYMENT_STRATEGY,
     LPX,
     MAIN_CONTAINER,
+    REVISIONED_ANNOTATIONS,
     WORKER_TYPES,
 )
 from gitops_rollout.kinds.dynamograph.conversion import service_to_component
@@ -34,6 +35,16 @@ def find_container(template: Object, field: str, name: str) -> Object:
     """Return the container `name` in one list of a pod template, or an empty mapping."""
     containers = map(mapping, sequence(at(template, "spec", field)))
     return next((container for container in containers if container.get("name") == name), {})
+
+
+def map_components(spec: Json, transform: Callable[[str, Json], Json]) -> Object:
+    """Copy a graph's `spec` of either API version, with each component replaced by `transform(name, it)`."""
+    result = dict(mapping(spec))
+    if isinstance(components := result.get("components"), list):
+        result["components"] = [transform(text(at(entry, "name")), entry) for entry in components]
+    if isinstance(services := result.get("services"), dict):
+        result["services"] = {name: transform(name, entry) for name, entry in services.items()}
+    return result
 
 
 @dataclass(frozen=True, slots=True)
@@ -185,6 +196,9 @@ class GraphManifest:
 
     def annotations(self) -> Object:
         return mapping(at(self.value, "metadata", "annotations"))
+
+    def revisioned_annotations(self) -> Object:
+        return {key: part for key, part in self.annotations().items() if key in REVISIONED_ANNOTATIONS}
 
     def components(self) -> Iterator[Component]:
         """Yield the components in document order."""

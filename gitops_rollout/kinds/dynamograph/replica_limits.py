@@ -4,9 +4,9 @@ A component with `minAvailable` has at least that many replicas, or none, and th
 endpoint picker has exactly one, so it runs until its graph is deleted.
 """
 
-from gitops_rollout.api.json_values import Json, Object, mapping, sequence
+from gitops_rollout.api.json_values import Json, Object, mapping
 from gitops_rollout.api.workload import Thresholds
-from gitops_rollout.kinds.dynamograph.manifest import GraphManifest
+from gitops_rollout.kinds.dynamograph.manifest import GraphManifest, map_components
 from gitops_rollout.kinds.values import read_count
 
 
@@ -28,15 +28,8 @@ def keep_endpoint_pickers(manifest: Object) -> Object:
     if not pickers:
         return manifest
 
-    def keep(name: Json, entry: Json) -> Json:
+    def keep(name: str, entry: Json) -> Json:
         is_stopped = name in pickers and mapping(entry).get("replicas") == 0
         return {**mapping(entry), "replicas": 1} if is_stopped else entry
 
-    spec = dict(mapping(manifest.get("spec")))
-    if "components" in spec:
-        spec["components"] = [
-            keep(mapping(entry).get("name"), entry) for entry in sequence(spec["components"])
-        ]
-    if "services" in spec:
-        spec["services"] = {name: keep(name, entry) for name, entry in mapping(spec["services"]).items()}
-    return {**manifest, "spec": spec}
+    return {**manifest, "spec": map_components(manifest.get("spec"), keep)}

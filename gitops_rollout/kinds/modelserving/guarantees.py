@@ -11,10 +11,11 @@ from dataclasses import replace
 from itertools import islice, permutations
 
 from gitops_rollout.api.controllers import Kthena
-from gitops_rollout.api.json_values import Json, Object, mapping, sequence, text
+from gitops_rollout.api.json_values import Object, mapping, text
 from gitops_rollout.kinds.guarantees import ControllerGuarantees
 from gitops_rollout.kinds.modelserving.controllers import KthenaBehavior
 from gitops_rollout.kinds.modelserving.rendering.limits import find_count_dependent_limits
+from gitops_rollout.kinds.modelserving.revision.canonical_form import roles_of, with_roles
 from gitops_rollout.kinds.modelserving.revision.controls import resolve_floors, rolls_by_role
 from gitops_rollout.kinds.modelserving.revision.coordination import coordination_in
 from gitops_rollout.kinds.modelserving.schema import DEFAULT_RECOVERY
@@ -88,37 +89,27 @@ _UNSAFE_STEPS = (
 
 
 def _why_single_step(controller: KthenaBehavior, *, by_role: bool, roles: int) -> str:
-    """Explain why the rollout must be a single step, or return "". The first matching row wins."""
+    """Explain why the rollout must be a single step, or return ""."""
     version = f"Kthena {controller.version}"
+    if not by_role:
+        return "" if controller.ordinals_stay else _ORDINALS_MOVE.format(version)
+    if not controller.role_partitions:
+        return _NO_PARTITIONS.format(version)
     # A role rolls back by restoring its template (`roles_come_back`) or by reordering (`order_takes_back`).
-    rows = (
-        (by_role and not controller.role_partitions, _NO_PARTITIONS.format(version)),
-        (not by_role and not controller.ordinals_stay, _ORDINALS_MOVE.format(version)),
-        (
-            by_role and not controller.roles_come_back and not controller.order_takes_back,
-            _ROLE_ROLLBACK_UNTESTED.format(version),
-        ),
-        (by_role and not controller.roles_come_back and roles < 2, _ONE_ROLE.format(version)),
-    )
-    return next((why for applies, why in rows if applies), "")
+    if controller.roles_come_back:
+        return ""
+    if not controller.order_takes_back:
+        return _ROLE_ROLLBACK_UNTESTED.format(version)
+    return _ONE_ROLE.format(version) if roles < 2 else ""
 
 
 def _why_no_parking(controller: KthenaBehavior, *, by_role: bool, assumed: bool) -> str:
-    """Explain why an idle workload cannot be parked behind a partition, or return "".
-
-    The first match wins.
-    """
-    rows = (
-        (
-            by_role,
-            "under RoleRollingUpdate parking is not known to prevent restarts in an upgrade; remove it",
-        ),
-        (
-            controller.version is Kthena.V0_4,
-            _NO_PARKING.format(controller.version, kthena_version_hint(controller, assumed=assumed)),
-        ),
-    )
-    return next((why for applies, why in rows if applies), "")
+    """Explain why an idle workload cannot be parked behind a partition, or return ""."""
+    if by_role:
+        return "under RoleRollingUpdate parking is not known to prevent restarts in an upgrade; remove it"
+    if controller.version is Kthena.V0_4:
+        return _NO_PARKING.format(controller.version, kthena_version_hint(controller, assumed=assumed))
+    return ""
 
 
 def describe_candidate_lifetime(controls: Object, controller: KthenaBehavior) -> str:
@@ -175,16 +166,9 @@ def reorder_roles(source_text: Object, permutation: int) -> Object:
     Order is not part of a revision, but a new order makes Kthena main notice a rollback under
     RoleRollingUpdate.
     """
-    spec = mapping(source_text.get("spec"))
-    template = mapping(spec.get("template"))
-    roles = sequence(template.get("roles"))
+    roles = roles_of(source_text)
     orders = list(islice(permutations(roles), 24))  # All orders of the four roles that the CRD allows.
-    reordered: list[Json] = [*orders[permutation % len(orders)]] if orders else [*roles]
-    return (
-        {**source_text, "spec": {**spec, "template": {**template, "roles": reordered}}}
-        if permutation
-        else source_text
-    )
+    return with_roles(source_text, orders[permutation % len(orders)]) if permutation else source_text
 
 
 def with_plugins_from(source_text: Object, published: Object) -> Object:

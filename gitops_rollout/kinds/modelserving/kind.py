@@ -102,11 +102,9 @@ class ModelServingKind(Kind):
 
     @property
     def _planned_for(self) -> KthenaBehavior:
-        return (
-            CONTROLLERS[parse_kthena_version(self.planned_version)]
-            if self.planned_version
-            else self.controller
-        )
+        if self.planned_version:
+            return CONTROLLERS[parse_kthena_version(self.planned_version)]
+        return self.controller
 
     def possible_profiles(self, recorded: str | None) -> Sequence[Kind]:
         """Return this kind under each Kthena version that a running rollout may have begun with.
@@ -227,11 +225,9 @@ class ModelServingKind(Kind):
 
     def parked(self, controls: Object) -> Object:
         """Set the partition to 100% if that restarts nothing, so that a Kthena upgrade replaces no group."""
-        return (
-            controls
-            if self.guarantees(controls).no_parking_reason
-            else {**controls, "floor": guarantees.PARKED_PARTITION}
-        )
+        if self.guarantees(controls).no_parking_reason:
+            return controls
+        return {**controls, "floor": guarantees.PARKED_PARTITION}
 
     def recreated_text(self, text: Object, published: Object) -> Object:
         """Return the text from which a lost group is re-created. Most versions use the published plugins."""

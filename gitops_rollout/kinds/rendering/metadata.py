@@ -6,8 +6,9 @@ here so that it is neither copied to the output branch nor seen as a change.
 
 from collections.abc import Collection, Mapping
 
-from gitops_rollout.api.json_values import Json, Object, at, mapping
-from gitops_rollout.kinds.values import without
+from gitops_rollout.api.json_values import Json, Object, at, mapping, with_at
+from gitops_rollout.kinds.values import with_field, without
+from gitops_rollout.semantics.canonical import fold_aliases_unless_conflicting
 
 OUR_PREFIX = "gitops-rollout.io/"
 
@@ -28,8 +29,6 @@ _BOOKKEEPING_PREFIXES = (
 )
 """Prefixes of keys that deployment tools own. A `.../name` prefix also matches `.../namespace`."""
 
-_FLUX_NAMESPACE_KEYS = ("kustomize.toolkit.fluxcd.io/namespace", "helm.toolkit.fluxcd.io/namespace")
-
 
 def publishable_metadata(metadata: Object) -> Object:
     """Return the labels and annotations without bookkeeping keys. A null value becomes an empty string."""
@@ -38,7 +37,7 @@ def publishable_metadata(metadata: Object) -> Object:
         entries: Object = {
             key: "" if part is None else part
             for key, part in mapping(metadata.get(field)).items()
-            if not key.startswith(_BOOKKEEPING_PREFIXES) and key not in _FLUX_NAMESPACE_KEYS
+            if not key.startswith(_BOOKKEEPING_PREFIXES)
         }
         if entries:
             result[field] = entries
@@ -64,6 +63,16 @@ def with_labels(metadata: Json, added: Mapping[str, str]) -> Object:
     return {**written, "labels": {**mapping(written.get("labels")), **added}}
 
 
+def label_template(template: Object, added: Mapping[str, str]) -> Object:
+    return {**template, "metadata": with_labels(template.get("metadata"), added)}
+
+
+def clean_live_template(template: Object) -> Object:
+    """Remove the injected labels from a pod template, and fold the aliases that the API server fills in."""
+    bare = with_field(template, "metadata", without_injected_labels(template.get("metadata")))
+    return fold_aliases_unless_conflicting(bare)
+
+
 def without_pod_labels(manifest: Object, labels: Collection[str]) -> Object:
     """Remove the labels with these keys from every pod template of an object."""
 
@@ -76,10 +85,6 @@ def without_pod_labels(manifest: Object, labels: Collection[str]) -> Object:
             return {key: strip(member) for key, member in value.items()}
         written = mapping(at(value, "metadata", "labels"))
         kept = without(written, tuple(labels))
-        return (
-            value
-            if kept == written
-            else {**value, "metadata": {**mapping(value["metadata"]), "labels": kept}}
-        )
+        return value if kept == written else with_at(value, ("metadata", "labels"), kept)
 
     return {**manifest, "spec": strip(manifest.get("spec"))} if labels else manifest

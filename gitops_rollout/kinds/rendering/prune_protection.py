@@ -7,7 +7,7 @@ docs/guides/argocd-and-flux.md.
 
 from collections.abc import Mapping
 
-from gitops_rollout.api.json_values import Json, Object, at, mapping, text
+from gitops_rollout.api.json_values import Json, Object, at, mapping, text, with_at
 from gitops_rollout.kinds.values import without
 
 _ARGO_SYNC_OPTIONS = "argocd.argoproj.io/sync-options"
@@ -26,28 +26,16 @@ NEVER_PRUNED_KINDS = frozenset(
 
 def add_prune_protection(manifest: Object) -> Object:
     """Return the object with prune protection, keeping the user's other Argo CD sync options."""
-    return with_annotations(
-        manifest,
-        {
-            **PRUNE_PROTECTION,
-            _ARGO_SYNC_OPTIONS: ",".join(
-                [*_other_sync_options(manifest), PRUNE_PROTECTION[_ARGO_SYNC_OPTIONS]]
-            ),
-        },
-    )
+    options = ",".join([*_other_sync_options(manifest), PRUNE_PROTECTION[_ARGO_SYNC_OPTIONS]])
+    return with_annotations(manifest, {**PRUNE_PROTECTION, _ARGO_SYNC_OPTIONS: options})
 
 
 def remove_prune_protection(manifest: Object) -> Object:
     """Return the object without prune protection, keeping the user's other Argo CD sync options."""
-    metadata, others = mapping(manifest.get("metadata")), ",".join(_other_sync_options(manifest))
-    annotations = without(mapping(metadata.get("annotations")), tuple(PRUNE_PROTECTION))
-    return {
-        **manifest,
-        "metadata": {
-            **metadata,
-            "annotations": {**annotations, _ARGO_SYNC_OPTIONS: others} if others else annotations,
-        },
-    }
+    annotations = without(mapping(at(manifest, "metadata", "annotations")), tuple(PRUNE_PROTECTION))
+    if others := _other_sync_options(manifest):
+        annotations[_ARGO_SYNC_OPTIONS] = ",".join(others)
+    return with_at(manifest, ("metadata", "annotations"), annotations)
 
 
 def overwrite_prune_protection(manifest: Object) -> Object:

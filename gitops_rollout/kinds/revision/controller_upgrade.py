@@ -46,25 +46,15 @@ def count_pods_at_risk(kind: Kind, manifest: Object) -> tuple[PodFootprint, PodF
     if spec is None:
         return None
     desired = kind.observed.desired_replicas(manifest, manifest)
-    # Pair each component's pod and GPU totals with its replica counts.
-    parts = [
-        (component, desired[component.name])
-        for component in kind.footprint(spec, Verdict.RESTART)
-        if component.pods
-    ]
-    pods = sum(
-        component.pods * (counts.replicas - counts.protected) // counts.replicas
-        for component, counts in parts
-    )
-    gpus = sum(
-        component.gpus * (counts.replicas - counts.protected) // counts.replicas
-        for component, counts in parts
-    )
-    total = PodFootprint(
-        sum(component.pods for component, _ in parts), sum(component.gpus for component, _ in parts)
-    )
-    unprotected = PodFootprint(pods, gpus)
-    return total, unprotected
+    pods = gpus = unprotected_pods = unprotected_gpus = 0
+    for component in kind.footprint(spec, Verdict.RESTART):
+        if component.pods:
+            counts = desired[component.name]
+            pods += component.pods
+            gpus += component.gpus
+            unprotected_pods += component.pods * (counts.replicas - counts.protected) // counts.replicas
+            unprotected_gpus += component.gpus * (counts.replicas - counts.protected) // counts.replicas
+    return PodFootprint(pods, gpus), PodFootprint(unprotected_pods, unprotected_gpus)
 
 
 UNREADABLE_WORKLOAD = UpgradeImpact(

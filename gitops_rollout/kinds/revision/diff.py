@@ -4,10 +4,10 @@ Each kind's diff uses these for values that have no schema, such as controls (re
 like) and unknown fields. A `FieldChange` carries a slash-separated path for display.
 """
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 
-from gitops_rollout.api.impact import FieldChange
+from gitops_rollout.api.impact import ComponentImpact, FieldChange, Verdict
 from gitops_rollout.api.json_values import Json
 from gitops_rollout.kinds.protocol import DEFAULT_REPLICAS
 from gitops_rollout.semantics.canonical import forms_equal
@@ -55,11 +55,21 @@ def merged_keys(old: Mapping[str, object], new: Mapping[str, object]) -> list[st
     return [*old, *(key for key in new if key not in old)]
 
 
+def changed_keys(old: Mapping[str, Json], new: Mapping[str, Json]) -> frozenset[str]:
+    """Return the keys whose canonical forms differ. An absent key counts as null."""
+    return frozenset(key for key in old.keys() | new.keys() if not forms_equal(old.get(key), new.get(key)))
+
+
+def with_untouched(touched: Sequence[ComponentImpact], names: Iterable[str]) -> tuple[ComponentImpact, ...]:
+    """Append a NO_CHANGE entry for each of the named components that neither scales nor restarts."""
+    untouched = set(names) - {component.name for component in touched}
+    return (*touched, *(ComponentImpact(name, Verdict.NO_CHANGE) for name in sorted(untouched)))
+
+
 def diff_by_path(old: Mapping[str, Json], new: Mapping[str, Json]) -> Iterator[FieldChange]:
     """Yield the changes between two mappings from path to value, sorted by path."""
-    for path in sorted(old.keys() | new.keys()):
-        if not forms_equal(old.get(path), new.get(path)):
-            yield fill_default_replicas(FieldChange(path, old.get(path), new.get(path)))
+    for path in sorted(changed_keys(old, new)):
+        yield fill_default_replicas(FieldChange(path, old.get(path), new.get(path)))
 
 
 def fill_default_replicas(change: FieldChange) -> FieldChange:

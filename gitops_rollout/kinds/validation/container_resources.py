@@ -1,6 +1,7 @@
 """Validation of a container's resource requests and limits, following the API server's rules for pods."""
 
 from collections.abc import Collection, Iterator
+from contextlib import suppress
 
 from gitops_rollout.api.json_values import Object, at, mapping, sequence, text
 from gitops_rollout.api.problems import Problem
@@ -35,11 +36,10 @@ def _parse_quantities(quantities: Object) -> dict[str, int]:
     """Parse quantities into units of 10⁻⁹. Invalid ones are skipped, because the type check reports them."""
     parsed = {}
     for name, amount in quantities.items():
-        try:
-            parsed[name] = quantity_to_nano(amount) if isinstance(amount, str | int | float) else None
-        except ValueError:
-            continue
-    return {name: amount for name, amount in parsed.items() if amount is not None}
+        if isinstance(amount, str | int | float):
+            with suppress(ValueError):
+                parsed[name] = quantity_to_nano(amount)
+    return parsed
 
 
 def _check_quantity(path: str, name: str, amount: int) -> Iterator[Problem]:

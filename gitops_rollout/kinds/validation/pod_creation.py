@@ -13,7 +13,7 @@ from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, 
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.kinds.validation.container_resources import check_resources
 from gitops_rollout.kinds.validation.names import dns_1123_error
-from gitops_rollout.kinds.values import is_negative, problem
+from gitops_rollout.kinds.values import is_negative, problem, without
 
 
 @dataclass(frozen=True, slots=True)
@@ -78,7 +78,8 @@ def check_pod_creation(pod: PodToCreate) -> Iterator[Problem]:
         yield from _check_env(path, container)
         yield from _check_mounts(path, container, pod)
         yield from _check_probes(path, container, needs_action=pod.is_complete)
-        yield from _check_port_protocols(path, container)
+        for index, port in enumerate(sequence(container.get("ports"))):
+            yield from _check_enum(f"{path}.ports[{index}].protocol", at(port, "protocol"), _PROTOCOLS)
         yield from check_resources(f"{path}.resources", mapping(container.get("resources")), claims)
 
 
@@ -150,12 +151,9 @@ def _check_mounts(path: str, container: Object, pod: PodToCreate) -> Iterator[Pr
         for index, mount in enumerate(sequence(container.get(field))):
             name = text(at(mount, "name"))
             if name and name not in available:
-                message = f'there is no volume "{name}" in this pod; volumes are {_format_names(available)}'
+                names = ", ".join(sorted(filter(None, available))) or "none"
+                message = f'there is no volume "{name}" in this pod; volumes are {names}'
                 yield problem(f"{path}.{field}[{index}].name", "VOLUME", message)
-
-
-def _format_names(names: set[str]) -> str:
-    return ", ".join(sorted(filter(None, names))) or "none"
 
 
 def _check_env(path: str, container: Object) -> Iterator[Problem]:
@@ -175,8 +173,7 @@ def _check_env(path: str, container: Object) -> Iterator[Problem]:
                     "a variable cannot have both value and valueFrom; keep one of them",
                 )
     for index, entry in enumerate(sequence(container.get("envFrom"))):
-        refs: Object = {key: part for key, part in mapping(entry).items() if key != "prefix"}
-        yield from _check_single_source(f"{path}.envFrom[{index}]", refs)
+        yield from _check_single_source(f"{path}.envFrom[{index}]", without(mapping(entry), ("prefix",)))
 
 
 def _check_single_source(path: str, sources: Object) -> Iterator[Problem]:
@@ -203,8 +200,3 @@ def _check_probes(path: str, container: Object, *, needs_action: bool) -> Iterat
             yield problem(
                 f"{path}.{field}.successThreshold", "RANGE", "it must be 1 for a liveness or startup probe"
             )
-
-
-def _check_port_protocols(path: str, container: Object) -> Iterator[Problem]:
-    for index, port in enumerate(sequence(container.get("ports"))):
-        yield from _check_enum(f"{path}.ports[{index}].protocol", at(port, "protocol"), _PROTOCOLS)

@@ -9,9 +9,9 @@ from gitops_rollout.api.json_values import Object, at, sequence
 from gitops_rollout.api.metrics.engines import infer_engine
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.workload import Spec
+from gitops_rollout.kinds.accelerators import uses_accelerator
 from gitops_rollout.kinds.modelserving import schema as modelserving
 from gitops_rollout.kinds.modelserving.manifest import ServingManifest
-from gitops_rollout.kinds.modelserving.observation.metrics import uses_accelerator
 from gitops_rollout.kinds.modelserving.revision.canonical_form import role_name
 from gitops_rollout.kinds.registry import workload_ref
 

@@ -1,11 +1,12 @@
 """Read a DynamoGraphDeployment from the cluster so that it can be compared with the spec in Git."""
 
-from gitops_rollout.api.json_values import Json, Object, mapping, sequence
+from gitops_rollout.api.json_values import Json, Object, mapping
 from gitops_rollout.kinds.dynamograph.constants import WORKLOAD_PROVIDER, is_operator_annotation
+from gitops_rollout.kinds.dynamograph.manifest import GraphManifest, map_components
 from gitops_rollout.kinds.dynamograph.roles import map_role_templates
 from gitops_rollout.kinds.dynamograph.validation.check import check_graph
 from gitops_rollout.kinds.protocol import CheckResult
-from gitops_rollout.kinds.rendering.metadata import without_injected_labels
+from gitops_rollout.kinds.rendering.metadata import clean_live_template, without_injected_labels
 from gitops_rollout.kinds.validation.upstream import LIVE_RULES
 from gitops_rollout.kinds.values import with_field
 from gitops_rollout.semantics.canonical import fold_aliases_unless_conflicting
@@ -25,38 +26,24 @@ def read_live(live: Object) -> CheckResult:
         if not is_operator_annotation(key) and not key.startswith(WORKLOAD_PROVIDER)
     }
     cleaned: Object = {**metadata, "annotations": annotations}
-    spec = dict(mapping(live.get("spec")))
-    if isinstance(spec.get("components"), list):
-        spec["components"] = [_clean_component(component) for component in sequence(spec["components"])]
-    if isinstance(spec.get("services"), dict):
-        spec["services"] = {
-            name: _clean_service(service) for name, service in mapping(spec["services"]).items()
-        }
+    clean = _clean_service if GraphManifest(live).is_v1alpha1 else _clean_component
+    spec = map_components(live.get("spec"), lambda _, part: clean(part) if isinstance(part, dict) else part)
     return check_graph({**live, "metadata": cleaned, "spec": spec}, "", upstream=LIVE_RULES)
 
 
-def _clean_component(component: Json) -> Json:
-    if not isinstance(component, dict):
-        return component
+def _clean_component(component: Object) -> Object:
     if isinstance(template := component.get("podTemplate"), dict):
-        return {**component, "podTemplate": _clean_template(template)}
-    return map_role_templates(component, _clean_template)
+        return {**component, "podTemplate": clean_live_template(template)}
+    return map_role_templates(component, clean_live_template)
 
 
-def _clean_template(template: Object) -> Object:
-    bare = with_field(template, "metadata", without_injected_labels(template.get("metadata")))
-    return fold_aliases_unless_conflicting(bare)
-
-
-def _clean_service(service: Json) -> Json:
-    if not isinstance(service, dict):
-        return service
+def _clean_service(service: Object) -> Object:
     cleaned = with_field(
         service, "extraPodMetadata", without_injected_labels(service.get("extraPodMetadata"))
     )
     if isinstance(cleaned.get("extraPodSpec"), dict):
         cleaned["extraPodSpec"] = fold_aliases_unless_conflicting({"spec": cleaned["extraPodSpec"]})["spec"]
-    return map_role_templates(cleaned, _clean_template)
+    return map_role_templates(cleaned, clean_live_template)
 
 
 def restore_source_text(_data: Json, _current: Object) -> Object | None:

@@ -12,10 +12,10 @@ from collections.abc import Mapping, Sequence
 
 from gitops_rollout.api.json_values import Object, at, mapping, sequence
 from gitops_rollout.api.json_values import text as as_string
-from gitops_rollout.api.workload import Spec, Thresholds
+from gitops_rollout.api.workload import Spec
 from gitops_rollout.kinds.dynamograph.constants import LEADER_SUFFIX
 from gitops_rollout.kinds.dynamograph.grove import pods_per_node
-from gitops_rollout.kinds.dynamograph.manifest import Component, GraphManifest
+from gitops_rollout.kinds.dynamograph.manifest import GraphManifest
 from gitops_rollout.kinds.dynamograph.observation.frontend_readiness import (
     FRONTEND_PORT,
     why_frontend_cannot_serve,
@@ -103,15 +103,18 @@ class GraphObserver(WorkloadObserver):
 
     def desired_replicas(self, published: Object, live: Object) -> Mapping[str, DesiredReplicas]:
         """Return each component's desired replicas, and how many of them its partition protects."""
-        live_components, partitions = GraphManifest(live).by_name(), _published_partitions(published)
-        desired = {
-            name: _desired_replicas(component, live_components.get(name))
-            for name, component in GraphManifest(published).by_name().items()
+        entries = sequence(at(published, "spec", "rollout", "components"))
+        partitions = {
+            as_string(at(entry, "name")): read_count(at(entry, "partition"), 0) for entry in entries
         }
-        return {
-            name: DesiredReplicas(replicas, min(replicas, partitions.get(name, 0)))
-            for name, replicas in desired.items()
-        }
+        live_components = GraphManifest(live).by_name()
+        desired = {}
+        for name, component in GraphManifest(published).by_name().items():
+            is_autoscaled = component.as_v1beta1.get("replicas") is None
+            counted = live_components.get(name, component) if is_autoscaled else component
+            replicas = 1 if component.is_lpx else counted.replicas  # See `member` for LPX.
+            desired[name] = DesiredReplicas(replicas, min(replicas, partitions.get(name, 0)))
+        return desired
 
     def pods_per_replica(self, text: Object, published: Object) -> Mapping[str, int]:
         """Return the least number of pods in a replica of each component. See `member` for LPX."""
@@ -150,21 +153,6 @@ def _multinode_role(pod: Object) -> str:
 
 def _component_name(pod: Object) -> str:
     return as_string(at(pod, "metadata", "labels", COMPONENT_LABEL))
-
-
-def _published_partitions(published: Object) -> Thresholds:
-    """Return how many replicas of each component stay on the previous revision under strategy InPlace."""
-    entries = map(mapping, sequence(at(published, "spec", "rollout", "components")))
-    return {as_string(entry.get("name")): read_count(entry.get("partition"), 0) for entry in entries}
-
-
-def _desired_replicas(published: Component, live: Component | None) -> int:
-    """Return the published replicas, or the live ones if an autoscaler owns them."""
-    if published.is_lpx:
-        return 1  # See `GraphObserver.member`.
-    if live is None or published.as_v1beta1.get("replicas") is not None:
-        return published.replicas
-    return read_count(live.as_v1beta1.get("replicas"), published.replicas)
 
 
 GRAPH_OBSERVER: WorkloadObserver = GraphObserver()

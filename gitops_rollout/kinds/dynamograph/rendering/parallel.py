@@ -9,9 +9,9 @@ their replicas.
 
 from collections.abc import Collection
 
-from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence
+from gitops_rollout.api.json_values import Json, Object, at, mapping
 from gitops_rollout.api.workload import Thresholds, WorkloadKey
-from gitops_rollout.kinds.dynamograph.manifest import GraphManifest
+from gitops_rollout.kinds.dynamograph.manifest import GraphManifest, map_components
 from gitops_rollout.kinds.dynamograph.revision.controls import component_replicas, controls_of
 from gitops_rollout.kinds.validation.names import revision_object_name
 
@@ -72,19 +72,12 @@ def with_replicas(controls: Object, replicas: Thresholds) -> Object:
 
 def scale_to_zero(published: Object) -> Object:
     """Return a graph of either API version scaled to zero, except for its autoscaled components."""
-    spec, autoscaled = (
-        dict(mapping(published.get("spec"))),
-        autoscaled_components(published, controls_of(published)),
-    )
+    autoscaled = autoscaled_components(published, controls_of(published))
 
-    def empty(name: Json, entry: Json) -> Json:
-        return entry if str(name) in autoscaled else {**mapping(entry), "replicas": 0}
+    def empty(name: str, entry: Json) -> Json:
+        return entry if name in autoscaled else {**mapping(entry), "replicas": 0}
 
-    if "components" in spec:
-        spec["components"] = [empty(at(entry, "name"), entry) for entry in sequence(spec["components"])]
-    if "services" in spec:
-        spec["services"] = {name: empty(name, entry) for name, entry in mapping(spec["services"]).items()}
-    return {**published, "spec": spec}
+    return {**published, "spec": map_components(published.get("spec"), empty)}
 
 
 def autoscaled_components(source_text: Object, controls: Object) -> frozenset[str]:

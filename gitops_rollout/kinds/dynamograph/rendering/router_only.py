@@ -17,10 +17,11 @@ name starts with that of the workers' graph. Later routers use the same workers,
 routers up again.
 """
 
-from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping
+from itertools import product
 
 from gitops_rollout.api.controllers import Dynamo
-from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
+from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text, with_at
 from gitops_rollout.api.policy.strategy import Contract
 from gitops_rollout.kinds.dynamograph.constants import MAIN_CONTAINER
 from gitops_rollout.kinds.dynamograph.controllers import may_be_one_gang
@@ -77,13 +78,8 @@ def router_contracts(source_text: Object, declared: Iterable[Contract]) -> tuple
     """Return the sorted router-worker contracts, from the graph itself and from `declared`."""
     graph = GraphManifest(source_text)
     components = list(graph.components())
-    pairs = [
-        (router, worker)
-        for router in components
-        if _is_router(router)
-        for worker in components
-        if worker.is_worker
-    ]
+    workers = [component for component in components if component.is_worker]
+    pairs = list(product(filter(_is_router, components), workers))
     known = {*declared, *canonical_form.declared_contracts(graph)}
     relevant = (contract for contract in known if any(_covers(contract, *pair) for pair in pairs))
     return tuple(sorted(relevant, key=lambda contract: (contract.edge, contract.contract)))
@@ -106,22 +102,19 @@ def bind_routers(manifest: Object, components: Collection[str], namespace: str) 
         }
     if order := sequence(at(spec, "restart", "strategy", "order")):
         # Dynamo's webhook requires the restart order to name exactly the graph's components.
-        restart = mapping(spec["restart"])
-        strategy = {**mapping(restart["strategy"]), "order": [name for name in order if name in components]}
-        spec["restart"] = {**restart, "strategy": strategy}
+        spec = with_at(spec, ("restart", "strategy", "order"), [name for name in order if name in components])
     return {**manifest, "spec": spec}
 
 
 def _add_main_env(component: Object, variable: Object) -> Object:
-    template = mapping(component.get("podTemplate"))
-    spec = mapping(template.get("spec"))
+    path = ("podTemplate", "spec", "containers")
     containers: list[Json] = [
         {**mapping(container), "env": [*sequence(at(container, "env")), variable]}
         if at(container, "name") == MAIN_CONTAINER
         else container
-        for container in sequence(spec.get("containers"))
+        for container in sequence(at(component, *path))
     ]
-    return {**component, "podTemplate": {**template, "spec": {**spec, "containers": containers}}}
+    return with_at(component, path, containers)
 
 
 def _is_router(component: Component) -> bool:
@@ -174,9 +167,15 @@ def _binding_obstacles(
     for planner in (component.name for component in graph.components() if component.type in _PLANNERS):
         yield f"{planner} scales its workers by metrics from the routers of its own graph"
     for router in routers:
-        for applies, why in _ROUTER_OBSTACLES:
-            if applies(graph, router):
-                yield f"{router.name} {why}"
+        if router.type == "epp":
+            yield (
+                f"{router.name} is an endpoint picker, whose pool contains only the workers of its own graph"
+            )
+        elif router.type != "frontend":
+            yield f"{router.name} is not a frontend: it finds its workers by arguments, not by a variable"
+        if sets_own_namespace(graph, router):
+            variables = " or ".join(_NAMESPACE_VARIABLES)
+            yield f"{router.name} sets the location of its workers itself ({_NAMESPACE_FLAG}, {variables})"
         if router.name in autoscaled:
             yield f"{router.name} has a scaling adapter, which would keep scaling stable's"
 
@@ -188,19 +187,3 @@ def sets_own_namespace(graph: GraphManifest, router: Component) -> bool:
     return any(at(entry, "name") in _NAMESPACE_VARIABLES for entry in env) or any(
         _NAMESPACE_FLAG in text(word) for word in words
     )
-
-
-_ROUTER_OBSTACLES: tuple[tuple[Callable[[GraphManifest, Component], bool], str], ...] = (
-    (
-        lambda _, router: router.type == "epp",
-        "is an endpoint picker, whose pool contains only the workers of its own graph",
-    ),
-    (
-        lambda _, router: router.type not in ("frontend", "epp"),
-        "is not a frontend: it finds its workers by arguments, not by a variable",
-    ),
-    (
-        sets_own_namespace,
-        f"sets the location of its workers itself ({_NAMESPACE_FLAG}, {' or '.join(_NAMESPACE_VARIABLES)})",
-    ),
-)

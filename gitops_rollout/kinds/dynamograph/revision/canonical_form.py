@@ -20,16 +20,15 @@ from gitops_rollout.kinds.dynamograph.constants import (
     DEFAULT_ENFORCEMENT,
     IGNORED_ALPHA_FIELDS,
     MAIN_CONTAINER,
-    REVISIONED_ANNOTATIONS,
     SPEC_CONTROLS,
     WORKER_TYPES,
 )
-from gitops_rollout.kinds.dynamograph.manifest import Component, GraphManifest
+from gitops_rollout.kinds.dynamograph.manifest import Component, GraphManifest, map_components
 from gitops_rollout.kinds.dynamograph.revision.defaults import with_defaults
 from gitops_rollout.kinds.dynamograph.roles import map_role_templates
 from gitops_rollout.kinds.dynamograph.runtime_version import hashed_override
 from gitops_rollout.kinds.dynamograph.schema import GRAPH, PROJECTED, UNKNOWN, crd_schema, type_table
-from gitops_rollout.kinds.values import without
+from gitops_rollout.kinds.values import without, without_nulls
 from gitops_rollout.semantics.canonical import canonicalize
 from gitops_rollout.semantics.crd_schema import strip_defaults
 from gitops_rollout.semantics.memoize import memoize_by_value
@@ -49,20 +48,11 @@ def source_text(manifest: Object) -> Object:
     Unknown top-level keys are left out, because the API server drops them.
     """
     top = {key: part for key, part in manifest.items() if key in ("apiVersion", "kind", "spec")}
-    annotations: Object = {
-        key: part
-        for key, part in GraphManifest(manifest).annotations().items()
-        if key in REVISIONED_ANNOTATIONS and part is not None
-    }
+    annotations = without_nulls(GraphManifest(manifest).revisioned_annotations())
     spec = without(mapping(manifest.get("spec")), SPEC_CONTROLS)
     if contracts := at(manifest, "spec", "rollout", "compatibility"):
         spec["rollout"] = {"compatibility": contracts}
-    if isinstance(spec.get("components"), list):
-        spec["components"] = [_without_controls(component) for component in sequence(spec["components"])]
-    if isinstance(spec.get("services"), dict):
-        spec["services"] = {
-            name: _without_controls(service) for name, service in mapping(spec["services"]).items()
-        }
+    spec = map_components(spec, _without_controls)
     metadata: Object = {"metadata": {"annotations": annotations}} if annotations else {}
     return {**top, **metadata, "spec": spec}
 
@@ -72,30 +62,16 @@ def without_crd_defaults(source: Object) -> Object:
     spec = strip_defaults(
         without_version_labels(source).get("spec"), crd_schema(text(source.get("apiVersion")))
     )
-    if isinstance(spec, dict) and isinstance(spec.get("components"), list):
-        spec = {
-            **spec,
-            "components": [
-                _without_ignored_metadata(component) for component in sequence(spec["components"])
-            ],
-        }
-    if isinstance(spec, dict) and isinstance(spec.get("services"), dict):
-        services = mapping(spec["services"]).items()
-        spec = {**spec, "services": {name: _without_ignored_role_metadata(part) for name, part in services}}
-    return {**source, "spec": spec}
+    is_v1alpha1 = GraphManifest(source).is_v1alpha1
 
+    def clean(_name: str, component: Json) -> Json:
+        if not isinstance(component, dict):
+            return component
+        if not is_v1alpha1 and isinstance(template := component.get("podTemplate"), dict):
+            return {**component, "podTemplate": _with_pod_metadata_only(template)}
+        return map_role_templates(component, _with_pod_metadata_only)
 
-def _without_ignored_metadata(component: Json) -> Json:
-    template = at(component, "podTemplate")
-    if not isinstance(template, dict):
-        return _without_ignored_role_metadata(component)
-    return {**mapping(component), "podTemplate": _with_pod_metadata_only(template)}
-
-
-def _without_ignored_role_metadata(component: Json) -> Json:
-    return (
-        map_role_templates(component, _with_pod_metadata_only) if isinstance(component, dict) else component
-    )
+    return {**source, "spec": spec and map_components(spec, clean)}
 
 
 def _with_pod_metadata_only(template: Object) -> Object:
@@ -105,7 +81,7 @@ def _with_pod_metadata_only(template: Object) -> Object:
     return {**template, "metadata": without(metadata, _IGNORED_TEMPLATE_METADATA)}
 
 
-def _without_controls(component: Json) -> Json:
+def _without_controls(_name: str, component: Json) -> Json:
     return without(component, COMPONENT_CONTROLS) if isinstance(component, dict) else component
 
 
@@ -166,12 +142,9 @@ def graph_wide_settings(graph: GraphManifest, component: Component) -> Object:
     spec["topologyConstraint"] = graph.topology()
     if component.type in WORKER_TYPES and (policy := transfer_policy(graph)):
         spec["experimental"] = {"kvTransferPolicy": dict(policy)}
-    annotations: Object = {
-        key: part for key, part in graph.annotations().items() if key in REVISIONED_ANNOTATIONS
-    }
     form = {
         "spec": canonicalize(spec, GRAPH, type_table()).form,
-        "annotations": annotations,
+        "annotations": graph.revisioned_annotations(),
         "unknown": unknown_graph_fields(graph),
     }
     return {key: part for key, part in form.items() if part}
@@ -200,6 +173,7 @@ def unknown_graph_fields(graph: GraphManifest) -> Object:
 def non_pod_fields(source: Object) -> Object:
     """Return the revisioned fields that affect no pod: contracts, claims to create and ingresses."""
     graph = GraphManifest(source)
+    claims = sequence(graph.spec.get("pvcs")) if graph.is_v1alpha1 else []
     ingresses = {
         component.name: component.as_written.get("ingress")
         for component in graph.components()
@@ -207,7 +181,7 @@ def non_pod_fields(source: Object) -> Object:
     }
     parts: Object = {
         "contracts": list(canonical_contracts(graph)),
-        "pvcs": [claim for claim in _claims(graph) if mapping(claim).get("create") is True],
+        "pvcs": [claim for claim in claims if mapping(claim).get("create") is True],
         "ingresses": {name: part for name, part in sorted(ingresses.items()) if part is not None},
     }
     types = {"pvcs": ["[]", ["struct", "dynamo.PVC"]], "ingresses": ["map", ["struct", "dynamo.Ingress"]]}
@@ -216,10 +190,6 @@ def non_pod_fields(source: Object) -> Object:
         for key, part in parts.items()
         if part
     }
-
-
-def _claims(graph: GraphManifest) -> list[Json]:
-    return sequence(graph.spec.get("pvcs")) if graph.is_v1alpha1 else []
 
 
 def canonical_contracts(graph: GraphManifest) -> Iterator[Json]:

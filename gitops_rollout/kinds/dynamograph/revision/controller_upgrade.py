@@ -26,18 +26,12 @@ def predict_dynamo_upgrade(mode: Dynamo | None, version: str, kind: Kind, manife
     controllers = possible_controllers(mode, manifest, controls_of(manifest))
     if not total.pods:
         return UpgradeImpact("no", total, "it has no pods")
-    explanations = (
-        (
-            not all(controller.deletes_old_workers for controller in controllers),
-            "old workers keep their GPUs until you delete them",
-        ),
-        (
-            not all(controller.surges for controller in controllers),
-            "they stop one at a time, before their replacements start",
-        ),
-        (True, "new ones start first and need spare GPUs"),
-    )
-    how = next(description for applies, description in explanations if applies)
+    if not all(controller.deletes_old_workers for controller in controllers):
+        how = "old workers keep their GPUs until you delete them"
+    elif not all(controller.surges for controller in controllers):
+        how = "they stop one at a time, before their replacements start"
+    else:
+        how = "new ones start first and need spare GPUs"
     return UpgradeImpact(
         "maybe",
         total,

@@ -13,7 +13,7 @@ The other functions read or edit that form. Its keys are:
 
 from collections.abc import Collection
 
-from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
+from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text, with_at
 from gitops_rollout.api.workload import WHOLE, Thresholds
 from gitops_rollout.kinds.dynamograph.constants import (
     DEFAULT_REPLICAS,
@@ -180,9 +180,7 @@ def defer_unsafe_changes(old: Object, new: Object) -> Object:
     old_strategy = at(old, "metadata", "annotations", GROVE_STRATEGY)
     if old_strategy != ON_DELETE or at(new, "metadata", "annotations", GROVE_STRATEGY) == ON_DELETE:
         return new
-    metadata = mapping(new.get("metadata"))
-    annotations: Object = {**mapping(metadata.get("annotations")), GROVE_STRATEGY: old_strategy}
-    return {**new, "metadata": {**metadata, "annotations": annotations}}
+    return with_at(new, ("metadata", "annotations", GROVE_STRATEGY), ON_DELETE)
 
 
 def retain_removed_components(old: Object, new: Object, components: Collection[str]) -> Object:

@@ -3,7 +3,7 @@
 They are filled in before components are compared, so that writing out a default is not a change.
 """
 
-from gitops_rollout.api.json_values import Json, Object, at, mapping
+from gitops_rollout.api.json_values import Json, Object, at, mapping, with_at
 from gitops_rollout.kinds.dynamograph.constants import (
     DEFAULT_DEVICE_CLASS,
     DEFAULT_NODES,
@@ -12,6 +12,7 @@ from gitops_rollout.kinds.dynamograph.constants import (
     MAIN_CONTAINER,
 )
 from gitops_rollout.kinds.dynamograph.roles import has_role_templates, normalize_roles
+from gitops_rollout.kinds.values import without_nulls
 
 _FEATURE_DEFAULTS: dict[str, Object] = {
     "gpuMemoryService": {"mode": INTRA_POD, "deviceClassName": DEFAULT_DEVICE_CLASS},
@@ -33,7 +34,8 @@ def with_defaults(component: Object) -> Object:
     """
     filled = dict(normalize_roles(component))
     if component.get("podTemplate") is not None or not has_role_templates(component):
-        filled["podTemplate"] = _template_with_defaults(mapping(component.get("podTemplate")))
+        path = ("podTemplate", "spec", "containers")
+        filled = with_at(filled, path, at(component, *path) or [{"name": MAIN_CONTAINER}])
     if filled.get("sharedMemorySize") is None:
         filled["sharedMemorySize"] = DEFAULT_SHARED_MEMORY
     if isinstance(component.get("multinode"), dict):
@@ -43,11 +45,6 @@ def with_defaults(component: Object) -> Object:
         key: _feature_with_defaults(key, part) for key, part in features.items()
     } or None
     return filled
-
-
-def _template_with_defaults(template: Object) -> Object:
-    spec = mapping(template.get("spec"))
-    return {**template, "spec": {**spec, "containers": spec.get("containers") or [{"name": MAIN_CONTAINER}]}}
 
 
 def _feature_with_defaults(name: str, settings: Json) -> Json:
@@ -60,5 +57,4 @@ def _feature_with_defaults(name: str, settings: Json) -> Json:
 
 
 def _fill_defaults(settings: Json, defaults: Object) -> Object:
-    explicit = {key: part for key, part in mapping(settings).items() if part is not None}
-    return {**defaults, **explicit}
+    return {**defaults, **without_nulls(mapping(settings))}

@@ -10,9 +10,9 @@ projection is the canonical form of one component.
 from collections.abc import Collection, Iterator
 
 from gitops_rollout.api.impact import FieldChange
-from gitops_rollout.api.json_values import Json, Object, mapping, text
+from gitops_rollout.api.json_values import Json, Object, at, mapping, text
 from gitops_rollout.api.workload import Spec
-from gitops_rollout.kinds.dynamograph.constants import COMPONENT_CONTROLS, REVISIONED_ANNOTATIONS
+from gitops_rollout.kinds.dynamograph.constants import COMPONENT_CONTROLS
 from gitops_rollout.kinds.dynamograph.manifest import Component, GraphManifest
 from gitops_rollout.kinds.dynamograph.revision.canonical_form import (
     ignored_fields,
@@ -24,9 +24,15 @@ from gitops_rollout.kinds.dynamograph.revision.canonical_form import (
 from gitops_rollout.kinds.dynamograph.roles import list_roles, normalize_roles
 from gitops_rollout.kinds.dynamograph.runtime_version import hashed_override
 from gitops_rollout.kinds.dynamograph.schema import GRAPH, PROJECTED, ROLE, type_table
-from gitops_rollout.kinds.revision.diff import SpecChanges, diff_by_path, diff_leaves, flatten, merged_keys
+from gitops_rollout.kinds.revision.diff import (
+    SpecChanges,
+    changed_keys,
+    diff_by_path,
+    diff_leaves,
+    flatten,
+    merged_keys,
+)
 from gitops_rollout.kinds.values import without
-from gitops_rollout.semantics.canonical import forms_equal
 from gitops_rollout.semantics.changes import find_changes
 from gitops_rollout.semantics.go_types import POD_TEMPLATE
 from gitops_rollout.semantics.paths import join_change_path
@@ -34,23 +40,16 @@ from gitops_rollout.semantics.paths import join_change_path
 INACTIVE = "inactive"
 RESTART_ID_PATH = "restart/id"
 
-_ROLLOUT_KEYS = ("paused", "floor", "releaseGroups")
 _GRAPH_WIDE_FIELDS = ("annotations", "labels", "priorityClassName", "backendFramework", "providerOverride")
 
 
 def diff_graphs(old: Spec, new: Spec) -> SpecChanges:
     """Compare two specs of one graph. The result is empty if revision and controls are equal."""
     old_graph, new_graph = GraphManifest(old.text), GraphManifest(new.text)
-    before, after = projections(old.text), projections(new.text)
-    changed = {
-        name for name in before.keys() | after.keys() if not forms_equal(before.get(name), after.get(name))
-    }
     revision: list[FieldChange] = []
-    if changed:
-        revision += [
-            *_diff_graph_fields(old_graph, new_graph),
-            *_diff_components(old_graph, new_graph, changed),
-        ]
+    if changed := changed_keys(projections(old.text), projections(new.text)):
+        revision += _diff_graph_fields(old_graph, new_graph)
+        revision += _diff_components(old_graph, new_graph, changed)
     revision += diff_leaves(dict(non_pod_fields(old.text)), dict(non_pod_fields(new.text)), "")
     both = old_graph.by_name().keys() & new_graph.by_name().keys()
     controls = diff_by_path(
@@ -62,11 +61,7 @@ def diff_graphs(old: Spec, new: Spec) -> SpecChanges:
 def _diff_graph_fields(old: GraphManifest, new: GraphManifest) -> Iterator[FieldChange]:
     """Compare the settings that apply to all components, including annotations that affect pods."""
     yield from find_changes(_graph_wide_fields(old), _graph_wide_fields(new), GRAPH, type_table(), "")
-    before, after = (
-        {key: part for key, part in side.annotations().items() if key in REVISIONED_ANNOTATIONS}
-        for side in (old, new)
-    )
-    yield from diff_leaves(before, after, "metadata/annotations")
+    yield from diff_leaves(old.revisioned_annotations(), new.revisioned_annotations(), "metadata/annotations")
     yield from diff_leaves(unknown_graph_fields(old), unknown_graph_fields(new), "")
 
 
@@ -154,17 +149,11 @@ def _flatten_controls(controls: Object, both: set[str]) -> Iterator[tuple[str, J
             for name in sorted(both & mapping(value).keys()):
                 for field, part in mapping(mapping(value)[name]).items():
                     yield join_change_path(name, field), part
-        elif key in _ROLLOUT_KEYS:
-            yield from _flatten_rollout(key, value, both)
+        elif key == "releaseGroups":
+            yield "rollout/releaseGroups", value
+        elif key in ("paused", "floor"):
+            field = "partition" if key == "floor" else key
+            for name in both & mapping(value).keys():
+                yield f"rollout/components[{name}]/{field}", at(value, name)
         else:
             yield from flatten(key, value)
-
-
-def _flatten_rollout(key: str, value: Json, both: set[str]) -> Iterator[tuple[str, Json]]:
-    if key == "releaseGroups":
-        yield "rollout/releaseGroups", value
-        return
-    field = "partition" if key == "floor" else key
-    for name, part in mapping(value).items():
-        if name in both:
-            yield f"rollout/components[{name}]/{field}", part

@@ -36,10 +36,9 @@ from gitops_rollout.kinds.dynamograph.revision.diff import RESTART_ID_PATH, diff
 from gitops_rollout.kinds.dynamograph.roles import AGENT, list_roles
 from gitops_rollout.kinds.dynamograph.validation.immutable_fields import check_update
 from gitops_rollout.kinds.dynamograph.validation.versions import with_assumed_version
-from gitops_rollout.kinds.revision.diff import SpecChanges
+from gitops_rollout.kinds.revision.diff import SpecChanges, changed_keys, with_untouched
 from gitops_rollout.kinds.validation.upstream import DEFAULT_RULES, UpstreamRules
 from gitops_rollout.kinds.values import problem
-from gitops_rollout.semantics.canonical import forms_equal
 
 
 def compute_impact(
@@ -61,26 +60,20 @@ def compute_impact(
     new, rejections = with_assumed_version(upstream).resolve_update(new, update_problems)
     restart = tuple(restarted_components(old, new, changed, workers_share_hash=workers_share_hash))
     scale = tuple(scaled_components(old, new))
-    warnings = (
-        *new.warnings,
-        *_update_warnings(old, new, changes, restart),
-        *_multinode_warnings(new, restart, operator_mode),
-        *_combined_change_warnings(scale, restart),
-    )
+    warnings = [*new.warnings, *_update_warnings(old, new, changes, restart)]
+    warnings += _multinode_warnings(new, restart, operator_mode)
+    if scale and restart:
+        message = (
+            "replica counts and pod templates change together; use two commits to see the effect of each"
+        )
+        warnings.append(problem("", "COMBINED_CHANGE", message))
     return Impact(
         Verdict.REJECT if rejections else _verdict(changes, scale, restart),
-        () if rejections else (*scale, *restart, *_untouched_components(new, (*scale, *restart))),
+        () if rejections else with_untouched((*scale, *restart), GraphManifest(new.text).by_name()),
         changes.all(),
         tuple(warnings),
         rejections,
     )
-
-
-def _untouched_components(new: Spec, touched: Collection[ComponentImpact]) -> Iterator[ComponentImpact]:
-    """Yield a NO_CHANGE entry for each component that is not in `touched`."""
-    names = GraphManifest(new.text).by_name().keys() - {component.name for component in touched}
-    for name in sorted(names):
-        yield ComponentImpact(name, Verdict.NO_CHANGE)
 
 
 def _verdict(
@@ -96,12 +89,7 @@ def _verdict(
 
 def changed_components(old: Object, new: Object) -> frozenset[str]:
     """Return the components whose canonical form differs between two texts, or that only one has."""
-    before, after = projections(old), projections(new)
-    return frozenset(
-        name
-        for name in before.keys() | after.keys()
-        if name not in before or name not in after or not forms_equal(before[name], after[name])
-    )
+    return changed_keys(projections(old), projections(new))
 
 
 def restarted_components(
@@ -234,13 +222,3 @@ def _multinode_warnings(
         "ADDED. Both generations serve until you delete the first"
     )
     yield problem("", "MOVES_AS_A_WHOLE", message)
-
-
-def _combined_change_warnings(
-    scale: tuple[ComponentImpact, ...], restart: tuple[ComponentImpact, ...]
-) -> Iterator[Problem]:
-    if scale and restart:
-        message = (
-            "replica counts and pod templates change together; use two commits to see the effect of each"
-        )
-        yield problem("", "COMBINED_CHANGE", message)

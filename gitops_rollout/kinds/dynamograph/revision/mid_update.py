@@ -34,11 +34,7 @@ def mid_update_effects(  # noqa: PLR0913
 ) -> MidUpdateEffects:
     """Describe the effects for an update from `before` to `after`, in the worst possible mode."""
     changed = changed_components(before, after)
-    components = {
-        name: component
-        for side in (before, after)
-        for name, component in GraphManifest(side).by_name().items()
-    }
+    components = GraphManifest(before).by_name() | GraphManifest(after).by_name()
     if not any(component.is_worker and name in changed for name, component in components.items()):
         return MidUpdateEffects()
     controllers = possible_controllers(configured, after, controls)

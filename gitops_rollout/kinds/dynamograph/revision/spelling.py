@@ -7,11 +7,11 @@ therefore recorded with each unchanged component exactly as it was written befor
 A text is the part of a manifest that defines a revision, as written. Its canonical form ignores spelling.
 """
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Sequence
 
-from gitops_rollout.api.json_values import Json, Object, mapping, sequence, text
+from gitops_rollout.api.json_values import Object, mapping
 from gitops_rollout.kinds.chart_labels import version_labels
-from gitops_rollout.kinds.dynamograph.manifest import GraphManifest
+from gitops_rollout.kinds.dynamograph.manifest import GraphManifest, map_components
 from gitops_rollout.kinds.dynamograph.revision.canonical_form import projections, revision_form
 from gitops_rollout.kinds.values import with_field, without
 from gitops_rollout.semantics.canonical import forms_equal
@@ -24,22 +24,17 @@ def keep_previous_spelling(earlier: Sequence[Object], new: Object) -> Object:
     unchanged.
     """
     graph, forms = GraphManifest(new), projections(new)
-    spellings: dict[str, Object] = {}
-    for name, written in _equal_components(earlier, graph.is_v1alpha1, forms):
-        spellings.setdefault(name, written)
+    spellings: Object = {}
+    for before in map(GraphManifest, earlier):
+        if before.is_v1alpha1 != graph.is_v1alpha1:
+            continue
+        for name, form in projections(before.value).items():
+            if name in forms and forms_equal(form, forms[name]):
+                spellings.setdefault(name, before.by_name()[name].as_written)
     if not spellings:
         return new
     spec = _with_version_labels_of(GraphManifest(earlier[0]).spec, graph.spec)
-    if graph.is_v1alpha1:
-        spec["services"] = {
-            name: spellings.get(name, component) for name, component in mapping(spec["services"]).items()
-        }
-    else:
-        spec["components"] = [
-            spellings.get(text(mapping(component).get("name")), component)
-            for component in sequence(spec.get("components"))
-        ]
-    result: Object = {**new, "spec": spec}
+    result: Object = {**new, "spec": map_components(spec, spellings.get)}
     return result if forms_equal(revision_form(result), revision_form(new)) else new
 
 
@@ -50,16 +45,3 @@ def _with_version_labels_of(previous: Object, spec: Object) -> Object:
     if old == new:
         return dict(spec)
     return with_field(spec, "labels", without(labels, tuple(new)) | old or None)
-
-
-def _equal_components(
-    earlier: Sequence[Object], alpha: bool, forms: Mapping[str, Json]
-) -> Iterator[tuple[str, Object]]:
-    """Yield (name, component as written) for each earlier component whose canonical form is in `forms`."""
-    for before in earlier:
-        graph = GraphManifest(before)
-        if graph.is_v1alpha1 != alpha:
-            continue
-        for name, form in projections(before).items():
-            if name in forms and forms_equal(form, forms[name]):
-                yield name, graph.by_name()[name].as_written

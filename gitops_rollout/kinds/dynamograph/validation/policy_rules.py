@@ -1,6 +1,6 @@
 """Check that a DynamoGraphDeployment can follow its rollout policy.
 
-Each strategy has its own requirements, listed in `_RULES`:
+Each strategy has its own requirements:
 
 - Whole: the operator updates the graph in one step, so neither replicas nor traffic can be split.
 - Parallel (also spelt NewGraph): each revision is a separate graph, which needs a route and a new name.
@@ -15,14 +15,13 @@ A contract declares that two components are compatible across revisions. A route
 routers which workers they may use.
 """
 
-from collections.abc import Callable, Iterator, Mapping, Sequence
-from dataclasses import dataclass, replace
-from typing import TypeAlias
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
 
 from gitops_rollout.api.controllers import Dynamo
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence
 from gitops_rollout.api.policy.policy import Policy, Proof, ReplicasFrom
-from gitops_rollout.api.policy.strategy import Contract, Strategy
+from gitops_rollout.api.policy.strategy import Contract, Strategy, is_parallel
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.settings.dynamo_version import DynamoVersions
 from gitops_rollout.api.workload import Spec
@@ -30,7 +29,7 @@ from gitops_rollout.kinds.autoscalers.counts import NEEDS_CLUSTER
 from gitops_rollout.kinds.dynamograph import manifest
 from gitops_rollout.kinds.dynamograph.constants import ENABLE_GROVE, WORKLOAD_PROVIDER
 from gitops_rollout.kinds.dynamograph.controllers import may_be_one_gang, uses_disaggregated_set
-from gitops_rollout.kinds.dynamograph.manifest import Component, GraphManifest
+from gitops_rollout.kinds.dynamograph.manifest import GraphManifest
 from gitops_rollout.kinds.dynamograph.rendering import parallel
 from gitops_rollout.kinds.dynamograph.revision.controls import release_groups
 from gitops_rollout.kinds.dynamograph.validation import rollout_block
@@ -42,17 +41,8 @@ from gitops_rollout.kinds.values import problem
 
 def check_in_place_policy(spec: Spec, policy: Policy) -> Iterator[Problem]:
     """Yield the policy settings that strategy InPlace cannot support."""
-    yield from _check_in_place_route(policy)
-    yield from _check_in_place_affinity(spec, policy)
-    yield from _check_in_place_autoscaling(spec, policy)
-
-
-def _check_in_place_route(policy: Policy) -> Iterator[Problem]:
-    """Require a managed router policy for a route.
-
-    Both revisions share one Dynamo namespace, so without a router policy a candidate router would also send
-    requests to stable's workers.
-    """
+    # Both revisions share one Dynamo namespace, so without a router policy a candidate router would also send
+    # requests to stable's workers.
     if policy.gateway is not None and not policy.router_policy.managed:
         message = (
             "in an InPlace graph (experimental) every router sees the workers of both revisions, and mode "
@@ -60,6 +50,8 @@ def _check_in_place_route(policy: Policy) -> Iterator[Problem]:
             "the route, or write strategy: Parallel"
         )
         yield problem("route" if policy.gateway.replaces else "gateway", "POLICY_INVALID", message)
+    yield from _check_in_place_affinity(spec, policy)
+    yield from _check_in_place_autoscaling(spec, policy)
 
 
 def _check_in_place_affinity(spec: Spec, policy: Policy) -> Iterator[Problem]:
@@ -104,49 +96,32 @@ _GROVE_SCALES_SINCE = "v1.3"
 """Earlier operators write every count into the PodCliqueSet, whose webhook does not accept zero."""
 
 
-@dataclass(frozen=True, slots=True)
-class _PolicyInput:
-    """A graph, its policy and the configured operator mode: the input of every rule."""
-
-    spec: Spec
-    policy: Policy
-    operator_mode: Dynamo | None = None
-    version: str | None = None
-
-    @property
-    def graph(self) -> GraphManifest:
-        return GraphManifest(self.spec.text)
-
-    @property
-    def strategy(self) -> Strategy:
-        return self.policy.strategy or Strategy.WHOLE
-
-    @property
-    def groups(self) -> Mapping[str, frozenset[str]]:
-        """The policy's release groups, or else those that the graph declares."""
-        return self.policy.components_by_release_group(self.declared_groups)
-
-    @property
-    def declared_groups(self) -> dict[str, frozenset[str]]:
-        """The release groups in the graph's own `spec.rollout`."""
-        return release_groups(self.spec.controls)
-
-
-_Rule: TypeAlias = Callable[[_PolicyInput], Iterator[Problem]]
-
-
 def check_policy(
     spec: Spec, policy: Policy, operator_mode: Dynamo | None = None, version: str | None = None
 ) -> Iterator[Problem]:
     """Yield the policy settings that this graph cannot follow. The settings give the mode and version."""
-    inputs = _PolicyInput(spec, policy, operator_mode, version)
-    for rule in (
-        *_RULES[inputs.strategy],
-        _check_groups_and_contracts,
-        _check_groups_agree,
-        _check_routed_component_grouped,
-    ):
-        yield from rule(inputs)
+    graph = GraphManifest(spec.text)
+    if is_parallel(policy.strategy):
+        yield from _check_parallel_settings(spec, policy)
+        yield from _check_runs_twice(graph)
+        yield from _check_scales_in_steps(spec, operator_mode, version)
+        yield from _check_routed_component(graph, policy)
+        yield from _check_room_for_name(graph, spec.key.namespace)
+        yield from _check_router_policy(spec, policy)
+    elif policy.strategy is Strategy.IN_PLACE:
+        if policy.proof is Proof.MANUAL:
+            message = (
+                "InPlace is experimental for graphs, and needs an observed cluster, to check that the live "
+                "CRD keeps spec.rollout; write Whole, or Parallel with a route"
+            )
+            yield _invalid("strategy", message)
+        yield from check_in_place_policy(spec, policy)
+        yield from _check_splittable(spec, operator_mode)
+        yield from _check_router_policy(spec, policy)
+    else:
+        yield from _check_whole(policy)
+    yield from _check_groups_and_contracts(graph, policy)
+    yield from _check_group_members(spec, policy)
 
 
 def contracts_excuse_groups(spec: Spec, contracts: Sequence[Contract]) -> bool:
@@ -170,21 +145,21 @@ def _invalid(path: str, message: str) -> Problem:
     return problem(path, "POLICY_INVALID", message)
 
 
-def _check_whole(inputs: _PolicyInput) -> Iterator[Problem]:
+def _check_whole(policy: Policy) -> Iterator[Problem]:
     """Reject routes, router policies and several steps, which a graph that rolls as a whole cannot use."""
-    gateway = inputs.policy.gateway
+    gateway = policy.gateway
     if gateway is not None:
         message = "strategy Whole, the default, cannot split traffic; write strategy: Parallel"
         yield _invalid("route" if gateway.replaces else "gateway", message)
     # Without an explicit strategy, the steps may come from a policy shared by many workloads. They then
     # collapse into the graph's single gate.
-    if inputs.policy.strategy is not None and len(inputs.policy.steps) > 1:
+    if policy.strategy is not None and len(policy.steps) > 1:
         message = (
             "strategy Whole, the default, updates the graph in one step; write one step, or strategy: "
             "Parallel"
         )
         yield _invalid("steps", message)
-    if inputs.policy.router_policy.managed:
+    if policy.router_policy.managed:
         message = (
             "a router policy (experimental) needs two revisions to choose from, and strategy Whole has one; "
             "write strategy: Parallel"
@@ -192,73 +167,51 @@ def _check_whole(inputs: _PolicyInput) -> Iterator[Problem]:
         yield _invalid("routerPolicy", message)
 
 
-def _check_router_policy(inputs: _PolicyInput) -> Iterator[Problem]:
+def _check_router_policy(spec: Spec, policy: Policy) -> Iterator[Problem]:
     """Check that a router policy comes with a route that targets a router component."""
-    gateway = inputs.policy.gateway
-    if not inputs.policy.router_policy.managed:
+    gateway = policy.gateway
+    if not policy.router_policy.managed:
         return
     if gateway is None:
         yield _invalid("routerPolicy", "a router policy (experimental) needs a route; write route or gateway")
-    elif manifest.request_roles(inputs.spec.text).get(gateway.component, ROUTER) != ROUTER:
+    elif manifest.request_roles(spec.text).get(gateway.component, ROUTER) != ROUTER:
         message = f"{gateway.component} is not a router; send requests to a frontend or an endpoint picker"
         yield _invalid("routerPolicy", f"{message}, or write mode: Isolation")
 
 
-def _require_route(inputs: _PolicyInput) -> Iterator[Problem]:
-    if inputs.policy.gateway is None:
+def _check_parallel_settings(spec: Spec, policy: Policy) -> Iterator[Problem]:
+    if policy.gateway is None:
         message = "Parallel needs a route to split traffic between two graphs; write route or gateway"
         yield _invalid("strategy", f"{message}, or strategy: Whole")
-
-
-def _require_rename_accepted(inputs: _PolicyInput) -> Iterator[Problem]:
-    if not inputs.policy.renames_graph:
-        name = inputs.spec.key.name
+    if not policy.renames_graph:
+        name = spec.key.name
         message = (
             f"with Parallel, each revision is a separate graph named r<10 hex>-{name}, so after the first "
             f"rollout no graph is called {name} any more. To accept that, write renames: Accepted"
         )
         yield _invalid("strategy", message)
-
-
-def _check_replicas_from(inputs: _PolicyInput) -> Iterator[Problem]:
-    if inputs.policy.replicas_from is ReplicasFrom.CLUSTER and inputs.policy.proof is not Proof.CLUSTER:
+    if policy.replicas_from is ReplicasFrom.CLUSTER and policy.proof is not Proof.CLUSTER:
         yield _invalid("replicasFrom", NEEDS_CLUSTER)
 
 
-def _require_cluster_proof(inputs: _PolicyInput) -> Iterator[Problem]:
-    """Require cluster access for InPlace, to verify that the live CRD does not prune `spec.rollout`."""
-    if inputs.policy.proof is Proof.MANUAL:
-        message = (
-            "InPlace is experimental for graphs, and needs an observed cluster, to check that the live CRD "
-            "keeps spec.rollout; write Whole, or Parallel with a route"
-        )
-        yield _invalid("strategy", message)
-
-
-def _check_in_place(inputs: _PolicyInput) -> Iterator[Problem]:
-    yield from check_in_place_policy(inputs.spec, inputs.policy)
-
-
-def _check_splittable(inputs: _PolicyInput) -> Iterator[Problem]:
+def _check_splittable(spec: Spec, mode: Dynamo | None) -> Iterator[Problem]:
     """Check that one graph can run two revisions at once: single-node Deployments, without Grove."""
-    for component in inputs.graph.components():
-        if why := next(
-            (why for applies, why in _reasons_to_roll_whole(inputs.graph, component) if applies), ""
-        ):
-            yield _invalid("strategy", f"{component.name} {why}; write strategy: Whole")
-    if grove := _setting_that_selects_grove(
-        mapping(at(inputs.spec.controls, "metadata", "annotations")), inputs.operator_mode
-    ):
+    graph = GraphManifest(spec.text)
+    for component in graph.components():
+        if component.multinode:
+            why = "runs on several nodes, and cannot be updated in part"
+        elif component.is_lpx:
+            why = "is of type lpx, whose pods Grove replaces in its own order"
+        elif graph.uses_recreate_strategy(component):
+            why = "has the strategy Recreate, which stops all pods first"
+        elif component.as_v1beta1.get("globalDynamoNamespace") is True:
+            why = _IN_GLOBAL_NAMESPACE
+        else:
+            continue
+        yield _invalid("strategy", f"{component.name} {why}; write strategy: Whole")
+    if grove := _setting_that_selects_grove(mapping(at(spec.controls, "metadata", "annotations")), mode):
         message = f"{grove}: Grove replaces the pods of a graph in its own order; write strategy: Whole"
         yield _invalid("strategy", message)
-
-
-def _reasons_to_roll_whole(graph: GraphManifest, component: Component) -> Iterator[tuple[bool, str]]:
-    """Yield (applies, reason) for each feature that forces a component to roll as a whole."""
-    yield component.multinode, "runs on several nodes, and cannot be updated in part"
-    yield component.is_lpx, "is of type lpx, whose pods Grove replaces in its own order"
-    yield graph.uses_recreate_strategy(component), "has the strategy Recreate, which stops all pods first"
-    yield component.as_v1beta1.get("globalDynamoNamespace") is True, _IN_GLOBAL_NAMESPACE
 
 
 def _setting_that_selects_grove(annotations: Object, operator_mode: Dynamo | None) -> str:
@@ -272,12 +225,12 @@ def _setting_that_selects_grove(annotations: Object, operator_mode: Dynamo | Non
     return f"{ENABLE_GROVE}: {enabled}" if enabled != "false" else ""
 
 
-def _check_runs_twice(inputs: _PolicyInput) -> Iterator[Problem]:
+def _check_runs_twice(graph: GraphManifest) -> Iterator[Problem]:
     """Check that a second graph can start beside the first, and outlive it."""
-    for component in inputs.graph.components():
+    for component in graph.components():
         if component.as_v1beta1.get("globalDynamoNamespace") is True:
             yield _invalid("strategy", f"{component.name} {_IN_GLOBAL_NAMESPACE}; write strategy: Whole")
-    for claim in map(mapping, sequence(inputs.graph.spec.get("pvcs"))):
+    for claim in map(mapping, sequence(graph.spec.get("pvcs"))):
         if claim.get("create") is True:
             message = (
                 f"the graph owns PersistentVolumeClaim {claim.get('name')}, which would be deleted with it "
@@ -287,34 +240,32 @@ def _check_runs_twice(inputs: _PolicyInput) -> Iterator[Problem]:
             yield _invalid("strategy", message)
 
 
-def _check_scales_in_steps(inputs: _PolicyInput) -> Iterator[Problem]:
+def _check_scales_in_steps(spec: Spec, mode: Dynamo | None, version: str | None) -> Iterator[Problem]:
     """Check that each component can be counted, and scaled down to zero, on its own."""
-    spec, mode = inputs.spec, inputs.operator_mode
     reasons = [
         f"{component.name} is of type lpx, whose pods cannot be counted by replica"
-        for component in inputs.graph.components()
+        for component in GraphManifest(spec.text).components()
         if component.is_lpx
     ]
     if uses_disaggregated_set(mode, spec.text, spec.controls):
         reasons.append("the roles of a DisaggregatedSet are not known to scale to zero one by one")
-    is_old = inputs.version is not None and inputs.version in DynamoVersions(before=_GROVE_SCALES_SINCE)
+    is_old = version is not None and version in DynamoVersions(before=_GROVE_SCALES_SINCE)
     if is_old and may_be_one_gang(mode, spec.text, spec.controls):
         reasons.append(f"under Grove, scaling a graph to zero needs Dynamo {_GROVE_SCALES_SINCE} or newer")
     yield from (_invalid("strategy", f"{reason}; write strategy: Whole") for reason in reasons)
 
 
-def _check_routed_component(inputs: _PolicyInput) -> Iterator[Problem]:
-    gateway = inputs.policy.gateway
-    target = inputs.graph.by_name().get(gateway.component) if gateway is not None else None
+def _check_routed_component(graph: GraphManifest, policy: Policy) -> Iterator[Problem]:
+    gateway = policy.gateway
+    target = graph.by_name().get(gateway.component) if gateway is not None else None
     if target is not None and target.multinode:
         message = f"{target.name} runs on several nodes, and only its leaders answer; name a frontend"
         yield _invalid("gateway.component", message)
 
 
-def _check_room_for_name(inputs: _PolicyInput) -> Iterator[Problem]:
+def _check_room_for_name(graph: GraphManifest, namespace: str) -> Iterator[Problem]:
     """Check that the derived names fit once the graph's name is cut down to its hash."""
-    namespace = inputs.spec.key.namespace
-    rooms = {f"component {part.name}": graph_name_room(part) for part in inputs.graph.components()}
+    rooms = {f"component {part.name}": graph_name_room(part) for part in graph.components()}
     rooms[f"namespace {namespace}"] = namespace_name_room(namespace)
     for subject, room in rooms.items():
         if room < SHORTEST_REVISION_NAME:
@@ -326,13 +277,12 @@ def _check_room_for_name(inputs: _PolicyInput) -> Iterator[Problem]:
             yield _invalid("strategy", message)
 
 
-def _check_groups_and_contracts(inputs: _PolicyInput) -> Iterator[Problem]:
+def _check_groups_and_contracts(graph: GraphManifest, policy: Policy) -> Iterator[Problem]:
     """Validate the policy's release groups and contracts with the rules for a graph's own `spec.rollout`."""
-    policy = inputs.policy
     policy_contracts: list[Json] = [contract.to_json() for contract in policy.contracts]
-    contracts: list[Json] = [*policy_contracts, *sequence(at(inputs.graph.spec, "rollout", "compatibility"))]
+    contracts: list[Json] = [*policy_contracts, *sequence(at(graph.spec, "rollout", "compatibility"))]
     groups: list[Json] = [group.to_json() for group in policy.release_groups]
-    graph = _with_rollout_block(inputs.graph, groups, contracts)
+    graph = _with_rollout_block(graph, groups, contracts)
     for rule in (
         rollout_block.check_release_groups,
         rollout_block.check_prefill_decode_together,
@@ -342,37 +292,16 @@ def _check_groups_and_contracts(inputs: _PolicyInput) -> Iterator[Problem]:
             yield replace(finding, path=finding.path.removeprefix(_ROLLOUT_PREFIX), code="POLICY_INVALID")
 
 
-def _check_groups_agree(inputs: _PolicyInput) -> Iterator[Problem]:
-    if inputs.policy.release_groups and inputs.declared_groups not in ({}, inputs.groups):
+def _check_group_members(spec: Spec, policy: Policy) -> Iterator[Problem]:
+    """Check that policy and graph agree on the release groups, and that one of them receives the traffic."""
+    declared = release_groups(spec.controls)
+    gateway, groups = policy.gateway, policy.components_by_release_group(declared)
+    if policy.release_groups and declared not in ({}, groups):
         message = "spec.rollout.releaseGroups of the graph differs; keep one of the two"
         yield _invalid("releaseGroups", message)
-
-
-def _check_routed_component_grouped(inputs: _PolicyInput) -> Iterator[Problem]:
-    """Check that the component which receives the traffic is in a release group, if there are any groups."""
-    gateway, groups = inputs.policy.gateway, inputs.groups
-    if gateway is None or not groups or any(gateway.component in members for members in groups.values()):
-        return
-    message = (
-        f"no release group contains {gateway.component}, which receives the requests; add it to one of "
-        f"{', '.join(sorted(groups))}"
-    )
-    yield _invalid("gateway.component", message)
-
-
-_PARALLEL_RULES: tuple[_Rule, ...] = (
-    _require_route,
-    _require_rename_accepted,
-    _check_replicas_from,
-    _check_runs_twice,
-    _check_scales_in_steps,
-    _check_routed_component,
-    _check_room_for_name,
-    _check_router_policy,
-)
-_RULES: Mapping[Strategy, tuple[_Rule, ...]] = {
-    Strategy.WHOLE: (_check_whole,),
-    Strategy.NEW_GRAPH: _PARALLEL_RULES,
-    Strategy.PARALLEL: _PARALLEL_RULES,
-    Strategy.IN_PLACE: (_require_cluster_proof, _check_in_place, _check_splittable, _check_router_policy),
-}
+    if gateway and groups and not any(gateway.component in members for members in groups.values()):
+        message = (
+            f"no release group contains {gateway.component}, which receives the requests; add it to one of "
+            f"{', '.join(sorted(groups))}"
+        )
+        yield _invalid("gateway.component", message)

@@ -6,10 +6,11 @@ All three are inferred from the spec.
 
 from collections.abc import Iterator
 
-from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence
+from gitops_rollout.api.json_values import Object, at, sequence
 from gitops_rollout.api.metrics.engines import Engine, infer_engine
 from gitops_rollout.api.metrics.pod_selectors import Exporter, name_pattern
-from gitops_rollout.kinds.modelserving.revision.canonical_form import role_name, roles_of
+from gitops_rollout.kinds.accelerators import uses_accelerator
+from gitops_rollout.kinds.modelserving.revision.canonical_form import roles_by_name
 from gitops_rollout.kinds.modelserving.schema import TEMPLATE_FIELDS
 
 
@@ -19,7 +20,7 @@ def list_serving_exporters(source_text: Object, name: str) -> Iterator[tuple[str
     If some roles have accelerators, a role without any is taken for a proxy, even if it uses the engine's
     image.
     """
-    roles = {role_name(role): role for role in roles_of(source_text)}
+    roles = roles_by_name(source_text)
     accelerated = {role for role, role_spec in roles.items() if _has_accelerator(role_spec)}
     for role, role_spec in roles.items():
         exporter = Exporter(
@@ -37,9 +38,3 @@ def _has_accelerator(role: Object) -> bool:
         for template in TEMPLATE_FIELDS
         for container in sequence(at(role, template, "spec", "containers"))
     )
-
-
-def uses_accelerator(container: Json) -> bool:
-    """Return whether a container has a resource claim, or a limit with a domain such as nvidia.com/gpu."""
-    limits = mapping(at(container, "resources", "limits"))
-    return bool(at(container, "resources", "claims")) or any("/" in resource for resource in limits)

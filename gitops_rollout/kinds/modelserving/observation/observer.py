@@ -19,7 +19,12 @@ from gitops_rollout.kinds.modelserving.controllers import CONTROLLERS
 from gitops_rollout.kinds.modelserving.int_or_percent import resolve_up
 from gitops_rollout.kinds.modelserving.observation.live_object import read_live
 from gitops_rollout.kinds.modelserving.observation.pod_labels import LABEL_DOMAIN
-from gitops_rollout.kinds.modelserving.revision.canonical_form import role_name, roles_of, worker_count
+from gitops_rollout.kinds.modelserving.revision.canonical_form import (
+    role_name,
+    roles_by_name,
+    roles_of,
+    worker_count,
+)
 from gitops_rollout.kinds.modelserving.schema import (
     DEFAULT_REPLICAS,
     GROUP,
@@ -62,17 +67,20 @@ class ServingObserver(WorkloadObserver):
 
     def desired_replicas(self, published: Object, live: Object) -> Mapping[str, DesiredReplicas]:
         """Return each role's desired replicas, and how many of them the partition protects."""
-        groups = _desired_groups(published, live)
-        if not _rolls_by_role(published):
-            protected = min(groups, resolve_up(at(published, *_ROLLING_CONFIG_PATH, "partition"), groups))
-            # A role that is scaled to zero has no pods in any group.
-            return {
-                role_name(role): DesiredReplicas(groups, protected)
-                if _role_instances(role)
-                else DesiredReplicas(0)
-                for role in roles_of(published)
-            }
-        return {role_name(role): _desired_role_replicas(role, groups) for role in roles_of(published)}
+        written = at(published, "spec", "replicas")
+        groups = read_count(at(live, "spec", "replicas") if written is None else written, DEFAULT_REPLICAS)
+        desired = {}
+        for name, role in roles_by_name(published).items():
+            instances = _role_instances(role)
+            if _rolls_by_role(published):
+                protected = min(instances, resolve_up(role.get("partition"), instances))
+                desired[name] = DesiredReplicas(groups * instances, groups * protected)
+            elif instances:
+                protected = min(groups, resolve_up(at(published, *_ROLLING_CONFIG_PATH, "partition"), groups))
+                desired[name] = DesiredReplicas(groups, protected)
+            else:  # A role that is scaled to zero has no pods in any group.
+                desired[name] = DesiredReplicas(0)
+        return desired
 
     def pods_per_replica(self, text: Object, published: Object) -> Mapping[str, int]:
         """Return each role's pods per replica in the revision `text`."""
@@ -121,9 +129,7 @@ class ServingObserver(WorkloadObserver):
 
     def template(self, text: Object, pod: Object) -> Object:
         labels = mapping(at(pod, "metadata", "labels"))
-        role = next(
-            (entry for entry in roles_of(text) if role_name(entry) == labels.get(f"{LABEL_DOMAIN}/role")), {}
-        )
+        role = roles_by_name(text).get(as_string(labels.get(f"{LABEL_DOMAIN}/role")), {})
         is_entry = labels.get(f"{LABEL_DOMAIN}/entry") == "true"
         return mapping(role.get("entryTemplate" if is_entry else "workerTemplate"))
 
@@ -137,21 +143,8 @@ def _rolls_by_role(published: Object) -> bool:
     return at(published, "spec", "rolloutStrategy", "type") == ROLE_ROLLING_UPDATE
 
 
-def _desired_groups(published: Object, live: Object) -> int:
-    """Return the published number of groups, or the live one if an autoscaler owns it."""
-    written = at(published, "spec", "replicas")
-    return read_count(at(live, "spec", "replicas") if written is None else written, DEFAULT_REPLICAS)
-
-
 def _role_instances(role: Object) -> int:
     return read_count(role.get("replicas"), DEFAULT_REPLICAS)
-
-
-def _desired_role_replicas(role: Object, groups: int) -> DesiredReplicas:
-    instances = _role_instances(role)
-    return DesiredReplicas(
-        groups * instances, groups * min(instances, resolve_up(role.get("partition"), instances))
-    )
 
 
 SERVING_OBSERVER: WorkloadObserver = ServingObserver()

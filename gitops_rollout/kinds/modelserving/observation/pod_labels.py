@@ -9,8 +9,13 @@ import re
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
 from gitops_rollout.api.metrics.engines import infer_engine
 from gitops_rollout.api.workload import WorkloadKey
-from gitops_rollout.kinds.modelserving.observation.metrics import uses_accelerator
-from gitops_rollout.kinds.modelserving.revision.canonical_form import plugins_of, role_name, roles_of
+from gitops_rollout.kinds.accelerators import uses_accelerator
+from gitops_rollout.kinds.modelserving.revision.canonical_form import (
+    plugins_of,
+    role_name,
+    roles_by_name,
+    roles_of,
+)
 from gitops_rollout.kinds.modelserving.schema import TEMPLATE_FIELDS
 from gitops_rollout.kinds.observation.endpoint import Endpoint
 from gitops_rollout.kinds.observation.pod_labels import ANY_VALUE, Exposure, PodLabels
@@ -28,7 +33,7 @@ _SIDECAR = re.compile(r"sidecar|exporter|proxy|(^| )runtime\b")
 
 def role_endpoint(source_text: Object, name: str, role: str) -> Endpoint | None:
     """Describe the entry pods of `role`, or return None for an unknown role. Worker pods run no server."""
-    target = next((entry for entry in roles_of(source_text) if role_name(entry) == role), None)
+    target = roles_by_name(source_text).get(role)
     if target is None:
         return None
     labels = {f"{LABEL_DOMAIN}/name": name, f"{LABEL_DOMAIN}/role": role, f"{LABEL_DOMAIN}/entry": "true"}

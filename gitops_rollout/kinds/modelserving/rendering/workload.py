@@ -4,14 +4,14 @@ The object combines a revision's recorded spec with the current controls (replic
 the injected revision labels and the partition of the current step.
 """
 
-from gitops_rollout.api.json_values import Json, Object, mapping, sequence
+from gitops_rollout.api.json_values import Json, Object, mapping, with_at
 from gitops_rollout.api.workload import WHOLE, Thresholds
-from gitops_rollout.kinds.modelserving.revision.canonical_form import role_name
+from gitops_rollout.kinds.modelserving.revision.canonical_form import role_name, roles_of
 from gitops_rollout.kinds.modelserving.revision.controls import is_autoscaled, rolls_by_role, unit_counts
 from gitops_rollout.kinds.modelserving.revision.coordination import coordination_in, with_idle_roles
 from gitops_rollout.kinds.modelserving.schema import ROLE_ROLLING_UPDATE, SPEC_CONTROLS, TEMPLATE_FIELDS
 from gitops_rollout.kinds.rendering.injection import Injection
-from gitops_rollout.kinds.rendering.metadata import with_labels
+from gitops_rollout.kinds.rendering.metadata import label_template
 
 
 def render_model_serving(
@@ -26,14 +26,16 @@ def render_model_serving(
     template = mapping(spec.get("template"))
     partitions = _partitions_to_publish(controls, partition)
     roles: list[Json] = [
-        _render_role(mapping(role), controls, injection, partitions)
-        for role in sequence(template.get("roles"))
+        _render_role(role, controls, injection, partitions) for role in roles_of(source_text)
     ]
     overlay = {field: controls[field] for field in SPEC_CONTROLS if field in controls}
-    if strategy := _strategy_for(source_text, mapping(controls.get("rolloutStrategy"))):
-        overlay["rolloutStrategy"] = strategy
+    strategy = mapping(controls.get("rolloutStrategy"))
+    if (coordination := coordination_in(spec)) is not None:  # the revision's own
+        strategy = {**strategy, "type": ROLE_ROLLING_UPDATE, "roleCoordination": coordination}
     if WHOLE in partitions:
-        overlay["rolloutStrategy"] = _with_partition(overlay.get("rolloutStrategy"), partitions[WHOLE])
+        strategy = with_at(strategy, ("rollingUpdateConfiguration", "partition"), partitions[WHOLE])
+    if strategy:
+        overlay["rolloutStrategy"] = strategy
     return {
         **source_text,
         **({"metadata": controls["metadata"]} if "metadata" in controls else {}),
@@ -43,14 +45,6 @@ def render_model_serving(
             "template": {**template, **mapping(controls.get("template")), "roles": roles},
         },
     }
-
-
-def _strategy_for(source_text: Object, strategy: Object) -> Object:
-    """Add the revision's own role coordination to the current rollout strategy."""
-    coordination = coordination_in(source_text.get("spec"))
-    if coordination is None:
-        return strategy
-    return {**strategy, "type": ROLE_ROLLING_UPDATE, "roleCoordination": coordination}
 
 
 def cap_partition(partition: Thresholds, controls: Object) -> Thresholds:
@@ -75,12 +69,6 @@ def _partitions_to_publish(controls: Object, partition: Thresholds | None) -> Ob
     return {} if floor is None else {WHOLE: floor}
 
 
-def _with_partition(strategy: Json, partition: Json) -> Object:
-    written = mapping(strategy)
-    rolling = {**mapping(written.get("rollingUpdateConfiguration")), "partition": partition}
-    return {**written, "rollingUpdateConfiguration": rolling}
-
-
 def _render_role(role: Object, controls: Object, injection: Injection, partitions: Object) -> Object:
     name = role_name(role)
     rendered = {**role, **mapping(mapping(controls.get("roles")).get(name))}
@@ -89,6 +77,5 @@ def _render_role(role: Object, controls: Object, injection: Injection, partition
     labels = injection.labels_for(name)
     for field in TEMPLATE_FIELDS:
         if labels and isinstance(rendered.get(field), dict):
-            template = mapping(rendered[field])
-            rendered[field] = {**template, "metadata": with_labels(template.get("metadata"), labels)}
+            rendered[field] = label_template(mapping(rendered[field]), labels)
     return rendered

@@ -9,9 +9,9 @@ and the plugins that apply to its pods. Pod API defaults are not filled in, beca
 the API server does.
 """
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 
-from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
+from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text, with_at
 from gitops_rollout.kinds.chart_labels import without_version_labels
 from gitops_rollout.kinds.modelserving.revision.coordination import coordination_form, coordination_in
 from gitops_rollout.kinds.modelserving.schema import (
@@ -68,6 +68,14 @@ def role_name(role: Object) -> str:
 
 def role_names(source: Object) -> frozenset[str]:
     return frozenset(role_name(role) for role in roles_of(source))
+
+
+def roles_by_name(source: Object) -> dict[str, Object]:
+    return {role_name(role): role for role in roles_of(source)}
+
+
+def with_roles(source: Object, roles: Iterable[Json]) -> Object:
+    return with_at(source, ("spec", "template", "roles"), list(roles))
 
 
 def worker_count(role: Object) -> int:

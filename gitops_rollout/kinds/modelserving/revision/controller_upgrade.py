@@ -3,8 +3,7 @@
 A new Kthena version may hash an unchanged spec differently and replace every group that no partition
 protects. Setting the partition to 100% beforehand ("parking") prevents that. Only the upgrade from v1.0.0 to
 main has been observed (see docs/reference/compatibility.md), so other restarts are reported as "maybe". v1.1
-keeps
-running pods by design, but has other pitfalls, which `upgrade_to_v1_1` finds.
+keeps running pods by design, but has other pitfalls, which `upgrade_to_v1_1` finds.
 """
 
 from dataclasses import replace
@@ -64,35 +63,22 @@ def _predict_restarts(old: Kthena, new: Kthena, kind: Kind, manifest: Object) ->
         return UNREADABLE_WORKLOAD
     total, unprotected = footprint
     before, after = CONTROLLERS[old], CONTROLLERS[new]
-    no_restart_reasons = (
-        (not total.pods, "it has no pods"),
-        (old is new and new is not Kthena.MAIN, f"Kthena {new} runs already"),
-        (
-            not after.upgrade_restarts,
-            f"Kthena {new} compares specs by meaning, so a new hash restarts nothing",
-        ),
-    )
-    if why := next((why for applies, why in no_restart_reasons if applies), ""):
-        return UpgradeImpact("no", PodFootprint(), why)
-    # Each outcome is (whether it applies, the pods that may restart, advice). The first that applies wins.
-    outcomes = (
-        (
-            not kind.observed.replica_spans_components(
-                manifest
-            ),  # Roles roll separately, not as whole groups.
-            total,
-            f"parking is untested under RoleRollingUpdate: {_QUIET_HOUR_ADVICE}",
-        ),
-        (
-            not after.ordinals_stay,
-            total,
-            f"parking is not known to prevent restarts under Kthena {new}: {_QUIET_HOUR_ADVICE}",
-        ),
-        (not unprotected.pods, unprotected, "it is parked: its partition protects every group"),
-        (True, unprotected, _parking_advice(before)),
-    )
-    size, advice = next((size, advice) for applies, size, advice in outcomes if applies)
-    if not size.pods:
-        return UpgradeImpact("no", size, advice)
+    if not total.pods:
+        return UpgradeImpact("no", PodFootprint(), "it has no pods")
+    if old is new and new is not Kthena.MAIN:
+        return UpgradeImpact("no", PodFootprint(), f"Kthena {new} runs already")
+    if not after.upgrade_restarts:
+        advice = f"Kthena {new} compares specs by meaning, so a new hash restarts nothing"
+        return UpgradeImpact("no", PodFootprint(), advice)
+
+    size = total
+    if not kind.observed.replica_spans_components(manifest):
+        advice = f"parking is untested under RoleRollingUpdate: {_QUIET_HOUR_ADVICE}"
+    elif not after.ordinals_stay:
+        advice = f"parking is not known to prevent restarts under Kthena {new}: {_QUIET_HOUR_ADVICE}"
+    elif unprotected.pods:
+        size, advice = unprotected, _parking_advice(before)
+    else:
+        return UpgradeImpact("no", unprotected, "it is parked: its partition protects every group")
     observed = (old, new) == (Kthena.V1_0, Kthena.MAIN) and size == unprotected
     return UpgradeImpact("yes" if observed else "maybe", size, advice)

@@ -227,12 +227,8 @@ def ordinal_scopes(controls: Object, controller: KthenaBehavior = _KTHENA_MAIN) 
             name: _role_ordinal_scope(controls, name, controller) for name in mapping(controls.get("roles"))
         }
     max_unavailable = at(controls, "rolloutStrategy", "rollingUpdateConfiguration", "maxUnavailable")
-    percent = is_autoscaled(controls)
-    return {
-        WHOLE: OrdinalScope(
-            1, _resolve_max_unavailable(max_unavailable, 100 if percent else group_count(controls)), percent
-        )
-    }
+    limit = _resolve_max_unavailable(max_unavailable, unit_counts(controls)[WHOLE])
+    return {WHOLE: OrdinalScope(1, limit, is_autoscaled(controls))}
 
 
 def _role_ordinal_scope(controls: Object, role: str, controller: KthenaBehavior) -> OrdinalScope:
@@ -368,6 +364,4 @@ def read_partition(published: Object, controls: Object) -> Thresholds:
             role: resolve_up(part, totals.get(role, DEFAULT_REPLICAS)) for role, part in partitions.items()
         }
     path = ("spec", "rolloutStrategy", "rollingUpdateConfiguration", "partition")
-    return {
-        WHOLE: resolve_up(at(published, *path), 100 if is_autoscaled(controls) else group_count(controls))
-    }
+    return {WHOLE: resolve_up(at(published, *path), unit_counts(controls)[WHOLE])}

@@ -20,6 +20,7 @@ from gitops_rollout.kinds.modelserving.revision.canonical_form import (
     plugin_form,
     plugins_of,
     role_name,
+    roles_by_name,
     roles_of,
     scheduler_of,
     unknown_spec_fields,
@@ -49,15 +50,14 @@ _UNKNOWN_FIELD_LEVELS = (("spec", ""), ("template", "template"))
 
 def diff_model_servings(old: Spec, new: Spec) -> SpecChanges:
     """Compare two specs of one ModelServing. The result is empty if revision and controls are equal."""
-    revision, inactive = list(_diff_scheduler(old.text, new.text)), []
-    revision += _diff_coordination(old.text, new.text)
+    revision, inactive = list(_diff_spec_fields(old.text, new.text)), []
     plugins = list(diff_plugins(old.text, new.text))
     if _plugins_by_role(old.text) == _plugins_by_role(new.text):
         # Each role gets the same plugins as before, so these edits reach no pod.
         inactive += [replace(change, note=_INACTIVE) for change in plugins]
     else:
         revision += plugins
-    before, after = _roles_by_name(old.text), _roles_by_name(new.text)
+    before, after = roles_by_name(old.text), roles_by_name(new.text)
     for name in merged_keys(before, after):
         if name in before and name in after:
             revision += _diff_role(name, before[name], after[name])
@@ -68,21 +68,13 @@ def diff_model_servings(old: Spec, new: Spec) -> SpecChanges:
     for level, path in _UNKNOWN_FIELD_LEVELS:
         revision += diff_leaves(mapping(old_unknown.get(level)), mapping(new_unknown.get(level)), path)
     both = before.keys() & after.keys()
-    return SpecChanges(
-        tuple(revision), tuple(inactive), tuple(_diff_controls(old.controls, new.controls, both))
-    )
+    controls = diff_by_path(*(dict(_flatten_controls(side.controls, both)) for side in (old, new)))
+    return SpecChanges(tuple(revision), tuple(inactive), tuple(controls))
 
 
-def _roles_by_name(source_text: Object) -> dict[str, Object]:
-    return {role_name(role): role for role in roles_of(source_text)}
-
-
-def _diff_scheduler(old: Object, new: Object) -> Iterator[FieldChange]:
+def _diff_spec_fields(old: Object, new: Object) -> Iterator[FieldChange]:
     if scheduler_of(old) != scheduler_of(new):
         yield FieldChange("schedulerName", at(old, "spec", "schedulerName"), at(new, "spec", "schedulerName"))
-
-
-def _diff_coordination(old: Object, new: Object) -> Iterator[FieldChange]:
     before, after = (coordination_in(side.get("spec")) for side in (old, new))
     if coordination_form(before) != coordination_form(after):
         yield FieldChange("rolloutStrategy/roleCoordination", before, after)
@@ -102,7 +94,7 @@ def _diff_role(name: str, old: Object, new: Object) -> list[FieldChange]:
 def _diff_template(path: str, old: Json, new: Json) -> list[FieldChange]:
     if old is None or new is None:
         return [] if old is new else [FieldChange(path, old, new)]
-    # Both sides get the same empty scheduler, because `_diff_scheduler` reports that change once.
+    # Both sides get the same empty scheduler, because `_diff_spec_fields` reports that change once.
     before, after = effective_template(old, ""), effective_template(new, "")
     differences = [
         *find_changes(
@@ -160,11 +152,6 @@ def _plugins_by_name(plugins: list[Object]) -> dict[str, Json]:
         key = f"{name}#{index}" if name in by_name else name
         by_name[key] = plugin_form(plugin, normalized if names or target != DEFAULT_TARGET else {})
     return by_name
-
-
-def _diff_controls(old: Object, new: Object, roles: set[str]) -> Iterator[FieldChange]:
-    """Compare controls by display path, skipping roles that only one side has."""
-    yield from diff_by_path(dict(_flatten_controls(old, roles)), dict(_flatten_controls(new, roles)))
 
 
 def _flatten_controls(controls: Object, roles: set[str]) -> Iterator[tuple[str, Json]]:

@@ -17,10 +17,10 @@ Warning codes:
     COMBINED_CHANGE              replica counts and templates change together
 """
 
-from collections.abc import Collection, Iterator
+from collections.abc import Iterator
 from dataclasses import replace
 
-from gitops_rollout.api.impact import ComponentImpact, FieldChange, Impact, Verdict
+from gitops_rollout.api.impact import FieldChange, Impact, Verdict
 from gitops_rollout.api.json_values import Object
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.workload import WHOLE, Spec
@@ -37,7 +37,7 @@ from gitops_rollout.kinds.modelserving.revision.controls import (
 from gitops_rollout.kinds.modelserving.revision.diff import PARTITION_PATH, diff_model_servings
 from gitops_rollout.kinds.modelserving.revision.restarts import changed_roles, restarted_roles, scaled_roles
 from gitops_rollout.kinds.modelserving.revision.update_method import surge_warnings
-from gitops_rollout.kinds.revision.diff import SpecChanges
+from gitops_rollout.kinds.revision.diff import SpecChanges, with_untouched
 from gitops_rollout.kinds.values import problem
 
 
@@ -85,47 +85,37 @@ def compute_impact(
     old, new = (replace(side, controls=without_defaults(side.controls, controller)) for side in (old, new))
     changes = diff_model_servings(old, new)
     scale, restart = tuple(scaled_roles(old, new)), tuple(restarted_roles(old, new, changed))
-    collateral = (*_unchanged_role_warnings(restart, changed), *surge_warnings(new, restart, controller))
-    warnings = (
-        *new.warnings,
-        *_update_warnings(old, new, changes, controller),
-        *collateral,
-        *_combined_change_warnings(scale, restart),
-    )
-    verdict = _verdict(old, new, changed, scale, (*changes.controls, *changes.revision))
+    warnings = [*new.warnings, *_update_warnings(old, new, changes, controller)]
+    unchanged = sorted(role.name for role in restart if role.name not in changed)
+    if unchanged:
+        message = (
+            f"{', '.join(unchanged)}: restarts, too, because a group is replaced as a whole (rolloutStrategy "
+            "ServingGroupRollingUpdate)"
+        )
+        warnings.append(problem("", "GROUPS_ROLL_TOGETHER", message))
+    warnings += surge_warnings(new, restart, controller)
+    if scale and restart:
+        message = (
+            "replica counts and pod templates change together, so pods may be created in outdated groups "
+            "and then deleted; use two commits to avoid that"
+        )
+        warnings.append(problem("", "COMBINED_CHANGE", message))
+
+    if role_names(old.text) != role_names(new.text):
+        verdict = Verdict.TOPOLOGY
+    elif changed:
+        verdict = Verdict.RESTART
+    elif scale:
+        verdict = Verdict.SCALE_ONLY
+    else:
+        verdict = Verdict.CONTROL_ONLY if changes.controls or changes.revision else Verdict.NO_CHANGE
     return Impact(
         Verdict.REJECT if rejections else verdict,
-        () if rejections else (*scale, *restart, *_untouched_roles(new, scale, restart)),
+        () if rejections else with_untouched((*scale, *restart), role_names(new.text)),
         tuple(_note_new_ordinals(change, old, new) for change in changes.all()),
-        warnings,
+        tuple(warnings),
         rejections,
     )
-
-
-def _untouched_roles(
-    new: Spec, scale: tuple[ComponentImpact, ...], restart: tuple[ComponentImpact, ...]
-) -> Iterator[ComponentImpact]:
-    """Yield a NO_CHANGE entry for each role that neither scales nor restarts."""
-    touched = {role.name for role in (*scale, *restart)}
-    for name in sorted(role_names(new.text)):
-        if name not in touched:
-            yield ComponentImpact(name, Verdict.NO_CHANGE)
-
-
-def _verdict(
-    old: Spec,
-    new: Spec,
-    changed: Collection[str],
-    scale: Collection[ComponentImpact],
-    fields: Collection[FieldChange],
-) -> Verdict:
-    if role_names(old.text) != role_names(new.text):
-        return Verdict.TOPOLOGY
-    if changed:
-        return Verdict.RESTART
-    if scale:
-        return Verdict.SCALE_ONLY
-    return Verdict.CONTROL_ONLY if fields else Verdict.NO_CHANGE
 
 
 def _update_warnings(
@@ -142,18 +132,6 @@ def _update_warnings(
         yield problem(change.path, "INACTIVE", message)
 
 
-def _unchanged_role_warnings(
-    restart: Collection[ComponentImpact], changed: Collection[str]
-) -> Iterator[Problem]:
-    unchanged = sorted(role.name for role in restart if role.name not in changed)
-    if unchanged:
-        message = (
-            f"{', '.join(unchanged)}: restarts, too, because a group is replaced as a whole (rolloutStrategy "
-            "ServingGroupRollingUpdate)"
-        )
-        yield problem("", "GROUPS_ROLL_TOGETHER", message)
-
-
 def _raised_partition_warnings(old: Object, new: Object, controller: KthenaBehavior) -> Iterator[Problem]:
     """Warn that the ordinals which a raised partition newly covers are not rolled back.
 
@@ -167,21 +145,9 @@ def _raised_partition_warnings(old: Object, new: Object, controller: KthenaBehav
             message = (
                 f"partition {before[name]} -> {after[name]}: {_format_ordinals(before[name], last)} keep the "
                 f"revision that they run {describe_candidate_lifetime(new, controller)}; to roll back, "
-                "revert the template in the "
-                "source"
+                "revert the template in the source"
             )
             yield problem(path, "PARTITION_RAISED", message)
-
-
-def _combined_change_warnings(
-    scale: tuple[ComponentImpact, ...], restart: tuple[ComponentImpact, ...]
-) -> Iterator[Problem]:
-    if scale and restart:
-        message = (
-            "replica counts and pod templates change together, so pods may be created in outdated groups "
-            "and then deleted; use two commits to avoid that"
-        )
-        yield problem("", "COMBINED_CHANGE", message)
 
 
 def _note_new_ordinals(change: FieldChange, old: Spec, new: Spec) -> FieldChange:

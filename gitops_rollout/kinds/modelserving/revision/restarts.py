@@ -28,20 +28,15 @@ from gitops_rollout.kinds.modelserving.revision.controls import (
     role_replicas,
     rolls_by_role,
 )
-from gitops_rollout.kinds.modelserving.schema import ROLE, type_table
-from gitops_rollout.kinds.values import count_pod_gpus
-from gitops_rollout.semantics.canonical import forms_equal
+from gitops_rollout.kinds.modelserving.schema import ROLE, ROLE_CONTROLS, type_table
+from gitops_rollout.kinds.revision.diff import changed_keys
+from gitops_rollout.kinds.values import count_pod_gpus, without
 from gitops_rollout.semantics.go_types import TypeRef
 
 
 def changed_roles(old: Object, new: Object) -> frozenset[str]:
     """Return the roles whose canonical form differs between two texts, or that only one has."""
-    before, after = projections(old), projections(new)
-    return frozenset(
-        name
-        for name in before.keys() | after.keys()
-        if name not in before or name not in after or not forms_equal(before[name], after[name])
-    )
+    return changed_keys(projections(old), projections(new))
 
 
 def restarted_roles(old: Spec, new: Spec, changed: Collection[str]) -> Iterator[ComponentImpact]:
@@ -108,13 +103,14 @@ def scaled_roles(old: Spec, new: Spec) -> Iterator[ComponentImpact]:
             yield replace(_role_impact(role, Verdict.SCALE_ONLY, added, new.claims), part="")
 
 
-_UNHASHED_ROLE_FIELDS = {"replicas", "maxUnavailable", "maxSurge", "partition"}
-
-
 def restarts_from_respelling(old: Spec, new: Spec) -> Iterator[ComponentImpact]:
     """Yield the pods that would restart if `new`, which means the same as `old`, were applied as written."""
     before, after = (
-        {role_name(role): _hashed_role_form(role) for role in roles_of(side.text)} for side in (old, new)
+        {
+            role_name(role): _go_printed_form(without(role, ROLE_CONTROLS), ROLE)
+            for role in roles_of(side.text)
+        }
+        for side in (old, new)
     )
     changed = {name for name, form in after.items() if before.get(name) != form}
     if not changed and not rolls_by_role(new.controls) and [*before] != [*after]:
@@ -123,29 +119,21 @@ def restarts_from_respelling(old: Spec, new: Spec) -> Iterator[ComponentImpact]:
     return restarted_roles(old, new, changed)
 
 
-def _hashed_role_form(role: Object) -> Json:
-    return _go_printed_form(
-        {name: value for name, value in role.items() if name not in _UNHASHED_ROLE_FIELDS}, ROLE
-    )
-
-
 def _go_printed_form(value: Json, type_: TypeRef) -> Json:
     """Normalise a value so that two results are equal exactly if Go prints them alike. None means absent."""
+    if value is None:
+        return None
     # A type is a scalar's name ("q" is a quantity) or a pair: pointer ("*"), list ("[]"), map or struct.
     if isinstance(type_, str):
-        return str(value) if type_ == "q" and value is not None else value or None
+        return str(value) if type_ == "q" else value or None
     kind, element = type_
     if kind == "*":
         # The wrapping list keeps a pointer to a zero value, [None], distinct from a nil pointer.
-        return None if value is None else [_go_printed_form(value, element)]
+        return [_go_printed_form(value, element)]
     if kind == "[]":
-        return None if value is None else [_go_printed_form(member, element) for member in sequence(value)]
+        return [_go_printed_form(member, element) for member in sequence(value)]
     if kind == "map":
-        return (
-            None
-            if value is None
-            else {name: _go_printed_form(member, element) for name, member in mapping(value).items()}
-        )
+        return {name: _go_printed_form(member, element) for name, member in mapping(value).items()}
     # A struct. Go drops unknown fields, and prints a zero value and an absent field alike.
     fields = type_table()[str(element)]
     members = {

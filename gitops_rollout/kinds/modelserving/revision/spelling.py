@@ -6,16 +6,22 @@ version that changes one role would otherwise restart the others too.
 
 from collections.abc import Sequence
 
-from gitops_rollout.api.json_values import Object, at, mapping
+from gitops_rollout.api.json_values import Object
 from gitops_rollout.kinds.chart_labels import without_version_labels
-from gitops_rollout.kinds.modelserving.revision.canonical_form import projections, role_name, roles_of
+from gitops_rollout.kinds.modelserving.revision.canonical_form import (
+    projections,
+    role_name,
+    roles_by_name,
+    roles_of,
+    with_roles,
+)
 from gitops_rollout.semantics.canonical import forms_equal
 
 
 def keep_previous_chart_labels(earlier: Sequence[Object], new: Object) -> Object:
     """Return `new` with each role from a chart as written in the first `earlier` text with an equal one."""
     forms = projections(new)
-    roles = {role_name(role): role for role in roles_of(new)}
+    roles = roles_by_name(new)
     previous = {
         name: role
         for text in reversed(earlier)
@@ -26,6 +32,5 @@ def keep_previous_chart_labels(earlier: Sequence[Object], new: Object) -> Object
     }
     if not previous:
         return new
-    template: Object = {**mapping(at(new, "spec", "template")), "roles": [*(roles | previous).values()]}
-    result: Object = {**new, "spec": {**mapping(new["spec"]), "template": template}}
+    result = with_roles(new, (roles | previous).values())
     return result if forms_equal(dict(projections(result)), dict(forms)) else new

@@ -11,7 +11,7 @@ from collections.abc import Collection, Iterator
 from dataclasses import replace
 
 from gitops_rollout.api.impact import ComponentImpact, Verdict
-from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
+from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text, with_at
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.text.wording import plural
 from gitops_rollout.api.workload import WHOLE, DeviceClaims, Spec
@@ -20,7 +20,8 @@ from gitops_rollout.kinds.modelserving.int_or_percent import resolve_up
 from gitops_rollout.kinds.modelserving.revision.canonical_form import (
     plugins_of,
     role_name,
-    roles_of,
+    roles_by_name,
+    with_roles,
     worker_count,
 )
 from gitops_rollout.kinds.modelserving.revision.controls import (
@@ -77,10 +78,9 @@ def _used_templates(role: Object) -> tuple[str, ...]:
 def plan_image_update(old_text: Object, new: Spec, controller: KthenaBehavior) -> ImageUpdate:
     """Work out which roles keep their pods in the update from `old_text` to `new`."""
     changed = changed_roles(old_text, new.text) if asks_for_in_place(new.controls) else frozenset()
-    before = {role_name(role): role for role in roles_of(old_text)}
-    after = {role_name(role): role for role in roles_of(new.text)}
+    before, after = roles_by_name(old_text), roles_by_name(new.text)
     patched = {name: _with_images_of(before[name], role) for name, role in after.items() if name in before}
-    beyond_images = changed_roles(_with_roles(old_text, patched.values()), new.text) if changed else ()
+    beyond_images = changed_roles(with_roles(old_text, patched.values()), new.text) if changed else ()
     moving = changed if rolls_by_role(new.controls) or not changed else changed | after.keys()
     obstacles = {
         name: f"more than the images of regular containers changes in {name}"
@@ -93,15 +93,10 @@ def plan_image_update(old_text: Object, new: Spec, controller: KthenaBehavior) -
         kept = []  # A group is updated as a whole.
     restarting = {role.name: role for role in restarted_roles(replace(new, text=old_text), new, changed)}
     return ImageUpdate(
-        _with_roles(new.text, [patched[name] if name in kept else role for name, role in after.items()]),
+        with_roles(new.text, [patched[name] if name in kept else role for name, role in after.items()]),
         {name: _patched_pods(before[name], patched[name], restarting.get(name), new.claims) for name in kept},
         tuple(dict.fromkeys(filter(None, obstacles.values()))),
     )
-
-
-def _with_roles(source: Object, roles: Collection[Object]) -> Object:
-    spec = mapping(source.get("spec"))
-    return {**source, "spec": {**spec, "template": {**mapping(spec.get("template")), "roles": [*roles]}}}
 
 
 def _with_images_of(role: Object, other: Object) -> Object:
@@ -114,7 +109,7 @@ def _with_images_of(role: Object, other: Object) -> Object:
             {**entry, "image": images.get(text(entry.get("name")), entry.get("image"))}
             for entry in _containers(template)
         ]
-        templates[field] = {**template, "spec": {**mapping(template.get("spec")), "containers": containers}}
+        templates[field] = with_at(template, ("spec", "containers"), containers)
     return {**role, **templates}
 
 
