@@ -48,7 +48,14 @@ def _facts_for(state: State, transition: "Transition", candidate: str) -> tuple[
     ]
     if uses_component_partitions(state.strategy) and transition in ADVANCING:
         required.append(ROLLOUT_FIELD_KEPT)
-    return tuple(dict.fromkeys(_resolve_placeholder(fact, state, candidate) for fact in required))
+    subjects = {
+        _CANDIDATE: candidate,
+        _STABLE: state.stable,
+        _OUTGOING: candidate if state.offered is None else state.stable,  # the revision that loses replicas
+        _ACKNOWLEDGED.subject: str(state.routerPolicy.version) if state.routerPolicy is not None else "",
+    }
+    resolved = (Fact(fact.type, subjects.get(fact.subject, fact.subject)) for fact in required)
+    return tuple(dict.fromkeys(resolved))
 
 
 class Transition(StrEnum):
@@ -76,7 +83,6 @@ class Transition(StrEnum):
 
 
 def classify_gate(state: State, gate: Gate) -> Transition:
-    """Classify a gate. The first matching row wins."""
     rolling_back = state.offered is None  # no new revision is on offer
     steps = {
         gates.ATTACH: Transition.ATTACH,
@@ -93,19 +99,18 @@ def classify_gate(state: State, gate: Gate) -> Transition:
         gates.UNBIND: Transition.UNBIND,
         gates.RESTORE: Transition.RESTORE,
     }
-    rows = (
-        # Each row is (condition, transition). First the gates with a reserved name.
-        (gate.step in steps, steps.get(gate.step, Transition.STEP)),
-        (gate.stable_replicas is not None, Transition.STABLE_SHARE),
-        (gate.step == gates.DRAINED, Transition.DRAINED),
-        # A step's gate without a partition changes no replicas, only traffic.
-        (gate.partition is None, Transition.REQUESTS),
-        (state.candidate != state.offered, Transition.FIRST_STEP),
-    )
-    return next((result for matches, result in rows if matches), Transition.STEP)
+    if gate.step in steps:
+        return steps[gate.step]
+    if gate.stable_replicas is not None:
+        return Transition.STABLE_SHARE
+    if gate.step == gates.DRAINED:
+        return Transition.DRAINED
+    if gate.partition is None:  # a step's gate that changes no replicas, only traffic
+        return Transition.REQUESTS
+    return Transition.STEP if state.candidate == state.offered else Transition.FIRST_STEP
 
 
-# Placeholders in the table below, which `_resolve_placeholder` replaces with revisions.
+# Placeholders in the table below, which `_facts_for` replaces with revisions.
 _CANDIDATE, _STABLE, _OUTGOING = "candidate", "stable", "outgoing"
 _ACKNOWLEDGED = Fact(FactType.ACKNOWLEDGED, "version")
 REQUIRED_FACTS: Mapping[Transition, tuple[Fact, ...]] = {
@@ -169,17 +174,3 @@ NEEDS_APPROVAL = frozenset(
 All others are taken as soon as their facts are observed, but a step's traffic moves only if the step was
 approved. Attaching a first route is also automatic if it takes traffic from no other route.
 """
-
-
-def _resolve_placeholder(fact: Fact, state: State, candidate: str) -> Fact:
-    """Replace the placeholder in a fact from the table with the actual revision or policy version."""
-    # The revision that loses replicas: the candidate in a rollback, otherwise stable.
-    outgoing = candidate if state.offered is None else state.stable
-    version = str(state.routerPolicy.version) if state.routerPolicy is not None else ""
-    names = {
-        _CANDIDATE: candidate,
-        _STABLE: state.stable,
-        _OUTGOING: outgoing,
-        _ACKNOWLEDGED.subject: version,
-    }
-    return Fact(fact.type, names.get(fact.subject, fact.subject))

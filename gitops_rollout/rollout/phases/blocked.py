@@ -22,11 +22,8 @@ def apply_safe_changes(inputs: PublishedPlanInput, builder: PlanBuilder) -> Plan
     the branch until the history is repaired.
     """
     published, state = inputs.published, builder.state
-    serving = [
-        revision for revision in (state.stable, state.candidate, state.offered) if revision is not None
-    ]
-    serving += [graph.revision for graph in state.graphs]
-    revisions_known = all(builder.history.get(revision) is not None for revision in serving)
+    serving = (state.stable, state.candidate, state.offered, *(graph.revision for graph in state.graphs))
+    revisions_known = all(builder.history.get(revision) for revision in serving if revision is not None)
     if revisions_known:
         builder = apply_merges(inputs, builder)
     # Without stable's revision there is nothing to roll back to.
@@ -39,7 +36,8 @@ def apply_safe_changes(inputs: PublishedPlanInput, builder: PlanBuilder) -> Plan
         rolled_back = _roll_back_if_wanted(inputs, edited, revisions_known=revisions_known)
         # A rollback has just begun or is under way: move its traffic, then recompute (`hold`) the partition
         # and the replica counts.
-        if rolled_back is not edited or _is_rollback_draining(edited):
+        is_draining = edited.state.since.drain is not None or edited.state.published.has_traffic
+        if rolled_back is not edited or (edited.rolling_back and is_draining):
             builder = strategy_of(inputs.kind).hold(
                 inputs, draining.drain_abandoned_candidate(inputs, rolled_back)
             )
@@ -50,13 +48,6 @@ def apply_safe_changes(inputs: PublishedPlanInput, builder: PlanBuilder) -> Plan
         if builder.state == published.file.state:
             builder = apply_safe_router_change(inputs, builder)
     return builder
-
-
-def _is_rollback_draining(builder: PlanBuilder) -> bool:
-    """Return whether a rollback is still moving traffic or draining. Damaged history must not stop it."""
-    return builder.rolling_back and (
-        builder.state.since.drain is not None or builder.state.published.has_traffic
-    )
 
 
 def _roll_back_if_wanted(inputs: PlanInput, builder: PlanBuilder, *, revisions_known: bool) -> PlanBuilder:

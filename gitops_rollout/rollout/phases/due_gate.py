@@ -5,9 +5,6 @@ from the recorded state alone, so that an approval is checked against what was p
 source that has changed since. The order of precedence is: deletion, router policy changes, the route, a
 drain, and then the strategy's next step. That step belongs to the offered revision, which is called the
 candidate once it has replicas.
-
-Terms:
-- Partition: the number of replicas that stay on stable. A gate without one changes no workload file.
 """
 
 from gitops_rollout.kinds.protocol import Kind

@@ -48,39 +48,28 @@ _APPROVAL_OUTDATED = (
 
 def add_notes(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
     """Add notes on blocked traffic, collapsed steps, replica ownership and unserved requests."""
-    why = routing.why_traffic_refused(inputs.kind, builder.history, builder.state)
-    already_noted = any(note.message == why for note in builder.notes)
-    builder = replica_ownership.note_new_owner(
-        inputs.kind, builder.note("TRAFFIC_REFUSED", why) if why and not already_noted else builder
-    )
-    collapse_reason = (
-        why_steps_collapse(inputs.kind, builder.state) if builder.state.offered is not None else ""
-    )
-    builder = (
-        builder.note("STEPS_NOT_KEPT", STEPS_COLLAPSE_MESSAGE.format(collapse_reason))
-        if collapse_reason
-        else builder
-    )
-    if builder.state.offered is not None and any(
-        unsupported_affinity_fields(inputs.desired.policy, inputs.kind)
-    ):
+    kind, history, state = inputs.kind, builder.history, builder.state
+    why = routing.why_traffic_refused(kind, history, state)
+    if why and not any(note.message == why for note in builder.notes):
+        builder = builder.note("TRAFFIC_REFUSED", why)
+    builder = replica_ownership.note_new_owner(kind, builder)
+    if state.offered is not None and (why := why_steps_collapse(kind, state)):
+        builder = builder.note("STEPS_NOT_KEPT", STEPS_COLLAPSE_MESSAGE.format(why))
+    if state.offered is not None and any(unsupported_affinity_fields(inputs.desired.policy, kind)):
         builder = builder.note("AFFINITY_NOT_KEPT", NO_AFFINITY_MESSAGE)
-    builder = strategy_of(inputs.kind).explain(inputs, builder)
+    builder = strategy_of(kind).explain(inputs, builder)
     builder = _warn_of_mid_update_rollback(inputs, builder)
-    for pod in builder.state.health.watched if builder.rolling_out and builder.state.health else ():
+
+    for pod in state.health.watched if builder.rolling_out and state.health else ():
         if description := describe_watched(pod):
             builder = builder.note("POD_FAILING", description)
-    if label := graphs.shared_deletion_label(builder.history, builder.state):
+    if label := graphs.shared_deletion_label(history, state):
         builder = builder.note("LABEL_SHARED", _LABEL_SHARED.format(label))
-    approval = builder.state.approvedOnce
-    if approval and approval.attempt == builder.state.attempt and not builder.state.is_approved_once:
+    if state.approvedOnce and state.approvedOnce.attempt == state.attempt and not state.is_approved_once:
         builder = builder.note("APPROVAL_OUTDATED", _APPROVAL_OUTDATED)
-    unserved = routing.unserved_share(inputs.kind, builder.history, builder.state)
-    return (
-        builder.note("STABLE_UNSERVED", _UNSERVED.format(unserved, builder.state.stable))
-        if unserved
-        else builder
-    )
+    if unserved := routing.unserved_share(kind, history, state):
+        builder = builder.note("STABLE_UNSERVED", _UNSERVED.format(unserved, state.stable))
+    return builder
 
 
 def _warn_of_mid_update_rollback(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
@@ -90,15 +79,10 @@ def _warn_of_mid_update_rollback(inputs: PlanInput, builder: PlanBuilder) -> Pla
     begins = builder.rolling_back and previous is not None and previous.offered is not None
     if not begins or stable is None or candidate is None:
         return builder
-    midway = inputs.kind.mid_update_effects(inputs.key, stable.text, candidate.text, state.accepted.controls)
-    return (
-        builder.note("BACK_IN_MID_UPDATE", _MID_UPDATE_ROLLBACK.format(candidate.id, midway.rollback_effect))
-        if midway.rollback_effect
-        else builder
-    )
+    effects = inputs.kind.mid_update_effects(inputs.key, stable.text, candidate.text, state.accepted.controls)
+    message = f"if the update to {candidate.id} has not ended, {effects.rollback_effect}"
+    return builder.note("BACK_IN_MID_UPDATE", message) if effects.rollback_effect else builder
 
-
-_MID_UPDATE_ROLLBACK = "if the update to {} has not ended, {}"
 
 _UNSERVED = (
     "the route sends {} % of the traffic to {}, which has no replica left: merge the gate that moves the "

@@ -7,11 +7,6 @@ or when a new revision takes over halfway. All of this follows from the rollout 
 not the cluster is observed, and without Prometheus.
 
 The probe is an external check that the service reports itself. It calls the pods, and so needs no header.
-
-Terms:
-
-- gate: a proposed change, usually a pull request. A step may have two: `half` for replicas and `half-traffic`
-  for traffic. `base_step` is `half` for both.
 """
 
 from collections.abc import Callable, Iterable, Sequence

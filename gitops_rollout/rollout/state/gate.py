@@ -4,12 +4,7 @@ A gate is a proposed change that needs approval. It is one commit on top of the 
 as a pull request, and merging it is the approval. A gate is named after a step of the policy, or has one of
 the reserved names below. The planner also uses `Gate` for transitions that it takes by itself.
 
-Terms:
-
-- former stable: a revision that was stable earlier (`state.stables`, newest first). Rolling one out again is
-  what "rollback" means here. Abandoning a candidate for the current stable is an abort.
-- `kind.guarantees(controls)`: what the workload's controller guarantees, given the spec's replicas and update
-  strategy. Its `single_step_reason` is non-empty if the controller can only update everything at once.
+"Rollback" here means rolling out a former stable revision again.
 """
 
 import hashlib
@@ -154,17 +149,26 @@ def gate_ref_name(key: WorkloadKey, kind_abbreviation: str, gate: Gate) -> str:
     return f"{gate_ref_prefix(key, kind_abbreviation)}/{gate.attempt}-{gate.step}-{gate.effect[:8]}"
 
 
-def remaining_stages(kind: Kind, state: State, counts: Thresholds) -> tuple[Stage, ...]:
+def remaining_stages(
+    kind: Kind, state: State, counts: Thresholds, *, with_current: bool = False
+) -> tuple[Stage, ...]:
     """Return the stages (steps with their partitions) after the published step.
 
-    Scaling changes their partitions, but not which step is published.
+    Scaling changes their partitions, but not which step is published. `with_current` includes that step,
+    which may be only partly reached.
     """
     steps = rollout_steps(kind, state)
     names = [step.name for step in steps]
-    current_index = names.index(state.published.step) if state.published.step in names else -1
-    return tuple(
-        stage for stage in build_stages(steps, counts) if names.index(stage.step.name) > current_index
-    )
+    first = 0
+    if state.published.step in names:
+        first = names.index(state.published.step) + (0 if with_current else 1)
+    return tuple(stage for stage in build_stages(steps, counts) if names.index(stage.step.name) >= first)
+
+
+def step_partitions(kind: Kind, state: State, bounds: ReplicaBounds) -> dict[str, Thresholds]:
+    """Return the partition of every step by name, within the bounds."""
+    stages = build_stages(rollout_steps(kind, state), bounds.counts)
+    return {stage.step.name: bounds.clamp(stage.partition) for stage in stages}
 
 
 def current_step(kind: Kind, state: State) -> Step | None:

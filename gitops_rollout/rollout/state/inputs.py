@@ -3,10 +3,6 @@
 A decision may depend only on the values defined here. `PlanInput` bundles the source's view of a workload
 (`Desired`), an optional user `Command`, the cluster observation and the time. `PublishedState` is the
 workload's folder on the output branch, which is the branch that Argo CD or Flux applies.
-
-Terms:
-
-- rollback: here the command that rolls out a former stable revision again, as opposed to `abort`.
 """
 
 from collections.abc import Callable, Mapping
@@ -210,6 +206,12 @@ class PublishedState:
             not self.recovery_reason and not self.stale_files and self.file.files == self.last_written.files
         )
         return same and self.file.fence.digest == folder_digest(self.file.files)
+
+    @property
+    def edited_files(self) -> set[str]:
+        """Return the paths of the files that have changed since the service's last commit."""
+        before, after = self.last_written.files, self.file.files
+        return {path for path in before.keys() | after.keys() if before.get(path) != after.get(path)}
 
 
 @dataclass(frozen=True, slots=True)

@@ -8,12 +8,7 @@ A ModelServing is measured on its changed roles. Beside roles with accelerators,
 a proxy. A graph is measured on its frontends or, if it is updated in place and they are unchanged, on its
 changed workers. The presets `itl` and `truncated` skip prefill.
 
-Terms:
-
-- router-only graph: a graph that runs just the components in `holds`, and uses the workers of the graph named
-  in `workers`.
-- `revision.injection`: the revision labels that the service adds to each component's pods. A component with
-  the same labels in both revisions has the same pods.
+A component with the same injected labels in both revisions has the same pods.
 """
 
 from collections.abc import Iterable, Iterator

@@ -9,9 +9,9 @@ from gitops_rollout.api.workload import Thresholds
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.revision.history import History
 from gitops_rollout.revision.record import Revision
-from gitops_rollout.rollout.state.gate import Gate, rollout_steps
+from gitops_rollout.rollout.state.gate import Gate, rollout_steps, step_partitions
 from gitops_rollout.rollout.state.model import State
-from gitops_rollout.rollout.state.partition_math import ReplicaBounds, build_stages, is_at_or_below
+from gitops_rollout.rollout.state.partition_math import ReplicaBounds, is_at_or_below
 from gitops_rollout.rollout.strategies.in_place import partitions
 from gitops_rollout.rollout.strategies.parallel import sizing
 from gitops_rollout.rollout.traffic import routing
@@ -78,12 +78,8 @@ def step_reached(kind: Kind, state: State, bounds: ReplicaBounds, gate: Gate) ->
     For example, the old candidate had 1 of 8 replicas, and the first step is 25%. Its successor's first gate
     takes over that one replica, so no step is reached.
     """
-    steps, partition = rollout_steps(kind, state), gate.partition or {}
-    names = [step.name for step in steps]
-    reached = [
-        stage.step.name
-        for stage in build_stages(steps, bounds.counts)
-        if names.index(stage.step.name) <= names.index(gate.step)
-        and is_at_or_below(partition, bounds.clamp(stage.partition))
-    ]
-    return reached[-1] if reached else None
+    names = [step.name for step in rollout_steps(kind, state)]
+    for name, partition in reversed(step_partitions(kind, state, bounds).items()):
+        if names.index(name) <= names.index(gate.step) and is_at_or_below(gate.partition or {}, partition):
+            return name
+    return None

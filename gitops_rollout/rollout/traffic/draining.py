@@ -6,17 +6,11 @@ replaces it.
 There are up to two waits. If stable is too small for all traffic, it is scaled up first, and traffic waits
 for at most `timeouts.rollback`. After traffic has moved, the candidate drains for at most `timeouts.drain`. A
 merged gate or an observation ends a wait early. Otherwise the deadline ends it, with a warning, so a rollback
-never depends on an approval. `since.drain` holds the start of the current wait.
+never depends on an approval. `since.drain` holds the start of the current wait, and `RESTORING_STEP` marks
+the first.
 
 A deadline stands in for missing knowledge, and does not override what the cluster shows: it neither removes
 pods while the live route is not the published one, nor sends traffic to a stable without ready pods.
-
-Terms:
-
-- Bound: if routers are managed, a revision is bound while the router policy lets its routers serve requests.
-- `state.published`: what the output branch gives the candidate. That is `weight` (percent of the route),
-  `header` (requests with the canary header) or, without a route, `split` (percent, by replica counts). Its
-  `step` doubles as a flag: `RESTORING_STEP` marks the first wait, since both waits use `since.drain`.
 """
 
 from dataclasses import replace

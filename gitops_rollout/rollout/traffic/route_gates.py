@@ -6,12 +6,6 @@ route is the one that the policy asks for.
 
 Under the parallel strategy, a merge itself neither moves traffic nor shrinks stable. The service does both
 afterwards, in separate commits.
-
-Terms:
-
-- `routed.stage`: `beside` while the user's own route still exists, then `alone`, and `leaving` once the
-  generated route is being removed.
-- `allows`: a gate's summary of the change that it approves.
 """
 
 import hashlib
@@ -20,7 +14,6 @@ from dataclasses import replace
 from gitops_rollout.api.json_values import Object
 from gitops_rollout.api.policy.gateway import Gateway, Traffic
 from gitops_rollout.api.policy.policy import Step
-from gitops_rollout.api.workload import Thresholds
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.revision.history import History
 from gitops_rollout.rollout.state.external_checks import needs_header
@@ -121,20 +114,10 @@ def step_traffic_gate(kind: Kind, history: History, state: State, step: Step) ->
 
 
 def _build_traffic_gate(kind: Kind, history: History, state: State, step: Step, traffic: Traffic) -> Gate:
-    revision = history[state.offered or ""]
-    counts: Thresholds = dict(kind.counts(state.accepted.controls))
+    gate = build_approval_gate(kind, history, state, f"{step.name}{TRAFFIC_SUFFIX}")
+    counts = dict(kind.counts(state.accepted.controls))
     allows: Object = {**({"header": True} if traffic.header else {}), "weight": traffic.weight}
-    return Gate(
-        f"{step.name}{TRAFFIC_SUFFIX}",
-        state.attempt,
-        revision.id,
-        revision.digest,
-        allows,
-        None,  # no partition: the merge itself changes no workload file
-        counts,
-        traffic.header,
-        traffic.weight,
-    )
+    return replace(gate, allows=allows, counts=counts, header=traffic.header, weight=traffic.weight)
 
 
 def last_replicas_gate(history: History, state: State, bounds: ReplicaBounds) -> Gate | None:

@@ -7,11 +7,6 @@ to run the candidate, so that it never overloads them.
 The module also has the accessors for a workload's route configuration and pools (the backends of its
 revisions). The published route is the one on the output branch, and the wanted route is the one in the last
 valid policy.
-
-Other terms:
-
-- Router policy: which workers the routers of each revision may choose. A binding is one revision's entry. A
-  contract is the user's declaration that routers and workers of different revisions are compatible.
 """
 
 from collections.abc import Collection
@@ -22,6 +17,7 @@ from gitops_rollout.api.policy.gateway import Gateway, Traffic
 from gitops_rollout.api.policy.strategy import is_parallel
 from gitops_rollout.api.workload import WHOLE, Thresholds, WorkloadKey
 from gitops_rollout.kinds.protocol import Kind
+from gitops_rollout.kinds.revision.diff import changed_keys
 from gitops_rollout.revision.history import History
 from gitops_rollout.revision.record import Revision
 from gitops_rollout.rollout.state.model import State
@@ -33,7 +29,6 @@ from gitops_rollout.rollout.state.router_bindings import (
 from gitops_rollout.rollout.strategies.parallel import sizing
 from gitops_rollout.rollout.strategies.traits import strategy_traits
 from gitops_rollout.rollout.traffic.model_servers import adjust_wanted_route
-from gitops_rollout.semantics.canonical import forms_equal
 from gitops_rollout.traffic.pools import NoPool, Pool, build_pool, pools_overlap
 
 RESTORING_STEP = "(restored)"
@@ -194,15 +189,13 @@ def limit_traffic(kind: Kind, history: History, state: State, traffic: Traffic) 
     """Limit a step's traffic to what the candidate's published replicas can carry."""
     if strategy_traits(kind).object_per_revision:
         limit = sizing.max_candidate_share(kind, history, state, state.partition or {})
-        return Traffic(traffic.header and limit > 0, _at_most(traffic.weight, limit))
-    splits, floors = component_splits(kind, history, state), kind.floors(state.accepted.controls)
-    limit = min(split.weight_limit(traffic, floors.get(name, 0)) for name, split in splits.items())
-    candidate_runs = all(split.candidate > 0 for split in splits.values())
-    return Traffic(traffic.header and candidate_runs, _at_most(traffic.weight, limit))
-
-
-def _at_most(weight: int | None, limit: int) -> int:
-    return limit if weight is None else min(weight, limit)
+        candidate_runs = limit > 0
+    else:
+        splits, floors = component_splits(kind, history, state), kind.floors(state.accepted.controls)
+        limit = min(split.weight_limit(traffic, floors.get(name, 0)) for name, split in splits.items())
+        candidate_runs = all(split.candidate > 0 for split in splits.values())
+    weight = limit if traffic.weight is None else min(traffic.weight, limit)
+    return Traffic(traffic.header and candidate_runs, weight)
 
 
 def object_name(state: State, revision: str | None) -> str:
@@ -300,29 +293,21 @@ _OTHER_ROLES_CHANGED = (
     "under RoleRollingUpdate, traffic can be split only if {} is the only role that changes: change one "
     "role at a time, use ServingGroupRollingUpdate, or detach the route first"
 )
-"""Refusal: under RoleRollingUpdate, the change is not limited to the route's role, or leaves it out."""
 _OVERLAP = "the pods of {} and {} carry the same labels, so no pool can separate them"
-"""Refusal: the pools of the two revisions would select the same pods."""
 _SINGLE_REPLICA = "one replica cannot be split: scale it to 2 for the rollout, or detach the route first"
-"""Refusal under Ordinals: the route's target has only one replica."""
 _SINGLE_REPLICA_OF = (
     "one replica of {} cannot serve both revisions: scale it to 2 for the rollout, or detach the route first"
 )
-"""Refusal under InPlace: a component that limits the traffic has only one replica."""
 _NO_CONTRACT = (
     "its routers would send requests to workers of an earlier revision: declare a contract under "
     "`compatibility`, or change those workers, too"
 )
-"""Refusal under InPlace: new routers would use older workers without a contract."""
 _COMPONENT_UNCHANGED = (
     "{} is the same in both revisions, so traffic cannot be split: change it, too, or detach the route first"
 )
-"""Refusal under InPlace: the route's target is the same in both revisions."""
 
 
 def changed_components(kind: Kind, old: Object, new: Object) -> set[str]:
     """Return the components of `new` that differ from `old`."""
-    before, after = kind.components(old), kind.components(new)
-    return {
-        name for name, canonical_form in after.items() if not forms_equal(before.get(name), canonical_form)
-    }
+    after = kind.components(new)
+    return after.keys() & changed_keys(kind.components(old), after)

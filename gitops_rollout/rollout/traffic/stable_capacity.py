@@ -37,8 +37,8 @@ def restore_replicas(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
 
 def continue_restoring(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
     """Begin to return replicas to stable once the step that `restore_replicas` stopped has come to rest."""
-    traits, observation = strategy_traits(inputs.kind), inputs.observation
-    if traits.object_per_revision or traits.is_in_place or observation.is_replacing:
+    observation = inputs.observation
+    if not strategy_traits(inputs.kind).rolls_back_by_template or observation.is_replacing:
         return builder
     splits = routing.component_splits(inputs.kind, builder.history, builder.state)
     has_enough = observation.answer_to(Fact(FactType.ROUTABLE, builder.state.stable)) is Answer.YES

@@ -1,6 +1,6 @@
 """Validate and run user commands: decline, abort, retry, rollback, resume, promote, import-history, check.
 
-Each command has a validator and a handler, listed in the two tables at the end. A command either runs
+Each command has a validator and a handler, listed in the table at the end. A command either runs
 completely or is refused with a message that suggests an alternative. Most commands act on the offered
 revision.
 """
@@ -24,15 +24,18 @@ from gitops_rollout.rollout.state.model import Rejected
 
 def run_command(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
     """Run the user's command, which `why_impossible` has already accepted, and act on new verdicts."""
-    builder = (
-        builder if inputs.command is None else _HANDLERS[inputs.command.kind](inputs, builder, inputs.command)
-    )
+    if inputs.command is not None:
+        _, run = _COMMANDS[inputs.command.kind]
+        builder = run(inputs, builder, inputs.command)
     return verdicts.roll_back_on_failure(verdicts.record_probe_results(inputs, builder))
 
 
 def why_impossible(inputs: PlanInput, builder: PlanBuilder) -> str:
     """Explain why the command cannot run now, and what to do instead. Return "" if it can."""
-    return "" if inputs.command is None else _VALIDATORS[inputs.command.kind](inputs, builder, inputs.command)
+    if inputs.command is None:
+        return ""
+    why_refused, _ = _COMMANDS[inputs.command.kind]
+    return why_refused(inputs, builder, inputs.command)
 
 
 def _decline(inputs: PlanInput, builder: PlanBuilder, _command: Command) -> PlanBuilder:
@@ -176,25 +179,15 @@ def _parse_legacy(inputs: PlanInput, builder: PlanBuilder) -> list[LegacyRevisio
     return [read_legacy_revision(inputs.kind, inputs.key, value, stable_text, uid) for value in objects]
 
 
-# The function that runs each command.
-_HANDLERS: Mapping[CommandKind, Callable[[PlanInput, PlanBuilder, Command], PlanBuilder]] = {
-    CommandKind.DECLINE: _decline,
-    CommandKind.ABORT: _abort,
-    CommandKind.RETRY: _retry,
-    CommandKind.ROLLBACK: rollback.hold_target,
-    CommandKind.RESUME: _resume,
-    CommandKind.PROMOTE: promote.promote,
-    CommandKind.IMPORT: _import_history,
-    CommandKind.CHECK: verdicts.record_verdict,
-}
-# The function that explains why each command is refused, or returns "".
-_VALIDATORS: Mapping[CommandKind, Callable[[PlanInput, PlanBuilder, Command], str]] = {
-    CommandKind.DECLINE: _why_not_decline,
-    CommandKind.ABORT: _why_not_abort,
-    CommandKind.RETRY: _why_not_retry,
-    CommandKind.ROLLBACK: rollback.why_refused,
-    CommandKind.RESUME: _why_not_resume,
-    CommandKind.PROMOTE: promote.why_refused,
-    CommandKind.IMPORT: _why_not_import,
-    CommandKind.CHECK: verdicts.why_refused,
+_Validator = Callable[[PlanInput, PlanBuilder, Command], str]
+_Handler = Callable[[PlanInput, PlanBuilder, Command], PlanBuilder]
+_COMMANDS: Mapping[CommandKind, tuple[_Validator, _Handler]] = {
+    CommandKind.DECLINE: (_why_not_decline, _decline),
+    CommandKind.ABORT: (_why_not_abort, _abort),
+    CommandKind.RETRY: (_why_not_retry, _retry),
+    CommandKind.ROLLBACK: (rollback.why_refused, rollback.hold_target),
+    CommandKind.RESUME: (_why_not_resume, _resume),
+    CommandKind.PROMOTE: (promote.why_refused, promote.promote),
+    CommandKind.IMPORT: (_why_not_import, _import_history),
+    CommandKind.CHECK: (verdicts.why_refused, verdicts.record_verdict),
 }

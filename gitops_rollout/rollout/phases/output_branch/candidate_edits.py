@@ -5,9 +5,6 @@ stable. Any commit may already have been applied, so it cannot simply be ignored
 - A lower partition or a larger candidate counts as approval of the first step that allows it.
 - Restoring stable's template or raising the partition is an emergency stop, and counts as an abort.
 - Every other edit is reverted.
-
-Terms:
-- `recovery_reason`: set if the state had to be recovered from an earlier commit.
 """
 
 from dataclasses import replace
@@ -15,6 +12,7 @@ from dataclasses import replace
 from gitops_rollout.api.json_values import Json, Object, at
 from gitops_rollout.api.workload import Thresholds
 from gitops_rollout.kinds.autoscalers.counts import observed_counts
+from gitops_rollout.kinds.rendering.metadata import OUR_PREFIX
 from gitops_rollout.rollout.state import gate as gates
 from gitops_rollout.rollout.state.builder import PlanBuilder, end_attempt
 from gitops_rollout.rollout.state.inputs import PlanInput, PublishedState
@@ -119,7 +117,7 @@ def _accept_lowered_partition(
     state, current = builder.state, builder.state.partition or {}
     if builder.rolling_back or state.offered != state.candidate or not is_lower(partition, current):
         return builder
-    if not _has_same_pods(inputs, builder, manifest, (state.candidate, controls)):
+    if _pod_fields(manifest) != _render_pods(inputs, builder, state.candidate, controls):
         return builder
     return _approve_skipped_step(inputs, builder, lowest_partition(current, partition))
 
@@ -132,14 +130,8 @@ def _approve_skipped_step(inputs: PlanInput, builder: PlanBuilder, partition: Th
     """
     state = builder.state
     bounds = replica_bounds(inputs.kind, builder.history, state)
-    matching_stage = next(
-        (
-            stage
-            for stage in gates.remaining_stages(inputs.kind, state, bounds.counts)
-            if is_at_or_below(stage.partition, partition)
-        ),
-        None,
-    )
+    stages = gates.remaining_stages(inputs.kind, state, bounds.counts)
+    matching_stage = next((stage for stage in stages if is_at_or_below(stage.partition, partition)), None)
     builder = builder.with_partition(partition, lowest_partition(state.lowest_partition, partition))
     if matching_stage is None:
         return builder
@@ -157,16 +149,6 @@ _POD_PATHS = (("spec", "template"), ("spec", "components"), ("spec", "services")
 """The fields that define pods, across all workload kinds."""
 
 
-def _has_same_pods(
-    inputs: PlanInput,
-    builder: PlanBuilder,
-    manifest: Object,
-    revision_and_controls: tuple[str | None, Object],
-) -> bool:
-    """Return whether an object defines exactly the pods of the given revision and controls."""
-    return _pod_fields(manifest) == _pod_fields(_render(inputs, builder, revision_and_controls))
-
-
 def matches_revision(
     inputs: PlanInput,
     builder: PlanBuilder,
@@ -178,18 +160,14 @@ def matches_revision(
     The service's labels are ignored: a user who reverts an image by hand leaves the other revision's labels
     in place.
     """
-    return _strip_labels(_pod_fields(manifest)) == _strip_labels(
-        _pod_fields(_render(inputs, builder, revision_and_controls))
-    )
+    expected = _render_pods(inputs, builder, *revision_and_controls)
+    return _strip_labels(_pod_fields(manifest)) == _strip_labels(expected)
 
 
-def _render(
-    inputs: PlanInput, builder: PlanBuilder, revision_and_controls: tuple[str | None, Object]
-) -> Object:
-    revision_id, controls = revision_and_controls
+def _render_pods(inputs: PlanInput, builder: PlanBuilder, revision_id: str | None, controls: Object) -> Json:
     revision = builder.history[revision_id or ""]
     graph = builder.state.graph(revision.id) or Graph("", revision.id)
-    return graphs.render_graph(inputs.kind, inputs.key.namespace, revision, controls, graph)
+    return _pod_fields(graphs.render_graph(inputs.kind, inputs.key.namespace, revision, controls, graph))
 
 
 def _pod_fields(manifest: Object) -> Json:
@@ -202,13 +180,8 @@ def _strip_labels(value: Json) -> Json:
         return [_strip_labels(item) for item in value]
     if not isinstance(value, dict):
         return value
-    stripped = {
-        name: _strip_labels(part) for name, part in value.items() if not name.startswith(_LABEL_PREFIX)
-    }
+    stripped = {name: _strip_labels(part) for name, part in value.items() if not name.startswith(OUR_PREFIX)}
     return {name: part for name, part in stripped.items() if part != {} or value[name] == {}}
-
-
-_LABEL_PREFIX = "gitops-rollout.io/"
 
 
 def _restrict(partition: Thresholds, components: set[str]) -> Thresholds:

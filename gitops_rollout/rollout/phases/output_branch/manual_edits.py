@@ -12,12 +12,11 @@ others committed, newest first.
 from collections.abc import Iterator
 from dataclasses import replace
 
-from gitops_rollout.api.json_values import Object
 from gitops_rollout.documents.single_document import load_single_or_none
 from gitops_rollout.kinds.registry import workload_ref
 from gitops_rollout.kinds.revision.diff import diff_leaves
 from gitops_rollout.kinds.revision.references import rename_config_maps
-from gitops_rollout.revision.record import Revision, copy_names
+from gitops_rollout.revision.record import copy_names
 from gitops_rollout.rollout.phases import due_gate
 from gitops_rollout.rollout.phases.commands import dispatch
 from gitops_rollout.rollout.phases.output_branch.candidate_edits import matches_revision
@@ -80,20 +79,13 @@ def _restored_former_stable(inputs: PlanInput, published: PublishedState, builde
         or matches_revision(inputs, builder, edited, (state.stable, controls))
     ):
         return ""
-    known = (former for name in state.stables if (former := builder.history.get(name)) is not None)
-    matching = (
-        former.id
-        for former in known
-        if matches_revision(inputs, builder, _with_copies(inputs, edited, former), (former.id, controls))
-    )
-    revision = next(matching, "")
-    with_command = replace(inputs, command=Command(CommandKind.ROLLBACK, revision=revision))
-    return revision if revision and not dispatch.why_impossible(with_command, builder) else ""
-
-
-def _with_copies(inputs: PlanInput, edited: Object, former: Revision) -> Object:
-    """Point an object at a revision's copies: it may date from when that revision used the plain names."""
-    return rename_config_maps(edited, inputs.key.namespace, copy_names(former.config_maps))
+    for former in filter(None, map(builder.history.get, state.stables)):
+        # The object may date from when that revision used the plain names of its ConfigMaps.
+        renamed = rename_config_maps(edited, inputs.key.namespace, copy_names(former.config_maps))
+        if matches_revision(inputs, builder, renamed, (former.id, controls)):
+            with_command = replace(inputs, command=Command(CommandKind.ROLLBACK, revision=former.id))
+            return "" if dispatch.why_impossible(with_command, builder) else former.id
+    return ""
 
 
 def _accept_manual_rollback(inputs: PlanInput, builder: PlanBuilder, revision: str) -> PlanBuilder:
@@ -115,9 +107,7 @@ def _accept_manual_rollback(inputs: PlanInput, builder: PlanBuilder, revision: s
 def _describe_edits(published: PublishedState) -> Iterator[str]:
     """Yield each edited file, with the paths of its first few changed fields."""
     before, after = published.last_written.files, published.file.files
-    for path in sorted(before.keys() | after.keys()):
-        if before.get(path) == after.get(path):
-            continue
+    for path in sorted(published.edited_files):
         changes = diff_leaves(
             load_single_or_none(before.get(path, b"")), load_single_or_none(after.get(path, b"")), ""
         )

@@ -4,17 +4,8 @@ An approval is read from the content of the rollout file, not from the shape of 
 squash, a rebase and a cherry-pick are equivalent. It is valid only if it matches the gate that the recorded
 state calls for and is based on the service's last commit. `take_gate` applies a gate, and is also used for
 gates that are taken automatically or by command.
-
-Terms:
-- Fence: a line of the rollout file, a sequence number and a digest, that changes with every commit and gate.
-  An approval's `base` is the fence that its gate was built on.
-- `published.file` is the rollout file with any merge since, and `published.last_written` the one that the
-  service last committed.
-- `State.routed`: the published route. `terms` is its configuration, and `retiring` lists InferencePools that
-  are about to be deleted.
 """
 
-from collections.abc import Callable
 from dataclasses import replace
 from enum import StrEnum
 
@@ -59,7 +50,7 @@ def apply_merges(inputs: PublishedPlanInput, builder: PlanBuilder) -> PlanBuilde
     # Router policy changes are never opened as gates, so no merge can approve one.
     due = None if is_router_change(due) else due
     merge = classify_merge(inputs.kind, published, builder, due)
-    if merge is MergeOutcome.FRESH and _deleted_files_were_edited(inputs, published, due):
+    if merge is MergeOutcome.FRESH and due and _deleted_files_were_edited(inputs, published, due):
         merge = MergeOutcome.VOID
     strategy = strategy_of(inputs.kind)
     why_withheld = strategy.withheld(inputs.observation, builder.state, due)
@@ -84,8 +75,6 @@ def apply_merges(inputs: PublishedPlanInput, builder: PlanBuilder) -> PlanBuilde
                 "the merged gate was already closed or replaced, so it approves nothing; see "
                 "`gitops-rollout gate list`",
             )
-        case _:
-            pass
     # Edits that arrive with an outdated gate, a revert or a damaged rollout file never count as approval.
     trusted = merge in {MergeOutcome.UNTOUCHED, MergeOutcome.FRESH} and not published.recovery_reason
     # Nor do they unless the cluster is known to honour the partition field (`kept`).
@@ -93,7 +82,7 @@ def apply_merges(inputs: PublishedPlanInput, builder: PlanBuilder) -> PlanBuilde
     return candidate_edits.handle_candidate_edits(inputs, published, builder, trusted=trusted)
 
 
-def _deleted_files_were_edited(inputs: PlanInput, published: PublishedState, due: gates.Gate | None) -> bool:
+def _deleted_files_were_edited(inputs: PlanInput, published: PublishedState, due: gates.Gate) -> bool:
     """Return whether a gate that deletes objects was merged together with changes to their files.
 
     No gate changes the files of the objects that it deletes. Such a change may have restored their prune
@@ -101,24 +90,11 @@ def _deleted_files_were_edited(inputs: PlanInput, published: PublishedState, due
     """
     deleting_gates = {gates.UNPROTECTED, *(() if strategy_of(inputs.kind).one_object else {gates.COMPLETE})}
     routed = published.last_written.state.routed
-    rows = (  # whether the gate deletes objects, and the path prefix of their files
-        (due is not None and due.step in deleting_gates, ""),
-        (due is not None and routed is not None and bool(routed.retiring or routed.removed), "traffic/"),
-    )
-    return any(removes and _files_changed(published, prefix) for removes, prefix in rows)
-
-
-def _files_changed(published: PublishedState, prefix: str) -> bool:
-    """Return whether a file whose path starts with `prefix` has changed since the service's last commit."""
-    before, after = (
-        {
-            path: raw
-            for path, raw in version.files.items()
-            if path.startswith(prefix) and path != rollout_file.NAME
-        }
-        for version in (published.last_written, published.file)
-    )
-    return before != after
+    edited = published.edited_files - {rollout_file.NAME}
+    if due.step in deleting_gates:
+        return bool(edited)
+    deletes_pools = routed is not None and bool(routed.retiring or routed.removed)
+    return deletes_pools and any(path.startswith("traffic/") for path in edited)
 
 
 def classify_merge(
@@ -131,74 +107,41 @@ def classify_merge(
     approval, fence = published.file.approved, published.file.fence
     if approval == published.last_written.approved and fence == published.last_written.fence:
         return MergeOutcome.UNTOUCHED
-    if (
-        approval is not None
-        and due is not None
-        and due.matches_approval(approval)
-        and _follows_last_commit(published, builder, approval)
-    ):
-        return MergeOutcome.FRESH
-    return (
-        MergeOutcome.WITHDRAWN
-        if reverted_approvals.is_approval_reverted(kind, builder, approval)
-        else MergeOutcome.VOID
-    )
-
-
-def _follows_last_commit(published: PublishedState, builder: PlanBuilder, approval: Approval) -> bool:
-    """Return whether the approval directly follows the service's last commit."""
-    return (approval.base, published.file.fence.seq) == (
-        str(published.last_written.fence),
-        builder.state.seq + 1,
-    )
+    if approval is not None and due is not None and due.matches_approval(approval):
+        is_on_last_commit = approval.base == str(published.last_written.fence)
+        if is_on_last_commit and fence.seq == builder.state.seq + 1:
+            return MergeOutcome.FRESH
+    if reverted_approvals.is_approval_reverted(kind, builder, approval):
+        return MergeOutcome.WITHDRAWN
+    return MergeOutcome.VOID
 
 
 def take_gate(inputs: PlanInput, builder: PlanBuilder, gate: gates.Gate, approval: Approval) -> PlanBuilder:
     """Record an approval and apply its gate to the state."""
     builder = replace(builder, approved=approval)
-    return _handler_for(builder, gate)(inputs, builder, gate)
+    # `unprotected` deletes whatever has lost its prune protection: the workload during a deletion, and
+    # otherwise the route.
+    deletes_route = gate.step == gates.UNPROTECTED and builder.state.withdraw is None
+    if deletes_route or gate.step in (gates.ATTACH, gates.TAKE_OVER, gates.DETACH):
+        builder = _apply_route_gate(builder, gate)
+    elif gate.step == gates.REPLICAS:
+        builder = replica_ownership.release_counts(inputs.kind, builder)
+    elif gate.stable_replicas is not None:
+        builder = strategy_of(inputs.kind).stable_shrinks(inputs, builder, gate)
+    elif gate.step == gates.TRAFFIC_TO_STABLE:
+        builder = draining.remove_candidate_traffic(inputs, builder)
+    elif gate.step == gates.DRAINED and gate.partition is None:
+        builder = draining.end_wait(builder)
+    elif gate.step in (gates.COMPLETE, gates.DELETE, gates.UNPROTECTED):
+        builder = _apply_workload_gate(inputs, builder, gate)
+    elif gate.partition is None:
+        builder = _apply_traffic_gate(inputs, builder, gate)
+    else:
+        builder = _apply_step_gate(inputs, builder, gate)
+    return builder
 
 
-def _handler_for(
-    builder: PlanBuilder, gate: gates.Gate
-) -> Callable[[PlanInput, PlanBuilder, gates.Gate], PlanBuilder]:
-    """Return the function that applies a gate. The first matching row wins."""
-    route_gates = {gates.ATTACH, gates.TAKE_OVER, gates.DETACH}
-    workload_gates = {gates.COMPLETE, gates.DELETE, gates.UNPROTECTED}
-    is_route_gate = gate.step in route_gates or (
-        gate.step == gates.UNPROTECTED and builder.state.withdraw is None
-    )
-    # Columns: the condition, and its handler. `unprotected` deletes whatever has lost its prune protection:
-    # the workload during a deletion, and otherwise the route. A gate that matches no row is a replica step.
-    rows = (
-        (is_route_gate, _apply_route_gate),
-        (gate.step == gates.REPLICAS, _release_replica_counts),
-        (gate.stable_replicas is not None, _shrink_stable),
-        (gate.step == gates.TRAFFIC_TO_STABLE, _return_traffic_to_stable),
-        (gate.step == gates.DRAINED and gate.partition is None, _end_drain),
-        (gate.step in workload_gates, _apply_workload_gate),
-        (gate.partition is None, _apply_traffic_gate),
-    )
-    return next((handler for matches, handler in rows if matches), _apply_step_gate)
-
-
-def _shrink_stable(inputs: PlanInput, builder: PlanBuilder, gate: gates.Gate) -> PlanBuilder:
-    return strategy_of(inputs.kind).stable_shrinks(inputs, builder, gate)
-
-
-def _release_replica_counts(inputs: PlanInput, builder: PlanBuilder, _gate: gates.Gate) -> PlanBuilder:
-    return replica_ownership.release_counts(inputs.kind, builder)
-
-
-def _return_traffic_to_stable(inputs: PlanInput, builder: PlanBuilder, _gate: gates.Gate) -> PlanBuilder:
-    return draining.remove_candidate_traffic(inputs, builder)
-
-
-def _end_drain(_inputs: PlanInput, builder: PlanBuilder, _gate: gates.Gate) -> PlanBuilder:
-    return draining.end_wait(builder)
-
-
-def _apply_route_gate(_inputs: PlanInput, builder: PlanBuilder, gate: gates.Gate) -> PlanBuilder:
+def _apply_route_gate(builder: PlanBuilder, gate: gates.Gate) -> PlanBuilder:
     """Apply a gate that attaches the route, lets it take over, detaches it or finally removes it.
 
     `routed.stage` is "beside" while the user's route that this one replaces still exists, "alone" otherwise,

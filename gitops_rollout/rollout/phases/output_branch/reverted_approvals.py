@@ -20,7 +20,7 @@ from gitops_rollout.rollout.state import gate as gates
 from gitops_rollout.rollout.state.builder import PlanBuilder
 from gitops_rollout.rollout.state.inputs import PlanInput
 from gitops_rollout.rollout.state.model import Approval
-from gitops_rollout.rollout.state.partition_math import build_stages, lowest_partition
+from gitops_rollout.rollout.state.partition_math import lowest_partition
 from gitops_rollout.rollout.strategies.bounds import replica_bounds
 from gitops_rollout.rollout.strategies.registry import strategy_of
 from gitops_rollout.rollout.traffic import draining, routing
@@ -28,20 +28,17 @@ from gitops_rollout.rollout.traffic import draining, routing
 
 def is_approval_reverted(kind: Kind, builder: PlanBuilder, approval: Approval | None) -> bool:
     """Return whether `approval` is absent or precedes the recorded approval in the same attempt."""
-    state, recorded = builder.state, builder.approved
-    if recorded is None or state.candidate is None or state.candidate != state.offered:
+    recorded = builder.approved
+    if recorded is None or not builder.rolling_out:
         return False
     recorded_position = _approval_position(kind, builder, recorded)
+    if recorded_position is None:
+        return False
     if approval is None:
-        return recorded_position is not None
+        return True
     position = _approval_position(kind, builder, approval)
     same_attempt = (approval.attempt, approval.digest) == (recorded.attempt, recorded.digest)
-    return (
-        same_attempt
-        and recorded_position is not None
-        and position is not None
-        and position < recorded_position
-    )
+    return same_attempt and position is not None and position < recorded_position
 
 
 def _approval_position(kind: Kind, builder: PlanBuilder, approval: Approval) -> tuple[int, int, int] | None:
@@ -74,21 +71,14 @@ def fall_back_to_approval(inputs: PlanInput, builder: PlanBuilder, approval: App
     target = bounds.initial_partition()
     step = approval.step.removesuffix(gates.TRAFFIC_SUFFIX) if approval is not None else None
     if step is not None:
-        reached = {
-            stage.step.name: stage.partition
-            for stage in build_stages(gates.rollout_steps(inputs.kind, builder.state), bounds.counts)
-        }
-        target = bounds.clamp(reached.get(step, target))
+        target = gates.step_partitions(inputs.kind, builder.state, bounds).get(step, bounds.clamp(target))
     current = builder.state.partition or target
     if not strategy_of(inputs.kind).one_object:
         return _fall_back_parallel(inputs, replace(builder, approved=approval), approval, step)
     # Under some controllers, raising a partition restarts pods. The partition then stays where it is.
-    cannot_raise = not inputs.kind.guarantees(builder.state.accepted.controls).can_raise_partition
-    raised = (
-        current
-        if cannot_raise
-        else {name: max(number, current.get(name, number)) for name, number in target.items()}
-    )
+    raised = current
+    if inputs.kind.guarantees(builder.state.accepted.controls).can_raise_partition:
+        raised = {name: max(number, current.get(name, number)) for name, number in target.items()}
     builder = replace(builder, approved=approval).with_partition(
         raised, lowest_partition(builder.state.lowest_partition, current)
     )

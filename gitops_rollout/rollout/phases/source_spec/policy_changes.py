@@ -67,11 +67,9 @@ def _keep_frozen_fields(old: Policy, new: Policy, approved_steps: Collection[str
         new = replace(new, release_groups=old.release_groups)
     # A changed ModelServer is accepted, because a revision that replaces the candidate may need it.
     gateway = model_servers.with_server_of(old.gateway, new.gateway)
-    if new.gateway != gateway:
-        return replace(new, gateway=gateway, steps=_frozen_steps(old, new), soak=old.soak)
-    if _keeps_steps(old, new, approved_steps):
+    if new.gateway == gateway and _keeps_steps(old, new, approved_steps):
         return new
-    return replace(new, steps=_frozen_steps(old, new), soak=old.soak)
+    return replace(new, gateway=gateway, steps=_frozen_steps(old, new), soak=old.soak)
 
 
 def _frozen_steps(old: Policy, new: Policy) -> tuple[Step, ...]:

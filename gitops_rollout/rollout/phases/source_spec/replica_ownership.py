@@ -10,13 +10,6 @@ is Dynamo's object through which an autoscaler scales one component.
 
 The gate `replicas` opens between rollouts, or before the first step of a parallel one with
 `replicasFrom: Cluster`.
-
-Terms:
-- `kind.written_counts`: the counts that the controls set explicitly, by component. The key `WHOLE` is the
-  workload's own `replicas`.
-- `kind.git_owned_counts`: the counts of a ModelServing's roles, which Git owns under any policy.
-- `State.graphs`: the workload objects, if each revision has its own. Each then has its own `released` list,
-  in place of `State.released`.
 """
 
 from dataclasses import replace
@@ -183,20 +176,12 @@ def release_counts(kind: Kind, builder: PlanBuilder) -> PlanBuilder:
         controls = kind.without_replicas(state.accepted.controls)
         builder = builder.with_state(accepted=replace(state.accepted, controls=controls))
     if not state.graphs:
-        return builder.with_state(released=_sorted_union(state.released, adapted))
-    holders = {name: graph_name_of(state, state.stable, name) for name in adapted}
-    graphs = [
-        replace(
-            graph,
-            released=_sorted_union(graph.released, {name for name in adapted if holders[name] == graph.name}),
-        )
-        for graph in state.graphs
-    ]
+        return builder.with_state(released=tuple(sorted({*state.released, *adapted})))
+    graphs = []
+    for graph in state.graphs:
+        own = {name for name in adapted if graph_name_of(state, state.stable, name) == graph.name}
+        graphs.append(replace(graph, released=tuple(sorted({*graph.released, *own}))))
     return builder.with_state(graphs=tuple(graphs))
-
-
-def _sorted_union(before: tuple[str, ...], more: frozenset[str] | set[str]) -> tuple[str, ...]:
-    return tuple(sorted({*before, *more}))
 
 
 def prune_released(kind: Kind, builder: PlanBuilder) -> PlanBuilder:

@@ -7,11 +7,6 @@ spec that equals stable again starts a rollback.
 
 Under strategy `Whole`, a new revision may arrive before the previous `complete` is merged. Its gate then
 shows what is still unconfirmed, and merging it confirms that the update has ended or may be interrupted.
-
-Terms:
-- `State.held`: the target of a `rollback` command. Held controls are unrelated: they are changes that have to
-  wait.
-- A revision's `text`: its fields, exactly as they are spelled.
 """
 
 from dataclasses import replace
@@ -21,6 +16,7 @@ from gitops_rollout.api.json_values import Json, Object
 from gitops_rollout.api.policy.policy import Deletion, OnNewRevision
 from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.api.workload import Spec
+from gitops_rollout.kinds.values import with_field, without
 from gitops_rollout.revision.history import add_revision_label, build_pod_labels, unused_revision_id
 from gitops_rollout.revision.record import Revision
 from gitops_rollout.revision.release_groups import add_release_group_label, group_by_component
@@ -181,32 +177,16 @@ def end_attempt_if_stable_wanted(inputs: PlanInput, builder: PlanBuilder, *, abo
 
 def _acceptable_controls(inputs: PlanInput, builder: PlanBuilder, spec: Spec) -> Object:
     """Return the source's controls without the changes that have to wait."""
-    if builder.state.candidate is None or _is_empty_rollback(inputs, builder):
-        controls = _with_retained_counts(inputs, builder, spec)
-        return (
-            _with_old_restart(builder.state.accepted.controls, controls)
-            if _source_was_rejected(builder.state)
-            else controls
-        )
-    # A candidate is running: keep the old value wherever the new one would let unapproved pods update.
-    return inputs.kind.hold_loosening(
-        builder.state.accepted.controls, _with_retained_counts(inputs, builder, spec)
-    )
-
-
-def _source_was_rejected(state: State) -> bool:
-    """Return whether the source still contains a revision that was aborted or failed."""
-    return state.rejected is not None and state.offered is None
-
-
-def _with_old_restart(old: Object, new: Object) -> Object:
-    """Keep the old `restart` request: the new one was meant for the rejected revision.
-
-    Example: one commit changes the image and requests a restart, and its rollout is aborted. Publishing the
-    request would restart stable's pods.
-    """
-    restart: Object = {"restart": old["restart"]} if "restart" in old else {}
-    return {**{name: value for name, value in new.items() if name != "restart"}, **restart}
+    state, controls = builder.state, _with_retained_counts(inputs, builder, spec)
+    old = state.accepted.controls
+    if state.candidate is not None and not _is_empty_rollback(inputs, builder):
+        # Keep the old value wherever the new one would let unapproved pods update.
+        return inputs.kind.hold_loosening(old, controls)
+    if state.rejected is not None and state.offered is None:
+        # One commit may have changed the image and requested a restart. After its rollout was aborted,
+        # publishing the request would restart stable's pods.
+        return with_field(without(controls, ("restart",)), "restart", old.get("restart"))
+    return controls
 
 
 def _is_empty_rollback(inputs: PlanInput, builder: PlanBuilder) -> bool:
@@ -230,8 +210,16 @@ def _with_retained_counts(inputs: PlanInput, builder: PlanBuilder, spec: Spec) -
 
 
 def offer_wanted_revision(inputs: PlanInput, builder: PlanBuilder, spec: Spec) -> PlanBuilder:
-    """Offer the wanted revision, or roll back if that revision is stable."""
-    builder, recorded = _find_wanted_revision(inputs, builder, spec)
+    """Offer the wanted revision, or roll back if that revision is stable.
+
+    The target of a `rollback` command is wanted until the source changes or the user runs `resume`.
+    """
+    held = builder.state.held
+    # `insteadOf` is the digest that the source had when the command was run.
+    if held is not None and held.insteadOf != builder.digest_of(inputs.kind, spec.text):
+        message = "the source wants another revision: the rollback ends"
+        builder, held = builder.with_state(held=None).note("HOLD_ENDED", message), None
+    recorded = builder.history.get(held.revision) if held else builder.find_recorded(inputs.kind, spec.text)
     return _move_towards(inputs, builder, recorded or build_revision(inputs, builder, spec))
 
 
@@ -254,18 +242,14 @@ def _move_towards(inputs: PlanInput, builder: PlanBuilder, wanted: Revision) -> 
         return builder
     if builder.rolling_back:
         return builder.note("WAITING_FOR_ROLLBACK", "the current rollback must end first")
-    waits, separate_objects = (
-        _has_to_wait(inputs, builder, state, wanted),
-        not strategy_of(inputs.kind).one_object,
-    )
+    if _has_to_wait(inputs, builder, state, wanted):
+        return builder.note("WAITING_FOR_ROLLOUT", "the new revision starts when this rollout has ended")
     # A candidate with its own object cannot be replaced in place, so it is rolled back first.
-    if separate_objects and state.candidate and not waits:
+    if state.candidate and not strategy_of(inputs.kind).one_object:
         message = (
             "the source wants another revision: the candidate drains first, then a gate opens for the new one"
         )
         return end_attempt(builder).note("DRAINS_FIRST", message)
-    if waits:
-        return builder.note("WAITING_FOR_ROLLOUT", "the new revision starts when this rollout has ended")
     return offer_revision(builder, wanted)
 
 
@@ -286,25 +270,6 @@ def _has_to_wait(inputs: PlanInput, builder: PlanBuilder, state: State, wanted: 
     commanded = state.held is not None and state.held.revision != state.offered
     waits = builder.policy.on_new_revision is OnNewRevision.WAIT and wanted.id not in state.stables
     return waits and rolling_out and not commanded and state.rejected is None
-
-
-def _find_wanted_revision(
-    inputs: PlanInput, builder: PlanBuilder, spec: Spec
-) -> tuple[PlanBuilder, Revision | None]:
-    """Find the wanted revision in the history: the source's, or the target of a `rollback` command.
-
-    The rollback target is held until the source changes or the user runs `resume`.
-    """
-    held = builder.state.held
-    if held is None:
-        return builder, builder.find_recorded(inputs.kind, spec.text)
-    # `insteadOf` is the digest that the source had when the command was run.
-    if held.insteadOf == builder.digest_of(inputs.kind, spec.text):
-        return builder, builder.history.get(held.revision)
-    builder = builder.with_state(held=None).note(
-        "HOLD_ENDED", "the source wants another revision: the rollback ends"
-    )
-    return builder, builder.find_recorded(inputs.kind, spec.text)
 
 
 def offer_revision(builder: PlanBuilder, revision: Revision) -> PlanBuilder:

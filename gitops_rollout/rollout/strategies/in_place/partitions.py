@@ -12,8 +12,8 @@ During an abort, `paused` is not published and no partition rises above its lowe
 then has less than half of any component, it first gets half of every component back.
 """
 
-from collections.abc import Iterator, Mapping
-from dataclasses import dataclass, replace
+from collections.abc import Iterator
+from dataclasses import replace
 
 from gitops_rollout.api.json_values import Object
 from gitops_rollout.api.policy.policy import Policy
@@ -26,7 +26,7 @@ from gitops_rollout.rollout.state.facts import ROLLOUT_FIELD_KEPT, Answer, Obser
 from gitops_rollout.rollout.state.gate import Gate
 from gitops_rollout.rollout.state.inputs import PlanInput
 from gitops_rollout.rollout.state.model import State
-from gitops_rollout.rollout.state.partition_math import ReplicaBounds, build_stages
+from gitops_rollout.rollout.state.partition_math import ReplicaBounds
 from gitops_rollout.rollout.strategies.parallel import sizing
 from gitops_rollout.rollout.transitions import ADVANCING, classify_gate
 
@@ -65,12 +65,9 @@ def controls_to_render(kind: Kind, state: State) -> Object:
 
 def why_gate_withheld(observation: Observation, state: State, gate: Gate | None) -> str:
     """Explain why an advancing gate must not take effect while `spec.rollout` is unconfirmed, else ""."""
-    advances = gate is not None and classify_gate(state, gate) in ADVANCING
-    return (
-        FIELD_NOT_KEPT_MESSAGE.format(state.offered)
-        if advances and not is_rollout_field_kept(observation)
-        else ""
-    )
+    if gate is None or classify_gate(state, gate) not in ADVANCING or is_rollout_field_kept(observation):
+        return ""
+    return FIELD_NOT_KEPT_MESSAGE.format(state.offered)
 
 
 def add_in_place_notes(inputs: PlanInput, builder: PlanBuilder, bounds: ReplicaBounds) -> PlanBuilder:
@@ -146,13 +143,38 @@ def rescale_partitions(
     """
     state, partition = builder.state, builder.state.partition or {}
     step = state.published.step or ""
-    old_step_partition, new_step_partition = (
-        _step_partitions(kind, state, bounds).get(step, {}) for bounds in (before, after)
+    old_step, new_step = (
+        gates.step_partitions(kind, state, replace(bounds, paused={})).get(step, {})
+        for bounds in (before, after)
     )
-    change = _Rescale(
-        before, after, old_step_partition, new_step_partition, gates.everything_approved(kind, state)
-    )
-    adjusted = {name: change.partition(name, number) for name, number in partition.items()}
+    is_last_step = gates.everything_approved(kind, state)
+
+    def rescale(name: str, current: int) -> int:
+        count = after.counts.get(name)
+        if count is None:
+            return current
+        old_count, floor = before.counts.get(name, count), after.floors.get(name, 0)
+        if not is_last_step:
+            # Lowering the floor in the source is not an approval, so the old floor still counts, up to the
+            # new replica count.
+            floor = max(floor, min(before.floors.get(name, 0), count))
+        elif current == 0:
+            return floor  # fully updated, so added replicas run the candidate
+
+        has_reached_step = current == old_step.get(name) or old_count == 0
+        if has_reached_step and name in new_step and name not in after.paused:
+            step_partition = max(new_step[name], floor)
+            # After scaling, or at the last step, the step's partition applies. Otherwise only the floor can
+            # have changed: the partition may rise with it, but lowering it needs a gate.
+            return step_partition if is_last_step or count != old_count else max(current, step_partition)
+        if count == old_count:
+            return max(current, floor)
+        # Paused or between two steps: the candidate keeps its count, and stable absorbs the change. 2 on
+        # stable and 2 on the candidate become 6 and 2 when scaled to 8, and 1 and 1 when scaled to 2.
+        old_candidate, max_candidate = max(0, old_count - current), max(0, count - min(current, 1))
+        return max(count - min(old_candidate, max_candidate), floor)
+
+    adjusted = {name: rescale(name, number) for name, number in partition.items()}
     raised = [
         f"{name} {partition[name]} → {number} of {after.counts[name]}"
         for name, number in sorted(adjusted.items())
@@ -161,65 +183,3 @@ def rescale_partitions(
     if raised:
         builder = builder.note("PARTITION_RAISED", _RAISED.format(", ".join(raised)))
     return builder.with_partition(adjusted, state.lowest_partition or adjusted)
-
-
-def _step_partitions(kind: Kind, state: State, bounds: ReplicaBounds) -> Mapping[str, Thresholds]:
-    """Return the partition of every step by name, ignoring pauses."""
-    bounds = replace(bounds, paused={})
-    return {
-        stage.step.name: bounds.clamp(stage.partition)
-        for stage in build_stages(gates.rollout_steps(kind, state), bounds.counts)
-    }
-
-
-@dataclass(frozen=True, slots=True)
-class _Rescale:
-    """A change of replica counts or floors during a rollout."""
-
-    before: ReplicaBounds
-    after: ReplicaBounds
-    old_step_partition: Thresholds
-    """The current step's partition before the change."""
-    new_step_partition: Thresholds
-    """The current step's partition after the change."""
-    is_last_step: bool
-    """Whether the current step is the last one."""
-
-    def partition(self, name: str, current: int) -> int:
-        """Return the new partition of a component whose partition is `current`."""
-        count = self.after.counts.get(name)
-        if count is None:
-            return current
-        old_count = self.before.counts.get(name, count)
-        floor = self.after.floors.get(name, 0)
-        if not self.is_last_step:
-            # Lowering the floor in the source is not an approval, so the old floor still counts, up to the
-            # new replica count.
-            floor = max(floor, min(self.before.floors.get(name, 0), count))
-        elif current == 0:
-            return floor  # fully updated, so added replicas run the candidate
-        if self._is_at_step(name, current, old_count):
-            step_partition = max(self.new_step_partition[name], floor)
-            # After scaling, or at the last step, the step's partition applies. Otherwise only the floor can
-            # have changed: the partition may rise with it, but lowering it needs a gate.
-            return step_partition if self.is_last_step or count != old_count else max(current, step_partition)
-        # Paused or between two steps: the candidate keeps its count, and stable absorbs the change.
-        return max(
-            current if count == old_count else self._stable_remainder(current, old_count, count), floor
-        )
-
-    def _is_at_step(self, name: str, current: int, old_count: int) -> bool:
-        """Return whether a component had reached the current step. One that had no replicas counts too."""
-        follows_steps = name in self.new_step_partition and name not in self.after.paused
-        return follows_steps and (current == self.old_step_partition.get(name) or old_count == 0)
-
-    @staticmethod
-    def _stable_remainder(old_stable: int, old_count: int, count: int) -> int:
-        """Return stable's replicas if the candidate keeps its count, but at least one if stable had any.
-
-        For example, 2 on stable and 2 on the candidate become 6 and 2 when scaled to 8, and 1 and 1 when
-        scaled to 2.
-        """
-        min_stable = min(old_stable, 1)
-        old_candidate, max_candidate = max(0, old_count - old_stable), max(0, count - min_stable)
-        return count - min(old_candidate, max_candidate)

@@ -110,7 +110,8 @@ class OrdinalGates:
     def _following_gate(self) -> Gate | None:
         """Return the gate after the current step, or `complete` once every replica is updated."""
         bounds, current = self.bounds, self.state.partition or self.bounds.initial_partition()
-        for stage in self._stages_ahead():
+        stages = remaining_stages(self.kind, self.state, bounds.counts, with_current=self.partition_is_count)
+        for stage in stages:
             partition = lowest_partition(current, bounds.clamp(stage.partition))
             if is_lower(partition, current):
                 return self._step_gate(stage, partition)
@@ -124,14 +125,3 @@ class OrdinalGates:
         if any(current.get(name, 0) for name in bounds.counts) or bounds.is_scaled_to_zero:
             return None
         return build_approval_gate(self.kind, self.history, self.state, COMPLETE)
-
-    def _stages_ahead(self) -> tuple[Stage, ...]:
-        """Return the remaining stages. InPlace includes the current one, which may be only partly reached."""
-        remaining = remaining_stages(self.kind, self.state, self.bounds.counts)
-        if not self.partition_is_count:
-            return remaining
-        current_step, all_stages = (
-            self.state.published.step,
-            build_stages(rollout_steps(self.kind, self.state), self.bounds.counts),
-        )
-        return (*(stage for stage in all_stages if stage.step.name == current_step), *remaining)

@@ -17,13 +17,6 @@ from gitops_rollout.rollout.strategies.live_ordinals import uncover_candidate
 from gitops_rollout.rollout.traffic import routing
 
 
-def _keep_only_stable_graph(builder: PlanBuilder) -> PlanBuilder:
-    """After a switch from the parallel strategy, keep only stable's object, under its existing name."""
-    state = builder.state
-    graph = state.graph(state.stable)
-    return builder.with_state(graphs=(replace(graph, replicas=None),)) if graph is not None else builder
-
-
 def _omits_partition(inputs: PlanInput, builder: PlanBuilder) -> bool:
     """Return whether a rollback omits the partition.
 
@@ -62,7 +55,10 @@ def update_partition(inputs: PlanInput, builder: PlanBuilder, *, ends_at_floor: 
 
     With `ends_at_floor`, the partition drops to its lowest allowed value once the last step is approved.
     """
-    builder = _reorder_roles_for_rollback(inputs, _keep_only_stable_graph(builder))
+    # After a switch from the parallel strategy, keep only stable's object, under its existing name.
+    if (graph := builder.state.graph(builder.state.stable)) is not None:
+        builder = builder.with_state(graphs=(replace(graph, replicas=None),))
+    builder = _reorder_roles_for_rollback(inputs, builder)
     state = builder.state
     if state.candidate is None:
         return builder.with_state(published=Published())

@@ -15,7 +15,6 @@ from gitops_rollout.rollout.state import gate as gates
 from gitops_rollout.rollout.state.builder import PlanBuilder
 from gitops_rollout.rollout.state.gate import everything_approved
 from gitops_rollout.rollout.state.inputs import PlanInput
-from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.state.partition_math import (
     ReplicaBounds,
     partition_after_raised_floor,
@@ -96,18 +95,13 @@ def _splits_after_scaling(
         return routing.component_splits(
             kind, history, apply_scaling(inputs, builder, new_controls, partitions.rescale_partitions).state
         )
-    counts = kind.counts(new_controls)
-    return {
-        name: _split_after_scaling(kind, split, counts.get(name, 0), builder.state)
-        for name, split in before.items()
-    }
-
-
-def _split_after_scaling(kind: Kind, before: ReplicaSplit, total: int, state: State) -> ReplicaSplit:
-    """Predict one component's split. Added replicas go to stable until the last step is approved."""
-    stable_gets_added = total >= before.total and not everything_approved(kind, state)
-    candidate = before.candidate if stable_gets_added else max(0, total - before.stable)
-    return ReplicaSplit(total, total - candidate)
+    counts, after = kind.counts(new_controls), {}
+    for name, split in before.items():
+        total = counts.get(name, 0)
+        stable_gets_added = total >= split.total and not everything_approved(kind, state)
+        candidate = split.candidate if stable_gets_added else max(0, total - split.stable)
+        after[name] = ReplicaSplit(total, total - candidate)
+    return after
 
 
 def _max_weight(weight: int, after: ReplicaSplit, floor: int) -> int:

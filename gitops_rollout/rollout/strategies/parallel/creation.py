@@ -11,11 +11,6 @@ later would re-create its pods:
   declaration that routers and workers of different revisions are compatible.
 
 The module also describes the result in notes and in the impact of a change.
-
-Other terms:
-
-- `Graph.restart`: the source's restart request when the graph was named. A new graph is rendered without it.
-- `released`: the components whose replica counts a scaling adapter owns.
 """
 
 from collections.abc import Collection
@@ -123,22 +118,12 @@ def add_offered_graph(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
         omittedLabels=tuple(sorted({label for label, _ in deletion_labels(offered.text)})),
         standsFor=f"{key.namespace}/{key.name}" if graphs.names_itself(key, offered.text) else "",
     )
-    builder, graph = _share_workers_if_possible(inputs, builder, offered, graph)
-    return builder.with_state(graphs=(*state.graphs, graph))
-
-
-def _share_workers_if_possible(
-    inputs: PlanInput, builder: PlanBuilder, offered: Revision, graph: Graph
-) -> tuple[PlanBuilder, Graph]:
-    """Make the graph router-only if only routers changed and a contract lets them use stable's workers."""
-    workers_graph = graphs.graphs_of(builder.state, builder.state.stable)[-1]  # the last one has the workers
     decision = _check_router_only(inputs, builder, offered, graph.contracts)
+    workers = graphs.graphs_of(state, state.stable)[-1].name  # the last graph has the workers
     if decision.components:
-        routers = tuple(sorted(decision.components))
-        graph = replace(graph, workers=workers_graph.name, holds=routers)
-    return replace(
-        builder, notes=(*builder.notes, *note_routers_only(decision, offered.id, workers_graph.name))
-    ), graph
+        graph = replace(graph, workers=workers, holds=tuple(sorted(decision.components)))
+    builder = replace(builder, notes=(*builder.notes, *note_routers_only(decision, offered.id, workers)))
+    return builder.with_state(graphs=(*state.graphs, graph))
 
 
 def note_routers_only(

@@ -9,11 +9,6 @@ shut down in this order:
 3. The components that the others need until they have stopped, such as prefill, are scaled to zero, and the
    graph loses its prune protection (the annotations that keep Argo CD or Flux from deleting it).
 4. The graph is removed once its pods are confirmed to be gone.
-
-Terms:
-
-- Shared graph: one that both revisions use. If only routers changed, the new graph `holds` just those, and
-  its `workers` field names the older graph.
 """
 
 from collections.abc import Collection
@@ -42,7 +37,14 @@ def update_graphs(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
         return _update_without_candidate(inputs, builder)
     if builder.rolling_back:
         return _roll_back(inputs, builder)
-    return _finish_retiring_stable(inputs, _size_candidate(inputs, _shrink_to_approved(inputs, builder)))
+    builder = _shrink_to_approved(inputs, builder)
+    state = builder.state
+    sized = sizing.graphs_after_step(inputs.kind, builder.history, state, state.partition or {})
+    builder = builder.with_state(graphs=sized)
+    # Stable's shutdown ends once the candidate has all traffic and the drain is over.
+    if state.published.traffic_percent != 100 or state.since.drain is not None:
+        return builder
+    return _mark_leaving(builder, _graphs_in_final_shutdown(inputs, builder, state.stable))
 
 
 def _update_without_candidate(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
@@ -52,14 +54,6 @@ def _update_without_candidate(inputs: PlanInput, builder: PlanBuilder) -> PlanBu
         builder = forget_autoscaling(builder)
     builder = builder.with_state(graphs=creation.stable_graphs_at_rest(inputs, builder))
     return builder if builder.state.offered is None else creation.add_offered_graph(inputs, builder)
-
-
-def _size_candidate(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
-    """Set the candidate's replicas from the partition."""
-    state = builder.state
-    return builder.with_state(
-        graphs=sizing.graphs_after_step(inputs.kind, builder.history, state, state.partition or {})
-    )
 
 
 def _shrink_to_approved(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
@@ -91,14 +85,6 @@ def _shrink_to_approved(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
         if raised != state.partition
         else builder
     )
-
-
-def _finish_retiring_stable(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
-    """Finish shutting down stable once the candidate has all traffic and the drain is over."""
-    state = builder.state
-    if state.published.traffic_percent != 100 or state.since.drain is not None:
-        return builder
-    return _mark_leaving(builder, _graphs_in_final_shutdown(inputs, builder, state.stable))
 
 
 def _roll_back(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
@@ -228,18 +214,12 @@ def components_stopped_last(inputs: PlanInput, builder: PlanBuilder, graph: Grap
     For example, decode workers need prefill to finish their requests, so prefill stops last.
     """
     parallel, recorded = inputs.kind.parallel, builder.history.get(graph.revision)
-    last = (
-        parallel.components_stopped_last(recorded.text)
-        if parallel is not None and recorded is not None
-        else frozenset()
-    )
-    return last if _replicas_in_use(builder.state, graph).keys() - last else frozenset()
-
-
-def _replicas_in_use(state: State, graph: Graph) -> dict[str, int]:
-    """Return a graph's replicas, without the routers that a router-only graph has replaced."""
-    replaced = {name for other in state.graphs if other.workers == graph.name for name in other.holds}
-    return {name: count for name, count in (graph.replicas or {}).items() if name not in replaced}
+    if parallel is None or recorded is None:
+        return frozenset()
+    last = parallel.components_stopped_last(recorded.text)
+    # The routers that a router-only graph has replaced are not in use.
+    replaced = {name for other in builder.state.graphs if other.workers == graph.name for name in other.holds}
+    return last if (graph.replicas or {}).keys() - replaced - last else frozenset()
 
 
 def _graphs_in_final_shutdown(inputs: PlanInput, builder: PlanBuilder, revision: str | None) -> list[Graph]:
@@ -249,22 +229,15 @@ def _graphs_in_final_shutdown(inputs: PlanInput, builder: PlanBuilder, revision:
     components, is shared with the other revision, or is already `leaving`.
     """
     state, shared_names = builder.state, graphs.shared_graph_names(builder.state, revision)
-    stopped_last = {
-        graph.name: components_stopped_last(inputs, builder, graph)
-        for graph in graphs.graphs_of(state, revision)
-    }
-    other_counts = [
-        count
-        for graph in graphs.graphs_of(state, revision)
-        for name, count in graphs.exclusive_replicas(state, graph, revision).items()
-        if name not in stopped_last[graph.name]
-    ]
-    outgoing = [
-        graph
-        for graph in graphs.graphs_of(state, revision)
-        if graph.name not in shared_names and graph.stage != "leaving"
-    ]
-    return [] if any(other_counts) else [graph for graph in outgoing if stopped_last[graph.name]]
+    nearly_stopped = []
+    for graph in graphs.graphs_of(state, revision):
+        stopped_last = components_stopped_last(inputs, builder, graph)
+        replicas = graphs.exclusive_replicas(state, graph, revision)
+        if any(count for name, count in replicas.items() if name not in stopped_last):
+            return []
+        if stopped_last and graph.name not in shared_names and graph.stage != "leaving":
+            nearly_stopped.append(graph)
+    return nearly_stopped
 
 
 def lower_weight_before_scaling(
@@ -277,7 +250,7 @@ def lower_weight_before_scaling(
     For example, a paused candidate has 2 of 4 replicas and weight 50, and the user scales to 8. It keeps its
     2 replicas, so the weight falls to 25.
     """
-    published, after = builder.state.published, _apply_counts(inputs.kind, builder, new_controls)
+    published, after = builder.state.published, scale_graphs(inputs, builder, new_controls)
     if (
         not published.has_traffic
         or builder.rolling_back
@@ -294,12 +267,7 @@ def lower_weight_before_scaling(
 
 def scale_graphs(inputs: PlanInput, builder: PlanBuilder, new_controls: Object) -> PlanBuilder:
     """Accept new replica counts. The current step still applies, and stable keeps what its traffic needs."""
-    return _apply_counts(inputs.kind, builder, new_controls)
-
-
-def _apply_counts(kind: Kind, builder: PlanBuilder, new_controls: Object) -> PlanBuilder:
-    """Accept `new_controls`, and adjust the partition and stable's replicas to their counts."""
-    state, history = builder.state, builder.history
+    kind, state, history = inputs.kind, builder.state, builder.history
     after = replace(state, accepted=replace(state.accepted, controls=new_controls))
     builder = replace(builder, state=after)
     if state.candidate is None or state.partition is None:
@@ -373,13 +341,8 @@ def _rescaled_partition(kind: Kind, builder: PlanBuilder, before: State) -> Thre
     history, after = builder.history, builder.state
     old = replica_bounds(kind, history, before)
     new = replica_bounds(kind, history, after)
-    old_by_step, new_by_step = (
-        {
-            stage.step.name: bounds.clamp(stage.partition)
-            for stage in build_stages(gates.rollout_steps(kind, state), bounds.counts)
-        }
-        for state, bounds in ((before, old), (after, new))
-    )
+    old_by_step = gates.step_partitions(kind, before, old)
+    new_by_step = gates.step_partitions(kind, after, new)
     step, paused, current = (
         before.published.step or "",
         sizing.paused_components(kind, after),

@@ -10,7 +10,6 @@ components, then, after a drain, those that the others depend on, such as prefil
 "nearly stopped". After the second, its `stage` is `leaving` instead of `serving`.
 """
 
-from collections.abc import Collection
 from dataclasses import replace
 
 from gitops_rollout.api.json_values import Object, at
@@ -19,7 +18,6 @@ from gitops_rollout.kinds.autoscalers.counts import observed_counts
 from gitops_rollout.kinds.protocol import ParallelObjects
 from gitops_rollout.rollout.state.builder import PlanBuilder
 from gitops_rollout.rollout.state.inputs import PlanInput, PublishedState
-from gitops_rollout.rollout.state.model import Graph
 from gitops_rollout.rollout.strategies.parallel import lifecycle, sizing
 from gitops_rollout.rollout.traffic import draining
 
@@ -95,7 +93,8 @@ def restart_shutdown(inputs: PlanInput, published: PublishedState, builder: Plan
     # Ignore autoscaled components: the object does not show their counts.
     others = (graph.replicas or {}).keys() - stopped_last - observed_counts(state.accepted.controls).keys()
     others_restored = any(on_branch.get(name) for name in others)
-    if not others_restored or not _is_nearly_stopped(graph, stopped_last):
+    running = {name for name, count in (graph.replicas or {}).items() if count}
+    if not others_restored or running - stopped_last:
         return builder
     replicas = {
         name: max(count, on_branch.get(name, 0)) if name in stopped_last else count
@@ -112,10 +111,3 @@ def _stoppable_replicas(parallel: ParallelObjects, manifest: Object) -> Threshol
     """Read an object's replicas, without those that it keeps when it is shut down, such as a picker's."""
     kept = parallel.replicas(parallel.scale_to_zero(manifest))
     return {name: count for name, count in parallel.replicas(manifest).items() if count > kept.get(name, 0)}
-
-
-def _is_nearly_stopped(graph: Graph, stopped_last: Collection[str]) -> bool:
-    """Return whether only the components in `stopped_last` still have replicas."""
-    return bool(graph.replicas) and not any(
-        count for name, count in (graph.replicas or {}).items() if name not in stopped_last
-    )

@@ -4,11 +4,9 @@ Each step has up to three gates: grow the candidate, move traffic, and shrink st
 of a gate's own diff. The service commits the other two changes after the merge.
 
 The candidate's size is the desired replica count minus the partition.
-
-Other terms:
-
-- `maxSurge`: how many replicas both graphs together may have beyond the desired count.
 """
+
+from dataclasses import replace
 
 from gitops_rollout.api.json_values import Object
 from gitops_rollout.api.workload import Thresholds
@@ -20,10 +18,10 @@ from gitops_rollout.rollout.state.gate import (
     Gate,
     build_approval_gate,
     build_step_gate,
-    rollout_steps,
+    remaining_stages,
 )
 from gitops_rollout.rollout.state.model import State
-from gitops_rollout.rollout.state.partition_math import ReplicaBounds, Stage, build_stages, is_lower
+from gitops_rollout.rollout.state.partition_math import ReplicaBounds, Stage, is_lower
 from gitops_rollout.rollout.strategies import graphs
 from gitops_rollout.rollout.strategies.parallel import sizing
 from gitops_rollout.rollout.traffic import route_gates, routing
@@ -34,7 +32,7 @@ def next_parallel_gate(kind: Kind, history: History, state: State, bounds: Repli
     route_ready = routing.published_route(state) is not None or sizing.is_unrouted(kind, state)
     if not route_ready or state.graph(state.offered) is None or is_paused(kind, state):
         return None
-    for stage in _stages_ahead(kind, state, bounds):
+    for stage in remaining_stages(kind, state, bounds.counts, with_current=True):
         gate = _stage_gate(kind, history, state, stage, bounds)
         if gate is not None:
             return gate
@@ -57,16 +55,6 @@ def is_paused(kind: Kind, state: State) -> bool:
         return False
     group = sizing.routed_group(kind, state) or frozenset(kind.counts(state.accepted.controls))
     return state.candidate is None or bool(paused & group)
-
-
-def _stages_ahead(kind: Kind, state: State, bounds: ReplicaBounds) -> tuple[Stage, ...]:
-    """Return the remaining stages, including the current one, which may be only partly reached."""
-    steps = rollout_steps(kind, state)
-    names = [step.name for step in steps]
-    current_index = names.index(state.published.step) if state.published.step in names else 0
-    return tuple(
-        stage for stage in build_stages(steps, bounds.counts) if names.index(stage.step.name) >= current_index
-    )
 
 
 def _target_partition(kind: Kind, state: State, stage: Stage, bounds: ReplicaBounds) -> Thresholds:
@@ -118,20 +106,10 @@ def _shrink_stable_gate(kind: Kind, history: History, state: State, bounds: Repl
     retires = state.published.traffic_percent == 100 and not any(needed.values())
     if not retires and not is_lower(needed, running):
         return None
-    revision = history[state.offered or ""]
     after = {name: min(number, running.get(name, number)) for name, number in needed.items()}
     allows: Object = {"stable": dict(sorted(after.items())), "step": state.published.step}
-    partition = None  # the merge itself changes no workload file
-    return Gate(
-        DRAINED,
-        state.attempt,
-        revision.id,
-        revision.digest,
-        allows,
-        partition,
-        bounds.counts,
-        stable_replicas=after,
-    )
+    gate = build_approval_gate(kind, history, state, DRAINED)
+    return replace(gate, allows=allows, counts=bounds.counts, stable_replicas=after)
 
 
 def _complete_gate(kind: Kind, history: History, state: State, bounds: ReplicaBounds) -> Gate | None:

@@ -6,12 +6,6 @@ partition. Stable's size is stored separately in `Graph.replicas`, which is None
 apply. All arithmetic uses integers.
 
 A graph's endpoint picker keeps one replica until the graph is deleted.
-
-Terms:
-
-- Shared component: one whose pods both revisions use, such as the workers if only routers changed.
-- `published.split`: without a route, the candidate's share of the traffic. It counts only replicas that are
-  confirmed to serve, which the approval of the following gate does.
 """
 
 from collections.abc import Mapping
@@ -129,11 +123,9 @@ def allowed_surge(kind: Kind, state: State, count: int) -> int | None:
     It is at least 1, so that the candidate can start, unless stable may give up a replica first.
     """
     max_surge = state.accepted.parsed_policy.capacity.max_surge
-    return (
-        None
-        if max_surge is None
-        else max(0 if _allowed_unavailable(kind, state, count) else 1, max_surge.rounded_up(count))
-    )
+    if max_surge is None:
+        return None
+    return max(0 if _allowed_unavailable(kind, state, count) else 1, max_surge.rounded_up(count))
 
 
 def _allowed_unavailable(kind: Kind, state: State, count: int) -> int:
