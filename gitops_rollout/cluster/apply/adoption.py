@@ -92,6 +92,7 @@ def plan_adoption(
     adopter = adopter or Adopter(OutputSettings(""))
     inventory = read_inventory(output, adopter.output_settings, cluster)
     inventory = _require(inventory.save(cluster)) if take else inventory
+    action: ObjectAction = adopt_object if take else dry_run_object
     by_folder: dict[str, Adoption] = {}
     for path, tree in sorted(manifest_folders(output).items()):
         folder = OutputFolder(
@@ -105,33 +106,24 @@ def plan_adoption(
             record = _record_owned(
                 record, _transfer_ownership(manifests, adopter.former_owner, record, cluster), cluster
             )
-        results = _run_on_each(folder, record, manifests, cluster, adopt_object if take else dry_run_object)
+        items = {item.name: item for item in record.items}
+        results = [
+            action(
+                cluster,
+                manifest,
+                folder.describe(manifest.name, manifest.file),
+                folder.context(items.get(manifest.name), record.fallback_revision),
+            )
+            for manifest in manifests
+        ]
         if take:
-            _record_owned(record, _adopted_items(results), cluster)
+            prepared = (result for result in results if isinstance(result, PreparedApply))
+            _record_owned(record, (result.item for result in prepared if result.adopted), cluster)
         if manifests or forbidden:
             by_folder[path] = _summarize(
                 path, [*results, *forbidden], tuple(_replica_managers(manifests, cluster))
             )
     return by_folder
-
-
-def _run_on_each(
-    folder: OutputFolder,
-    record: InventoryRecord,
-    manifests: list[PublishedManifest],
-    cluster: Applier,
-    action: ObjectAction,
-) -> list[PreparedApply | Problem]:
-    items = {item.name: item for item in record.items}
-    return [
-        action(
-            cluster,
-            manifest,
-            folder.describe(manifest.name, manifest.file),
-            folder.context(items.get(manifest.name), record.fallback_revision),
-        )
-        for manifest in manifests
-    ]
 
 
 def _transfer_ownership(
@@ -146,10 +138,6 @@ def _transfer_ownership(
                 item,
                 fingerprint=fingerprint_of(cluster.annotate(item.api_version, live, {OWNER: record.owner})),
             )
-
-
-def _adopted_items(results: list[PreparedApply | Problem]) -> Iterator[InventoryItem]:
-    return (result.item for result in results if isinstance(result, PreparedApply) and result.adopted)
 
 
 def _record_owned(

@@ -3,11 +3,6 @@
 It runs after the push and keeps no state: the inventory is read from the cluster, and every write is safe to
 repeat. Folders that changed or drifted are applied first, starting with workloads whose new revision is being
 withdrawn. Objects whose files were removed are pruned last.
-
-Terms:
-- Inventory: one record per folder, with the Git tree id that was fully applied and an item for each object.
-- Folders: `serving/chat` holds a workload, `serving/_others` the pass-through objects of that namespace
-  (copied from the source without a rollout), and `_cluster` the cluster-scoped objects.
 """
 
 from collections.abc import Callable, Collection, Mapping
@@ -17,7 +12,7 @@ from dataclasses import dataclass, field
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.settings.settings import OutputSettings
 from gitops_rollout.cluster.apply.folder import OutputFolder, apply_folder
-from gitops_rollout.cluster.apply.inventory import InventoryItem, InventoryRecord, ObjectFingerprint
+from gitops_rollout.cluster.apply.inventory import InventoryItem, ObjectFingerprint
 from gitops_rollout.cluster.apply.inventory_reader import read_inventory
 from gitops_rollout.cluster.apply.messages import NOT_ALLOWED
 from gitops_rollout.cluster.apply.port import Applier
@@ -82,21 +77,18 @@ class BranchApplier:
         output_settings = OutputSettings(self.url, self.branch.removeprefix("refs/heads/"))
         inventory = read_inventory(self.output, output_settings, self.cluster)
         drift = DriftCheck(self.cluster)
-        due = [
-            OutputFolder(
-                self.output,
-                path,
-                published.get(path, ""),
-                read_rollout_document(self.output, path),
-                inventory.claim,
-                self.restriction,
-            )
-            for path in sorted(published.keys() | inventory.records.keys())
-            if (self.only is None or path in self.only)
-            and not _is_up_to_date(published.get(path, ""), inventory.records.get(path), drift)
-        ]
-        saved = inventory.save(self.cluster) if due and not self._has_branch_moved() else None
-        # Nothing is due, the branch has moved on, or another process wrote the inventory first.
+        due = []
+        for path in sorted(published.keys() | inventory.records.keys()):
+            if self.only is not None and path not in self.only:
+                continue
+            tree, record = published.get(path, ""), inventory.record(path)
+            if not tree or record.tree != tree or not all(map(drift.in_sync, record.items)):
+                rollout = read_rollout_document(self.output, path)
+                due.append(OutputFolder(self.output, path, tree, rollout, inventory.claim, self.restriction))
+        saved = None
+        if due and self.output.repository.refs(self.branch).get(self.branch) == self.output.head:
+            saved = inventory.save(self.cluster)
+        # Nothing is due, or the next pass applies a newer head, or another process wrote the inventory first.
         if saved is None:
             return ApplyResult(
                 problems=tuple(drift.problems), deferred=tuple(sorted(folder.path for folder in due))
@@ -112,12 +104,11 @@ class BranchApplier:
             for result in applied_folders
             if any(problem.code != NOT_ALLOWED for problem in result.problems)
         )
-        results = [
-            result
-            if self._keeps_leftovers(result.folder.path, failed)
-            else prune_folder(result, self.cluster)
-            for result in applied_folders
-        ]
+        results = []
+        for result in applied_folders:
+            path = result.folder.path
+            waits = _must_delay_prune(path, failed) or (self.only is not None and path.endswith(OTHERS))
+            results.append(result if waits else prune_folder(result, self.cluster))
         return ApplyResult(
             tuple(name for result in results for name in result.written),
             tuple(name for result in results for name in result.removed),
@@ -125,16 +116,6 @@ class BranchApplier:
             warnings=tuple(warning for result in results for warning in result.warnings),
             deferred=tuple(result.folder.path for result in results if result.deferred),
         )
-
-    def _keeps_leftovers(self, path: str, failed: Collection[str]) -> bool:
-        return _must_delay_prune(path, failed) or (self.only is not None and path.endswith(OTHERS))
-
-    def _has_branch_moved(self) -> bool:
-        """Return whether the branch has moved since it was read.
-
-        The next pass then applies the newer head.
-        """
-        return self.output.repository.refs(self.branch).get(self.branch) != self.output.head
 
 
 def apply_output_branch(  # noqa: PLR0913
@@ -162,10 +143,6 @@ def apply_output_branch(  # noqa: PLR0913
             ).run()
     except ClusterUnavailable as error:
         return ApplyResult(unreachable_error=str(error))
-
-
-def _is_up_to_date(tree: str, record: InventoryRecord | None, drift: DriftCheck) -> bool:
-    return record is not None and bool(tree) and record.tree == tree and all(map(drift.in_sync, record.items))
 
 
 def _folder_order(folder: OutputFolder) -> tuple[bool, int, str]:

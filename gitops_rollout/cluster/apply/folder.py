@@ -4,18 +4,12 @@ The record, stored in the cluster, has an item for each object of the folder. It
 write lists the objects about to be created and, being a compare-and-swap, claims the folder against other
 processes. The second stores the results. Objects whose files are gone are only collected here; `prune_folder`
 deletes them later.
-
-Terms:
-- `oid`: the Git blob id of a manifest; in an item, that of the manifest applied last.
-- Fallback: the revision that would be stable after a rollback, that is, a return to an earlier revision.
-- Restriction: the namespaces and cluster-scoped kinds that the pipeline may write to.
-- Pass-through object: one that is copied from the source without a rollout. It is in no sub-folder.
 """
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 
-from gitops_rollout.api.json_values import Json, at, mapping, text
+from gitops_rollout.api.json_values import Json, Object, at, mapping, text
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.cluster.apply import messages
@@ -82,12 +76,9 @@ class OutputFolder:
 
     def context(self, item: InventoryItem | None, fallback: str = "") -> ApplyContext:
         """Collect the facts for applying one object; `item` and `fallback` are from the folder's record."""
-        known = item is not None and has_object(self.output, item.oid)
-        previous = (
-            mapping(load_single_or_none(self.output.repository.blob(item.oid)))
-            if item is not None and known
-            else {}
-        )
+        previous: Object = {}
+        if item is not None and has_object(self.output, item.oid):
+            previous = mapping(load_single_or_none(self.output.repository.blob(item.oid)))
         at_rest = at(self.rollout, "state", "candidate") is None
         return ApplyContext(
             self.claim, item, previous, restores_earlier_revision(self.rollout, fallback), at_rest
@@ -132,15 +123,12 @@ def apply_folder(
         manifest.name: folder.context(known.get(manifest.name), record.fallback_revision)
         for manifest in changed
     }
+    items = {manifest.name: pending_item(manifest) for manifest in changed if manifest.value} | known
     # A re-created object gets a new UID. Drop the old one first, or after a crash the new object would look
     # like someone else's.
-    missing = [
-        manifest
-        for manifest in changed
-        if _needs_recreation(manifest, contexts[manifest.name], in_sync, cluster)
-    ]
-    items = {manifest.name: pending_item(manifest) for manifest in changed if manifest.value} | known
-    items |= {manifest.name: pending_item(manifest) for manifest in missing}
+    for manifest in changed:
+        if _needs_recreation(manifest, contexts[manifest.name], in_sync, cluster):
+            items[manifest.name] = pending_item(manifest)
     if changed or gone:
         # If another process got ahead of this one, this write fails before any object is touched.
         # `keep` stores the record, and returns None in that case.
@@ -177,21 +165,15 @@ def split_by_restriction(
     A forbidden object whose manifest is unchanged since it was applied is skipped without a problem.
     """
     applied_before = {(item.name, item.oid) for item in record.items}
-    reasons = [
-        (
-            manifest,
-            restriction_violation(folder.restriction, pending_item(manifest), record, cluster)
-            if manifest.value
-            else "",
-        )
-        for manifest in due
-    ]
-    problems = [
-        messages.not_allowed(folder.describe(manifest.name, manifest.file), why)
-        for manifest, why in reasons
-        if why and (manifest.name, manifest.oid) not in applied_before
-    ]
-    return [manifest for manifest, why in reasons if not why], problems
+    allowed, problems = [], []
+    for manifest in due:
+        item = pending_item(manifest)
+        why = restriction_violation(folder.restriction, item, record, cluster) if manifest.value else ""
+        if not why:
+            allowed.append(manifest)
+        elif (manifest.name, manifest.oid) not in applied_before:
+            problems.append(messages.not_allowed(folder.describe(manifest.name, manifest.file), why))
+    return allowed, problems
 
 
 def _needs_recreation(
@@ -241,12 +223,11 @@ def _apply_in_order(
     While a candidate is being withdrawn, and for pass-through objects, each object is a group of its own, so
     that one refusal blocks nothing else.
     """
+    ordered = sorted(changed, key=lambda manifest: (apply_rank(manifest.name.kind), manifest.name))
     for subfolder in sort_subfolders(
         {manifest.subfolder for manifest in changed}, rolling_back=folder.is_rolling_back
     ):
-        manifests = sorted(
-            (manifest for manifest in changed if manifest.subfolder == subfolder), key=_apply_order
-        )
+        manifests = [manifest for manifest in ordered if manifest.subfolder == subfolder]
         alone = not subfolder or folder.is_rolling_back
         for group in [[manifest] for manifest in manifests] if alone else [manifests]:
             yield from _apply_group(folder, group, contexts, cluster)
@@ -277,7 +258,3 @@ def _apply_group(
             yield result
             if isinstance(result, Problem):
                 return
-
-
-def _apply_order(manifest: PublishedManifest) -> tuple[int, ObjectName]:
-    return apply_rank(manifest.name.kind), manifest.name

@@ -7,11 +7,8 @@ UID, so that a copy of the object, annotation included, is not mistaken for the 
 An owner survives a lost inventory if its URL is still the first one. RevisionRollouts that show status are
 owned in the same way. An existing Namespace with the labels of the source is used as it is.
 
-Terms:
-- `item.owned`: False if the item proves no ownership, because the object already existed or the item was
-  migrated.
-- Earlier release: a version of gitops-rollout that set no owner id. All installations share one field manager
-  name, so that name alone does not tell whose an object is.
+Earlier releases set no owner id. All installations share one field manager name, so that name alone does not
+tell whose an object is.
 """
 
 import hashlib
@@ -152,19 +149,15 @@ def _existed_before_our_apply(live: Object) -> bool:
     ours = [entry for entry in entries if entry.get("manager") == MANAGER]
     fields = {path for entry in ours for path in _field_paths(mapping(entry.get("fieldsV1")))}
     created = at(live, "metadata", "creationTimestamp")
+    only_metadata = all(path[0] == "f:metadata" for path in fields)
     came_later = all(entry.get("time") != created for entry in ours)
     # Another manager co-owns one of our fields. Or we set only metadata, as on a Namespace, and the
     # timestamps show that another manager created the object.
     return any(
         not fields.isdisjoint(_field_paths(mapping(entry.get("fieldsV1"))))
-        or (came_later and entry.get("time") == created and _has_no_content(fields))
+        or (came_later and entry.get("time") == created and only_metadata)
         for entry in filter(is_foreign_manager, entries)
     )
-
-
-def _has_no_content(fields: Collection[tuple[str, ...]]) -> bool:
-    """Return whether all field paths are under `metadata`."""
-    return all(path[0] == "f:metadata" for path in fields)
 
 
 def _field_paths(fields: Object, path: tuple[str, ...] = ()) -> Iterator[tuple[str, ...]]:

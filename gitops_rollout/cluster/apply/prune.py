@@ -12,7 +12,6 @@ cluster missed the first, this module applies it before deleting.
 from dataclasses import replace
 
 from gitops_rollout.api.json_values import Object, mapping
-from gitops_rollout.api.problems import Problem
 from gitops_rollout.cluster.apply import messages
 from gitops_rollout.cluster.apply.folder import FolderResult, OutputFolder
 from gitops_rollout.cluster.apply.inventory import InventoryItem, InventoryRecord
@@ -26,7 +25,6 @@ from gitops_rollout.documents.single_document import load_single_or_none
 from gitops_rollout.errors import NotReadable
 from gitops_rollout.kinds.rendering.prune_protection import is_protected
 from gitops_rollout.output.manifests import PublishedManifest
-from gitops_rollout.output.object_names import ObjectName
 from gitops_rollout.ports import Repository
 
 _REASONS_TO_STAY = {
@@ -52,14 +50,15 @@ def prune_folder(result: FolderResult, cluster: Applier) -> FolderResult:
         return replace(result, problems=(*result.problems, *left_behind))
     decisions = {
         item.name: _prune_object(folder, item, record, cluster)
-        for item in sorted(result.to_prune, key=_prune_order)
+        for item in sorted(result.to_prune, key=lambda item: (-apply_rank(item.name.kind), item.name))
     }
-    notes = [
-        note
-        for item in result.to_prune
-        if (note := _report_left_behind(folder.describe(item.name, item.file), decisions[item.name]))
-        is not None
-    ]
+    notes = []
+    for item in result.to_prune:
+        subject, decision = folder.describe(item.name, item.file), decisions[item.name]
+        if isinstance(decision, Refusal):
+            notes.append(messages.deletion_refused(subject, decision))
+        elif decision in _REASONS_TO_STAY:
+            notes.append(messages.left_behind(subject, _REASONS_TO_STAY[decision]))
     items = tuple(item for item in record.items if decisions.get(item.name) not in _FINAL_DECISIONS)
     complete = not result.problems and all(decision in _FINAL_DECISIONS for decision in decisions.values())
     # An empty `tree` makes the next pass return to this folder.
@@ -71,19 +70,6 @@ def prune_folder(result: FolderResult, cluster: Applier) -> FolderResult:
         cluster.forget(updated)
     removed = tuple(name for name, decision in decisions.items() if decision is PruneDecision.DELETE)
     return replace(result, removed=removed, problems=(*result.problems, *notes))
-
-
-def _report_left_behind(
-    subject: messages.MessageSubject, decision: PruneDecision | Refusal
-) -> Problem | None:
-    """Report an object that stays in the cluster."""
-    if isinstance(decision, Refusal):
-        return messages.deletion_refused(subject, decision)
-    return messages.left_behind(subject, _REASONS_TO_STAY[decision]) if decision in _REASONS_TO_STAY else None
-
-
-def _prune_order(item: InventoryItem) -> tuple[int, ObjectName]:
-    return -apply_rank(item.name.kind), item.name
 
 
 def _prune_object(

@@ -4,14 +4,7 @@
 sends. The write carries the UID and resourceVersion that were read, so a process with a stale view changes
 nothing. `adopt_object` takes over an object that another tool applied.
 
-Terms:
-- Change number: the `seq` annotation of a workload's manifests, which grows with each published change. It
-  keeps an older manifest from being applied over a newer one. Other objects have none.
-- Item: the object's entry in the inventory of applied objects. `oid` is the manifest's Git blob id, and
-  `fingerprint` the object's UID and a hash of its writes; None until it is applied.
-- Claim: our owner id and the other data that decide whether a live object is ours.
-- Rollback: any return to an earlier revision, whether by an abort, a revert or the `rollback` command.
-- `cluster.tried` is a dry run, and `cluster.tried_over` one that forces conflicts.
+The change number of a workload's manifests keeps an older one from being applied over a newer one.
 """
 
 from dataclasses import dataclass, field, replace

@@ -19,6 +19,7 @@ from gitops_rollout.cluster.client.connection import Connection, api_errors, pat
 from gitops_rollout.cluster.client.dry_run import KubernetesDryRun
 from gitops_rollout.cluster.client.object_versions import ACCEPT_METADATA, parse_versions
 from gitops_rollout.errors import ClusterUnavailable, NotReadable
+from gitops_rollout.kinds.values import without
 
 PAGE_SIZE = 500
 """The page size of list requests."""
@@ -132,9 +133,7 @@ def _trim_pod(kind: str, value: Object) -> Object:
     """
     if kind != "Pod":
         return value
-    metadata = {
-        name: part for name, part in mapping(value.get("metadata")).items() if name != "managedFields"
-    }
+    metadata = without(mapping(value.get("metadata")), ("managedFields",))
     containers: list[Json] = [
         {name: part for name, part in mapping(container).items() if name in _CONTAINER_FIELDS}
         for container in sequence(at(value, "spec", "containers"))
