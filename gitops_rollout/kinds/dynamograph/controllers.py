@@ -119,8 +119,6 @@ def possible_controllers(
 ) -> tuple[OperatorBehavior, ...]:
     """Return the modes in which a graph may run. Annotations override `configured`, except `proposal`.
 
-    `source_text` is the part of the manifest that defines the revision; `controls` is the rest.
-
     Without Grove, a graph with a multi-node component uses LeaderWorkerSets and any other graph is managed.
     If it is unknown whether Grove is installed, a multi-node graph may run either way, and Grove comes
     second. LPX components run only under Grove.

@@ -13,11 +13,12 @@ An unmarked problem is always an error. Leave a rule unmarked if it protects a r
 rely on it.
 """
 
-from collections.abc import Callable, Container, Iterable, Iterator, Mapping
+from collections.abc import Callable, Collection, Container, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field, replace
 from functools import wraps
 from typing import NamedTuple, ParamSpec
 
+from gitops_rollout.api.json_values import Json
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.settings.relaxed_rules import UPSTREAM_CODES, RelaxedRule, relaxed_rule_for
 from gitops_rollout.api.workload import Spec
@@ -48,6 +49,12 @@ def webhook_problem(path: str, code: str, message: str, versions: Container[str]
 def schema_problem(path: str, code: str, message: str, versions: Container[str] | None = None) -> Problem:
     """Create a problem that follows from the CRD of these versions: a field, enum, limit or required key."""
     return UpstreamProblem(path=path, code=code, message=message, in_crd=True, versions=versions)
+
+
+def check_enum(path: str, value: Json, allowed: Collection[str]) -> Iterator[Problem]:
+    """Check a string against an enum of the CRD."""
+    if isinstance(value, str) and value not in allowed:
+        yield schema_problem(path, "ENUM", f'"{value}" is not one of {", ".join(filter(None, allowed))}')
 
 
 def webhook_rule(

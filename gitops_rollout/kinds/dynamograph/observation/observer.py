@@ -3,9 +3,6 @@
 A replica of a single-node component is one pod. A replica of a multi-node component is a group of pods,
 identified by Grove's or LeaderWorkerSet's labels. Frontends are also queried over HTTP, because they become
 Ready before they can serve.
-
-`published` is the object on the output branch, `live` the one in the cluster, and `text` the part of a
-manifest that defines a revision.
 """
 
 from collections.abc import Mapping, Sequence

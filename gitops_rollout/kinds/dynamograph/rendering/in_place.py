@@ -5,9 +5,6 @@ partition: the number of replicas that the operator keeps on the previous revisi
 their pods, so a partition does not say which replicas. This needs an operator that implements Dynamo's
 proposal for revision-aware rollouts; no release does yet.
 
-`source_text` is the part of the manifest that defines a revision. `controls` is the rest: replicas, pauses,
-release groups (components that roll out together) and the user's own partitions, called floors.
-
 Unchanged components keep their text and their label `gitops-rollout.io/role-revision`, by which pools select
 them. Unchanged workers are held entirely on stable while others move, because the operator has one hash for
 all workers.

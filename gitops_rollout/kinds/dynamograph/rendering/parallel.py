@@ -3,8 +3,6 @@
 Each graph has its own Dynamo namespace, the scope in which routers discover workers. A revision's routers
 therefore reach only its own workers, with no further configuration. This module names the graphs and computes
 their replicas.
-
-`source_text` is the part of a manifest that defines a revision, and `controls` is the rest, such as replicas.
 """
 
 from collections.abc import Collection

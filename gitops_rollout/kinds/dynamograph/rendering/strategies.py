@@ -2,8 +2,6 @@
 
 `ParallelGraphs` serves strategy Parallel (one graph per revision) and `PartitionedGraph` serves strategy
 InPlace (both revisions in one graph). Both only delegate; the methods are documented on the protocols.
-
-`text` is the part of a manifest that defines a revision, and `controls` is the rest, such as replicas.
 """
 
 from collections.abc import Collection, Iterator, Mapping, Sequence

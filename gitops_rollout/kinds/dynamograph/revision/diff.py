@@ -2,9 +2,6 @@
 
 Changes are detected on the canonical form, so a different spelling is not a change. They are shown with the
 values that the user wrote, and with paths that use component names instead of list indexes.
-
-A `Spec` has a `text`, the fields that define a revision, and `controls`, the rest (such as replicas). A
-projection is the canonical form of one component.
 """
 
 from collections.abc import Collection, Iterator

@@ -3,9 +3,6 @@
 The released operator computes one hash for all worker components, so changing one worker restarts them all.
 Every other component rolls on its own, in place. The resulting `Impact` is shown by `diff` and in gates.
 
-A `Spec` has a `text`, the fields that define a revision, and `controls`, the rest (such as replicas). Grove
-is the optional orchestrator that the operator can hand pods to.
-
 Warning codes:
 
     WORKERS_ROLL_TOGETHER        unchanged workers restart too

@@ -3,8 +3,6 @@
 The operator hashes what is written, not what it means. Writing out the default `sharedMemorySize: 8Gi`, or an
 empty list for an absent one, gives identical pods but a new worker hash, and so a restart. A new revision is
 therefore recorded with each unchanged component exactly as it was written before.
-
-A text is the part of a manifest that defines a revision, as written. Its canonical form ignores spelling.
 """
 
 from collections.abc import Sequence

@@ -19,7 +19,7 @@ from gitops_rollout.kinds.dynamograph.constants import (
 from gitops_rollout.kinds.dynamograph.manifest import Component, GraphManifest
 from gitops_rollout.kinds.dynamograph.validation.components import quantity_in_nanos
 from gitops_rollout.kinds.validation.names import dns_1123_error
-from gitops_rollout.kinds.validation.upstream import schema_problem, webhook_problem, webhook_rule
+from gitops_rollout.kinds.validation.upstream import check_enum, schema_problem, webhook_problem, webhook_rule
 from gitops_rollout.kinds.values import problem, read_count
 
 _GPU_MEMORY_SERVICE, _FAILOVER, _CHECKPOINT = "gpuMemoryService", "failover", "checkpoint"
@@ -70,13 +70,8 @@ def _main_container_gpus(component: Component) -> int:
 def _check_mode(graph: GraphManifest, component: Component, name: str) -> Iterator[Problem]:
     """Check a feature's mode. Each API version accepts only its own spelling: `intraPod` or `IntraPod`."""
     written = component.as_written if graph.is_v1alpha1 else at(component.as_written, "experimental")
-    mode, allowed = (
-        at(written, name, "mode"),
-        tuple(ALPHA_MODES if graph.is_v1alpha1 else ALPHA_MODES.values()),
-    )
-    if isinstance(mode, str) and mode not in allowed:
-        path = f"{component.feature_path(name)}.mode"
-        yield schema_problem(path, "ENUM", f'"{mode}" is not one of {", ".join(allowed)}')
+    allowed = ALPHA_MODES if graph.is_v1alpha1 else ALPHA_MODES.values()
+    return check_enum(f"{component.feature_path(name)}.mode", at(written, name, "mode"), allowed)
 
 
 @webhook_rule()

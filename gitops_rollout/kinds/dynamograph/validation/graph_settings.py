@@ -25,7 +25,7 @@ from gitops_rollout.kinds.dynamograph.manifest import Component, GraphManifest
 from gitops_rollout.kinds.dynamograph.validation.components import check_provider_override
 from gitops_rollout.kinds.dynamograph.validation.pods import written_pod_metadata
 from gitops_rollout.kinds.validation.names import label_error
-from gitops_rollout.kinds.validation.upstream import schema_problem, webhook_rule
+from gitops_rollout.kinds.validation.upstream import check_enum, schema_problem, webhook_rule
 from gitops_rollout.kinds.values import problem
 
 _PARALLEL = "Parallel"
@@ -42,11 +42,7 @@ _REQUIRED_CLAIM_FIELDS = ("size", "storageClass", "volumeAccessMode")
 
 def check_backend_framework(graph: GraphManifest) -> Iterator[Problem]:
     """Check that the backend framework is supported and that the graph's providerOverride is complete."""
-    backend = graph.spec.get("backendFramework")
-    if isinstance(backend, str) and backend not in FRAMEWORKS:
-        yield schema_problem(
-            "spec.backendFramework", "ENUM", f'"{backend}" is not one of {", ".join(FRAMEWORKS)}'
-        )
+    yield from check_enum("spec.backendFramework", graph.spec.get("backendFramework"), FRAMEWORKS)
     yield from check_provider_override("spec.providerOverride", graph.spec.get("providerOverride"))
 
 
@@ -61,10 +57,7 @@ def check_restart(graph: GraphManifest) -> Iterator[Problem]:
     strategy = mapping(restart.get("strategy"))
     strategy_type, order = strategy.get("type"), sequence(strategy.get("order"))
     path = "spec.restart.strategy"
-    if isinstance(strategy_type, str) and strategy_type not in (DEFAULT_RESTART, _PARALLEL):
-        yield schema_problem(
-            f"{path}.type", "ENUM", f'"{strategy_type}" is not one of {DEFAULT_RESTART}, {_PARALLEL}'
-        )
+    yield from check_enum(f"{path}.type", strategy_type, (DEFAULT_RESTART, _PARALLEL))
     if not order:
         return
     if strategy_type == _PARALLEL:
@@ -127,12 +120,7 @@ def check_kv_transfer_policy(graph: GraphManifest) -> Iterator[Problem]:
     if isinstance(key, str) and (why := label_error(key, "")):
         yield problem(f"{_TRANSFER_POLICY_PATH}.labelKey", "LABEL", why)
     enforcement, weight = policy.get("enforcement"), policy.get("preferredWeight")
-    if isinstance(enforcement, str) and enforcement not in ("required", "preferred"):
-        yield schema_problem(
-            f"{_TRANSFER_POLICY_PATH}.enforcement",
-            "ENUM",
-            f'"{enforcement}" is not one of required, preferred',
-        )
+    yield from check_enum(f"{_TRANSFER_POLICY_PATH}.enforcement", enforcement, ("required", "preferred"))
     if (enforcement == "preferred") != (weight is not None):
         message = "a weight is required with enforcement: preferred, and not allowed otherwise"
         yield problem(f"{_TRANSFER_POLICY_PATH}.preferredWeight", "STRATEGY", message)

@@ -28,6 +28,7 @@ from gitops_rollout.kinds.dynamograph.validation.versions import SINCE_1_6
 from gitops_rollout.kinds.validation.upstream import webhook_problem
 from gitops_rollout.kinds.values import read_count
 from gitops_rollout.semantics.canonical import canonicalize, forms_equal
+from gitops_rollout.semantics.go_types import TypeRef
 
 _CREATE_NEW_GRAPH = "create a new graph under another name to change it"
 _LAYOUT_FIELDS = (("gpuMemoryService", "mode"), ("failover", "mode"))
@@ -57,20 +58,17 @@ def _check_graph_fields(before: GraphManifest, after: GraphManifest) -> Iterator
     old, new = (text(side.spec.get("backendFramework")) for side in (before, after))
     if old != new:
         yield _immutable("spec.backendFramework", f"{old or '(none)'} -> {new or '(none)'}; ")
-    if not _field_equal("topologyConstraint", before.topology(), after.topology()):
+    if not _field_equal(GRAPH, "topologyConstraint", before.topology(), after.topology()):
         yield _immutable("spec.topologyConstraint")
-    if not _field_equal("experimental", _transfer_policy_field(before), _transfer_policy_field(after)):
+    policies: list[Json] = [{"kvTransferPolicy": transfer_policy(side) or None} for side in (before, after)]
+    if not _field_equal(GRAPH, "experimental", *policies):
         yield _immutable("spec.experimental.kvTransferPolicy")
     overrides = (side.spec.get("providerOverride") for side in (before, after))
     yield from _check_provider_override("spec.providerOverride", *overrides)
 
 
-def _transfer_policy_field(graph: GraphManifest) -> Json:
-    return {"kvTransferPolicy": dict(transfer_policy(graph)) or None}
-
-
-def _field_equal(field: str, old: Json, new: Json) -> bool:
-    forms = (canonicalize({field: side}, GRAPH, type_table()).form for side in (old, new))
+def _field_equal(struct: TypeRef, field: str, old: Json, new: Json) -> bool:
+    forms = (canonicalize({field: side}, struct, type_table()).form for side in (old, new))
     return forms_equal(*forms)
 
 
@@ -106,13 +104,8 @@ def _check_component(old: Component, new: Component) -> Iterator[Problem]:
     if old.is_lpx != new.is_lpx:
         yield _immutable(new.path, "the type cannot change to or from lpx; ")
     yield from _check_roles(old, new)
-    forms = (
-        canonicalize(
-            {"topologyConstraint": side.as_v1beta1.get("topologyConstraint")}, COMPONENT, type_table()
-        ).form
-        for side in (old, new)
-    )
-    if not forms_equal(*forms):
+    constraints = (side.as_v1beta1.get("topologyConstraint") for side in (old, new))
+    if not _field_equal(COMPONENT, "topologyConstraint", *constraints):
         yield _immutable(f"{new.path}.topologyConstraint")
     for feature, field in _LAYOUT_FIELDS:
         old_mode, new_mode = (

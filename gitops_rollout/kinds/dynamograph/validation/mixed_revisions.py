@@ -57,7 +57,13 @@ def check_mixed_revisions(stable: RevisionWithPolicy, new: RevisionWithPolicy) -
         present = [components[name] for name in sorted(members) if name in components]
         pair = _find_incompatible_pair(present, changed, shared)
         if pair is not None:
-            yield _mixed_revisions_problem(group, *pair)
+            moving, staying = pair
+            message = (
+                f"release group {group} must serve in one revision, but {moving.name} changes while "
+                f"{staying.name} stays. Change both, or first commit a contract for the edge "
+                f"[{', '.join(map(_edge_end, pair))}] under compatibility, so that both revisions have it"
+            )
+            yield problem(moving.path, "MIXED_REVISIONS", message)
 
 
 def _find_incompatible_pair(
@@ -100,20 +106,7 @@ def _contract_names(component: Component) -> set[str]:
     return names - {""}
 
 
-def _format_edge(first: Component, second: Component) -> str:
-    return f"[{_edge_end(first)}, {_edge_end(second)}]"
-
-
 def _edge_end(component: Component) -> str:
     if component.type in _ROUTER_TYPES:
         return ROUTER
     return component.type or component.name
-
-
-def _mixed_revisions_problem(group: str, moving: Component, staying: Component) -> Problem:
-    message = (
-        f"release group {group} must serve in one revision, but {moving.name} changes while {staying.name} "
-        f"stays. Change both, or first commit a contract for the edge {_format_edge(moving, staying)} under "
-        "compatibility, so that both revisions have it"
-    )
-    return problem(moving.path, "MIXED_REVISIONS", message)

@@ -23,7 +23,7 @@ from gitops_rollout.kinds.dynamograph.constants import (
 from gitops_rollout.kinds.dynamograph.grove import clique_set_name_limit
 from gitops_rollout.kinds.dynamograph.manifest import Component, GraphManifest
 from gitops_rollout.kinds.validation.names import LABEL_LENGTH, check_object_identity
-from gitops_rollout.kinds.validation.upstream import schema_problem, webhook_problem
+from gitops_rollout.kinds.validation.upstream import check_enum, schema_problem, webhook_problem
 from gitops_rollout.kinds.values import describe_bad_character, problem
 
 _COMPONENT_NAME = re.compile(r"[A-Za-z0-9]([-A-Za-z0-9]*[A-Za-z0-9])?", re.ASCII)
@@ -81,18 +81,13 @@ def _check_component_name(graph: GraphManifest, component: Component) -> Iterato
 
 def _check_component_types(graph: GraphManifest, members: list[Component]) -> Iterator[Problem]:
     """Allow at most one endpoint picker, and only known types in v1beta1. v1alpha1 accepts any type."""
+    field = "componentType" if graph.is_v1alpha1 else "type"
     pickers = [component for component in members if component.type == "epp"]
     for component in pickers[1:]:
         message = f"{pickers[0].name} is the endpoint picker already; a graph can have only one"
-        yield webhook_problem(f"{component.path}.{_type_field(graph)}", "DUPLICATE_TYPE", message)
+        yield webhook_problem(f"{component.path}.{field}", "DUPLICATE_TYPE", message)
     for component in () if graph.is_v1alpha1 else members:
-        if component.type and component.type not in COMPONENT_TYPES:
-            message = f'"{component.type}" is not one of {", ".join(COMPONENT_TYPES)}'
-            yield schema_problem(f"{component.path}.type", "ENUM", message)
-
-
-def _type_field(graph: GraphManifest) -> str:
-    return "componentType" if graph.is_v1alpha1 else "type"
+        yield from check_enum(f"{component.path}.type", component.type or None, COMPONENT_TYPES)
 
 
 def generated_name(graph_name: str, component: Component) -> str:

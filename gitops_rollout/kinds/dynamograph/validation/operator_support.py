@@ -9,7 +9,7 @@ from collections.abc import Iterator
 from gitops_rollout.api.json_values import at
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.kinds.dynamograph.constants import INTER_POD, is_operator_annotation
-from gitops_rollout.kinds.dynamograph.manifest import Component, GraphManifest
+from gitops_rollout.kinds.dynamograph.manifest import GraphManifest
 from gitops_rollout.kinds.dynamograph.revision.canonical_form import ignored_fields
 from gitops_rollout.kinds.dynamograph.roles import MULTINODE_ROLES, list_roles
 from gitops_rollout.kinds.dynamograph.validation.names import runs_on_grove
@@ -44,22 +44,18 @@ def _grove_only_paths(graph: GraphManifest) -> Iterator[str]:
         if graph.spec.get(field):
             yield f"spec.{field}"
     for component in graph.components():
-        yield from _grove_only_component_paths(component)
-
-
-def _grove_only_component_paths(component: Component) -> Iterator[str]:
-    value = component.as_v1beta1
-    for field in ("minAvailable", "providerOverride", "lpx"):
-        if value.get(field) is not None:
-            yield f"{component.path}.{field}"
-    roles = {f"multinode.{name}": at(value, "multinode", name) for name in MULTINODE_ROLES}
-    roles |= {f"roles[{index}]": role for index, role in enumerate(list_roles(value))}
-    for path, role in roles.items():
-        if at(role, "providerOverride") is not None:
-            yield f"{component.path}.{path}.providerOverride"
-    for name in ("gpuMemoryService", "failover"):
-        if at(component.feature(name), "mode") == INTER_POD:
-            yield f"{component.feature_path(name)}.mode"
+        value = component.as_v1beta1
+        for field in ("minAvailable", "providerOverride", "lpx"):
+            if value.get(field) is not None:
+                yield f"{component.path}.{field}"
+        roles = {f"multinode.{name}": at(value, "multinode", name) for name in MULTINODE_ROLES}
+        roles |= {f"roles[{index}]": role for index, role in enumerate(list_roles(value))}
+        for path, role in roles.items():
+            if at(role, "providerOverride") is not None:
+                yield f"{component.path}.{path}.providerOverride"
+        for name in ("gpuMemoryService", "failover"):
+            if at(component.feature(name), "mode") == INTER_POD:
+                yield f"{component.feature_path(name)}.mode"
 
 
 def warn_ignored_fields(graph: GraphManifest) -> Iterator[Problem]:

@@ -15,7 +15,7 @@ from gitops_rollout.kinds.dynamograph.manifest import Component, GraphManifest
 from gitops_rollout.kinds.dynamograph.observation.pod_labels import OPERATOR_LABELS
 from gitops_rollout.kinds.dynamograph.validation.versions import SINCE_1_7
 from gitops_rollout.kinds.validation import pod_templates
-from gitops_rollout.kinds.validation.pod_creation import PodToCreate, check_pod_creation
+from gitops_rollout.kinds.validation.pod_creation import PodToCreate, check_images_present, check_pod_creation
 from gitops_rollout.kinds.validation.pod_templates import CONTAINER_FIELDS, PodTemplate
 from gitops_rollout.kinds.validation.upstream import webhook_problem, webhook_rule
 from gitops_rollout.kinds.values import problem
@@ -111,9 +111,7 @@ def check_images(graph: GraphManifest) -> Iterator[Problem]:
             field = "mainContainer" if pod.is_service else "containers"
             message = f'the operator starts the container "{MAIN_CONTAINER}"; write it with its image'
             yield webhook_problem(f"{pod.path}.{field}", "REQUIRED", message)
-        for path, container in pod.containers:
-            if container.get("image") in (None, ""):
-                yield problem(f"{path}.image", "REQUIRED", "a container needs an image")
+        yield from check_images_present(pod.containers)
         yield from pod_templates.check_image_names(pod.containers)
 
 
@@ -204,15 +202,12 @@ def check_alpha_quantities(graph: GraphManifest) -> Iterator[Problem]:
             item = mapping(at(component.as_written, "resources", field))
             named = {name: part for name, part in item.items() if name in ("cpu", "memory", "gpu")}
             path = f"{component.path}.resources.{field}"
-            for name, amount in {**named, **_custom_resources(item)}.items():
+            named |= {f"custom[{name}]": part for name, part in mapping(item.get("custom")).items()}
+            for name, amount in named.items():
                 if isinstance(amount, str) and amount and not _is_quantity(amount):
                     yield problem(
                         f"{path}.{name}", "TYPE", f'"{amount}" is not a quantity such as 500m or 1Gi'
                     )
-
-
-def _custom_resources(item: Object) -> Object:
-    return {f"custom[{name}]": part for name, part in mapping(item.get("custom")).items()}
 
 
 def _is_quantity(amount: str) -> bool:

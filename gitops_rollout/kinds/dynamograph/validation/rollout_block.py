@@ -12,6 +12,7 @@ from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, 
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.kinds.dynamograph.constants import COMPONENT_TYPES
 from gitops_rollout.kinds.dynamograph.manifest import Component, GraphManifest
+from gitops_rollout.kinds.validation.pod_templates import check_unique_name
 from gitops_rollout.kinds.values import problem, read_count
 
 _PATH = "spec.rollout"
@@ -34,9 +35,7 @@ def check_component_entries(graph: GraphManifest) -> Iterator[Problem]:
             yield problem(f"{path}.name", "REQUIRED", "write the component's name")
         if not isinstance(name, str) or not name:
             continue
-        if name in seen:
-            yield problem(f"{path}.name", "DUPLICATE_NAME", f'component "{name}" is already at {seen[name]}')
-        seen.setdefault(name, path)
+        yield from check_unique_name(f"{path}.name", "component", name, seen)
         if name in components:
             yield from _check_partition(f"{path}.partition", entry.get("partition"), graph, components[name])
         else:
@@ -75,10 +74,7 @@ def check_release_groups(graph: GraphManifest) -> Iterator[Problem]:
         name = text(group.get("name"))
         if not name:
             yield problem(f"{path}.name", "REQUIRED", "a release group needs a name")
-        elif name in names:
-            message = f'release group "{name}" is already at {names[name]}'
-            yield problem(f"{path}.name", "DUPLICATE_NAME", message)
-        names.setdefault(name, path)
+        yield from check_unique_name(f"{path}.name", "release group", name, names)
         if not sequence(group.get("components")):
             yield problem(f"{path}.components", "REQUIRED", "list the components that are updated together")
         if (affinity := text(group.get("revisionAffinity"))) not in ("", "required"):

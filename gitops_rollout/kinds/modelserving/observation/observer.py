@@ -3,9 +3,6 @@
 The object's status is not used for counting, because it can name a revision that is not running. Under
 ServingGroupRollingUpdate a replica is a serving group. Under RoleRollingUpdate it is one instance of a role
 in one group.
-
-`published` is the object on the output branch, `live` the one in the cluster, and `text` the part of a
-manifest that defines a revision.
 """
 
 import re

@@ -3,9 +3,6 @@
 Values are compared by meaning and shown as the user wrote them. Paths use role and plugin names instead of
 list indexes. Changes that reach no pod, such as the worker template of a role without workers, are marked as
 inactive.
-
-A `Spec` has a `text`, the fields that define a revision, and `controls`, the rest (such as replicas). In the
-controls, `floor` is the partition that the user wrote.
 """
 
 from collections.abc import Iterator

@@ -3,8 +3,6 @@
 This combines the changed values with the pod counts into an `Impact`, which is shown by `diff` and in gates.
 It adds warnings where the configured Kthena version behaves differently than users would expect.
 
-A `Spec` has a `text`, the fields that define a revision, and `controls`, the rest (such as replicas).
-
 Warning codes:
 
     PARTITION_RAISED             raising the partition does not roll any pod back

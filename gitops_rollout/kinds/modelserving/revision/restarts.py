@@ -5,8 +5,7 @@ the hash changes with the spelling of a quantity, an empty list or map in place 
 order of roles. Plugins are not hashed. This was verified against v1.0.0; the source of v0.4 and main has the
 same function.
 
-A `Spec` has a `text`, the fields that define a revision, and `controls`, the rest (such as replicas). An
-instance of a role is one entry pod with its worker pods.
+An instance of a role is one entry pod with its worker pods.
 """
 
 from collections.abc import Collection, Iterator

@@ -3,8 +3,6 @@
 Under `updateMethod: InPlace`, Kthena v1.1 patches the pods of a group, or of a role's instance under
 RoleRollingUpdate, if only the images of their regular containers change. Otherwise it re-creates them.
 `maxSurge` applies only where that method is off or ruled out for every update.
-
-A `text` holds the fields that define a revision, and `controls` the rest.
 """
 
 from collections.abc import Collection, Iterator

@@ -24,7 +24,7 @@ from gitops_rollout.kinds.modelserving.schema import (
     HEADLESS_SERVICE,
     ROLE_ROLLING_UPDATE,
 )
-from gitops_rollout.kinds.validation.upstream import schema_problem, webhook_problem, webhook_rule
+from gitops_rollout.kinds.validation.upstream import check_enum, schema_problem, webhook_problem, webhook_rule
 from gitops_rollout.kinds.values import is_negative, problem, read_count
 
 ROLLING_CONFIG_PATH = "spec.rolloutStrategy.rollingUpdateConfiguration"
@@ -55,9 +55,7 @@ _TIER_NAME_LENGTH = 253
 def check_enums_and_ranges(manifest: ServingManifest) -> Iterator[Problem]:
     """Check enum values, numbers that must not be negative, and the length of topology tier names."""
     for path, allowed in _ENUM_FIELDS:
-        value = at(manifest.spec, *path)
-        if isinstance(value, str) and value not in allowed:
-            yield schema_problem(_spec_path(path), "ENUM", f'"{value}" is not one of {", ".join(allowed)}')
+        yield from check_enum(_spec_path(path), at(manifest.spec, *path), allowed)
     for path in _NOT_NEGATIVE:
         if is_negative(at(manifest.spec, *path)):
             yield problem(_spec_path(path), "RANGE", f"{at(manifest.spec, *path)} is negative")
@@ -186,8 +184,8 @@ def check_plugins(manifest: ServingManifest) -> Iterator[Problem]:
         path, written = f"spec.plugins[{index}]", mapping(plugin)
         if written.get("name") in (None, ""):
             yield problem(f"{path}.name", "REQUIRED", "a plugin needs a name")
-        yield from _check_enum(f"{path}.type", written.get("type"), ("BuiltIn",))
-        yield from _check_enum(
+        yield from check_enum(f"{path}.type", written.get("type"), ("BuiltIn",))
+        yield from check_enum(
             f"{path}.scope.target", at(plugin, "scope", "target"), ("", "All", "Entry", "Worker")
         )
         for position, role in enumerate(sequence(at(plugin, "scope", "roles"))):
@@ -222,11 +220,6 @@ def warn_unknown_plugins(manifest: ServingManifest) -> Iterator[Problem]:
                 "no pods for new groups. Check that yours registers it before you merge"
             )
             yield problem(f"spec.plugins[{index}].name", "UNKNOWN_PLUGIN", message)
-
-
-def _check_enum(path: str, value: Json, allowed: tuple[str, ...]) -> Iterator[Problem]:
-    if isinstance(value, str) and value not in allowed:
-        yield schema_problem(path, "ENUM", f'"{value}" is not one of {", ".join(filter(None, allowed))}')
 
 
 def unknown_role_message(role: str, manifest: ServingManifest) -> str:

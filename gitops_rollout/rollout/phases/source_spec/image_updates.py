@@ -4,8 +4,6 @@ Every revision normally has its own pod label, and a changed label makes Kthena 
 `updateMethod: InPlace`. A revision that changes only images therefore keeps stable's labels, and its pods are
 recognised by their images. Routes and metric checks can select pods only by label. With those, the revision
 gets its own label, its pods are re-created, and `validate`, `diff` and the gate say so.
-
-`text` holds the fields of a spec that make up a revision.
 """
 
 from collections.abc import Collection, Iterator
