@@ -15,6 +15,13 @@ MOVED: dict[str, tuple[str, dict[str, str]]] = {
         "onboarding.proposal.checks",
         {"UNEQUAL_LOAD_RATIO": "compat.retired:UNEQUAL_LOAD_RATIO"},
     ),
+    "onboarding.proposal.cluster_facts": (
+        "onboarding.proposal.cluster_facts",
+        {
+            "GROVE_CRD": "kinds.dynamograph.observation.observer:GROVE_CRD",
+            "LEADER_WORKER_SET_CRD": "kinds.dynamograph.observation.observer:LEADER_WORKER_SET_CRD",
+        },
+    ),
     "adapters": ("git", {}),
     "adapters.access": ("cluster.client.permissions", {}),
     "adapters.api_server": (

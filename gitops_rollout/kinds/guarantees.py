@@ -7,7 +7,7 @@ carry out, and gates (the pull requests that approve steps) describe their real 
 As in a StatefulSet, replicas are numbered by ordinal, and those below the partition stay on stable.
 """
 
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Protocol
 
@@ -64,13 +64,17 @@ class ControllerGuarantees:
 
 @dataclass(frozen=True, slots=True)
 class ControllerSetting:
-    """The pipeline setting that names a controller's version or mode, and two texts for when it is unset."""
+    """The pipeline setting that names a controller's version or mode, and how to do without it."""
 
     name: str
     fallback: str
     """The text that `adopt` shows in place of the value."""
     assumption: str
     """The note with which `init` explains its guess."""
+    detect: Callable[[Mapping[str, Object], Sequence[str]], Mapping[str, str]] = lambda _crds, _images: {}
+    """Returns the settings that follow from a cluster's CRDs, by name, and the images of its Deployments."""
+    other_crds: tuple[str, ...] = ()
+    """The CRDs that `detect` needs besides the kind's own."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -8,7 +8,7 @@ import base64
 from collections.abc import Iterator
 from dataclasses import dataclass, field, replace
 
-from gitops_rollout.api.json_values import Object, at, mapping, text
+from gitops_rollout.api.json_values import Object, at, mapping, text, with_at
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.cluster.observe.fields.scaled_counts import with_live_counts
@@ -239,8 +239,7 @@ def _read_object(output: Output, path: str, manifest: PublishedManifest) -> Expo
 
 
 def _with_namespace(exported: ExportedObject) -> Object:
-    metadata: Object = {**mapping(exported.value.get("metadata")), "namespace": exported.name.namespace}
-    return {**exported.value, "metadata": metadata}
+    return with_at(exported.value, ("metadata", "namespace"), exported.name.namespace)
 
 
 def _patch_target(name: ObjectName) -> PatchTarget:

@@ -9,8 +9,8 @@ from gitops_rollout.api.json_values import Object
 from gitops_rollout.api.settings.settings import ClusterSettings
 from gitops_rollout.errors import BadSettings, ClusterUnavailable, NotReadable, NotServed
 from gitops_rollout.kinds.autoscalers.targets import API_VERSIONS
-from gitops_rollout.kinds.registry import KINDS
-from gitops_rollout.onboarding.proposal.cluster_facts import GROVE_CRD, LEADER_WORKER_SET_CRD, ClusterFacts
+from gitops_rollout.kinds.registry import KINDS, known_kinds
+from gitops_rollout.onboarding.proposal.cluster_facts import ClusterFacts
 from gitops_rollout.passthrough.pod_selectors import LIVE_KINDS
 from gitops_rollout.pipeline.connections import MAX_CLUSTER_TIMEOUT, open_cluster
 from gitops_rollout.ports import Cluster
@@ -72,13 +72,11 @@ def _read(cluster: Cluster, kinds: Mapping[str, Sequence[str]]) -> ClusterFacts:
         except NotReadable:
             forbidden.append(kind)
     try:
-        for name in (
-            *(kind.observed.definition for kind in KINDS.values()),
-            GROVE_CRD,
-            LEADER_WORKER_SET_CRD,
-        ):
-            if (crd := cluster.live("apiextensions.k8s.io/v1", _CRD, "", name)) is not None:
-                crds[name] = crd
+        for workload_kind in known_kinds().values():
+            setting = workload_kind.controller_setting()
+            for name in (workload_kind.observed.definition, *(setting.other_crds if setting else ())):
+                if (crd := cluster.live("apiextensions.k8s.io/v1", _CRD, "", name)) is not None:
+                    crds[name] = crd
     except NotReadable:
         # A partial answer could hide Grove.
         crds, forbidden = {}, [*forbidden, _CRD]

@@ -3,7 +3,7 @@
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field, replace
 
-from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence
+from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, with_at
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.settings.schema import read_settings
 from gitops_rollout.api.settings.settings import ClusterSettings, Pipeline
@@ -265,10 +265,4 @@ class _Planner:
                 f"Once {folder} is committed, add it to source.paths of pipeline {fields['name']}."
             )
             return fields
-        return {
-            **fields,
-            "source": {
-                **mapping(fields["source"]),
-                "paths": [*sequence(at(fields, "source", "paths")), folder],
-            },
-        }
+        return with_at(fields, ("source", "paths"), [*sequence(at(fields, "source", "paths")), folder])

@@ -6,7 +6,8 @@ import secrets
 import pytest
 import yaml
 
-from gitops_rollout.onboarding.proposal.cluster_facts import GROVE_CRD, ClusterFacts
+from gitops_rollout.kinds.dynamograph.observation.observer import GROVE_CRD
+from gitops_rollout.onboarding.proposal.cluster_facts import ClusterFacts
 from tests.cli.shell import run
 from tests.onboarding.specs import AUTOSCALER, GRAPH, serving
 from tests.project.checkout import build_kustomization

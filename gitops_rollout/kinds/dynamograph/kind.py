@@ -19,9 +19,8 @@ from gitops_rollout.api.workload import Spec, Thresholds, WorkloadKey
 from gitops_rollout.kinds.autoscalers.counts import observed_counts
 from gitops_rollout.kinds.dynamograph import manifest, schema
 from gitops_rollout.kinds.dynamograph.constants import WORKLOAD_PROVIDER
-from gitops_rollout.kinds.dynamograph.observation import live_object, pod_labels
+from gitops_rollout.kinds.dynamograph.observation import live_object, observer, pod_labels
 from gitops_rollout.kinds.dynamograph.observation.metrics import list_graph_exporters
-from gitops_rollout.kinds.dynamograph.observation.observer import GRAPH_OBSERVER
 from gitops_rollout.kinds.dynamograph.rendering import in_place, workload
 from gitops_rollout.kinds.dynamograph.rendering import parallel as _parallel
 from gitops_rollout.kinds.dynamograph.rendering.strategies import (
@@ -61,7 +60,7 @@ class DynamoGraphKind(Kind):
     filename: str = "dgd.yaml"
     parallel: ParallelObjects | None = None
     component_partitions: ComponentPartitions | None = None
-    observed: WorkloadObserver = GRAPH_OBSERVER
+    observed: WorkloadObserver = observer.GRAPH_OBSERVER
     upstream: UpstreamRules = DEFAULT_RULES
     """The operator's version, the installed CRD and the relaxed rules."""
 
@@ -193,6 +192,8 @@ class DynamoGraphKind(Kind):
             "dynamo",
             "what the graph says",
             "Dynamo uses Grove only where a graph asks for it. If Grove is installed, use --dynamo grove.",
+            observer.detect_dynamo,
+            (observer.GROVE_CRD, observer.LEADER_WORKER_SET_CRD),
         )
 
     def footprint(self, spec: Spec, verdict: Verdict) -> tuple[ComponentImpact, ...]:

@@ -30,7 +30,7 @@ from gitops_rollout.kinds.modelserving.controllers import CONTROLLERS, KthenaBeh
 from gitops_rollout.kinds.modelserving.observation import pod_labels
 from gitops_rollout.kinds.modelserving.observation.growth import RoleRecord
 from gitops_rollout.kinds.modelserving.observation.metrics import list_serving_exporters
-from gitops_rollout.kinds.modelserving.observation.observer import SERVING_OBSERVER
+from gitops_rollout.kinds.modelserving.observation.observer import SERVING_OBSERVER, detect_kthena
 from gitops_rollout.kinds.modelserving.rendering import parallel, workload
 from gitops_rollout.kinds.modelserving.rendering.limits import fit_limits
 from gitops_rollout.kinds.modelserving.revision import (
@@ -307,6 +307,7 @@ class ModelServingKind(Kind):
             "kthena",
             f"{LATEST_KTHENA} (assumed)",
             f"Kthena {LATEST_KTHENA}. For another, such as {NEWEST_KTHENA}, use --kthena.",
+            detect_kthena,
         )
 
     def footprint(self, spec: Spec, verdict: Verdict) -> tuple[ComponentImpact, ...]:

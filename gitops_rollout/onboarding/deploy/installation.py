@@ -7,7 +7,7 @@ from ipaddress import ip_address
 from urllib.parse import urlsplit
 
 from gitops_rollout import __version__
-from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
+from gitops_rollout.api.json_values import Object, at, mapping, sequence, text, with_at
 from gitops_rollout.api.settings.schema import read_settings
 from gitops_rollout.api.settings.settings import Pipeline
 from gitops_rollout.documents.emit import emit
@@ -156,16 +156,10 @@ def _protection_scripts(pipelines: Sequence[Pipeline], notes: Notes) -> dict[str
 
 def _with_reachable_prometheus(settings: Object, cluster: ClusterFacts) -> Object:
     """Replace the address of a port-forward with that of the cluster's only Prometheus."""
-    pipelines: list[Json] = []
-    for pipeline in map(mapping, sequence(settings["pipelines"])):
-        metrics = mapping(pipeline.get("metrics"))
-        is_forwarded = metrics and _is_local(text(metrics["url"])) and len(cluster.prometheus_urls) == 1
-        pipelines.append(
-            {**pipeline, "metrics": {**metrics, "url": cluster.prometheus_urls[0]}}
-            if is_forwarded
-            else pipeline
-        )
-    return {**settings, "pipelines": pipelines}
+    for index, pipeline in enumerate(sequence(settings["pipelines"])):
+        if _is_local(text(at(pipeline, "metrics", "url"))) and len(cluster.prometheus_urls) == 1:
+            settings = with_at(settings, ("pipelines", index, "metrics", "url"), cluster.prometheus_urls[0])
+    return settings
 
 
 def _is_local(url: str) -> bool:

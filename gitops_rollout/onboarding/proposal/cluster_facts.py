@@ -1,22 +1,13 @@
 """Interpret the objects of a cluster: controller versions, gateways, Prometheus and running workloads."""
 
 import re
-from collections.abc import Iterator, Mapping
-from contextlib import suppress
+from collections.abc import Mapping
 from dataclasses import dataclass, field
 
-from gitops_rollout.api.controllers import Dynamo, Kthena, parse_kthena_version
 from gitops_rollout.api.json_values import Object, at, mapping, sequence, text
-from gitops_rollout.api.settings.dynamo_version import parse_dynamo_version
 from gitops_rollout.api.workload import WorkloadKey
-from gitops_rollout.kinds.dynamograph.kind import DYNAMO_GRAPH
-from gitops_rollout.kinds.modelserving.kind import MODEL_SERVING
-from gitops_rollout.kinds.registry import kind_of
+from gitops_rollout.kinds.registry import kind_of, known_kinds
 
-GROVE_CRD = "podcliquesets.grove.io"
-LEADER_WORKER_SET_CRD = "leaderworkersets.leaderworkerset.x-k8s.io"
-_KTHENA_IMAGE = re.compile(r"kthena-controller-manager:([^@]+)")
-_DYNAMO_IMAGE = re.compile(r"dynamo[^:]*operator:([^@]+)")
 _QUERY_SERVICE = re.compile(r"(^|-)(prometheus(-k8s|-server|-operated)?|thanos-query)$")
 _QUERY_PORTS = ("web", "http-web", "http")
 
@@ -47,7 +38,7 @@ class ClusterFacts:
 
     @property
     def workloads(self) -> dict[WorkloadKey, Object]:
-        """The ModelServings and graphs that exist."""
+        """The workloads that exist."""
         return {
             WorkloadKey(namespace_of(value), text(value["kind"]), name_of(value)): value
             for value in self.objects
@@ -55,32 +46,23 @@ class ClusterFacts:
         }
 
     @property
-    def kthena(self) -> Kthena | None:
-        """Kthena's version. Its CRD narrows it down, and the controller's image decides among the rest."""
-        crd = self.crds.get(MODEL_SERVING.observed.definition)
-        possible = [Kthena(version) for version in MODEL_SERVING.observed.versions(crd)] if crd else []
-        for tag in self._image_tags(_KTHENA_IMAGE):
-            with suppress(ValueError):
-                if (version := parse_kthena_version(tag)) in (possible or Kthena):
-                    return version
-        return next(iter(possible), None)
+    def controller_settings(self) -> dict[str, str]:
+        """The pipeline settings that describe the installed controllers."""
+        images = [
+            text(at(container, "image"))
+            for deployment in self.of_kind("Deployment")
+            for container in sequence(at(deployment, "spec", "template", "spec", "containers"))
+        ]
+        detected: dict[str, str] = {}
+        for kind in known_kinds().values():
+            if setting := kind.controller_setting():
+                detected.update(setting.detect(self.crds, images))
+        return detected
 
-    @property
-    def dynamo_version(self) -> str | None:
-        """The release of Dynamo's operator, from its image."""
-        for tag in self._image_tags(_DYNAMO_IMAGE):
-            with suppress(ValueError):
-                return parse_dynamo_version(tag)
-        return None
-
-    @property
-    def dynamo(self) -> Dynamo | None:
-        """The controller that creates the pods of graphs. The operator prefers Grove if that is installed."""
-        if DYNAMO_GRAPH.observed.definition not in self.crds:
-            return None
-        if GROVE_CRD in self.crds:
-            return Dynamo.GROVE
-        return Dynamo.LWS if LEADER_WORKER_SET_CRD in self.crds else Dynamo.MANAGED
+    # Only programs written for earlier releases read these.
+    kthena = property(lambda self: self.controller_settings.get("kthena"))
+    dynamo = property(lambda self: self.controller_settings.get("dynamo"))
+    dynamo_version = property(lambda self: self.controller_settings.get("dynamoVersion"))
 
     @property
     def prometheus_urls(self) -> list[str]:
@@ -93,12 +75,6 @@ class ClusterFacts:
             for service in preferred
             if (port := _query_port(service))
         ]
-
-    def _image_tags(self, pattern: re.Pattern[str]) -> Iterator[str]:
-        for deployment in self.of_kind("Deployment"):
-            for container in sequence(at(deployment, "spec", "template", "spec", "containers")):
-                if match := pattern.search(text(at(container, "image"))):
-                    yield match[1]
 
 
 def _query_port(service: Object) -> object:

@@ -11,7 +11,7 @@ from gitops_rollout.api.workload import Spec, WorkloadKey
 from gitops_rollout.errors import BadSettings
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.kinds.registry import known_kinds, workload_ref
-from gitops_rollout.onboarding.proposal.cluster_facts import ClusterFacts
+from gitops_rollout.onboarding.proposal.cluster_facts import ClusterFacts, name_of, namespace_of
 from gitops_rollout.onboarding.proposal.layout import Environment
 
 NO_NAMESPACE = "gitops-rollout-no-namespace"
@@ -58,16 +58,10 @@ def complete_pipeline(
         pipeline["after"] = [*environment.after]
     registered, used = list(known_kinds().values()), {key.kind for key in environment.workloads}
     kinds = [kind for kind in registered if kind.kind in used]
-    detected = {
-        "kthena": cluster.kthena,
-        "dynamo": cluster.dynamo,
-        "dynamoVersion": cluster.dynamo_version,
-    }
-    for name, value in detected.items():
-        if value is not None:
-            overridden = f"; you chose {chosen[name]}" if chosen.get(name, value) != value else ""
-            notes.found.append(f"The cluster has {name}: {value}{overridden}.")
-            pipeline.setdefault(name, str(value))
+    for name, value in cluster.controller_settings.items():
+        overridden = f"; you chose {chosen[name]}" if chosen.get(name, value) != value else ""
+        notes.found.append(f"The cluster has {name}: {value}{overridden}.")
+        pipeline.setdefault(name, str(value))
     # A source without workloads is set up for the first kind.
     for kind in kinds or registered[:1]:
         if setting := kind.controller_setting():
@@ -130,10 +124,7 @@ def describe_unmanaged(
     namespaces = {key.namespace for key in managed}
     if others := sorted(workload_ref(key) for key in cluster.workloads if key not in managed):
         yield f"Running, but not in the source: {first_few(others)}. To adopt one, commit its manifest."
-    live = (
-        (text(at(route, "metadata", "namespace")), text(at(route, "metadata", "name")))
-        for route in cluster.of_kind("ModelRoute")
-    )
+    live = ((namespace_of(route), name_of(route)) for route in cluster.of_kind("ModelRoute"))
     if names := [
         name for namespace, name in live if namespace in namespaces and (namespace, name) not in routes
     ]:

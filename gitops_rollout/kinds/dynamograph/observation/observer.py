@@ -5,10 +5,14 @@ identified by Grove's or LeaderWorkerSet's labels. Frontends are also queried ov
 Ready before they can serve.
 """
 
+import re
 from collections.abc import Mapping, Sequence
+from contextlib import suppress
 
+from gitops_rollout.api.controllers import Dynamo
 from gitops_rollout.api.json_values import Object, at, mapping, sequence
 from gitops_rollout.api.json_values import text as as_string
+from gitops_rollout.api.settings.dynamo_version import parse_dynamo_version
 from gitops_rollout.api.workload import Spec
 from gitops_rollout.kinds.dynamograph.constants import LEADER_SUFFIX
 from gitops_rollout.kinds.dynamograph.grove import pods_per_node
@@ -39,6 +43,9 @@ _GROUP_LABELS = (
 """For Grove and for LeaderWorkerSet, the labels that hold a pod group's name and index."""
 
 _UPDATING_PHASES = ("Pending", "InProgress")
+_OPERATOR_IMAGE = re.compile(r"dynamo[^:]*operator:([^@]+)")
+GROVE_CRD = "podcliquesets.grove.io"
+LEADER_WORKER_SET_CRD = "leaderworkersets.leaderworkerset.x-k8s.io"
 
 
 class GraphObserver(WorkloadObserver):
@@ -153,3 +160,15 @@ def _component_name(pod: Object) -> str:
 
 
 GRAPH_OBSERVER: WorkloadObserver = GraphObserver()
+
+
+def detect_dynamo(crds: Mapping[str, Object], images: Sequence[str]) -> Mapping[str, str]:
+    """Find the operator's mode and release. It prefers Grove if that is installed."""
+    settings: dict[str, str] = {}
+    if GRAPH_OBSERVER.definition in crds:
+        without_grove = Dynamo.LWS if LEADER_WORKER_SET_CRD in crds else Dynamo.MANAGED
+        settings["dynamo"] = Dynamo.GROVE if GROVE_CRD in crds else without_grove
+    for match in filter(None, map(_OPERATOR_IMAGE.search, images)):
+        with suppress(ValueError):
+            settings.setdefault("dynamoVersion", parse_dynamo_version(match[1]))
+    return settings

@@ -6,9 +6,10 @@ in one group.
 """
 
 import re
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
+from contextlib import suppress
 
-from gitops_rollout.api.controllers import Kthena
+from gitops_rollout.api.controllers import Kthena, parse_kthena_version
 from gitops_rollout.api.json_values import Object, at, mapping
 from gitops_rollout.api.json_values import text as as_string
 from gitops_rollout.api.workload import Spec
@@ -36,6 +37,7 @@ from gitops_rollout.kinds.observation.observer import (
 from gitops_rollout.kinds.values import read_count
 
 _ROLLING_CONFIG_PATH = ("spec", "rolloutStrategy", "rollingUpdateConfiguration")
+_CONTROLLER_IMAGE = re.compile(r"kthena-controller-manager:([^@]+)")
 
 
 class ServingObserver(WorkloadObserver):
@@ -145,3 +147,14 @@ def _role_instances(role: Object) -> int:
 
 
 SERVING_OBSERVER: WorkloadObserver = ServingObserver()
+
+
+def detect_kthena(crds: Mapping[str, Object], images: Sequence[str]) -> Mapping[str, str]:
+    """Find Kthena's version. Its CRD narrows it down, and the controller's image decides among the rest."""
+    crd = crds.get(SERVING_OBSERVER.definition)
+    possible = SERVING_OBSERVER.versions(crd) if crd else ()
+    for match in filter(None, map(_CONTROLLER_IMAGE.search, images)):
+        with suppress(ValueError):
+            if (version := parse_kthena_version(match[1])) in (possible or Kthena):
+                return {"kthena": version}
+    return {"kthena": possible[0]} if possible else {}
