@@ -38,7 +38,7 @@ from gitops_rollout.simulate.cluster.manifests import (
 from gitops_rollout.simulate.cluster.pod_status import PodStatus, update_statuses
 from gitops_rollout.simulate.cluster.routers import SimulatedRouters
 from gitops_rollout.simulate.cluster.sync_agent import SyncAgent
-from gitops_rollout.simulate.controllers.dynamo_pool import render_operator_pool
+from gitops_rollout.simulate.controllers.dynamo_spec import render_operator_pool
 from gitops_rollout.simulate.controllers.protocol import Pod, SimulatedController, admission_check_for
 from gitops_rollout.simulate.faults import Faults
 from gitops_rollout.simulate.invariants.catalog import NO_FORCE, check_commit, check_step

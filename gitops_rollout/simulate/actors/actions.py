@@ -92,19 +92,14 @@ class Actors:
             (faults.force_push * 0.1, "people", self.rewind_branch),
             (faults.scaler * 0.1, "scaler", self.accidents.autoscale),
             (faults.pod_deaths * 0.3, "pods", self.accidents.kill_pod),
-            *(
-                [(faults.controller_upgrade * 0.3, "controller", self.accidents.upgrade_controller)]
-                if faults.controller_upgrade
-                else []
-            ),
-            *([(restarts, "routers", self.accidents.restart_router)] if restarts else []),
-            *(
-                [(faults.obstacles * 0.3, "outside", self.observer.toggle_obstacle)]
-                if faults.obstacles
-                else []
-            ),
         )
-        for rate, name, act in fault_actors:
+        # These draw no random number while they are off, so that the other faults keep their seeds' runs.
+        optional_actors = (
+            (faults.controller_upgrade * 0.3, "controller", self.accidents.upgrade_controller),
+            (restarts, "routers", self.accidents.restart_router),
+            (faults.obstacles * 0.3, "outside", self.observer.toggle_obstacle),
+        )
+        for rate, name, act in (*fault_actors, *(actor for actor in optional_actors if actor[0])):
             if rng.random() < rate:
                 return name, act
         second_service = [("service 2", lambda: self.run_service(world.services[1]))]

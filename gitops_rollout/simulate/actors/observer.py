@@ -145,19 +145,11 @@ class SimulatedObserver:
         }
         answers = dict(self._visible_facts(observation, hidden))
         # Details (replica counts, policy version, findings) are kept only for facts that no fault altered.
-        routable_revisions = {
-            fact.subject for fact, answer in answers.items() if fact.type is FactType.ROUTABLE
-        }
-        unaltered = {
-            revision
-            for revision in routable_revisions
-            if answers[Fact(FactType.ROUTABLE, revision)]
-            == observation.answer_to(Fact(FactType.ROUTABLE, revision))
-        }
-        counts = {
-            revision: observation.serving_replicas[revision]
-            for revision in sorted(unaltered & observation.serving_replicas.keys())
-        }
+        counts = {}
+        for revision, serving in sorted(observation.serving_replicas.items()):
+            routable = Fact(FactType.ROUTABLE, revision)
+            if answers.get(routable) is observation.answer_to(routable):
+                counts[revision] = serving
         acks_hidden = FactType.ACKNOWLEDGED in hidden
         version = None if acks_hidden else observation.policy_version
         findings = {

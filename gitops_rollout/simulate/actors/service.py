@@ -161,8 +161,13 @@ class SimulatedService:
         self._last_known_head, self.last_pass_at, self.observation = commit, now, observation
         self.read_problem = str(head) if isinstance(head, Problem) else ""
         self.idle_pass = None
-        if not isinstance(head, Problem) and self._plan(head, plan_input, source_state, outside):
-            assert self.last_rendered is not None  # noqa: S101  # just planned
+        if isinstance(head, PublishedState):
+            self.last_rendered = self._decide(head, plan_input, source_state, outside)
+        elif isinstance(head, Unpublished) and plan_input.desired.spec is not None:
+            initial_plan = plan_initial_state(plan_input, plan_input.desired.spec, head.last_seq)
+            stamp = (plan_input.source_commit, now)
+            self.last_rendered = render_plan(self.location.kind, self.location.key, initial_plan, None, stamp)
+        if not isinstance(head, Problem) and self.last_rendered is not None:
             self._publish(self.last_rendered, plan_input)
         if not self.has_pushes:
             self.idle_pass = replace(this_pass, wake_at=self._next_deadline())
@@ -222,22 +227,6 @@ class SimulatedService:
             earlier_environments=outside.earlier_environments,
         )
         return decide(inputs.with_holds(*outside.holds) if outside.holds else inputs, published, surroundings)
-
-    def _plan(
-        self,
-        published: PublishedState | Unpublished,
-        plan_input: PlanInput,
-        source_state: SourceState,
-        outside: OutsideSystems,
-    ) -> bool:
-        """Plan and render into `last_rendered`; return whether there is a plan."""
-        stamp, kind = (plan_input.source_commit, plan_input.now), self.location.kind
-        if isinstance(published, PublishedState):
-            self.last_rendered = self._decide(published, plan_input, source_state, outside)
-        elif plan_input.desired.spec is not None:
-            initial_plan = plan_initial_state(plan_input, plan_input.desired.spec, published.last_seq)
-            self.last_rendered = render_plan(kind, self.location.key, initial_plan, None, stamp)
-        return self.last_rendered is not None
 
     def _publish(self, rendered: RenderedPlan, plan_input: PlanInput) -> None:
         """Run the production publisher. Its pushes end up in `push_queue`."""

@@ -3,11 +3,10 @@
 This module only performs the operations; `Actors` decides when they happen.
 """
 
-from collections.abc import Mapping
 from dataclasses import dataclass, field
 from random import Random
 
-from gitops_rollout.api.json_values import Object, at, mapping
+from gitops_rollout.api.json_values import at, with_at
 from gitops_rollout.api.text.wording import plural
 from gitops_rollout.documents.emit import emit
 from gitops_rollout.reconcile.publisher import GATE_REF_PATTERN
@@ -105,7 +104,7 @@ class Users:
         if manifest is None or not isinstance(partition, int):
             return ""
         number = rng.randrange(partition + 2)
-        value = _with_number(manifest.value, (*rolling, "partition"), number)
+        value = with_at(manifest.value, (*rolling, "partition"), number)
         self._commit({path: emit(value).encode()}, "Edit the partition")
         return f"edits the partition from {partition} to {number}"
 
@@ -142,10 +141,3 @@ class Users:
         names = {*before, *after}
         changes = {path: after.get(path) for path in names if before.get(path) != after.get(path)}
         return GateBranch(ref, commit, file.approved, changes, parent)
-
-
-def _with_number(value: Object, path: tuple[str, ...], number: int) -> Object:
-    """Return a copy of `value` with the number at `path` replaced."""
-    inner: Mapping[str, object] = mapping(value.get(path[0]))
-    changed = number if len(path) == 1 else _with_number(mapping(dict(inner)), path[1:], number)  # type: ignore[arg-type]
-    return {**value, path[0]: changed}

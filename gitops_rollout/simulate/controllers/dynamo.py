@@ -111,11 +111,12 @@ class DynamoOperator:
         """Return the webhook's error for a replica count, or a restart during a rolling update, else ""."""
         if error := next(graph_refusals(new.value), ""):
             return error
-        if (
-            before is None
-            or self.version.accepts_restart_during_update
-            or new.object_name not in self._updating_graphs()
-        ):
+        is_updating = any(
+            component.is_worker and self.recorded.get(graph) != _generation(component.deployment.made_from)
+            for (graph, _), component in self._desired.items()
+            if graph == new.object_name
+        )
+        if before is None or self.version.accepts_restart_during_update or not is_updating:
             return ""
         old_id, new_id = (at(manifest.value, "spec", "restart", "id") for manifest in (before, new))
         why = f'"{new_id}": cannot be changed while a rolling update is InProgress'
@@ -125,16 +126,14 @@ class DynamoOperator:
         """Delete the old worker generations that an update left running; return whether there were any."""
         if self.version.deletes_old_workers:
             return False
-        leftovers = [
-            (key, replica)
-            for key, replicas in self.running.items()
-            for replica in replicas
-            if self._is_leftover(key, replica)
-        ]
-        for key, replica in leftovers:
-            self._delete_pods(key, [(replica, DeathCause.SCALED)])
+        earlier_deaths = len(self.deaths)
+        for key, replicas in self.running.items():
+            desired = self._desired[key]
+            for replica in replicas:
+                if desired.is_worker and replica.made_from != desired.deployment.made_from:
+                    self._delete_pods(key, [(replica, DeathCause.SCALED)])
         self._pods_cache = None
-        return bool(leftovers)
+        return len(self.deaths) > earlier_deaths
 
     def upgrade(self) -> bool:
         return False
@@ -327,17 +326,6 @@ class DynamoOperator:
         return ready >= component_spec.deployment.replicas and (
             not old or not self.version.deletes_old_workers
         )
-
-    def _updating_graphs(self) -> set[str]:
-        """Return the names of the graphs whose workers are being updated."""
-        return {
-            graph
-            for (graph, _), component in self._desired.items()
-            if component.is_worker and self.recorded.get(graph) != _generation(component.deployment.made_from)
-        }
-
-    def _is_leftover(self, key: ComponentKey, replica: Replica) -> bool:
-        return self._desired[key].is_worker and replica.made_from != self._desired[key].deployment.made_from
 
     def _delete_pods(self, key: ComponentKey, to_delete: Sequence[tuple[Replica, DeathCause]]) -> None:
         uids = {replica.uid for replica, _ in to_delete}

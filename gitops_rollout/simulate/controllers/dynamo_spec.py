@@ -20,17 +20,22 @@ from gitops_rollout.kinds.dynamograph.constants import (
 )
 from gitops_rollout.kinds.dynamograph.grove import pods_per_node
 from gitops_rollout.kinds.dynamograph.manifest import Component, GraphManifest
+from gitops_rollout.kinds.dynamograph.observation.frontend_readiness import FRONTEND_PORT
+from gitops_rollout.kinds.dynamograph.observation.pod_labels import GRAPH_LABEL
 from gitops_rollout.kinds.dynamograph.rendering.parallel import autoscaled_components, dynamo_namespace
 from gitops_rollout.kinds.dynamograph.rendering.router_only import NAMESPACE_PREFIX_VARIABLE
 from gitops_rollout.kinds.dynamograph.roles import normalize_roles
 from gitops_rollout.kinds.modelserving.int_or_percent import resolve_down, resolve_up
 from gitops_rollout.kinds.values import without
+from gitops_rollout.revision.record import LABEL_DOMAIN
 from gitops_rollout.semantics.canonical import canonical_bytes
 from gitops_rollout.simulate.controllers.deployment import DeploymentSpec
+from gitops_rollout.traffic.pools import INFERENCE_GROUP
 
 _LABELS = "nvidia.com"
 _STRATEGY = f"{_LABELS}/deployment-rolling-update-max"
 _DEFAULT_LIMIT = "25%"
+_PICKER_PORT = 9002
 ComponentKey: TypeAlias = tuple[str, str]
 """The graph name and component name that identify a Deployment."""
 
@@ -145,6 +150,28 @@ def components_stopped_by_deletion(manifest: Object) -> frozenset[str]:
     """
     pickers = {part.name for part in GraphManifest(manifest).components() if part.type == "epp"}
     return autoscaled_components(manifest, {}) | pickers
+
+
+def render_operator_pool(manifest: Object, picker: str, revision: str) -> Object:
+    """Return the pool that the operator creates for an endpoint picker, plus a label with the revision."""
+    name = GraphManifest(manifest).name
+    return {
+        "apiVersion": f"{INFERENCE_GROUP}/v1",
+        "kind": "InferencePool",
+        "metadata": {
+            "name": f"{name}-pool",
+            "namespace": at(manifest, "metadata", "namespace"),
+            "labels": {f"{LABEL_DOMAIN}/revision": revision},
+            "ownerReferences": [
+                {"apiVersion": manifest["apiVersion"], "kind": manifest["kind"], "name": name}
+            ],
+        },
+        "spec": {
+            "selector": {"matchLabels": {GRAPH_LABEL: name, "nvidia.com/dynamo-component-class": "worker"}},
+            "targetPorts": [{"number": FRONTEND_PORT}],
+            "endpointPickerRef": {"name": f"{name}-{picker}".lower(), "port": {"number": _PICKER_PORT}},
+        },
+    }
 
 
 def _pod_of(template: Object, added_labels: Mapping[str, str]) -> tuple[Mapping[str, Json], Object]:
