@@ -11,6 +11,7 @@ from typing import NamedTuple
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
 from gitops_rollout.kinds.observation.pod_labels import PodLabels, template_labels
 from gitops_rollout.kinds.revision.references import find_references, produced_object
+from gitops_rollout.kinds.values import without
 from gitops_rollout.source.classify.cluster_scoped_kinds import CLUSTER_SCOPED
 from gitops_rollout.source.parsed_source import ObjectKey
 
@@ -120,11 +121,7 @@ def grants_for(source: Ref, target: Ref) -> tuple[Ref, Ref]:
 def read_links(key: ObjectKey, manifest: Object) -> Links:
     """Read the relations of an object. Fields of the wrong type read as absent."""
     kind, namespace = key.kind, key.namespace
-    body = (
-        {}
-        if kind == "CustomResourceDefinition"
-        else {name: member for name, member in manifest.items() if name != "metadata"}
-    )
+    body = {} if kind == "CustomResourceDefinition" else without(manifest, ("metadata",))
     spec, pods = mapping(body.get("spec")), template_labels(manifest if kind == "Pod" else body)
     backends = {*_refs(body, {**_BACKENDS, **_BACKENDS_BY_KIND.get(kind, {})}, namespace)}
     backends.update(_host_ref(host, namespace) for host in _backend_hosts(kind, spec))

@@ -107,7 +107,8 @@ def other_pods(source: Source, key: WorkloadKey) -> Iterator[PodLabels]:
         if other.namespace == key.namespace and other != key:
             spec = source.specs[other]
             if any(source.kinds[other.kind].counts(spec.controls).values()):
-                yield from _without_patterns(exposure_of(spec.text, other, _NO_LABELS).pods)
+                # Only certain labels count: a pod that merely may match is no reason to go ahead.
+                yield from (PodLabels(pod.fixed) for pod in exposure_of(spec.text, other, _NO_LABELS).pods)
     yield from passthrough_pods(source, key.namespace)
 
 
@@ -119,27 +120,16 @@ def passthrough_pods(source: Source, namespace: str) -> Iterator[PodLabels]:
             yield from template_labels(manifest) if at(manifest, "spec", "replicas") != 0 else ()
 
 
-def _without_patterns(pods: Iterable[PodLabels]) -> Iterator[PodLabels]:
-    """Keep only the labels that are certain: a pod that merely may match is no reason to go ahead."""
-    return (PodLabels(pod.fixed) for pod in pods)
-
-
 def without_new_hashes(before: Exposure, after: Exposure) -> Exposure:
     """Drop the hash labels from the changed pods of a revision that has never run.
 
     No selector can know those hashes yet, so one that names a hash means the old pods.
     """
-    return replace(
-        after,
-        pods=tuple(
-            pod
-            if pod in before.pods
-            else replace(
-                pod, patterns={name: value for name, value in pod.patterns.items() if name not in pod.hashes}
-            )
-            for pod in after.pods
-        ),
-    )
+    pods = []
+    for pod in after.pods:
+        patterns = {name: value for name, value in pod.patterns.items() if name not in pod.hashes}
+        pods.append(pod if pod in before.pods else replace(pod, patterns=patterns))
+    return replace(after, pods=tuple(pods))
 
 
 def names_hash(sender: Sender, exposure: Exposure) -> bool:

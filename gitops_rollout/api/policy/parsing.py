@@ -123,9 +123,10 @@ def read_rollout(
     model, problems = _validate_spec(RolloutModel, document)
     kind_word, _, workload_name = text(at(document, "spec", "workload")).partition("/")
     if kind_word.lower() not in kinds or not workload_name:
-        code, message = _workload_fault(kinds)
+        examples = " or ".join(f"{kind}/chat" for kind in sorted(set(kinds.values())))
+        message = f"write the kind and name of a workload, such as {examples}"
         others = (problem for problem in problems if problem.path != "spec.workload")
-        return None, (*others, Problem(path="spec.workload", code=code, message=message))
+        return None, (*others, Problem(path="spec.workload", code="POLICY_INVALID", message=message))
     namespace = text(at(document, "metadata", "namespace")) or default_namespace
     name = text(at(document, "metadata", "name"))
     key = WorkloadKey(namespace, kinds[kind_word.lower()], workload_name)
@@ -135,12 +136,6 @@ def read_rollout(
     return RevisionRollout(
         name, key, model.policy_ref, fields, routing=_route_fields(model), written=written
     ), ()
-
-
-def _workload_fault(kinds: Mapping[str, str]) -> tuple[str, str]:
-    """Return the code and message for an invalid `spec.workload`."""
-    examples = " or ".join(f"{kind}/chat" for kind in sorted(set(kinds.values())))
-    return "POLICY_INVALID", f"write the kind and name of a workload, such as {examples}"
 
 
 def _policy_fields(model: PolicyModel) -> PolicyFields:

@@ -1,6 +1,7 @@
 """The base model and the validated field types (URLs, durations, addresses) of the settings file."""
 
 import re
+from collections.abc import Callable
 from typing import Annotated
 
 from pydantic import AfterValidator, BeforeValidator, ConfigDict, Field, ValidationInfo
@@ -43,16 +44,8 @@ def _check_line(value: str) -> str:
     return value.strip()
 
 
-def _parse_kthena(value: object) -> Kthena | None:
-    return None if value is None else parse_kthena_version(str(value))
-
-
-def _parse_dynamo(value: object) -> Dynamo | None:
-    return None if value is None else parse_dynamo_mode(str(value))
-
-
-def _parse_dynamo_version(value: object) -> str | None:
-    return None if value is None else parse_dynamo_version(str(value))
+def _optional(parse: Callable[[str], object]) -> BeforeValidator:
+    return BeforeValidator(lambda value: None if value is None else parse(str(value)))
 
 
 def _parse_address(value: object) -> tuple[str, int]:
@@ -92,8 +85,8 @@ class StrictModel(AnyCaseModel):
 
 Paths = Annotated[list[str], AfterValidator(_normalize_paths)]
 Root = Annotated[str, AfterValidator(_normalize_root)]
-KthenaName = Annotated[Kthena | None, BeforeValidator(_parse_kthena)]
-DynamoName = Annotated[Dynamo | None, BeforeValidator(_parse_dynamo)]
-DynamoVersion = Annotated[str | None, BeforeValidator(_parse_dynamo_version)]
+KthenaName = Annotated[Kthena | None, _optional(parse_kthena_version)]
+DynamoName = Annotated[Dynamo | None, _optional(parse_dynamo_mode)]
+DynamoVersion = Annotated[str | None, _optional(parse_dynamo_version)]
 RelaxedRuleEntry = Annotated[RelaxedRule, BeforeValidator(lambda value: parse_relaxed_rule(str(value)))]
 Address = Annotated[tuple[str, int], BeforeValidator(_parse_address)]

@@ -4,7 +4,7 @@
 reported together in one BadSettings, each with the path of its field.
 """
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from dataclasses import replace
 from itertools import combinations
 from typing import Annotated, Literal
@@ -12,7 +12,7 @@ from urllib.parse import urlsplit
 
 from pydantic import Field, ValidationError, model_validator
 
-from gitops_rollout.api.json_values import Json, Object, mapping
+from gitops_rollout.api.json_values import Json, Object, with_at
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.settings.credentials_schema import (
     CredentialsPairModel,
@@ -55,7 +55,6 @@ from gitops_rollout.api.settings.integrations_schema import (
 from gitops_rollout.api.settings.locations import folders_overlap, same_repository
 from gitops_rollout.api.settings.settings import (
     ConfigMapMode,
-    Credentials,
     ForgeSettings,
     Identity,
     OutputSettings,
@@ -139,8 +138,7 @@ class PipelineModel(StrictModel):
 
     @model_validator(mode="after")
     def _check_forges(self) -> "PipelineModel":
-        _gate_forge(self)
-        _preview_forge(self)
+        list(_forges(self))  # raises for an invalid one
         if self.previews is not None and self.previews.independent_approval:
             raise ValueError("previews.independentApproval: previews are not gates; move it under forge")
         return self
@@ -252,15 +250,8 @@ def read_settings(value: Json, expand_home: Callable[[str], str] | None = None) 
 
 def settings_from_urls(source: str, output: str, pipeline: "Object | None" = None) -> Settings:
     """Build single-pipeline settings from command-line URLs. `pipeline` adds fields as in the file."""
-    rest = pipeline or {}
-    return read_settings({"pipelines": [{**rest, **_with_urls(rest, source, output)}]})
-
-
-def _with_urls(pipeline: Object, source: str, output: str) -> Object:
-    return {
-        "source": {**mapping(pipeline.get("source")), "url": source},
-        "output": {**mapping(pipeline.get("output")), "url": output},
-    }
+    fields = with_at(pipeline, ("source", "url"), source)
+    return read_settings({"pipelines": [with_at(fields, ("output", "url"), output)]})
 
 
 def _format_problem(problem: Problem) -> str:
@@ -291,6 +282,7 @@ def _outputs_overlap(first: PipelineModel, second: PipelineModel) -> bool:
 
 def _build_pipeline(model: PipelineModel) -> Pipeline:
     source, output = model.source, model.output
+    forge, previews = _forges(model)
     inner_paths = tuple(
         path
         for path in source.paths
@@ -328,8 +320,8 @@ def _build_pipeline(model: PipelineModel) -> Pipeline:
         confirm_deletion=tuple(model.confirm_deletion),
         after=tuple(model.after),
         metrics=metrics_settings(model.metrics) if model.metrics else None,
-        forge=_gate_forge(model),
-        previews=_preview_forge(model),
+        forge=forge,
+        previews=previews,
         cluster=cluster_settings(model.cluster) if model.cluster else None,
         apply=model.apply,
         allowed_namespaces=_tuple_or_none(model.allowed_namespaces),
@@ -347,33 +339,16 @@ def _tuple_or_none(values: list[str] | None) -> tuple[str, ...] | None:
 def _inherited_ca_file(model: PipelineModel, url: str) -> str | None:
     """Return the caFile of the pipeline's forge on the same host: git talks to the same server."""
     host = urlsplit(url).netloc.lower()
-    forges = (
-        forge for forge in (_gate_forge(model), _preview_forge(model)) if forge is not None and forge.ca_file
-    )
+    forges = (forge for forge in _forges(model) if forge is not None and forge.ca_file)
     return next((forge.ca_file for forge in forges if urlsplit(forge.url).netloc.lower() == host), None)
 
 
-def _gate_forge(model: PipelineModel) -> ForgeSettings | None:
-    """Return the forge of the output repository, where the pull requests for rollout steps are opened."""
-    remote_credentials = credentials_from_model(model.credentials.output)
-    return (
-        _repository_forge(model.forge, model, model.output.url, remote_credentials) if model.forge else None
-    )
-
-
-def _preview_forge(model: PipelineModel) -> ForgeSettings | None:
-    """Return the forge of the source repository, whose pull requests get a preview of their effect."""
-    remote_credentials = credentials_from_model(model.credentials.source)
-    return (
-        _repository_forge(model.previews, model, model.source.url, remote_credentials)
-        if model.previews
-        else None
-    )
-
-
-def _repository_forge(
-    forge: ForgeModel, model: PipelineModel, url: str, remote_credentials: Credentials | None
-) -> ForgeSettings:
-    return forge_settings(
-        forge, model.source.url, url, remote_credentials.password if remote_credentials is not None else None
-    )
+def _forges(model: PipelineModel) -> Iterator[ForgeSettings | None]:
+    """Yield the forge of the output repository, for gates, and then that of the source, for previews."""
+    for forge, url, written in (
+        (model.forge, model.output.url, model.credentials.output),
+        (model.previews, model.source.url, model.credentials.source),
+    ):
+        credentials = credentials_from_model(written)
+        password = credentials.password if credentials is not None else None
+        yield forge_settings(forge, model.source.url, url, password) if forge else None

@@ -83,7 +83,6 @@ class DynamoGraphKind(Kind):
         return with_assumed_version(self.upstream).resolve(problems).errors
 
     def warning_applies(self, warning: Problem) -> bool:
-        """Return whether a validation warning applies under this strategy."""
         # Validation assumes strategy Whole. The other strategies can honour pauses, partitions and affinity.
         return not (self.splits and warning.code in ("HOLDS_WHOLE_GRAPH", "AFFINITY_NOT_KEPT"))
 
@@ -169,7 +168,6 @@ class DynamoGraphKind(Kind):
         return _controls.read_whole_graph_partition(published, controls)
 
     def restore_text(self, data: Json, current: Object) -> Object | None:
-        """Rebuild a source text from a ControllerRevision that the kind's own controller wrote."""
         return live_object.restore_source_text(data, current)
 
     def exporters(self, text: Object, name: str) -> Iterator[tuple[str, Exporter]]:

@@ -281,7 +281,6 @@ class ModelServingKind(Kind):
         return _controls.read_partition(published, controls)
 
     def restore_text(self, data: Json, current: Object) -> Object | None:
-        """Rebuild a source text from a ControllerRevision that the kind's own controller wrote."""
         return kthena_history.restore_source_text(data, current)
 
     def exporters(self, text: Object, name: str) -> Iterator[tuple[str, Exporter]]:

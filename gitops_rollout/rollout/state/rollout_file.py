@@ -165,7 +165,8 @@ def parse_rollout_file(key: WorkloadKey, files: Mapping[str, bytes]) -> RolloutF
         _ = state.accepted.parsed_policy  # fail here if the stored policy cannot be parsed
         fence = Fence.parse(text(document.get("fence")))
     except (ValidationError, ValueError) as error:
-        raise BadRolloutFile(f"it cannot be read: {_first_line(error)}") from error
+        reason = " ".join(str(error).split())[:200]
+        raise BadRolloutFile(f"it cannot be read: {reason}") from error
     sealed = compute_seal(state)
     if text(document.get("seal")) != sealed or state.workload.kind != key.kind:
         raise BadRolloutFile("its content does not match its checksum (seal)")
@@ -230,7 +231,3 @@ def _to_json(value: object) -> Json:
 
 def _field_names(value: object) -> list[str]:
     return [field.name for field in dataclasses.fields(cast("State", value))]
-
-
-def _first_line(error: Exception) -> str:
-    return " ".join(str(error).split())[:200]

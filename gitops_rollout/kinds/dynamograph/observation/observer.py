@@ -65,9 +65,6 @@ class GraphObserver(WorkloadObserver):
     def expected_models(
         self, pod: Object, published: Object, ready: Sequence[tuple[Object, Object]]
     ) -> ExpectedModels:
-        """Return the models that a frontend pod must serve, given the `ready` (published graph,
-        pod) pairs.
-        """
         owners = {
             (GraphManifest(owner).name, _component_name(ready_pod)): GraphManifest(owner)
             for owner, ready_pod in ready
@@ -87,7 +84,6 @@ class GraphObserver(WorkloadObserver):
         return {GRAPH_LABEL: name}
 
     def member(self, pod: Object, published: Object) -> PodMembership | None:
-        """Return the component and replica that a pod belongs to."""
         labels = mapping(at(pod, "metadata", "labels"))
         component = GraphManifest(published).by_name().get(as_string(labels.get(COMPONENT_LABEL)))
         if component is None:
@@ -106,7 +102,6 @@ class GraphObserver(WorkloadObserver):
         return PodMembership(component.name, group) if group else None
 
     def desired_replicas(self, published: Object, live: Object) -> Mapping[str, DesiredReplicas]:
-        """Return each component's desired replicas, and how many of them its partition protects."""
         entries = sequence(at(published, "spec", "rollout", "components"))
         partitions = {
             as_string(at(entry, "name")): read_count(at(entry, "partition"), 0) for entry in entries
@@ -134,7 +129,6 @@ class GraphObserver(WorkloadObserver):
         return read_live(live).spec
 
     def describe_update(self, live: Object) -> str:
-        """Describe the operator's running update, or return "" if there is none."""
         phase = as_string(at(live, "status", "rollingUpdate", "phase"))
         return f"its workers are in the middle of an update ({phase})" if phase in _UPDATING_PHASES else ""
 

@@ -49,7 +49,6 @@ class ServingObserver(WorkloadObserver):
         return {f"{LABEL_DOMAIN}/name": name}
 
     def member(self, pod: Object, published: Object) -> PodMembership | None:
-        """Return the role and replica that a pod belongs to."""
         labels = at(pod, "metadata", "labels")
         group, role, instance = (
             as_string(at(labels, f"{LABEL_DOMAIN}/{label}")) for label in ("group-name", "role", "role-id")
@@ -65,7 +64,6 @@ class ServingObserver(WorkloadObserver):
         return PodMembership(role, group, _ordinal(group))
 
     def desired_replicas(self, published: Object, live: Object) -> Mapping[str, DesiredReplicas]:
-        """Return each role's desired replicas, and how many of them the partition protects."""
         written = at(published, "spec", "replicas")
         groups = read_count(at(live, "spec", "replicas") if written is None else written, DEFAULT_REPLICAS)
         desired = {}
@@ -82,7 +80,6 @@ class ServingObserver(WorkloadObserver):
         return desired
 
     def pods_per_replica(self, text: Object, published: Object) -> Mapping[str, int]:
-        """Return each role's pods per replica in the revision `text`."""
         instances = {role_name(role): _role_instances(role) for role in roles_of(published)}
         return {
             role_name(role): (1 + worker_count(role))
@@ -95,9 +92,6 @@ class ServingObserver(WorkloadObserver):
         return not _rolls_by_role(published)
 
     def protected_revision(self, live: Object) -> str:
-        """Return Kthena's name for the revision from which it re-creates groups below the
-        partition, or "".
-        """
         # Under RoleRollingUpdate, Kthena uses each group's own revision, which the status does not name.
         protects_replicas = any(desired.protected for desired in self.desired_replicas(live, live).values())
         partitioned = protects_replicas and not _rolls_by_role(live)
@@ -107,7 +101,6 @@ class ServingObserver(WorkloadObserver):
         return read_live(live).spec
 
     def describe_update(self, live: Object) -> str:
-        """Describe Kthena's running update, or return "" if there is none."""
         current, update = (
             as_string(at(live, "status", field)) for field in ("currentRevision", "updateRevision")
         )
@@ -119,7 +112,6 @@ class ServingObserver(WorkloadObserver):
         return "partition" in mapping(at(role, "items", "properties"))
 
     def versions(self, definition: Object) -> tuple[str, ...]:
-        """Return the Kthena versions that ship such a CRD, most likely first."""
         if crd_field_schema(definition, "spec", "rolloutStrategy", "updateMethod"):
             return (Kthena.V1_1,)
         partitions = self.keeps_partitions(definition, {})
