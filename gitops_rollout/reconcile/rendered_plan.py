@@ -189,8 +189,8 @@ def offered_impact(kind: Kind, key: WorkloadKey, plan: Plan) -> Impact | None:
     offered = plan.history.get(plan.state.offered)
     if before is None or offered is None:
         return None
-    new = Spec(key, offered.text, controls, config_maps=offered.config_maps, claims=plan.history.claims)
-    old = Spec(key, before.text, controls, config_maps=before.config_maps, claims=plan.history.claims)
+    new = plan.history.spec(key, offered.text, controls, offered.config_maps)
+    old = plan.history.spec(key, before.text, controls, before.config_maps)
     policy = plan.state.accepted.parsed_policy
     impact = replica_ownership.warn_of_unknown_count(kind, policy, controls, compare_specs(kind, old, new))
     impact = image_updates.describe_recorded_update(kind, policy, new, (before, offered), impact)

@@ -346,5 +346,4 @@ def _gate_passes_at_deadline(report: WorkloadReport) -> bool:
     gate, state = report.gate, report.state
     if gate is None or state is None:
         return False
-    is_held = any(note.code in ("CLEANUP_HELD", "LABEL_SHARED") for note in report.notes)
-    return state.has_deadlines or (is_cleanup(state, gate) and not is_held)
+    return state.has_deadlines or (is_cleanup(state, gate) and not report.cleanup_held)

@@ -9,8 +9,9 @@ still in use.
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass, field, replace
 
+from gitops_rollout.api.config_maps import ConfigMapVersion
 from gitops_rollout.api.json_values import Object
-from gitops_rollout.api.workload import DeviceClaims
+from gitops_rollout.api.workload import DeviceClaims, Spec, WorkloadKey
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.kinds.rendering.injection import Injection
 from gitops_rollout.revision.identity import revision_digest, revision_id
@@ -42,6 +43,12 @@ class History:
     def get(self, revision: str | None) -> Revision | None:
         """Find a revision by its id."""
         return next((recorded for recorded in self.revisions if recorded.id == revision), None)
+
+    def spec(
+        self, key: WorkloadKey, text: Object, controls: Object, config_maps: tuple[ConfigMapVersion, ...] = ()
+    ) -> Spec:
+        """Return a recorded text as a spec whose accelerators can be counted."""
+        return Spec(key, text, controls, config_maps=config_maps, claims=self.claims)
 
     def find_named(self, name: str) -> Revision | None:
         """Find the revision that a user names by its number, its id, or a prefix that only one id has."""

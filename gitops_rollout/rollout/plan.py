@@ -40,7 +40,7 @@ from gitops_rollout.rollout.state import clocks
 from gitops_rollout.rollout.state.builder import PlanBuilder
 from gitops_rollout.rollout.state.external_checks import due_probes
 from gitops_rollout.rollout.state.facts import EMPTY_OBSERVATION, Fact, FactType, Observation
-from gitops_rollout.rollout.state.gate import Gate, advances_former_stable
+from gitops_rollout.rollout.state.gate import Gate
 from gitops_rollout.rollout.state.inputs import (
     CommandKind,
     PlanInput,
@@ -106,6 +106,8 @@ class Progress:
     """The details that were observed in the cluster, for the commit that this plan starts from."""
     spelling: Respelling | None = None
     """Set if the source reformats a recorded revision in a way that would have restarted pods."""
+    cleanup_held: bool = False
+    """Whether the gate needs a merge although `cleanup: Deadline` covers it."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -321,6 +323,7 @@ def _finish_plan(inputs: PlanInput, builder: PlanBuilder) -> Plan:
             advance.is_taken_automatically(inputs, builder, gate)
             or cleanup.needs_no_review(inputs, builder, gate)
         ),
+        cleanup_held=gate is not None and cleanup.is_held(inputs, builder, gate),
         stuck=advance.describe_stuck(inputs, builder, gate),
         waits_for_scaling=builder.waits_for_scaling and gate is not None and timing.is_advancing(gate),
         takes_proven_gate=builder.takes_proven_gate,
@@ -377,11 +380,7 @@ def hold_gate_without_source(kind: Kind, planned: Plan, gate_refs: Mapping[str, 
     to a former stable revision is held back.
     """
     gate = planned.gate_to_open
-    if (
-        gate is None
-        or not timing.waits_for_freezes(gate)
-        or advances_former_stable(kind.under(planned.state.strategy), planned.state, gate)
-    ):
+    if gate is None or not timing.may_be_held(kind.under(planned.state.strategy), planned.state, gate):
         return planned
     if is_gate_open(gate, gate_refs):
         return planned

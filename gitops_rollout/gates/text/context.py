@@ -5,7 +5,7 @@ from dataclasses import dataclass
 
 from gitops_rollout.api.impact import ComponentImpact, Impact, Verdict
 from gitops_rollout.api.policy.policy import Proof
-from gitops_rollout.api.workload import Spec, WorkloadKey
+from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.gates.text.rollback_notice import RollbackCause
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.output.attempts import AttemptRecord
@@ -86,7 +86,7 @@ class GateContext:
     def footprint(self, key: WorkloadKey, revision: str) -> Sequence[ComponentImpact]:
         """Return the pods and GPUs of a recorded revision at its full size."""
         text, controls = self.history[revision].text, self.state.accepted.controls
-        return self.kind.footprint(Spec(key, text, controls, claims=self.history.claims), Verdict.NEW)
+        return self.kind.footprint(self.history.spec(key, text, controls), Verdict.NEW)
 
 
 def is_checked_by_service(state: State, gate: Gate) -> bool:

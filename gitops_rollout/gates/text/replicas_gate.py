@@ -9,7 +9,7 @@ import json
 from gitops_rollout.api.impact import Verdict
 from gitops_rollout.api.json_values import Json, Object, mapping
 from gitops_rollout.api.text.wording import plural
-from gitops_rollout.api.workload import WHOLE, Spec, WorkloadKey
+from gitops_rollout.api.workload import WHOLE, WorkloadKey
 from gitops_rollout.gates.text.context import ChecklistHeading, GateContext
 from gitops_rollout.rollout.phases.source_spec import replica_ownership
 from gitops_rollout.rollout.state.gate import Gate
@@ -60,9 +60,7 @@ def describe_fallback_to_default(key: WorkloadKey, context: GateContext, gate: G
     """Describe how many pods and GPUs would be removed or added if the counts fell back to their default."""
     spec_text, controls = context.history[gate.revision].text, context.state.accepted.controls
     before, after = (
-        context.kind.footprint(
-            Spec(key, spec_text, variant, claims=context.history.claims), Verdict.SCALE_ONLY
-        )
+        context.kind.footprint(context.history.spec(key, spec_text, variant), Verdict.SCALE_ONLY)
         for variant in (controls, context.kind.without_counts(controls, gate.counts.keys()))
     )
     pods = sum(component.pods for component in before) - sum(component.pods for component in after)

@@ -8,7 +8,7 @@ from gitops_rollout.api.json_values import Json
 from gitops_rollout.api.text.changed_lines import list_changed_lines
 from gitops_rollout.api.text.markdown import break_autolinks, code_span
 from gitops_rollout.api.text.wording import first_few, plural
-from gitops_rollout.api.workload import Spec, WorkloadKey
+from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.documents.emit import emit
 from gitops_rollout.gates.text.context import GateContext
 from gitops_rollout.gates.text.step_phrases import format_pods_and_gpus, restarting_components, version_names
@@ -74,13 +74,7 @@ def what_changes_section(key: WorkloadKey, context: GateContext, impact: Impact)
     if not interrupted or stable is None or new_revision is None:
         return _section("over the whole rollout", impact)
     specs = (
-        Spec(
-            key,
-            revision.text,
-            state.accepted.controls,
-            config_maps=revision.config_maps,
-            claims=history.claims,
-        )
+        history.spec(key, revision.text, state.accepted.controls, revision.config_maps)
         for revision in (stable, new_revision)
     )
     from_stable = compare_specs(context.kind, *specs)

@@ -10,8 +10,9 @@ from gitops_rollout.rollout.phases.output_branch.merges import take_gate
 from gitops_rollout.rollout.phases.settle import settle
 from gitops_rollout.rollout.state.builder import PlanBuilder
 from gitops_rollout.rollout.state.facts import LIVE, Answer, FactType
-from gitops_rollout.rollout.state.gate import DRAINED, Gate
+from gitops_rollout.rollout.state.gate import DRAINED, Gate, is_cleanup
 from gitops_rollout.rollout.state.inputs import PlanInput, PublishedPlanInput
+from gitops_rollout.rollout.strategies.graphs import shared_deletion_label
 from gitops_rollout.rollout.traffic import pool_lifecycle
 from gitops_rollout.rollout.transitions import required_facts
 
@@ -42,7 +43,20 @@ def needs_no_review(inputs: PlanInput, builder: PlanBuilder, gate: Gate) -> bool
     """Return whether a gate waits for its deadline without being opened."""
     if timing.cleanup_deadline(inputs, builder, gate) is None or timing.is_urgent(inputs, builder, gate):
         return False
-    return not (_is_due(inputs, builder, gate) and _describe_obstacle(inputs, builder, gate))
+    return not _is_obstructed(inputs, builder, gate)
+
+
+def is_held(inputs: PlanInput, builder: PlanBuilder, gate: Gate) -> bool:
+    """Return whether a gate that `cleanup: Deadline` covers needs a merge nevertheless."""
+    if not is_cleanup(builder.state, gate):
+        return False
+    return bool(shared_deletion_label(builder.history, builder.state)) or _is_obstructed(
+        inputs, builder, gate
+    )
+
+
+def _is_obstructed(inputs: PlanInput, builder: PlanBuilder, gate: Gate) -> bool:
+    return _is_due(inputs, builder, gate) and bool(_describe_obstacle(inputs, builder, gate))
 
 
 def _is_due(inputs: PlanInput, builder: PlanBuilder, gate: Gate) -> bool:

@@ -22,6 +22,7 @@ from datetime import datetime, timedelta
 from gitops_rollout.api.hold import Hold, HoldKind, first_hold
 from gitops_rollout.api.policy.calendar import Calendar
 from gitops_rollout.api.policy.policy import BUILT_IN_POLICY, Deletion
+from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.rollout.phases import promotion
 from gitops_rollout.rollout.routers import router_policy
 from gitops_rollout.rollout.state import clocks
@@ -31,7 +32,7 @@ from gitops_rollout.rollout.state.facts import Answer, FactType
 from gitops_rollout.rollout.state.gate import Gate
 from gitops_rollout.rollout.state.inputs import PlanInput, Presence
 from gitops_rollout.rollout.state.metric_window import soak_seconds
-from gitops_rollout.rollout.state.model import Promotion
+from gitops_rollout.rollout.state.model import Promotion, State
 from gitops_rollout.rollout.state.timestamps import parse_timestamp, soak_ends_at
 from gitops_rollout.rollout.strategies import graphs
 from gitops_rollout.rollout.strategies.registry import strategy_of
@@ -63,11 +64,7 @@ class GateTiming:
 
 def gate_timing(inputs: PlanInput, builder: PlanBuilder, gate: Gate | None) -> GateTiming:
     """Work out whether a gate may open now, what delays it, and when to plan again."""
-    advancing = (
-        gate is not None
-        and waits_for_freezes(gate)
-        and not gates.advances_former_stable(inputs.kind, builder.state, gate)
-    )
+    advancing = gate is not None and may_be_held(inputs.kind, builder.state, gate)
     promoted = promotion.covering(inputs.kind, builder, gate)
     calendar, other_holds = _without_overridden(inputs, builder, promoted)
     # An active freeze, or the gap between two rollout windows.
@@ -106,6 +103,11 @@ def gate_timing(inputs: PlanInput, builder: PlanBuilder, gate: Gate | None) -> G
         waits_since = calendar_block.since
     still_ahead = opens_at is not None and opens_at > inputs.now
     return GateTiming(opens_at if still_ahead else None, str(hold or ""), replan_at, waits_since, hold)
+
+
+def may_be_held(kind: Kind, state: State, gate: Gate) -> bool:
+    """Return whether a gate waits for freezes and prerequisites. Those of an abort or a rollback do not."""
+    return waits_for_freezes(gate) and not gates.advances_former_stable(kind, state, gate)
 
 
 def upcoming_timers(inputs: PlanInput, builder: PlanBuilder) -> tuple[datetime, ...]:

@@ -3,7 +3,7 @@
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 
-from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
+from gitops_rollout.api.json_values import Json, Object, at, sequence, text, with_at
 from gitops_rollout.cluster.observe.fields.managers import Path
 
 _COUNT = "replicas"
@@ -24,10 +24,9 @@ def changed_counts(published: Object, other: Object) -> dict[Path, ChangedCount]
 
 def with_counts(published: Object, counts: Mapping[Path, int]) -> Object:
     """Return a copy with these counts in place of the published ones."""
-    value: Json = published
     for path, count in counts.items():
-        value = _replace_at(value, path, count)
-    return mapping(value)
+        published = with_at(published, path, count)
+    return published
 
 
 def with_live_counts(published: Object, live: Object) -> Object:
@@ -48,15 +47,3 @@ def _find_changed(published: Json, other: Json, path: Path) -> Iterator[tuple[Pa
                 yield from _find_changed(value, named.get(name), (*path, index))
     elif path[-1] == _COUNT and isinstance(published, int) and isinstance(other, int) and published != other:
         yield path, ChangedCount(published, other)
-
-
-def _replace_at(value: Json, path: Path, count: int) -> Json:
-    if not path:
-        return count
-    step, rest = path[0], path[1:]
-    if isinstance(step, str):
-        return {**mapping(value), step: _replace_at(at(value, step), rest, count)}
-    return [
-        _replace_at(item, rest, count) if index == step else item
-        for index, item in enumerate(sequence(value))
-    ]

@@ -113,8 +113,7 @@ def _warn_of_restarts(inputs: PlanInput, builder: PlanBuilder, new: Object) -> P
     state = builder.state
     running = builder.history[state.candidate or state.stable].text
     before, after = (
-        Spec(inputs.key, running, controls, claims=builder.history.claims)
-        for controls in (state.accepted.controls, new)
+        builder.history.spec(inputs.key, running, controls) for controls in (state.accepted.controls, new)
     )
     restarting = [
         component
