@@ -4,8 +4,7 @@ A fact is a condition such as "the route is accepted"; a `Finding` is its answer
 explanation. `ClusterObserver` reads the objects; this module does no I/O. The facts hold for the commit of
 the output branch whose objects were compared.
 
-Terms:
-- Probe: an HTTP request that asks a Ready pod whether it can really serve.
+A probe here is an HTTP request that asks a Ready pod whether it can really serve.
 
 Facts about one revision:
 - ROUTABLE: all of its published replicas are serving, and its pool selects some of them, resolves, and has
@@ -210,12 +209,16 @@ class FactEvaluator:
         )
 
     @cached_property
+    def _workload_objects(self) -> list[tuple[Object, Live]]:
+        return [pair for pair in self.objects.published if pair[0].get("kind") == self.kind.kind]
+
+    @cached_property
     def _unapplied(self) -> Mapping[str, str]:
         """For each revision whose workload objects lack their published change, a message that says so."""
         messages = {
             text(at(published, "metadata", "name")): sync_status_of(published, live).message
-            for published, live in self.objects.published
-            if published.get("kind") == self.kind.kind and is_unapplied(published, live)
+            for published, live in self._workload_objects
+            if is_unapplied(published, live)
         }
         by_revision = {}
         for revision in filter(None, (self.state.stable, self.state.candidate)):
@@ -275,7 +278,7 @@ class FactEvaluator:
         if self.state.candidate is None or self.state.offered is not None or isinstance(replicas, Unreadable):
             return ""
         names = {name for replica in replicas.serving_only(self.state.stable) for name in replica.pods}
-        pods = [pod for pod in self._explainer(replicas).pods if at(pod, "metadata", "name") in names]
+        pods = [pod for pod in self._all_pods if at(pod, "metadata", "name") in names]
         return max(
             (readiness_changed(pod) if is_ready(pod) else format_timestamp(self.now) for pod in pods),
             default="",
@@ -287,9 +290,9 @@ class FactEvaluator:
             return None
         counter = ReplicaCounter(self.kind, self.state, self.history)
         own: list[Object] = []
-        for published, _ in self.objects.published:
+        for published, _ in self._workload_objects:
             pods = self.objects.pods.get(text(at(published, "metadata", "name")), ())
-            if published.get("kind") == self.kind.kind and not isinstance(pods, Unreadable):
+            if not isinstance(pods, Unreadable):
                 own += [pod for pod in pods if counter.serves_only_candidate(pod, published)]
         components = {name: replica.component for replica in self._replicas.replicas for name in replica.pods}
         return summarize_pods(own, self._refusing_pods, components)
@@ -297,11 +300,7 @@ class FactEvaluator:
     @property
     def _shared_object(self) -> Live:
         """The live workload object if all revisions share one; None if each has its own."""
-        live_objects = (
-            live for published, live in self.objects.published if published.get("kind") == self.kind.kind
-        )
-        # `graphs` lists each revision's own DynamoGraphDeployment. It is empty if they share one object.
-        return next(live_objects, None) if not self.state.graphs else None
+        return None if self.state.graphs else next((live for _, live in self._workload_objects), None)
 
     @property
     def _uid(self) -> str:
@@ -348,14 +347,7 @@ class FactEvaluator:
         back.
         """
         crd = self.objects.crd
-        live = next(
-            (
-                live_object
-                for published, live_object in self.objects.published
-                if published.get("kind") == self.kind.kind
-            ),
-            None,
-        )
+        live = next((live for _, live in self._workload_objects), None)
         if isinstance(crd, Unreadable) or isinstance(live, Unreadable):
             return Finding(Answer.UNKNOWN, crd.why if isinstance(crd, Unreadable) else "")
         if self.kind.observed.keeps_partitions(crd or {}, live or {}):

@@ -139,16 +139,14 @@ class ClusterObserver:
         object_pairs = tuple(
             (manifest, self.live(manifest)) for manifest in workload_objects(published.file.files)
         )
-        names = [
-            text(at(manifest, "metadata", "name"))
+        namespace = location.key.namespace
+        workloads = {
+            text(at(manifest, "metadata", "name")): manifest
             for manifest, _ in object_pairs
             if manifest.get("kind") == kind.kind
-        ]
-        # `kind.observed` interprets the kind's live objects; its `pods` returns their pods' label selector.
-        pods = {
-            name: self._list("v1", "Pod", location.key.namespace, kind.observed.pods(name)) for name in names
         }
-        namespace, controllers = location.key.namespace, self._gateway_controllers(object_pairs)
+        pods = {name: self._list("v1", "Pod", namespace, kind.observed.pods(name)) for name in workloads}
+        controllers = self._gateway_controllers(object_pairs)
         has_model_route = kthena_router.uses_model_route(state)
         router = (
             kthena_router.read_router_view(self._list, namespace, state)
@@ -172,7 +170,7 @@ class ClusterObserver:
             object_pairs,
             unpruned,
             pods,
-            self._probe_pods(kind, object_pairs, pods),
+            self._probe_pods(kind, workloads, pods),
             self._pools(object_pairs),
             self._routes(state),
             self.read_crd(kind.observed.definition) if uses_component_partitions(state.strategy) else None,
@@ -182,7 +180,7 @@ class ClusterObserver:
             backend_faults=backends.find_faults(),
         )
         observation = FactEvaluator(
-            kind, location.key.namespace, state, published.history, live_objects, now
+            kind, namespace, state, published.history, live_objects, now
         ).observation()
         return add_autoscaling(observation, kind, published, object_pairs, self._list)
 
@@ -205,16 +203,11 @@ class ClusterObserver:
         return kthena_router.read_router_objects(self._list, namespace)
 
     def _probe_pods(
-        self, kind: Kind, published: Iterable[tuple[Object, Live]], pods: Mapping[str, Listed]
+        self, kind: Kind, workloads: Mapping[str, Object], pods: Mapping[str, Listed]
     ) -> Mapping[str, str | Unreadable]:
         """Probe the Ready pods, and return the reason for each one that is not serving, by UID."""
-        by_name = {
-            text(at(manifest, "metadata", "name")): manifest
-            for manifest, _ in published
-            if manifest.get("kind") == kind.kind
-        }
         pairs = (
-            (by_name[name], pod)
+            (workloads[name], pod)
             for name, listed in pods.items()
             if not isinstance(listed, Unreadable)
             for pod in listed
@@ -283,10 +276,7 @@ class ClusterObserver:
 
     def live(self, published: Object) -> Live:
         """Get the live counterpart of a published object."""
-        namespace, name = (
-            text(at(published, "metadata", "namespace")),
-            text(at(published, "metadata", "name")),
-        )
+        namespace, name = _namespaced_name(published)
         return self._get(text(published.get("apiVersion")), text(published.get("kind")), namespace, name)
 
     @property
