@@ -4,11 +4,15 @@ The same value always produces the same bytes: LF line ends, block style, two-sp
 the column of their key, no anchors and no line wrapping. A string is quoted if a YAML 1.1, YAML 1.2 or
 Kubernetes parser could read it as another type. A multi-line string becomes a literal block, unless that
 would lose a character.
+
+LibYAML defines the bytes. Passing it an event for each value is slow, so mappings and lists are laid out
+here, unless the document has something rare.
 """
 
 import math
 import re
 from collections.abc import Callable
+from contextlib import suppress
 from functools import lru_cache
 
 import yaml
@@ -38,6 +42,14 @@ _MAPPING_EVENTS = yaml.MappingStartEvent(None, None, True, flow_style=False), ya
 """The start and the end event."""
 _LIST_EVENTS = yaml.SequenceStartEvent(None, None, True, flow_style=False), yaml.SequenceEndEvent()
 _UNLIMITED = -1
+_WORD = re.compile(r"(?!---|\.\.\.|-$)[\w./-][\w./:=@-]*(?<!:)", re.ASCII)
+"""Text without any YAML syntax, such as a name, a path, an image or a flag."""
+_MAX_KEY_BYTES = 128
+"""A longer key gets a line of its own."""
+
+
+class _RareLayout(Exception):
+    """A key or a string affects the lines around it."""
 
 
 def emit(value: Json, *, sort: bool = True) -> str:
@@ -46,6 +58,51 @@ def emit(value: Json, *, sort: bool = True) -> str:
     Keys are sorted unless `sort` is False. Whole floats are written as integers, because JSON has only one
     number type. Raises ValueError for a number that is not finite.
     """
+    if value and isinstance(value, dict):
+        with suppress(_RareLayout):
+            return _format_block(value, "\n", sort) + "\n"
+    return _emit_with_libyaml(value, sort)
+
+
+def _format_block(value: Json, newline: str, sort: bool) -> str:
+    """Format a value whose further lines start with `newline`, a line break and their indentation."""
+    if isinstance(value, str):
+        text = _format_string(value)
+        return text.replace("\n  ", newline) if "\n" in text else text
+    deeper = newline + "  "
+    if isinstance(value, list):
+        return newline.join([f"- {_format_block(item, deeper, sort)}" for item in value]) or "[]"
+    if not isinstance(value, dict):
+        return _format_scalar(value)
+    lines = []
+    for key in sorted(value) if sort else value:
+        member = value[key]
+        if member and isinstance(member, (dict, list)):
+            below = deeper if isinstance(member, dict) else newline
+            lines.append(f"{_format_key(key)}:{below}{_format_block(member, below, sort)}")
+        else:
+            lines.append(f"{_format_key(key)}: {_format_block(member, deeper, sort)}")
+    return newline.join(lines) or "{}"
+
+
+@lru_cache(maxsize=1024)
+def _format_key(key: str) -> str:
+    if len(key.encode()) > _MAX_KEY_BYTES or not key.isprintable():
+        raise _RareLayout
+    return _format_string(key)
+
+
+@lru_cache(maxsize=4096)  # most strings repeat across workloads
+def _format_string(text: str) -> str:
+    """Format a string. The lines of a literal block are indented by two spaces."""
+    if _WORD.fullmatch(text) and not is_ambiguous_scalar(text):
+        return text
+    if text == "\n" or text.endswith("\n\n"):  # the document may then need an end marker
+        raise _RareLayout
+    return _emit_with_libyaml([text], sort=False).removeprefix("- ").removesuffix("\n")
+
+
+def _emit_with_libyaml(value: Json, sort: bool) -> str:
     events: list[yaml.Event] = [yaml.StreamStartEvent(), yaml.DocumentStartEvent()]
     _add_events(value, sort, events.append)
     events += [yaml.DocumentEndEvent(), yaml.StreamEndEvent()]
@@ -59,7 +116,7 @@ def emit(value: Json, *, sort: bool = True) -> str:
 def _add_events(value: Json, sort: bool, add: Callable[[yaml.Event], None]) -> None:
     """Pass the emitter events of a value to `add`. Unlike nodes, reused events never become anchors."""
     if isinstance(value, str):
-        add(_string_event(value))
+        add(yaml.ScalarEvent(None, None, _UNTAGGED, value, style=_scalar_style(value)))
     elif isinstance(value, dict):
         add(_MAPPING_EVENTS[0])
         for key in sorted(value) if sort else value:
@@ -75,15 +132,9 @@ def _add_events(value: Json, sort: bool, add: Callable[[yaml.Event], None]) -> N
         add(yaml.ScalarEvent(None, None, _UNTAGGED, _format_scalar(value)))
 
 
-@lru_cache(maxsize=1024)
 def _key_event(key: str) -> yaml.Event:
     style = _scalar_style(key)
     return yaml.ScalarEvent(None, None, _UNTAGGED, key, style='"' if style == "|" else style)
-
-
-@lru_cache(maxsize=4096)  # most strings repeat across workloads
-def _string_event(text: str) -> yaml.Event:
-    return yaml.ScalarEvent(None, None, _UNTAGGED, text, style=_scalar_style(text))
 
 
 def _scalar_style(text: str) -> str | None:

@@ -9,9 +9,9 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from gitops_rollout.api.json_values import Json
-from gitops_rollout.documents.emit import emit
+from gitops_rollout.documents.emit import _emit_with_libyaml, emit
 from gitops_rollout.documents.load import Limits, load
-from tests.documents.strategies import awkward, json_equal, texts, values
+from tests.documents.strategies import CONTROLS, LINES, PHRASES, WORDS, awkward, json_equal, texts, values
 from tests.shared import case
 
 LIMITS = Limits()
@@ -39,6 +39,17 @@ def test_round_trip_through_our_parser(value: Json) -> None:
 @given(values)
 def test_round_trip_through_a_yaml_1_1_parser(value: Json) -> None:
     assert json_equal(yaml.safe_load(emit(value)), value)
+
+
+@given(st.dictionaries(texts, values), st.booleans())
+def test_layout_is_that_of_libyaml(value, sort):
+    assert emit(value, sort=sort) == _emit_with_libyaml(value, sort)
+
+
+def test_awkward_text_is_laid_out_as_by_libyaml_in_every_position():
+    for text in (*WORDS.split(), *PHRASES, *LINES, *CONTROLS, "a\n\n  b", "k" * 128, "k" * 129, "é" * 65):
+        for value in ({"a": text, "b": [text, [text], {"c": {"d": text}}]}, {text: [{text: {text: 1}}]}):
+            assert emit(value) == _emit_with_libyaml(value, sort=True)
 
 
 @given(texts)
