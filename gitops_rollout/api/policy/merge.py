@@ -160,10 +160,10 @@ def _referenced_policies(
 
 
 def _nearest_folder_policy(file: str, policies: Iterable[RolloutPolicy]) -> RolloutPolicy | None:
+    if not (for_folders := [policy for policy in policies if policy.for_folder]):
+        return None
     ancestors = [*PurePosixPath(file).parents]
-    enclosing = [
-        policy for policy in policies if policy.for_folder and PurePosixPath(policy.file).parent in ancestors
-    ]
+    enclosing = [policy for policy in for_folders if PurePosixPath(policy.file).parent in ancestors]
     return min(enclosing, key=lambda policy: ancestors.index(PurePosixPath(policy.file).parent), default=None)
 
 
@@ -176,23 +176,31 @@ def _merge_levels(levels: Sequence[Level], problems: tuple[Problem, ...]) -> Mer
     """Take each field from the first level that sets it, and fall back to safe values if the result
     conflicts.
     """
-    values: dict[str, Any] = {}
-    origins: dict[str, str] = {}
-    for attribute, field in DOCUMENT_FIELDS.items():
-        values[attribute], origins[attribute] = _first_set(levels, attribute, field.default)
+    values: dict[str, Any] = {attribute: field.default for attribute, field in DOCUMENT_FIELDS.items()}
+    origins = dict(_BUILT_IN_ORIGINS)
+    for origin, level in reversed(levels):
+        for attribute in DOCUMENT_FIELDS:
+            if (value := getattr(level, attribute)) is not None:
+                values[attribute], origins[attribute] = value, _explain(attribute, value, origin)
     faults = tuple(_contradictions(_build_steps(values), values))
     if faults:
         for attribute in ("steps", "gate", "deletion", "router_policy"):
             default = DOCUMENT_FIELDS[attribute].default
             if values[attribute] not in (default, Deletion.KEEP):  # Keep is safer than the default
-                values[attribute], origins[attribute] = default, _FALLBACK
-    explained = tuple(
-        FieldOrigin(field.name, field.codec.show(values[attribute]), origins[attribute])
-        for attribute, field in _EXPLAINED_FIELDS.items()
-    )
+                values[attribute], origins[attribute] = default, _explain(attribute, default, _FALLBACK)
     values["steps"] = _build_steps(values)
     del values["gate"], values["checks"]
-    return MergedPolicy(Policy(**values), explained, (*problems, *faults))
+    return MergedPolicy(Policy(**values), tuple(origins.values()), (*problems, *faults))
+
+
+def _explain(attribute: str, value: object, origin: str) -> FieldOrigin:
+    field = DOCUMENT_FIELDS[attribute]
+    return FieldOrigin(field.name, field.codec.show(value), origin)
+
+
+_BUILT_IN_ORIGINS = {
+    name: _explain(name, field.default, "built-in") for name, field in _EXPLAINED_FIELDS.items()
+}
 
 
 def _contradictions(steps: Sequence[Step], values: Mapping[str, object]) -> Iterator[Problem]:
@@ -224,14 +232,6 @@ def _contradictions(steps: Sequence[Step], values: Mapping[str, object]) -> Iter
 _ROUTERS_NEED_CLUSTER = (
     "Manual proof cannot see whether routers acknowledge a policy; write proof: Cluster, or mode: Isolation"
 )
-
-
-def _first_set(levels: Sequence[Level], attribute: str, default: object) -> tuple[object, str]:
-    """Return the first value that is set, and its origin."""
-    for origin, level in levels:
-        if (value := getattr(level, attribute)) is not None:
-            return value, origin
-    return default, "built-in"
 
 
 def _build_steps(values: Mapping[str, Any]) -> tuple[Step, ...]:
