@@ -1,12 +1,13 @@
 """Describe revisions to users by their images and source commit, since an id alone is just a hash."""
 
-from collections.abc import Collection, Iterator
+from collections.abc import Collection
 
-from gitops_rollout.api.json_values import Json, Object
+from gitops_rollout.api.json_values import Object
 from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.revision.history import History
 from gitops_rollout.revision.record import Revision
 from gitops_rollout.semantics.memoize import memoize_by_value
+from gitops_rollout.semantics.paths import find_fields
 
 _MAX_IMAGES = 2
 
@@ -14,19 +15,7 @@ _MAX_IMAGES = 2
 @memoize_by_value
 def list_images(text: Object) -> tuple[str, ...]:
     """Return the container images in a revision's fields (`Revision.text`), in order of appearance."""
-    return tuple(_find_images(text))
-
-
-def _find_images(value: Json) -> Iterator[str]:
-    if isinstance(value, dict):
-        for name, member in value.items():
-            if not isinstance(member, str):
-                yield from _find_images(member)
-            elif name == "image":
-                yield member
-    elif isinstance(value, list):
-        for member in value:
-            yield from _find_images(member)
+    return tuple(image for _, image in find_fields(text, {"image"}) if isinstance(image, str))
 
 
 def describe_revision(revision: Revision) -> str:

@@ -1,7 +1,7 @@
 """Build and format the paths that identify a field in messages and diffs."""
 
 import re
-from collections.abc import Iterator
+from collections.abc import Container, Iterator
 from typing import TypeAlias
 
 from gitops_rollout.api.json_values import Json
@@ -47,3 +47,21 @@ def join_change_path(path: str, key: str) -> str:
     if "/" in key:
         return f"{path}[{key}]"
     return f"{path}/{key}" if path else key
+
+
+def find_fields(value: Json, names: Container[str], *, nested: bool = True) -> list[tuple[str, Json]]:
+    """Return the name and value of every field with one of these names, at any depth, in document order.
+
+    Without `nested`, the values that are found are not searched.
+    """
+    found = []
+    if isinstance(value, dict):
+        for name, member in value.items():
+            if name in names:
+                found.append((name, member))
+            if not isinstance(member, str) and (nested or name not in names):
+                found += find_fields(member, names, nested=nested)
+    elif isinstance(value, list):
+        for member in value:
+            found += find_fields(member, names, nested=nested)
+    return found

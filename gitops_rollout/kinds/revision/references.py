@@ -11,6 +11,7 @@ from collections.abc import Iterator, Mapping
 
 from gitops_rollout.api.config_maps import ReadableKeys
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
+from gitops_rollout.semantics.paths import find_fields
 
 _REFERENCE_FIELDS: Mapping[str, tuple[str, tuple[str, ...]]] = {
     "configMap": ("ConfigMap", ("name",)),
@@ -40,22 +41,12 @@ _NAME_FIELDS: Mapping[str, str] = {
 """Fields whose value is the referenced object's name, and that object's kind."""
 _REFERENCE_LISTS: Mapping[str, str] = {"imagePullSecrets": "Secret"}
 """Fields whose value is a list of `{name: ...}`, and the referenced kind."""
+_ALL_FIELDS = frozenset({*_REFERENCE_FIELDS, *_NAME_FIELDS, *_REFERENCE_LISTS})
 
 
 def find_references(value: Json) -> Iterator[tuple[str, str]]:
     """Yield (kind, name) for every reference anywhere in `value`. Duplicates are possible."""
-    if isinstance(value, list):
-        for member in value:
-            yield from find_references(member)
-    if isinstance(value, dict):
-        yield from _direct_references(value)
-        for member in value.values():
-            if not isinstance(member, str):
-                yield from find_references(member)
-
-
-def _direct_references(value: Object) -> Iterator[tuple[str, str]]:
-    for field, member in value.items():
+    for field, member in find_fields(value, _ALL_FIELDS):
         if field in _REFERENCE_FIELDS:
             kind, names = _REFERENCE_FIELDS[field]
             yield from ((kind, name) for key in names if (name := text(mapping(member).get(key))))
@@ -109,10 +100,8 @@ def _find_mounted_files(value: Json, volume: str) -> set[str]:
 
 def _list_entries(value: Json, field: str) -> Iterator[Json]:
     """Yield the entries of every list named `field`, at any depth."""
-    yield from sequence(mapping(value).get(field))
-    for member in (*mapping(value).values(), *sequence(value)):
-        if isinstance(member, dict | list):
-            yield from _list_entries(member, field)
+    for _, entries in find_fields(value, (field,)):
+        yield from sequence(entries)
 
 
 def rename_config_maps(value: Object, namespace: str, new_names: Mapping[str, str]) -> Object:
@@ -128,14 +117,11 @@ def rename_config_maps(value: Object, namespace: str, new_names: Mapping[str, st
 
 def _config_map_references(value: Json, namespace: str) -> Iterator[Object]:
     """Yield the reference objects. Only free-form settings, such as a plugin's, can name a namespace."""
-    for field, member in mapping(value).items():
-        is_reference = field in _CONFIG_MAP_FIELDS and text(at(member, "name"))
-        if is_reference and text(at(member, "namespace")) in ("", namespace):
+    for _, member in find_fields(value, _CONFIG_MAP_FIELDS, nested=False):
+        if text(at(member, "name")) and text(at(member, "namespace")) in ("", namespace):
             yield mapping(member)
-        elif isinstance(member, dict | list):
+        else:
             yield from _config_map_references(member, namespace)
-    for member in sequence(value):
-        yield from _config_map_references(member, namespace)
 
 
 def produced_kind(kind: str) -> str:
