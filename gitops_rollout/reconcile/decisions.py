@@ -31,7 +31,7 @@ class PassDecisions:
     staged: list[StagedWorkload] = field(default_factory=list)
     """The staged changes of the workloads that were planned."""
     needs: PackedNeeds = field(default_factory=PackedNeeds)
-    """The objects that each changed workload references; None if the workload is removed."""
+    """The objects that each changed workload references, if they matter; None if it is removed."""
     warnings: list[Problem] = field(default_factory=list)
     _reported: set[Problem] = field(default_factory=set)
     """Warnings already collected. Workloads that share a policy would otherwise repeat its warnings."""
@@ -68,17 +68,16 @@ class PassDecisions:
         if not staged.has_changes and decision.plan.gate is not None:
             config_maps, valid_until = _config_map_names(decision), decision.plan.valid_until
             self._unchanged[decision.key] = WaitingRollout(staged.report, warnings, config_maps, valid_until)
-        if staged.has_changes or decision.plan.deletes_folder:
-            self.needs[decision.key] = (
-                None
-                if decision.plan.deletes_folder
-                else needs_of(decision.state, decision.plan.pruned_history, decision.key)
-            )
+        if decision.plan.deletes_folder:
+            self.needs[decision.key] = None
+        elif staged.has_changes and _may_hold_objects(snapshot, decision):
+            self.needs[decision.key] = needs_of(decision.state, decision.plan.pruned_history, decision.key)
 
     def carry_over(self, staged: StagedWorkload, earlier: "PassDecisions") -> None:
         """Add a change that an earlier attempt of this pass has staged."""
         self.staged.append(staged)
-        self.needs[staged.report.key] = earlier.needs[staged.report.key]
+        if staged.report.key in earlier.needs:
+            self.needs[staged.report.key] = earlier.needs[staged.report.key]
 
     def unchanged_rollouts(self, gate_reports: Iterable[WorkloadReport]) -> Iterator[WaitingRollout]:
         """Yield the planned workloads whose folder stays as it is, and whose gate branches gave no trouble.
@@ -94,6 +93,12 @@ class PassDecisions:
             if warning not in self._reported:
                 self._reported.add(warning)
                 self.warnings.append(warning)
+
+
+def _may_hold_objects(snapshot: Snapshot, rendered: RenderedPlan) -> bool:
+    """Return whether this pass uses a workload's needs. A new one holds only removals and plain names."""
+    is_new = rendered.previous_state is None
+    return not is_new or bool(snapshot.passthrough.removed or _config_map_names(rendered))
 
 
 def _config_map_names(rendered: RenderedPlan) -> tuple[str, ...]:

@@ -286,6 +286,8 @@ class Reconciler:
         before, decisions = self._last_attempt.pop() if self._last_attempt else (None, PassDecisions())
         if before is None or before.source is not snapshot.source or snapshot.force_push_warnings:
             return decisions, {}
+        if snapshot.passthrough.removed and not before.passthrough.removed:
+            return decisions, {}  # the needs of new workloads were not collected
         kept = {}
         for staged in decisions.staged:
             key, state, folder = staged.report.key, staged.report.state, staged.location.folder
