@@ -68,9 +68,7 @@ def _connect(location: Path) -> sqlite3.Connection:
     database = sqlite3.connect(location)
     try:
         database.execute("PRAGMA synchronous = OFF")
-        database.execute(
-            "CREATE TABLE IF NOT EXISTS kept (key TEXT PRIMARY KEY, value BLOB, sum INT) WITHOUT ROWID"
-        )
+        database.execute("CREATE TABLE IF NOT EXISTS kept (key TEXT PRIMARY KEY, value BLOB, sum INT)")
     except sqlite3.Error:
         database.close()
         raise
