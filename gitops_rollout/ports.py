@@ -10,7 +10,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager
 from dataclasses import dataclass
 from datetime import datetime
-from typing import Protocol, TypeAlias
+from typing import Protocol, TypeAlias, runtime_checkable
 
 from gitops_rollout.api.json_values import Json, Object
 from gitops_rollout.api.pull_request import (
@@ -116,6 +116,15 @@ class Trees(Protocol):
 
     def read(self, commit: str, path: str) -> bytes | None:
         """Return a file's bytes; None if there is no file at `path`."""
+        ...
+
+
+@runtime_checkable
+class ReadsAhead(Protocol):
+    """An optional ability of `Trees`."""
+
+    def read_ahead(self, oids: Sequence[str]) -> None:
+        """Start to load the blobs that will be read next, in this order."""
         ...
 
 

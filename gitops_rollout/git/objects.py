@@ -1,7 +1,9 @@
 """Read Git objects through one long-lived `git cat-file --batch`, instead of one process per read."""
 
 import subprocess
+from collections import deque
 from collections.abc import Iterator, Sequence
+from contextlib import suppress
 from functools import lru_cache
 from threading import Lock
 from typing import IO, cast
@@ -12,6 +14,7 @@ from gitops_rollout.ports import FOLDER, SUBMODULE, CommitInfo, Entry
 
 _CACHE_SIZE = 1024  # parsed trees and commits; objects are immutable, so entries never go stale
 _MAX_REMEMBERED_ENTRIES = 16_384  # successive commits of a source list nearly the same files
+_MAX_READ_AHEAD = 96  # their IDs fit into the smallest pipe, so sending them never blocks
 
 
 class ObjectReader:
@@ -23,6 +26,7 @@ class ObjectReader:
     def __init__(self, command: GitCommand) -> None:
         self._command = command
         self._process: subprocess.Popen[bytes] | None = None
+        self._requested: deque[str] = deque()  # the objects whose responses are still to be read
         self._lock = Lock()
         self._tree = lru_cache(_CACHE_SIZE)(self._read_tree)
         self.commit = lru_cache(_CACHE_SIZE)(self._read_commit)
@@ -37,6 +41,12 @@ class ObjectReader:
     def blob(self, oid: str) -> bytes:
         """Return a file's content by object ID."""
         return self._read_typed(oid, b"blob")
+
+    def read_ahead(self, oids: Sequence[str]) -> None:
+        """Let git unpack the objects that will be read next, in this order. Those reads report any error."""
+        with self._lock, suppress(OSError):
+            if oids and not self._requested:
+                self._send(oids[:_MAX_READ_AHEAD])
 
     def entry(self, commit: str, path: str) -> Entry | None:
         """Return the tree entry at `path`, or None if there is none. The empty path is the root."""
@@ -109,11 +119,25 @@ class ObjectReader:
 
     def _request_object(self, oid: str) -> tuple[bytes, bytes] | None:
         """Request one object from the process; return its type and content, or None if it is missing."""
+        while self._requested and self._requested[0] != oid:
+            self._receive()
+        if not self._requested:
+            self._send([oid])
+        return self._receive()
+
+    def _running(self) -> "subprocess.Popen[bytes]":
         if self._process is None:
             self._process = self._command.start("cat-file", "--batch")
-        stdin, stdout = cast(IO[bytes], self._process.stdin), cast(IO[bytes], self._process.stdout)
-        stdin.write(oid.encode() + b"\n")
+        return self._process
+
+    def _send(self, oids: Sequence[str]) -> None:
+        stdin = cast(IO[bytes], self._running().stdin)
+        self._requested.extend(oids)
+        stdin.write("\n".join(oids).encode() + b"\n")
         stdin.flush()
+
+    def _receive(self) -> tuple[bytes, bytes] | None:
+        oid, stdout = self._requested.popleft(), cast(IO[bytes], self._running().stdout)
         header = stdout.readline().split()
         if header[-1] == b"missing":
             return None
@@ -124,6 +148,7 @@ class ObjectReader:
         return kind, content[:-1]
 
     def _stop(self) -> None:
+        self._requested.clear()
         if self._process is not None:
             stop_process(self._process)
             self._process = None

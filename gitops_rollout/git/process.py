@@ -68,6 +68,8 @@ _OPTIONS = (
 _GIT = ("git", *(word for option in _OPTIONS for word in ("-c", option)))
 
 _KILL_WAIT_SECONDS = 5.0
+_BUFFER_BYTES = 2**16
+"""As much as a pipe holds. Each write wakes git, which takes longer than sending a file."""
 _DISK_ERROR = re.compile(
     r"^(?!remote:).*(No space left on device|Disk quota exceeded|Read-only file system|Out of diskspace)",
     re.MULTILINE,
@@ -130,7 +132,7 @@ class GitCommand:
             | {"GIT_DIR": self.git_dir}
             | dict(self.environment)
         )
-        pipes = dict.fromkeys(("stdin", "stdout", "stderr"), subprocess.PIPE)
+        pipes = dict.fromkeys(("stdin", "stdout", "stderr"), subprocess.PIPE) | {"bufsize": _BUFFER_BYTES}
         try:
             # Imported lazily: GitPython is slow to load, and CLI commands that only read files never run git.
             from git.cmd import safer_popen  # noqa: PLC0415

@@ -129,6 +129,9 @@ class GitRepository:
     def blob(self, oid: str) -> bytes:
         return self._with_repair(lambda: self._objects.blob(checked_oid(oid)))
 
+    def read_ahead(self, oids: Sequence[str]) -> None:
+        self._objects.read_ahead([checked_oid(oid) for oid in oids])
+
     def read(self, commit: str, path: str) -> bytes | None:
         return self._with_repair(lambda: self._objects.read(checked_oid(commit), path))
 

@@ -6,7 +6,7 @@ content of each document is stored separately and loaded on demand.
 """
 
 import hashlib
-from collections.abc import Collection, Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cached_property, lru_cache
 from typing import TypeAlias
@@ -16,7 +16,7 @@ from gitops_rollout.cache.content_cache import Cache
 from gitops_rollout.documents.json_stream import load_json
 from gitops_rollout.documents.load import Document, Limits, load
 from gitops_rollout.documents.load_errors import Unreadable
-from gitops_rollout.ports import Trees
+from gitops_rollout.ports import ReadsAhead, Trees
 from gitops_rollout.source.classify.classification import ParseOptions, classify_document
 from gitops_rollout.source.file_discovery import SourceFile, is_json
 from gitops_rollout.source.items import ParsedFile, SourceItem, decode_parsed_files, encode_parsed_files
@@ -159,19 +159,23 @@ class CachedParser:
         raw = self.cache.get(key)
         if raw is not None:
             return _decode_batch(raw, tuple(paths))
-        parsed_files = [self._read_file(file) for file in batch]
+        parsed_files = list(self._read_files(batch))
         self.cache.put(key, encode_parsed_files(parsed_files, paths))
         return parsed_files
 
-    def _read_file(self, file: SourceFile) -> ParsedFile:
+    def _read_files(self, files: Sequence[SourceFile]) -> Iterator[ParsedFile]:
+        cached = [(file, self.cache.get(self._file_key(file))) for file in files]
+        if isinstance(self.repository, ReadsAhead):
+            self.repository.read_ahead([file.oid for file, raw in cached if raw is None])
+        for file, raw in cached:
+            if raw is None:
+                yield self.store(self._file_key(file), file.path, self.parse_uncached(file))
+            else:
+                yield from decode_parsed_files(raw, [file.path])
+
+    def _file_key(self, file: SourceFile) -> str:
         syntax = "json-" if is_json(file.path) else ""
-        key = f"file-{syntax}{self.cache_key}-{file.oid}"
-        raw = self.cache.get(key)
-        return (
-            decode_parsed_files(raw, [file.path])[0]
-            if raw is not None
-            else self.store(key, file.path, self.parse_uncached(file))
-        )
+        return f"file-{syntax}{self.cache_key}-{file.oid}"
 
     def store(self, key: str, file: str, parsed: ParsedWithContent, header: bytes = b"") -> ParsedFile:
         """Cache the documents of `file` under `key`, and their contents under their digests."""
