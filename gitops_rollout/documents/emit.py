@@ -17,7 +17,7 @@ from functools import lru_cache
 
 import yaml
 
-from gitops_rollout.api.json_values import Json
+from gitops_rollout.api.json_values import Json, Object
 from gitops_rollout.documents.scalars import int_if_whole
 
 _AMBIGUOUS = re.compile(
@@ -60,29 +60,37 @@ def emit(value: Json, *, sort: bool = True) -> str:
     """
     if value and isinstance(value, dict):
         with suppress(_RareLayout):
-            return _format_block(value, "\n", sort) + "\n"
+            parts: list[str] = []
+            _add_block(parts, value, "", "\n", sort)
+            return "".join(parts) + "\n"
     return _emit_with_libyaml(value, sort)
 
 
-def _format_block(value: Json, newline: str, sort: bool) -> str:
-    """Format a value whose further lines start with `newline`, a line break and their indentation."""
-    if isinstance(value, str):
-        text = _format_string(value)
-        return text.replace("\n  ", newline) if "\n" in text else text
+def _add_block(parts: list[str], block: Object | list[Json], start: str, newline: str, sort: bool) -> None:
+    """Add a mapping or list that is not empty. Its first line follows `start`, and the others `newline`."""
     deeper = newline + "  "
-    if isinstance(value, list):
-        return newline.join([f"- {_format_block(item, deeper, sort)}" for item in value]) or "[]"
-    if not isinstance(value, dict):
-        return _format_scalar(value)
-    lines = []
-    for key in sorted(value) if sort else value:
-        member = value[key]
+    if isinstance(block, list):
+        for item in block:
+            if item and isinstance(item, (dict, list)):
+                _add_block(parts, item, f"{start}- ", deeper, sort)
+            else:
+                parts.append(f"{start}- {_format_leaf(item, deeper)}")
+            start = newline
+        return
+    for key in sorted(block) if sort else block:
+        member = block[key]
         if member and isinstance(member, (dict, list)):
             below = deeper if isinstance(member, dict) else newline
-            lines.append(f"{_format_key(key)}:{below}{_format_block(member, below, sort)}")
+            _add_block(parts, member, f"{start}{_format_key(key)}:{below}", below, sort)
         else:
-            lines.append(f"{_format_key(key)}: {_format_block(member, deeper, sort)}")
-    return newline.join(lines) or "{}"
+            parts.append(f"{start}{_format_key(key)}: {_format_leaf(member, deeper)}")
+        start = newline
+
+
+def _format_leaf(value: Json, newline: str) -> str:
+    if isinstance(value, str):
+        return _format_string(value).replace("\n  ", newline)
+    return str(value) if isinstance(value, (dict, list)) else _format_scalar(value)
 
 
 @lru_cache(maxsize=1024)
@@ -92,7 +100,7 @@ def _format_key(key: str) -> str:
     return _format_string(key)
 
 
-@lru_cache(maxsize=4096)  # most strings repeat across workloads
+@lru_cache(maxsize=1024)  # most strings repeat across workloads
 def _format_string(text: str) -> str:
     """Format a string. The lines of a literal block are indented by two spaces."""
     if _WORD.fullmatch(text) and not is_ambiguous_scalar(text):

@@ -72,6 +72,7 @@ def int_if_whole(number: float) -> int | float:
     return int(number) if -_EXACT < number < _EXACT and number.is_integer() else number
 
 
+@lru_cache(maxsize=256)
 def _parse_number(word: str) -> Json:
     if word in NOT_FINITE:
         raise NotJson("a number is not finite; JSON has no such number")

@@ -46,7 +46,7 @@ def render_live_object(value: Object, before: bytes | None, seq: int, *, protect
             before, _with_stamps(value, digest, change_number_of(mapping(load_single_or_none(before))) or 0)
         ):
             return before
-    return _emit_bytes(_with_stamps(value, digest, seq))
+    return emit(_with_stamps(value, digest, seq)).encode()
 
 
 @memoize_by_value
