@@ -2,6 +2,7 @@
 
 from collections.abc import Iterator
 from dataclasses import dataclass
+from functools import cached_property
 
 from gitops_rollout.api.json_values import Object, at, mapping, text
 from gitops_rollout.kinds.modelserving.revision.canonical_form import role_names, roles_of, worker_count
@@ -12,7 +13,7 @@ from gitops_rollout.kinds.values import read_count
 ROLES_PATH = "spec.template.roles"
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True)
 class ServingManifest:
     """A ModelServing that may be invalid.
 
@@ -48,16 +49,24 @@ class ServingManifest:
 
     def roles(self) -> Iterator[tuple[str, Object]]:
         """Yield the path and value of each role, in order."""
-        for index, role in enumerate(roles_of(self.value)):
-            yield f"{ROLES_PATH}[{index}]", role
+        return iter(self._roles)
+
+    @cached_property
+    def _roles(self) -> list[tuple[str, Object]]:
+        return [(f"{ROLES_PATH}[{index}]", role) for index, role in enumerate(roles_of(self.value))]
 
     def role_names(self) -> frozenset[str]:
         return role_names(self.value)
 
     def templates(self) -> Iterator[PodTemplate]:
         """Yield the entry and worker pod templates that the roles define."""
-        for path, role in self.roles():
-            for field in TEMPLATE_FIELDS:
-                if isinstance(role.get(field), dict):
-                    used = field == "entryTemplate" or worker_count(role) > 0
-                    yield PodTemplate(f"{path}.{field}", mapping(role[field]), used)
+        return iter(self._templates)
+
+    @cached_property
+    def _templates(self) -> list[PodTemplate]:
+        return [
+            PodTemplate(f"{path}.{field}", template, field == "entryTemplate" or worker_count(role) > 0)
+            for path, role in self.roles()
+            for field in TEMPLATE_FIELDS
+            if isinstance(template := role.get(field), dict)
+        ]
