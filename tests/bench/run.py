@@ -1,6 +1,8 @@
 """Measure passes and commands in a large fleet: `python -m tests.bench.run [SPECS]`."""
 
 import json
+import os
+import shutil
 import subprocess
 import sys
 import tempfile
@@ -27,6 +29,22 @@ from tests.gitrepo import commit_files, git, make_bare
 NOW = datetime(2026, 1, 1, tzinfo=UTC)
 RUNS = 5
 SMALL_FLEET = 10
+BASELINE = "8ccefc7"
+ROOT = Path(__file__).parents[2]
+ONE_PASS = """
+import gc, sys
+gc.set_threshold(20_000)  # as the command line does
+from dataclasses import replace
+from datetime import UTC, datetime
+from gitops_rollout.api.settings.schema import settings_from_urls
+from gitops_rollout.pipeline.runner import open_pipeline
+
+source, output, cache = sys.argv[1:]
+settings = replace(settings_from_urls(source, output), cache=cache)
+with open_pipeline(settings, settings.pipelines[0]) as pipeline:
+    pipeline.run_pass(datetime.now(UTC))
+gc.freeze()
+"""
 
 
 @dataclass(frozen=True, slots=True)
@@ -180,6 +198,39 @@ def commit_one(bare: Path, branch: str, path: str, content: str) -> None:
     git(bare, "update-ref", f"refs/heads/{branch}", commit)
 
 
+def measure_first_pass(bench: Bench, package_folder: Path) -> Cost:
+    """Run a pass of the package in a folder: in a new process, with an empty cache and output."""
+    run = partial(
+        subprocess.run,
+        cwd=package_folder,
+        env=os.environ | {"PYTHONPATH": str(package_folder)},
+        capture_output=True,
+        check=True,
+    )
+    run([sys.executable, "-m", "compileall", "gitops_rollout"])
+    with tempfile.TemporaryDirectory() as folder:
+        output = Path(folder, "output.git")
+        make_bare(output)
+        cost = measure(lambda: run([sys.executable, "-c", ONE_PASS, bench.source, output, f"{folder}/cache"]))
+        assert git(output, "ls-tree", "-r", "main").count("/rollout.yaml") == bench.size
+    return cost
+
+
+def print_first_pass_row(bench: Bench) -> None:
+    """Compare the first pass with that of an earlier release, which is unpacked from the history."""
+    subject, archive = f"the first pass, {bench.size:,} specs", bench.place / "baseline.zip"
+    command = ["git", "archive", "--output", archive, BASELINE, "gitops_rollout"]
+    if subprocess.run(command, cwd=ROOT, capture_output=True, check=False).returncode:
+        print_row(subject, BASELINE, "", "", "", "not measured: this clone lacks that commit")
+        return
+    shutil.unpack_archive(archive, bench.place / BASELINE)
+    now, before = [], []
+    for _ in range(2):
+        now.append(measure_first_pass(bench, ROOT))
+        before.append(measure_first_pass(bench, bench.place / BASELINE))
+    print_comparison(subject, lowest(now), f"commit {BASELINE}", lowest(before), 0.5)
+
+
 def print_command_rows(large: Bench) -> None:
     """Compare commands on a workload whose first gate is open with the same in a small fleet."""
     (large.place / "small").mkdir()
@@ -200,7 +251,8 @@ def print_command_rows(large: Bench) -> None:
 def print_rows(size: int = 10_000) -> None:
     with tempfile.TemporaryDirectory() as folder:
         bench = build(Path(folder), size)
-        first_pass = measure(bench.once)
+        print_first_pass_row(bench)
+        bench.once()
         idle, listings, changed, bare = [], [], [], []
         for number in range(1, RUNS + 1):
             bare.append(measure_git_change(bench, size - number))
@@ -215,7 +267,6 @@ def print_rows(size: int = 10_000) -> None:
     specs = f"{size:,} specs"
     print_comparison(f"an idle pass, {specs}", lowest(idle), "two `git ls-remote`", lowest(listings), 1.5)
     print_comparison(f"a pass, one change among {specs}", lowest(changed), "bare git", lowest(bare), 2)
-    print_row(f"the first pass, {specs}", "", first_pass, "", "", "")
 
 
 if __name__ == "__main__":
