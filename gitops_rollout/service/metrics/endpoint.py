@@ -1,6 +1,8 @@
 """Serve /metrics: the values of the `MetricsStore` and of the process, in Prometheus' exposition formats."""
 
-from collections.abc import Callable, Iterable
+import sys
+from collections import defaultdict
+from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass
 from datetime import UTC, datetime
 
@@ -21,6 +23,8 @@ PROCESS_GAUGES = {
     "rollout_settings_accepted": "0 while the settings file is refused, and the previous one is in effect.",
 }
 """Name → help text of the gauges about the service as a whole."""
+_SAMPLES_AT_ONCE = 200
+"""While it is encoded, a sample takes several times the memory of its line."""
 
 
 @dataclass(frozen=True, slots=True, eq=False)
@@ -37,19 +41,31 @@ class MetricsEndpoint(Collector):
     def answer_scrape(self, request: Request) -> Response:
         """Return all metrics, in the format that the Accept header asks for."""
         registry = CollectorRegistry(auto_describe=False)
-        registry.register(self)
         ProcessCollector(registry=registry)
         encode, content_type = choose_encoder(request.headers.get("accept", ""))
-        return Response(encode(registry), headers={"Content-Type": content_type})
+        parts, previous_name = [], ""
+        for family in self._families(_SAMPLES_AT_ONCE):
+            part = encode(_OneFamily(family)).removesuffix(b"# EOF\n")
+            # Only the first part of a family keeps its HELP and TYPE lines.
+            parts.append(part.split(b"\n", 2)[2] if family.name == previous_name else part)
+            previous_name = family.name
+        return Response(b"".join([*parts, encode(registry)]), headers={"Content-Type": content_type})
 
     def collect(self) -> Iterable[Metric]:
         """Yield every metric family that has a sample."""
-        families: dict[str, Metric] = {}
+        return self._families(sys.maxsize)
+
+    def _families(self, max_samples: int) -> Iterator[Metric]:
+        """Yield the families, a larger one in consecutive parts."""
+        by_name = defaultdict(list)
         for name, labels, value in self.store.samples(datetime.now(UTC)):
-            if name not in families:
-                families[name] = _new_family(name)
-            families[name].add_metric(labels, value)  # type: ignore[attr-defined]
-        yield from families.values()
+            by_name[name].append((labels, value))
+        for name, samples in by_name.items():
+            for start in range(0, len(samples), max_samples):
+                family = _new_family(name)
+                for labels, value in samples[start : start + max_samples]:
+                    family.add_metric(labels, value)
+                yield family
         build = GaugeMetricFamily(
             "rollout_build_info", PROCESS_GAUGES["rollout_build_info"], labels=["version"]
         )
@@ -59,7 +75,15 @@ class MetricsEndpoint(Collector):
         yield GaugeMetricFamily(name, PROCESS_GAUGES[name], self.settings_accepted())
 
 
-def _new_family(name: str) -> Metric:
+@dataclass(frozen=True, slots=True)
+class _OneFamily(Collector):
+    family: Metric
+
+    def collect(self) -> Iterable[Metric]:
+        return [self.family]
+
+
+def _new_family(name: str) -> CounterMetricFamily | GaugeMetricFamily:
     if name in COUNTERS:
         help_text, labels = COUNTERS[name]
         return CounterMetricFamily(name, help_text, labels=labels)
