@@ -1,6 +1,7 @@
 """Read Git objects through one long-lived `git cat-file --batch`, instead of one process per read."""
 
 import subprocess
+import sys
 from collections import deque
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
@@ -178,7 +179,7 @@ def parse_tree(content: bytes) -> dict[str, tuple[str, str]]:
         space = content.index(b" ", start)
         null = content.index(b"\0", space)
         name = content[space + 1 : null].decode("utf-8", "surrogateescape")
-        mode = content[start:space].decode("ascii").zfill(6)
+        mode = sys.intern(content[start:space].decode("ascii").zfill(6))
         entries[name] = (mode, content[null + 1 : null + 21].hex())
         start = null + 21
     return entries
@@ -213,5 +214,8 @@ def _parse_listed_entry(line: bytes, prefix: str) -> Entry:
     attributes, _, path = line.partition(b"\t")
     mode, _, oid, size = attributes.decode("ascii").split()
     return Entry(
-        prefix + path.decode("utf-8", "surrogateescape"), mode, oid, None if size == "-" else int(size)
+        prefix + path.decode("utf-8", "surrogateescape"),
+        sys.intern(mode),
+        oid,
+        None if size == "-" else int(size),
     )

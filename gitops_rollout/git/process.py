@@ -55,9 +55,9 @@ _OPTIONS = (
     "fastimport.unpackLimit=1",
     "fetch.writeCommitGraph=false",
     # The defaults map whole packs and cache 96 MB of delta bases, which counts against a container's limit.
-    "core.packedGitWindowSize=512k",
-    "core.packedGitLimit=4m",
-    "core.deltaBaseCacheLimit=4m",
+    "core.packedGitWindowSize=256k",
+    "core.packedGitLimit=2m",
+    "core.deltaBaseCacheLimit=2m",
     "pack.threads=1",
     "pack.deltaCacheSize=4m",
     # Collect garbage only on request, never in the background.

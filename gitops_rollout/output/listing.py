@@ -11,6 +11,7 @@ The layout below the output root is:
 
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
+from weakref import WeakValueDictionary
 
 from gitops_rollout.api.json_values import Object, at, mapping, sequence, text
 from gitops_rollout.api.workload import WorkloadKey
@@ -109,15 +110,24 @@ class Output:
         return (name for name, _ in _folders(self.repository.folder(head, self.root)))
 
 
+class _WorkloadTrees(dict[tuple[str, str], str]):
+    """Unlike a plain dict, it can be referenced weakly."""
+
+
+_LISTINGS_IN_USE = WeakValueDictionary[tuple[str, str], _WorkloadTrees]()
+"""By commit and root. A pass and the urgent passes beside it list the same commit several times."""
+
+
 def read_output(repository: Repository, head: str | None, root: str) -> Output:
     """List the workload folders at `head`. This reads one tree object per namespace, and no files."""
     if head is None:
         return Output(repository, None, root)
-    folders = {
-        (namespace, name): workload.oid
-        for namespace, parent in _folders(repository.folder(head, root))
-        for name, workload in _folders(repository.folder(head, parent.path))
-    }
+    if (folders := _LISTINGS_IN_USE.get((head, root))) is None:
+        folders = _LISTINGS_IN_USE[head, root] = _WorkloadTrees(
+            ((namespace, name), workload.oid)
+            for namespace, parent in _folders(repository.folder(head, root))
+            for name, workload in _folders(repository.folder(head, parent.path))
+        )
     return Output(repository, head, root, folders)
 
 

@@ -46,6 +46,8 @@ from gitops_rollout.report.pass_report import WorkloadReport
 from gitops_rollout.rollout.plan import Progress
 from gitops_rollout.rollout.state import gate as gates
 from gitops_rollout.rollout.state.inputs import Command
+from gitops_rollout.rollout.state.model import Published, State
+from gitops_rollout.semantics.memoize import shared_copy, shared_value
 from gitops_rollout.source.parsed_source import Source
 
 GATE_REF_PATTERN = f"{gates.GATE_REF_PREFIX}/*"
@@ -54,6 +56,9 @@ StagedFiles = Mapping[str, Content | None]
 """File contents, or references to stored blobs, by path; None removes the file."""
 GateRefsByWorkload = Mapping[str, Mapping[str, str]]
 """The existing gate branches (ref to commit), grouped by the ref prefix of their workload."""
+_NO_CANDIDATE = Published()
+_NO_FILES: StagedFiles = {}
+_PROGRESS_FIELDS = [progress_field.name for progress_field in fields(Progress)]
 
 
 @dataclass(frozen=True, slots=True)
@@ -137,7 +142,8 @@ class Publisher:
     ) -> StagedWorkload:
         """Store the files of a rendered plan and of its gate, and return the references to them."""
         report = _build_report(location, rendered, self._source_subject)
-        report = replace(report, notes=(*report.notes, *self._reverted_edit(location, rendered)))
+        if reverted := tuple(self._reverted_edit(location, rendered)):
+            report = replace(report, notes=(*report.notes, *reverted))
         main_changes, cleanup_changes = (
             self._store(rendered.main_changes),
             self._store(rendered.cleanup_changes),
@@ -339,7 +345,7 @@ class Publisher:
         return {
             sys.intern(path): None if content is None else self.output.store(content)
             for path, content in changes.items()
-        }
+        } or _NO_FILES
 
     def _plan_branches(
         self, staged: StagedWorkload, head: str | None, existing: Mapping[str, str]
@@ -414,17 +420,34 @@ def _report_with_branch(staged: StagedWorkload, branches: GateBranchPlan) -> Wor
     """Return the report with its gate branch. A draft cannot be approved yet, so it is not named."""
     is_draft = staged.gate is not None and staged.gate.desired.draft_message
     branch = "" if is_draft else (branches.open_ref or "").removeprefix("refs/heads/")
+    if not branch and not branches.warnings:
+        return staged.report
     return replace(staged.report, gate_branch=branch, notes=(*staged.report.notes, *branches.warnings))
+
+
+def _with_shared_parts(state: State) -> State:
+    """Return an equal state in less than half the memory. A pass keeps the states of all workloads."""
+    accepted = state.accepted
+    return replace(
+        state,
+        accepted=shared_copy(
+            replace(accepted, commit=shared_value(accepted.commit), policy=shared_copy(accepted.policy))
+        ),
+        published=state.published if state.published != _NO_CANDIDATE else _NO_CANDIDATE,
+        workload=shared_value(state.workload),
+        since=shared_value(state.since),
+        installation=shared_value(state.installation),
+    )
 
 
 def _build_report(
     location: WorkloadLocation, rendered: RenderedPlan, subject_of: Callable[[str], str]
 ) -> WorkloadReport:
-    plan = rendered.plan
+    plan, state, before = rendered.plan, _with_shared_parts(rendered.state), rendered.previous_state
     return WorkloadReport(
         rendered.key,
-        state=None if plan.deletes_folder else rendered.state,
-        previous_state=rendered.previous_state,
+        state=None if plan.deletes_folder else state,
+        previous_state=state if before == state else before and _with_shared_parts(before),
         revision_names=revision_display_names(plan.pruned_history, rendered.state),
         change_summary=rendered.change_summary or ("prune history" if rendered.cleanup_changes else ""),
         change_wording=rendered.change_wording,
@@ -434,5 +457,5 @@ def _build_report(
         outline=build_outline(
             location.kind, rendered.key, plan.history, (rendered.state, rendered.previous_state), subject_of
         ),
-        **{progress_field.name: getattr(plan, progress_field.name) for progress_field in fields(Progress)},
+        **{name: getattr(plan, name) for name in _PROGRESS_FIELDS},
     )

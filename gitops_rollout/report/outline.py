@@ -4,10 +4,8 @@ Computing them takes the revisions' specs and the pipeline's controller version.
 save memory in large fleets, so the pass stores this outline in it instead.
 """
 
-from collections.abc import Callable, Hashable, Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, field
-from functools import lru_cache
-from typing import TypeVar
 
 from gitops_rollout.api.impact import Verdict
 from gitops_rollout.api.json_values import Object
@@ -22,9 +20,9 @@ from gitops_rollout.revision.history import History
 from gitops_rollout.revision.record import Revision
 from gitops_rollout.rollout.state.gate import rollout_steps
 from gitops_rollout.rollout.state.model import State
+from gitops_rollout.semantics.memoize import shared_value
 
 _MAX_SUBJECT = 200
-_Item = TypeVar("_Item", bound=Hashable)
 
 
 @dataclass(frozen=True, slots=True)
@@ -88,10 +86,12 @@ def build_outline(
         in_use |= {known.stable, known.candidate, known.offered, rejected}
     revisions = {
         revision.id: RevisionOutline(
-            _shared(tuple(dict.fromkeys(list_images(revision.text)))),
-            revision.commit,
+            shared_value(tuple(dict.fromkeys(list_images(revision.text)))),
+            shared_value(revision.commit),
             "" if revision.id == state.stable else mask_text(subject_of(revision.commit))[:_MAX_SUBJECT],
-            _shared(tuple(_outline_components(kind, key, revision, state.accepted.controls, history.claims))),
+            shared_value(
+                tuple(_outline_components(kind, key, revision, state.accepted.controls, history.claims))
+            ),
         )
         for revision in history
         if revision.id in in_use
@@ -99,12 +99,6 @@ def build_outline(
     steps = rollout_steps(kind, state) if len(in_use - {None}) > 1 else ()
     # A workload that cannot run two revisions at once has only the last step.
     return Outline(tuple(map(_outline_step, steps if kind.splits else steps[-1:])), revisions, previous)
-
-
-@lru_cache(maxsize=256)
-def _shared(items: tuple[_Item, ...]) -> tuple[_Item, ...]:
-    """Return an equal tuple that was seen recently, because many workloads have the same images and sizes."""
-    return items
 
 
 def _outline_components(

@@ -257,6 +257,8 @@ class Observation:
     @property
     def for_report(self) -> "Observation":
         """Return the subset that reports need: answers that have a finding, the counts, pods and UID."""
+        if self == EMPTY_OBSERVATION:
+            return EMPTY_OBSERVATION  # shared, because a pass keeps the reports of all workloads
         counts = {revision: dict(by_component) for revision, by_component in self.serving_replicas.items()}
         answers = {fact: self.answer_to(fact) for fact in self.findings}
         return Observation(

@@ -16,6 +16,7 @@ The main problem codes:
 import hashlib
 import json
 import re
+import sys
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from functools import cached_property
@@ -223,9 +224,9 @@ def _classify_object(
     )
     named = replace(
         blank,
-        group=group,
-        kind=kind,
-        namespace=namespace,
+        group=sys.intern(group),
+        kind=sys.intern(kind),
+        namespace=sys.intern(namespace),
         name=text(at(value, "metadata", "name")),
         annotations=_our_annotations(value),
     )
