@@ -79,7 +79,9 @@ def _add_block(parts: list[str], block: Object | list[Json], start: str, newline
         return
     for key in sorted(block) if sort else block:
         member = block[key]
-        if member and isinstance(member, (dict, list)):
+        if isinstance(member, str) and "\n" not in member:  # fast path: half of all values
+            parts.append(f"{start}{_format_key(key)}: {_format_string(member)}")
+        elif member and isinstance(member, (dict, list)):
             below = deeper if isinstance(member, dict) else newline
             _add_block(parts, member, f"{start}{_format_key(key)}:{below}", below, sort)
         else:

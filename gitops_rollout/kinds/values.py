@@ -4,12 +4,15 @@ Manifests are read before they are known to be valid, so a value of the wrong ty
 errors are reported separately. No function mutates its argument.
 """
 
+import re
 import unicodedata
 
 from gitops_rollout.api.json_values import Json, Object, mapping
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.workload import DeviceClaims
 from gitops_rollout.kinds.accelerators import count_accelerators
+
+_BAD_CHARACTER = re.compile("[^!-~]")
 
 
 def problem(path: str, code: str, message: str) -> Problem:
@@ -48,7 +51,7 @@ def explicit_count(value: Json, default: int) -> int | None:
 
 def read_count(value: Json, default: int) -> int:
     """Return `value` as an integer, or `default` if it is absent, null or not a number."""
-    if isinstance(value, bool) or not isinstance(value, int | float):
+    if isinstance(value, bool) or not isinstance(value, (int, float)):
         return default
     return int(value)
 
@@ -59,10 +62,9 @@ def is_negative(value: Json) -> bool:
 
 def describe_bad_character(string: str) -> str:
     """Describe the first character that is a space or not printable ASCII. Return "" if there is none."""
-    for index, character in enumerate(string):
-        if not "!" <= character <= "~":
-            name = unicodedata.name(character, "a control character")
-            return f"character {index + 1} is U+{ord(character):04X} ({name})"
+    if match := _BAD_CHARACTER.search(string):
+        name = unicodedata.name(match[0], "a control character")
+        return f"character {match.end()} is U+{ord(match[0]):04X} ({name})"
     return ""
 
 

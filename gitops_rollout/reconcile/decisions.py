@@ -97,8 +97,9 @@ class PassDecisions:
 
 def _may_hold_objects(snapshot: Snapshot, rendered: RenderedPlan) -> bool:
     """Return whether this pass uses a workload's needs. A new one holds only removals and plain names."""
-    is_new = rendered.previous_state is None
-    return not is_new or bool(snapshot.passthrough.removed or _config_map_names(rendered))
+    if rendered.previous_state is not None or snapshot.passthrough.removed:
+        return True
+    return bool(_config_map_names(rendered))
 
 
 def _config_map_names(rendered: RenderedPlan) -> tuple[str, ...]:

@@ -151,6 +151,8 @@ class Publisher:
         staged = StagedWorkload(
             location, report, rendered.change_summary, main_changes, cleanup_changes, None
         )
+        if rendered.plan.gate is None:
+            return staged
         pending = PendingGate(
             self.source,
             self._gate_owner.output,

@@ -100,7 +100,10 @@ class _Canonicalizer:
 
     def form(self, value: Json, type_: TypeRef, path: Path) -> Json:
         if isinstance(type_, str):
-            return self._scalar(value, type_, path)
+            try:
+                return ZERO_FORMS[type_] if value is None else SCALAR_FORMS[type_](value)
+            except WrongType as error:
+                return self._report_type_error(error, path)
         kind, element_type = type_
         if kind == "*":  # a pointer
             return None if value is None else self.form(value, element_type, path)
@@ -109,14 +112,6 @@ class _Canonicalizer:
         if kind == "[]":
             return self._list(value, element_type, path)
         return self._map(value, element_type, path)
-
-    def _scalar(self, value: Json, kind: str, path: Path) -> Json:
-        if value is None:
-            return ZERO_FORMS[kind]
-        try:
-            return SCALAR_FORMS[kind](value)
-        except WrongType as error:
-            return self._report_type_error(error, path)
 
     def _struct(self, value: Json, fields: Mapping[str, TypeRef], path: Path) -> Json:
         if not isinstance(value, dict):
@@ -135,7 +130,9 @@ class _Canonicalizer:
                     result[name] = item
                 continue
             form = self.form(item, type_, (path, name))
-            if not _is_zero(form, type_):
+            # A zero value is the same as an absent field, unless the field is a pointer.
+            is_set = form != ZERO_FORMS[type_] if isinstance(type_, str) else form or type_[0] == "*"
+            if is_set:
                 result[name] = form
         return result
 
@@ -152,11 +149,3 @@ class _Canonicalizer:
     def _report_type_error(self, error: WrongType, path: Path) -> Json:
         self.problems.append(Problem(path=format_path(path), code="TYPE", message=str(error)))
         return None
-
-
-def _is_zero(form: Json, type_: TypeRef) -> bool:
-    """Return whether a field with this form is equivalent to an absent field."""
-    if isinstance(type_, str):
-        return form == ZERO_FORMS[type_]
-    is_pointer = type_[0] == "*"
-    return not form and not is_pointer

@@ -7,6 +7,7 @@ A value of the wrong type is rejected, never coerced. Keys such as "s" and "i32"
 import re
 from collections.abc import Callable
 from datetime import datetime
+from functools import partial
 
 from gitops_rollout.api.json_values import Json
 from gitops_rollout.documents.scalars import int_if_whole
@@ -65,14 +66,6 @@ def _integer(value: Json, kind: str) -> Json:
     return number
 
 
-def _int32(value: Json) -> Json:
-    return _integer(value, "i32")
-
-
-def _int64(value: Json) -> Json:
-    return _integer(value, "i64")
-
-
 def _quantity(value: Json) -> Json:
     # Return a decimal string: 64Gi in nano units is too large for other JSON parsers to keep exactly.
     if isinstance(value, bool) or not isinstance(value, str | int | float):
@@ -126,8 +119,8 @@ def raw_json_form(value: Json) -> Json:
 SCALAR_FORMS: dict[str, Callable[[Json], Json]] = {
     "s": _string,
     "b": _boolean,
-    "i32": _int32,
-    "i64": _int64,
+    "i32": partial(_integer, kind="i32"),
+    "i64": partial(_integer, kind="i64"),
     "q": _quantity,
     "ios": _int_or_string,
     "t": _time,

@@ -13,7 +13,7 @@ from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, 
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.kinds.rendering.metadata import OUR_PREFIX
 from gitops_rollout.kinds.validation.names import dns_1123_error, label_error
-from gitops_rollout.kinds.values import describe_bad_character, pod_spec_list, problem
+from gitops_rollout.kinds.values import describe_bad_character, problem
 from gitops_rollout.semantics.canonical import alias_conflict
 
 CONTAINER_FIELDS = ("initContainers", "containers", "ephemeralContainers")
@@ -41,8 +41,9 @@ class PodTemplate:
 
     def containers(self, *fields: str) -> Iterator[tuple[str, Object]]:
         """Yield the path and value of each container in the lists named by `fields`, in order."""
+        spec = self.spec
         for field in fields:
-            for index, container in enumerate(pod_spec_list(self.value, field)):
+            for index, container in enumerate(sequence(spec.get(field))):
                 yield f"{self.path}.spec.{field}[{index}]", mapping(container)
 
 
@@ -116,7 +117,7 @@ def check_ports(containers: Iterable[tuple[str, Object]]) -> Iterator[Problem]:
 
 def _probe_and_hook_ports(path: str, container: Object) -> Iterator[tuple[str, Json]]:
     """Yield the path and value of every port that a probe or lifecycle hook connects to."""
-    handlers = [(field, container.get(field)) for field in _PROBES]
+    handlers = [(field, container.get(field)) for field in _PROBES if field in container]
     handlers += [(f"lifecycle.{hook}", at(container, "lifecycle", hook)) for hook in _HOOKS]
     for field, handler in handlers:
         for action in ("httpGet", "tcpSocket", "grpc"):

@@ -52,7 +52,8 @@ def find_placeholders(manifest: Object, raw: bytes) -> Iterator[Problem]:
     disabled = any(
         at(manifest, "metadata", field, _OPT_OUT) == "disabled" for field in ("annotations", "labels")
     )
-    if disabled or manifest["kind"] == "CustomResourceDefinition" or not re.search(rb"[$<]|__", raw):
+    may_have_any = b"$" in raw or b"<" in raw or b"__" in raw
+    if disabled or manifest["kind"] == "CustomResourceDefinition" or not may_have_any:
         return
     paths: dict[str, Path] = {}
     # Dynamo's operator starts a container that has no command with `sh -c`.
