@@ -12,7 +12,6 @@ from datetime import UTC, datetime, timedelta
 from functools import partial
 
 from gitops_rollout.analysis.check_series import CheckRun, Plot, measure_check
-from gitops_rollout.analysis.prometheus_client import PrometheusClient
 from gitops_rollout.api.policy.checks import build_check_query
 from gitops_rollout.api.settings.settings import MetricsSettings, Pipeline, Settings
 from gitops_rollout.api.text.masking import mask_text
@@ -150,6 +149,9 @@ class LiveData:
         }
 
     def _read_series(self, settings: MetricsSettings, runs: Iterable[CheckRun]) -> tuple[CheckSeries, ...]:
+        # Imported lazily: the HTTP client takes several megabytes.
+        from gitops_rollout.analysis.prometheus_client import PrometheusClient  # noqa: PLC0415
+
         timeout, now = min(_MAX_QUERY_SECONDS, self.settings().timeout), int(self.now().timestamp())
         series, outage = [], ""
         for run in runs:
