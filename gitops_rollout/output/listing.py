@@ -114,16 +114,17 @@ class _WorkloadTrees(dict[tuple[str, str], str]):
     """Unlike a plain dict, it can be referenced weakly."""
 
 
-_LISTINGS_IN_USE = WeakValueDictionary[tuple[str, str], _WorkloadTrees]()
-"""By commit and root. A pass and the urgent passes beside it list the same commit several times."""
+_LISTINGS_IN_USE = WeakValueDictionary[str | None, _WorkloadTrees]()
+"""By the root's tree id. A pass and the urgent passes beside it list the same commit several times."""
 
 
 def read_output(repository: Repository, head: str | None, root: str) -> Output:
     """List the workload folders at `head`. This reads one tree object per namespace, and no files."""
     if head is None:
         return Output(repository, None, root)
-    if (folders := _LISTINGS_IN_USE.get((head, root))) is None:
-        folders = _LISTINGS_IN_USE[head, root] = _WorkloadTrees(
+    root_tree = repository.tree(head, root)
+    if (folders := _LISTINGS_IN_USE.get(root_tree)) is None:
+        folders = _LISTINGS_IN_USE[root_tree] = _WorkloadTrees(
             ((namespace, name), workload.oid)
             for namespace, parent in _folders(repository.folder(head, root))
             for name, workload in _folders(repository.folder(head, parent.path))
