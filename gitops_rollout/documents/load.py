@@ -124,6 +124,14 @@ def load(raw: bytes, limits: Limits, *, version_keys: frozenset[str] = frozenset
     )
 
 
+def load_published(raw: bytes | None) -> list[Json]:
+    """Read the values of a file on the output branch; none if it is missing or was damaged by hand."""
+    try:
+        return [document.value for document in load(raw, Limits.for_accepted(raw))] if raw else []
+    except Unreadable:
+        return []
+
+
 @dataclass(slots=True)
 class _YamlReader:
     """Reads one file. `document`, `nodes` and `size` count the documents, values and characters so far."""

@@ -22,7 +22,7 @@ from gitops_rollout.git import first_parent
 from gitops_rollout.git.clone import CacheUnwritable, Clone
 from gitops_rollout.git.fast_import import CommitIdentity, FastImporter
 from gitops_rollout.git.objects import ObjectReader, run_in_clone
-from gitops_rollout.git.process import GitCommand, GitResult
+from gitops_rollout.git.process import GitCommand
 from gitops_rollout.git.ref_names import checked_oid, checked_pattern, checked_ref
 from gitops_rollout.git.remote import Remote
 from gitops_rollout.git.transport import Transport
@@ -150,7 +150,9 @@ class GitRepository:
         if checked_oid(old) == checked_oid(new) or old in self.info(new).parents:
             return True
         arguments = ("merge-base", "--is-ancestor", old, new)
-        return self._with_repair(lambda: self._run_for_result(*arguments, ok_statuses=(0, 1)).status == 0)
+        return self._with_repair(
+            lambda: run_in_clone(self._local, *arguments, ok_statuses=(0, 1)).status == 0
+        )
 
     def merged(self, ours: str, theirs: str) -> str | None:
         sides = checked_oid(ours), checked_oid(theirs)
@@ -308,15 +310,10 @@ class GitRepository:
         new = [update.new for update in updates if update.new]
         old = [f"^{update.old}" for update in updates if update.old]
         check = ("rev-list", "--verify-objects", "--quiet", *new, *old)
-        return bool(new) and self._run_for_result(*check, ok_statuses=range(256)).status != 0
+        return bool(new) and run_in_clone(self._local, *check, ok_statuses=range(256)).status != 0
 
     def _run(self, *arguments: str, stdin: bytes = b"") -> bytes:
-        return self._run_for_result(*arguments, stdin=stdin).output
-
-    def _run_for_result(
-        self, *arguments: str, stdin: bytes = b"", ok_statuses: Sequence[int] = (0,)
-    ) -> GitResult:
-        return run_in_clone(self._local, *arguments, stdin=stdin, ok_statuses=ok_statuses)
+        return run_in_clone(self._local, *arguments, stdin=stdin).output
 
 
 def _local_ref(ref: str) -> str:

@@ -15,8 +15,7 @@ from weakref import WeakValueDictionary
 
 from gitops_rollout.api.json_values import Object, at, mapping, sequence, text
 from gitops_rollout.api.workload import WorkloadKey
-from gitops_rollout.documents.load import Limits, load
-from gitops_rollout.documents.load_errors import Unreadable
+from gitops_rollout.documents.load import load_published
 from gitops_rollout.output.path_conflicts import find_path_conflict
 from gitops_rollout.output.render.root import CLUSTER, OTHERS, PassThroughListing, listed_resources
 from gitops_rollout.ports import Entry, Repository
@@ -148,11 +147,8 @@ def _read_raw_state(output: Output, namespace: str, name: str) -> Object | None:
     raw = output.repository.read(output.head, output.path(namespace, name, NAME)) if output.head else None
     if raw is None:
         return None
-    try:
-        documents = load(raw, Limits.for_accepted(raw))
-    except Unreadable:
-        return {}
-    return mapping(at(documents[0].value, "state")) if documents else {}
+    values = load_published(raw)
+    return mapping(at(values[0], "state")) if values else {}
 
 
 def _folders(entries: Iterable[Entry]) -> Iterator[tuple[str, Entry]]:

@@ -2,12 +2,6 @@
 
 `WorkloadLocation` says where the folder is and reads it. `FolderAtCommit` is one version of it, with the
 parsed rollout file if that is valid.
-
-Terms:
-- The rollout file, `rollout.yaml`, holds the workload's state. `capacity/` holds its objects and revisions,
-  and `traffic/` its route.
-- Prune protection is a set of annotations that keep Argo CD or Flux from deleting an object, so such an
-  object stays in the cluster after its file is gone.
 """
 
 from collections.abc import Iterator, Mapping
@@ -71,12 +65,9 @@ class WorkloadLocation:
     def path_conflict(self, commit: str) -> str | None:
         """Return the user's file or folder that blocks one of this workload's generated paths, if any."""
         # "any" stands in for a file name, so that every folder above it is checked.
-        deepest = find_path_conflict(self.repository, commit, f"{self.folder}/capacity/revisions/any")
-        if deepest is not None:
-            return deepest
-        traffic = find_path_conflict(self.repository, commit, f"{self.folder}/traffic/any")
-        if traffic is not None:
-            return traffic
+        for path in ("capacity/revisions/any", "traffic/any"):
+            if conflict := find_path_conflict(self.repository, commit, f"{self.folder}/{path}"):
+                return conflict
         files = (NAME, "capacity/kustomization.yaml", f"capacity/{self.kind.filename}")
         full_paths = (f"{self.folder}/{file}" for file in files)
         return next(

@@ -8,8 +8,7 @@ were based on it, or any ref that contains this pipeline's rollout files.
 from collections.abc import Iterator, Mapping
 
 from gitops_rollout.api.json_values import at, text
-from gitops_rollout.documents.load import Limits, load
-from gitops_rollout.documents.load_errors import Unreadable
+from gitops_rollout.documents.load import load_published
 from gitops_rollout.errors import PushRejected, Refused
 from gitops_rollout.gates.branches import GateOwner, gates_of_output
 from gitops_rollout.output.listing import read_output
@@ -58,8 +57,4 @@ def _refs_with_rollout_files(repository: Repository, output_location: str, pipel
 
 def _belongs_to_pipeline(raw: bytes | None, pipeline: str) -> bool:
     """Return whether `raw` is a rollout file that this pipeline wrote."""
-    try:
-        documents = load(raw, Limits.for_accepted(raw)) if raw is not None else []
-    except Unreadable:
-        return False
-    return any(text(at(document.value, "state", "installation")) == pipeline for document in documents)
+    return any(text(at(value, "state", "installation")) == pipeline for value in load_published(raw))

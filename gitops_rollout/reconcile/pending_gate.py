@@ -2,13 +2,6 @@
 
 A gate may still be waiting for a soak, a freeze or a check. With a forge, it is then shown as a draft pull
 request that says what it is waiting for.
-
-Terms:
-- `plan.unproven` lists the facts that the gate still needs: observations of the cluster, and verdicts (pass
-  or fail) of external checks. `plan.seen` is the observation of the cluster.
-- `plan.follows` means that the step needs no merge: the service takes it once its facts are observed.
-- "Rollback" covers both abandoning the candidate (the revision being rolled out) for stable, and rolling out
-  a revision that was stable before. The `rollback` command is only one of its causes.
 """
 
 from collections.abc import Iterator

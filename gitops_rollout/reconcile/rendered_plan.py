@@ -3,9 +3,6 @@
 The planner returns a new state. This module renders that state, compares the files with the published ones on
 the output branch, and splits the difference into up to three commits: the main change, a cleanup that prunes
 old revisions, and the next gate. `Publisher` writes and pushes them.
-
-Terms:
-- `plan.history` holds the recorded revisions, and `plan.pruned_history` those that remain after the cleanup.
 """
 
 from collections.abc import Collection, Mapping

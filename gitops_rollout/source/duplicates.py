@@ -108,21 +108,11 @@ class GroupedDocuments:
         Contracts are the user's declaration that routers and workers are compatible across revisions.
         """
         excused = dict(self.workloads)
-        for key, copies in self.workloads.items():
-            if (
-                copies[0].category is ItemCategory.REFUSED
-                and copies[0].content_digest
-                and len(copies) == 1
-                and key in self.revision_rollouts
-            ):
-                excused[key] = [
-                    _accept_if_excused(
-                        copies[0],
-                        _parse_rollout(self.revision_rollouts[key][0], options),
-                        load_content,
-                        options,
-                    )
-                ]
+        for key in self.revision_rollouts.keys() & self.workloads.keys():
+            item, *duplicates = self.workloads[key]
+            if item.category is ItemCategory.REFUSED and item.content_digest and not duplicates:
+                rollout = _parse_rollout(self.revision_rollouts[key][0], options)
+                excused[key] = [_accept_if_excused(item, rollout, load_content, options)]
         return replace(self, workloads=excused)
 
     def policies(self, options: ParseOptions) -> Policies:
@@ -237,17 +227,10 @@ def _refuse_competing_folder_policies(
 
 
 def _accept_if_excused(
-    item: SourceItem,
-    revision_rollouts: RevisionRollout | None,
-    load_content: LoadContent,
-    options: ParseOptions,
+    item: SourceItem, rollout: RevisionRollout | None, load_content: LoadContent, options: ParseOptions
 ) -> SourceItem:
     kind = options.kinds.get((item.group, item.kind))
-    contracts = (
-        revision_rollouts.fields.contracts
-        if revision_rollouts is not None and revision_rollouts.fields is not None
-        else None
-    )
+    contracts = rollout.fields.contracts if rollout and rollout.fields else None
     shared = any(problem.code == _NAME_SHARED for problem in item.problems)
     if kind is None or not contracts or shared:
         return item

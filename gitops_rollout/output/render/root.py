@@ -13,7 +13,7 @@ from functools import lru_cache
 
 from gitops_rollout.api.json_values import Json, at, sequence, text
 from gitops_rollout.api.problems import Problem
-from gitops_rollout.documents.load import Limits, load
+from gitops_rollout.documents.load import Limits, load, load_published
 from gitops_rollout.documents.load_errors import Unreadable
 from gitops_rollout.kinds.rendering.prune_protection import NEVER_PRUNED_KINDS
 from gitops_rollout.output.render.kustomization import GENERATED_HEADER, render_kustomization
@@ -109,13 +109,9 @@ def is_user_file(raw: bytes | None) -> bool:
 
 def listed_resources(raw: bytes | None) -> list[str]:
     """Return the resources of a generated kustomization; none if it is missing, unreadable or a user's."""
-    if raw is None or is_user_file(raw):
+    if raw is None or is_user_file(raw) or not (values := load_published(raw)):
         return []
-    try:
-        documents = load(raw, Limits.for_accepted(raw))
-    except Unreadable:
-        return []
-    resources = sequence(at(documents[0].value, "resources")) if documents else []
+    resources = sequence(at(values[0], "resources"))
     return [text(resource) for resource in resources if text(resource)]
 
 

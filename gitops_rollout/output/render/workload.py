@@ -12,9 +12,6 @@ restart nothing, such as replica counts.
 
 The published files are not an input, so manual edits are reverted. They are only reused where they are
 equivalent, or where a damaged revision makes rendering impossible.
-
-Terms:
-- A revision's `injection` is what the service adds to its spec, such as the revision label.
 """
 
 import json

@@ -16,8 +16,7 @@ from dataclasses import dataclass, field
 
 from gitops_rollout.api.json_values import Object, at, mapping, text
 from gitops_rollout.api.problems import Problem
-from gitops_rollout.documents.load import Limits, load
-from gitops_rollout.documents.load_errors import Unreadable
+from gitops_rollout.documents.load import load_published
 from gitops_rollout.output.dropped_folders import render_dropped_folders
 from gitops_rollout.output.listing import AGGREGATES, Output
 from gitops_rollout.output.render.flux import FLUX_FILES, remove_flux_files, render_flux
@@ -144,10 +143,7 @@ def read_passthrough(source: Source, output: Output) -> PassThrough:
 
 def read_object(raw: bytes) -> Object:
     """Read a published file; one that was damaged by hand reads as empty."""
-    try:
-        return next((mapping(document.value) for document in load(raw, Limits.for_accepted(raw))), {})
-    except Unreadable:
-        return {}
+    return next(map(mapping, load_published(raw)), {})
 
 
 def _read_removed(path: str, raw: bytes) -> RemovedObject:

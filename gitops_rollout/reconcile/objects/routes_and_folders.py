@@ -21,8 +21,7 @@ from gitops_rollout.api.json_values import at
 from gitops_rollout.api.policy.gateway import Gateway
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.workload import WorkloadKey
-from gitops_rollout.documents.load import Limits, load
-from gitops_rollout.documents.load_errors import Unreadable
+from gitops_rollout.documents.load import load_published
 from gitops_rollout.output.published_state import Unpublished
 from gitops_rollout.output.render.root import OTHERS, PassThroughObject
 from gitops_rollout.output.render.traffic import ROUTE_PATHS
@@ -230,11 +229,5 @@ def _conflicting_files(
 def _is_route(raw: bytes, route: ObjectKey) -> bool:
     if route.kind.encode() not in raw:
         return False
-    try:
-        documents = load(raw, Limits.for_accepted(raw))
-    except Unreadable:
-        return False
-    return any(
-        (at(document.value, "kind"), at(document.value, "metadata", "name")) == (route.kind, route.name)
-        for document in documents
-    )
+    names = ((at(value, "kind"), at(value, "metadata", "name")) for value in load_published(raw))
+    return (route.kind, route.name) in names

@@ -366,30 +366,23 @@ def _classify_workload(
 
 def _classify_policy(item: SourceItem, value: Object, options: ParseOptions) -> SourceItem:
     if item.kind == "Freeze":
-        return _classify_freeze(item, value)
-    if item.kind == "ProbeRequests":
-        problems = _locate_problems(read_probe_requests(value)[1], item)
-        return replace(item, category=ItemCategory.REQUESTS, value=value, problems=problems)
-    if item.kind not in ("RolloutPolicy", "RevisionRollout"):
+        # An invalid one stays a freeze and freezes everything, instead of being ignored.
+        category, problems = ItemCategory.FREEZE, read_freeze(value)[1]
+    elif item.kind == "ProbeRequests":
+        category, problems = ItemCategory.REQUESTS, read_probe_requests(value)[1]
+    elif item.kind == "RolloutPolicy":
+        category, problems = ItemCategory.POLICY, read_policy(value)[1]
+    elif item.kind == "RevisionRollout":
+        rollout, problems = read_rollout(value, options.default_namespace, options.kind_aliases)
+        category = ItemCategory.ROLLOUT if rollout else ItemCategory.NOTHING
+    else:
         message = (
             f"write a RolloutPolicy, a RevisionRollout, a Freeze, a ChartRelease or ProbeRequests of "
             f"{API_VERSION}; nothing else of {GROUP} is read"
         )
         problem = Problem(path="kind", code="UNKNOWN_KIND", message=message)
         return replace(item, category=ItemCategory.NOTHING).with_problem(problem)
-    if item.kind == "RolloutPolicy":
-        _, problems = read_policy(value)
-        category = ItemCategory.POLICY
-    else:
-        rollout, problems = read_rollout(value, options.default_namespace, options.kind_aliases)
-        category = ItemCategory.ROLLOUT if rollout else ItemCategory.NOTHING
     return replace(item, category=category, value=value, problems=_locate_problems(problems, item))
-
-
-def _classify_freeze(item: SourceItem, value: Object) -> SourceItem:
-    """Validate a freeze. An invalid one stays a freeze and freezes everything, instead of being ignored."""
-    _, problems = read_freeze(value)
-    return replace(item, category=ItemCategory.FREEZE, value=value, problems=_locate_problems(problems, item))
 
 
 def _check_shape(value: Object) -> Problem | None:
@@ -498,5 +491,4 @@ def _locate_problems(problems: tuple[Problem, ...], item: SourceItem) -> tuple[P
 
 
 def _with_warning(item: SourceItem, code: str, message: str) -> SourceItem:
-    warning = Problem(file=item.file, document=item.document, path="kind", code=code, message=message)
-    return replace(item, warnings=(*item.warnings, warning))
+    return item.with_warnings([Problem(path="kind", code=code, message=message)])

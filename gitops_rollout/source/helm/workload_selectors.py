@@ -13,11 +13,12 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from functools import cache
 
-from gitops_rollout.api.json_values import Json, Object, mapping, sequence
+from gitops_rollout.api.json_values import Json, Object, mapping
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.documents.emit import emit
 from gitops_rollout.kinds.chart_labels import VERSION_LABELS, version_labels
 from gitops_rollout.kinds.values import without
+from gitops_rollout.semantics.paths import find_fields
 from gitops_rollout.source.duplicates import GroupedDocuments
 from gitops_rollout.source.helm.version_selectors import SELECTOR_WARNING, rewrite_selectors
 from gitops_rollout.source.items import SourceItem
@@ -99,7 +100,4 @@ def _widen(item: SourceItem, workloads: Sequence[_PodLabels]) -> tuple[SourceIte
 
 
 def _find_labels(value: Json) -> Iterator[Object]:
-    for member in sequence(value):
-        yield from _find_labels(member)
-    for key, member in mapping(value).items():
-        yield from [mapping(member)] if key == "labels" else _find_labels(member)
+    return (mapping(labels) for _, labels in find_fields(value, {"labels"}, nested=False))
