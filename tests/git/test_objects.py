@@ -8,7 +8,7 @@ from pathlib import Path
 from gitops_rollout.git.local_trees import CommitTree
 from gitops_rollout.git.objects import parse_commit, parse_tree
 from gitops_rollout.git.repository import GitRepository
-from gitops_rollout.ports import CommitInfo, Entry
+from gitops_rollout.ports import CommitInfo, Entry, RefUpdate
 from tests import gitrepo
 
 OID = "0" * 40
@@ -86,3 +86,16 @@ def test_missing_paths_read_as_none_or_empty(local: GitRepository, bare: Path) -
     assert local.folder(head, "a/b") == ()
     assert list(local.walk(head, "a/b")) == []
     assert local.tree(head) == local.info(head).tree
+
+
+def test_reading_ahead_does_not_mix_up_objects(local, bare):
+    files = {f"{number:03}": f"{number}\n" * 1000 for number in range(100)}
+    head = gitrepo.commit_files(bare, "main", files)
+    local.fetch({"refs/heads/main": head})
+    entries = local.folder(head)
+    for reads in (entries, entries[3:9:2], entries[::-1]):
+        for is_interrupted in (False, True):
+            local.read_ahead(["1" * 40, *(entry.oid for entry in entries)])
+            if is_interrupted:
+                local.push([RefUpdate("refs/heads/copy", None, head)])  # ends the reading process
+            assert all(local.blob(entry.oid).decode() == files[entry.path] for entry in reads)

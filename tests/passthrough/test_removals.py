@@ -109,3 +109,11 @@ def test_a_volume_is_protected_and_kept_like_its_claim(world):
     assert (codes(report), len(objects(world))) == (["KEPT"], 2)
     world.configure(confirm_deletion=printed_entries(report))
     assert (codes(world.poll()), objects(world)) == ([], set())
+
+
+def test_a_new_workload_holds_an_object_that_the_same_commit_removes(world):
+    world.commit({"specs/b.yaml": serving("b"), "specs/s.yaml": service("db", "app: db"), **configs("x")})
+    world.poll()
+    world.commit({"specs/chat.yaml": serving() + "            args: [http://db]\n", "specs/s.yaml": None})
+    assert "STILL_NEEDED" in codes(world.poll())
+    assert "service-db" in objects(world)

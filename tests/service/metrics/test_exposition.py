@@ -2,9 +2,10 @@
 
 import subprocess
 from dataclasses import dataclass
-from urllib.request import urlopen
+from urllib.request import Request, urlopen
 
 import pytest
+from prometheus_client.exposition import choose_encoder
 from prometheus_client.parser import text_string_to_metric_families
 
 from gitops_rollout.errors import RemoteUnavailable
@@ -12,7 +13,7 @@ from gitops_rollout.rollout.state.inputs import Command
 from gitops_rollout.service.http.server import serve_http
 from gitops_rollout.service.metrics.endpoint import PROCESS_GAUGES, MetricsEndpoint
 from gitops_rollout.service.metrics.store import COUNTERS, PIPELINE_GAUGES, MetricsStore
-from gitops_rollout.service.metrics.workload_metrics import WORKLOAD_GAUGES
+from gitops_rollout.service.metrics.workload_metrics import WORKLOAD_GAUGES, WorkloadMetrics
 from tests.analysis.support.vllm_history import after_noon
 from tests.project.checkout import ROOT
 from tests.reconcile.support.specs import policy, serving
@@ -111,3 +112,19 @@ def test_the_docs_list_exactly_the_exported_metrics() -> None:
     documented = {line.split("`")[1] for line in page.splitlines() if line.startswith("| `rollout_")}
     names = {*WORKLOAD_GAUGES, *PIPELINE_GAUGES, *(f"{name}_total" for name in COUNTERS), *PROCESS_GAUGES}
     assert documented == names
+
+
+@pytest.mark.parametrize("accept", ["text/plain", "application/openmetrics-text; version=1.0.0"])
+def test_large_scrape_is_the_same_as_if_encoded_at_once(accept):
+    store = MetricsStore()
+    for number in range(450):
+        labels = ("test", "serving", "ModelServing", f"model-{number}")
+        store.readings[labels] = WorkloadMetrics(labels, stable="r1", reason="Stable")
+        store.count_avoided_restarts(labels, 1, 1)
+    endpoint = MetricsEndpoint(store)
+    with (
+        serve_http(("127.0.0.1", 0), endpoint.routes()) as url,
+        urlopen(Request(f"{url}/metrics", headers={"Accept": accept})) as answer,
+    ):
+        scraped = b"".join(line for line in answer if b"process_" not in line)
+    assert scraped == choose_encoder(accept)[0](endpoint)
