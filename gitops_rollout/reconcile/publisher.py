@@ -428,7 +428,7 @@ def _report_with_branch(staged: StagedWorkload, branches: GateBranchPlan) -> Wor
 
 
 def _with_shared_parts(state: State) -> State:
-    """Return an equal state in less than half the memory. A pass keeps the states of all workloads."""
+    """Return an equal state that shares its parts with others. A pass keeps the states of all workloads."""
     accepted = state.accepted
     return replace(
         state,
