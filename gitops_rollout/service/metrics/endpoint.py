@@ -1,5 +1,6 @@
 """Serve /metrics: the values of the `MetricsStore` and of the process, in Prometheus' exposition formats."""
 
+import io
 import sys
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator
@@ -43,13 +44,14 @@ class MetricsEndpoint(Collector):
         registry = CollectorRegistry(auto_describe=False)
         ProcessCollector(registry=registry)
         encode, content_type = choose_encoder(request.headers.get("accept", ""))
-        parts, previous_name = [], ""
+        body, previous_name = io.BytesIO(), ""
         for family in self._families(_SAMPLES_AT_ONCE):
             part = encode(_OneFamily(family)).removesuffix(b"# EOF\n")
             # Only the first part of a family keeps its HELP and TYPE lines.
-            parts.append(part.split(b"\n", 2)[2] if family.name == previous_name else part)
+            body.write(part.split(b"\n", 2)[2] if family.name == previous_name else part)
             previous_name = family.name
-        return Response(b"".join([*parts, encode(registry)]), headers={"Content-Type": content_type})
+        body.write(encode(registry))
+        return Response(body.getvalue(), headers={"Content-Type": content_type})
 
     def collect(self) -> Iterable[Metric]:
         """Yield every metric family that has a sample."""
