@@ -111,11 +111,9 @@ class MetricsObserver:
         comes from the live route. Under Manual proof it is the time of our commit, and the count is shown to
         the approver.
         """
-        state, observation, kind = (
-            published.file.state,
-            inputs.observation,
-            inputs.kind.under(published.file.state.strategy),
-        )
+        state = published.file.state
+        observation = inputs.observation
+        kind = inputs.kind.under(published.file.state.strategy)
         fact = awaited_drain(kind, published.history, state) if self.metrics is not None else None
         if (
             fact is None

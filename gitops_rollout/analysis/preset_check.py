@@ -233,10 +233,8 @@ class _Evaluation:
 
     def _build_finding(self, verdict: Judgement, tally: Tally, value: str, note: str = "") -> Finding:
         requests = tally.total(verdict.start, verdict.end)
-        length, end = (
-            format_duration((verdict.end - verdict.start) * self.grid.step),
-            format_timestamp(self.grid.time(verdict.end)),
-        )
+        length = format_duration((verdict.end - verdict.start) * self.grid.step)
+        end = format_timestamp(self.grid.time(verdict.end))
         parts = (f"{value}, {requests:.0f} requests in {length} until {end}", note, verdict.remark)
         is_measuring = round(requests) > 0 and not verdict.data_stopped
         return Finding(verdict.answer, "; ".join(filter(None, parts)), is_measuring=is_measuring)

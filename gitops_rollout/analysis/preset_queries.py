@@ -237,10 +237,8 @@ def _counts_query(source: MetricSource, counters: Mapping[CounterRole, Counter],
         terms[CounterRole.ROUTED_BAD] = _growth_query(failed, router.matchers, step)
     if source.engine is Engine.DYNAMO and CounterRole.REFUSED in counters:
         # The gauge is 0 while some kind of worker is missing, and disappears with the last worker.
-        gauge, served = (
-            f"{MODEL_READY}{{{pod_matchers}}}",
-            counters[CounterRole.GOOD].selectors(pod_matchers)[0],
-        )
+        gauge = f"{MODEL_READY}{{{pod_matchers}}}"
+        served = counters[CounterRole.GOOD].selectors(pod_matchers)[0]
         gone = f"group({served}) and group(last_over_time({gauge}[1d]))"
         terms[CounterRole.OUTAGE] = f"1 - min(max by (model) ({gauge})) or {gone}"
     return " or ".join(_label_part(term, role) for role, term in terms.items())

@@ -137,11 +137,9 @@ class Judge:
         none has, the result is that of the round in progress. A pass only counts while data and requests
         still arrive.
         """
-        slice_count, soak, has_passed = (
-            len(self.scraped),
-            self.rules.soak_slices,
-            self.rules.history_truncated,
-        )
+        slice_count = len(self.scraped)
+        soak = self.rules.soak_slices
+        has_passed = self.rules.history_truncated
         last_conclusive = last_round = None
         first_slice = start
         # A failure before the first slice is no longer visible, but an excess since then is.

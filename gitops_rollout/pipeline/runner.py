@@ -281,10 +281,8 @@ class PipelineRunner(PipelineParts):
             yield
         except (RolloutError, OSError) as error:
             if self.pipeline.forge is not None and not commands:
-                empty, execute = (
-                    Report(self.pipeline.name, "", None, ()),
-                    partial(self._run_alone, now),
-                )
+                empty = Report(self.pipeline.name, "", None, ())
+                execute = partial(self._run_alone, now)
                 with self._pull_request_sync(self.pipeline.forge, empty, execute) as pull_requests:
                     pull_requests.answer_after_failure(error, now)
             raise

@@ -144,10 +144,8 @@ class Publisher:
         report = _build_report(location, rendered, self._source_subject)
         if reverted := tuple(self._reverted_edit(location, rendered)):
             report = replace(report, notes=(*report.notes, *reverted))
-        main_changes, cleanup_changes = (
-            self._store(rendered.main_changes),
-            self._store(rendered.cleanup_changes),
-        )
+        main_changes = self._store(rendered.main_changes)
+        cleanup_changes = self._store(rendered.cleanup_changes)
         staged = StagedWorkload(
             location, report, rendered.change_summary, main_changes, cleanup_changes, None
         )

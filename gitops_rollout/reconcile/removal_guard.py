@@ -248,10 +248,8 @@ def _mass_deletion_holds(
         *map(object_item, findings.needed)
     }
     # Nor count a superseded Service or route, whose traffic another object in the source takes over.
-    gone, published = (
-        gone - staying - {*map(object_item, findings.superseded)},
-        desired.published_items - staying,
-    )
+    gone = gone - staying - {*map(object_item, findings.superseded)}
+    published = desired.published_items - staying
     if not why_deletions_held(gone, published):
         return
     being_deleted = {item for item, needs in workloads.items() if needs.is_being_deleted}

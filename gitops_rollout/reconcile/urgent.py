@@ -108,11 +108,9 @@ class UrgentPass:
     def _read_snapshot(self, refs: Mapping[str, str]) -> Snapshot | None:
         """Read the output alone. Return None if its branch is missing or was rewound."""
         reconciler, head = self.reconciler, refs.get(self._branch)
-        repository, pipeline, last_head = (
-            reconciler.output,
-            reconciler.pipeline,
-            reconciler.pass_cache.output_commit,
-        )
+        repository = reconciler.output
+        pipeline = reconciler.pipeline
+        last_head = reconciler.pass_cache.output_commit
         if head is None:
             return None
         repository.fetch({self._branch: head})

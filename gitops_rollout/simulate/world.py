@@ -125,10 +125,8 @@ class World:
         self.routers.managed = policy is not None and policy.router_policy.managed
         self.location = CachedLocation(self.branch, ROOT, self.source.key, self.source.kind)
         self.services = [SimulatedService(self.branch, self.location) for _ in range(2)]
-        folder, subfolders = (
-            self.location.folder,
-            (("capacity", ARGO_PROTECTION), ("traffic", FLUX_PROTECTION)),
-        )
+        folder = self.location.folder
+        subfolders = (("capacity", ARGO_PROTECTION), ("traffic", FLUX_PROTECTION))
         self.sync_agents = [
             SyncAgent(f"{folder}/{subfolder}", annotation, self.branch, self.cluster, self.manifest_cache)
             for subfolder, annotation in subfolders

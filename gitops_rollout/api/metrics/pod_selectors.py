@@ -123,10 +123,8 @@ def pod_matchers(subject: QuerySubject, among: Sequence[Exporter] = ()) -> str:
     names = "|".join(dict.fromkeys(exporter.pod_pattern for exporter in changed or exporters))
     if not changed:
         return f'{namespace},pod=~"{names}"'
-    roles, revisions = (
-        [exporter.role_revision for exporter in changed],
-        [exporter.revision for exporter in changed],
-    )
+    roles = [exporter.role_revision for exporter in changed]
+    revisions = [exporter.revision for exporter in changed]
     if all(roles) or all(revisions):
         # The empty alternative keeps scrape configurations working that store no pod name.
         return f'{namespace},{_revision_matcher(roles, revisions)},pod=~"{names}|"'

@@ -509,10 +509,8 @@ class FactEvaluator:
 
         The result is unknown if any of the workload's objects or pod lists could not be read.
         """
-        counter, workload_observer = (
-            ReplicaCounter(self.kind, self.state, self.history, not_serving),
-            self.kind.observed,
-        )
+        counter = ReplicaCounter(self.kind, self.state, self.history, not_serving)
+        workload_observer = self.kind.observed
         objects = [
             (published, live)
             for published, live in self._expected_and_live

@@ -116,10 +116,8 @@ def _check_fields(name: str, published: Object, live: Object) -> SyncStatus | No
         return _not_synced("WaitingForSync", f"the prune protection of {name} is not synced yet")
     owners = managers_of(live, path)
     written_by = f", written by {_printable(' and '.join(owners))}" if owners else ""
-    live_value, published_value = (
-        _format_value(value_at(live, path)),
-        _format_value(value_at(published, path)),
-    )
+    live_value = _format_value(value_at(live, path))
+    published_value = _format_value(value_at(published, path))
     difference = (
         f" is {live_value} and not {published_value}"
         if live_value and published_value

@@ -122,11 +122,9 @@ def _replaced_route(key: WorkloadKey, state: State) -> str | None:
 
     The takeover must be finished, and the policy must still ask for it.
     """
-    published_route, wanted_route, routed = (
-        routing.published_route(state),
-        routing.wanted_route(state),
-        state.routed,
-    )
+    published_route = routing.published_route(state)
+    wanted_route = routing.wanted_route(state)
+    routed = state.routed
     # At the stage "alone", the generated route no longer runs beside the source's route.
     if published_route is None or wanted_route is None or routed is None or routed.stage != "alone":
         return None
@@ -180,10 +178,8 @@ def _find_detach_obstacle(
     gateway = routing.published_route(state)
     if gateway is None or gateway.model_routing is None or state.candidate is not None:
         return None
-    name, object_name = (
-        gateway.model_routing.server_name,
-        routing.object_name(state, state.stable) or key.name,
-    )
+    name = gateway.model_routing.server_name
+    object_name = routing.object_name(state, state.stable) or key.name
     route = others.router_objects.routes.get((key.namespace, gateway.replaces))
     server = others.router_objects.servers.get((key.namespace, name))
     endpoints = selection.role_endpoints(location.kind, published.history[state.stable].text, object_name)

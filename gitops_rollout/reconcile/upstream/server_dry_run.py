@@ -53,10 +53,8 @@ class ServerDryRun:
 
     def judge(self, step: NextStep, now: datetime) -> DryRunVerdict | None:
         """Return the server's verdict on a step, from the cache if possible. None if it may not be asked."""
-        cache_key, digest = (
-            f"dry-run/{step.key}",
-            fingerprint(self.settings_digest, fingerprint(*step.identity)),
-        )
+        cache_key = f"dry-run/{step.key}"
+        digest = fingerprint(self.settings_digest, fingerprint(*step.identity))
         verdict = self._load(cache_key, digest)
         if self.may_send and (verdict is None or _has_expired(verdict, now, is_open=step.is_open)):
             answer = self._ask(step.key.kind, step.render(), now)

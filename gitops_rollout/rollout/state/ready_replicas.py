@@ -15,10 +15,8 @@ def ready_units(kind: Kind, controls: Object, observation: Observation, revision
     ready = observation.serving_replicas.get(revision, {})
     if not ready or WHOLE not in kind.counts(controls):
         return ready
-    instances, per_group = (
-        ready_instances(kind, controls, observation, revision),
-        kind.git_owned_counts(controls),
-    )
+    instances = ready_instances(kind, controls, observation, revision)
+    per_group = kind.git_owned_counts(controls)
     groups = (count // per_group.get(role, 1) for role, count in instances.items() if per_group.get(role, 1))
     # Observed groups serve as a whole, so a role that has none is one that the revision does not run.
     pick = min if _observes_instances(kind, controls) else max

@@ -48,11 +48,9 @@ class Size:
 
 def autoscaled_components(kind: Kind, history: History, state: State) -> frozenset[str]:
     """Return the components of stable that a parallel rollout can size through autoscalers."""
-    controls, policy, stable = (
-        state.accepted.controls,
-        state.accepted.parsed_policy,
-        history.get(state.stable),
-    )
+    controls = state.accepted.controls
+    policy = state.accepted.parsed_policy
+    stable = history.get(state.stable)
     if kind.parallel is None or stable is None or policy.proof is not Proof.CLUSTER:
         return frozenset()
     if WHOLE in kind.counts(controls):

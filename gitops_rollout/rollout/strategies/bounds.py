@@ -38,10 +38,8 @@ def replica_bounds(kind: Kind, history: History, state: State, revision: str | N
     counts = {name: count for name, count in counts.items() if name in changed}
     reserved = {name: number for name, number in reserved.items() if name in changed}
     floors = {name: floor for name, floor in floors.items() if name in changed}
-    floors, paused = (
-        partitions.align_group_floors(kind, state, counts, floors),
-        partitions.paused_partitions(kind, state, counts),
-    )
+    floors = partitions.align_group_floors(kind, state, counts, floors)
+    paused = partitions.paused_partitions(kind, state, counts)
     return ReplicaBounds(
         counts, floors, reserved, paused, needs_all_components=kind.component_partitions is not None
     )

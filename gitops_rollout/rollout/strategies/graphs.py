@@ -99,10 +99,8 @@ def graphs_with_replicas(
     A graph that was only `named` becomes `serving`, which publishes it. The other revision's replicas in a
     shared graph are kept.
     """
-    shared_names, own_names = (
-        shared_graph_names(state, revision),
-        {graph.name for graph in graphs_of(state, revision)},
-    )
+    shared_names = shared_graph_names(state, revision)
+    own_names = {graph.name for graph in graphs_of(state, revision)}
     result = []
     for graph in state.graphs:
         if graph.name not in own_names:

@@ -117,11 +117,9 @@ def _accept_adopt_change(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder
     For example, the user deletes `adopt` from the policy after the first rollout. No object would change, so
     a gate would have nothing to approve.
     """
-    published, wanted, routed = (
-        routing.published_route(builder.state),
-        routing.wanted_route(builder.state),
-        builder.state.routed,
-    )
+    published = routing.published_route(builder.state)
+    wanted = routing.wanted_route(builder.state)
+    routed = builder.state.routed
     if published is None or wanted is None or routed is None or published == wanted:
         return builder
     if replace(published, adopt=None) != replace(wanted, adopt=None):

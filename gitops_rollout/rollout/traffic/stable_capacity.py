@@ -121,10 +121,8 @@ def can_stable_take_over(inputs: PlanInput, builder: PlanBuilder) -> bool:
     That is assumed if they cannot be counted.
     """
     state = builder.state
-    candidate, stable = (
-        _ready_share(inputs, builder, state.candidate or ""),
-        _ready_share(inputs, builder, state.stable),
-    )
+    candidate = _ready_share(inputs, builder, state.candidate or "")
+    stable = _ready_share(inputs, builder, state.stable)
     return candidate is None or stable is None or 100 * candidate <= state.published.traffic_percent * stable
 
 

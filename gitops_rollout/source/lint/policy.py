@@ -76,10 +76,8 @@ def lint_workload(
     observes: bool = True,
 ) -> Iterator[Problem]:
     """Yield all warnings about a workload's policy; `has_metrics` is None where no settings are known."""
-    spec, fields = (
-        forecast.spec,
-        documents_by_field["steps"].fields if "steps" in documents_by_field else None,
-    )
+    spec = forecast.spec
+    fields = documents_by_field["steps"].fields if "steps" in documents_by_field else None
     steps = fields.steps or () if fields is not None else ()
     context = LintContext(
         proof_known=has_metrics is not None or "proof" in documents_by_field,

@@ -24,10 +24,8 @@ def list_graph_exporters(source_text: Object, name: str) -> Iterator[tuple[str, 
     graph = GraphManifest(source_text)
     backend = parse_engine(str(graph.spec.get("backendFramework")))
     for component in graph.components():
-        pod_pattern, inferred_engine = (
-            _pod_pattern(graph, name, component),
-            infer_engine(component.main_container),
-        )
+        pod_pattern = _pod_pattern(graph, name, component)
+        inferred_engine = infer_engine(component.main_container)
         # A component without a type is classified by its main container: a frontend if that runs Dynamo's
         # frontend, and a worker if it runs an inference engine.
         frontend = component.type == "frontend" or (inferred_engine is Engine.DYNAMO and not component.type)

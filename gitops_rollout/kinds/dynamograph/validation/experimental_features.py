@@ -90,10 +90,8 @@ def check_failover(graph: GraphManifest) -> Iterator[Problem]:
                 f"{_mode_of(config)} differs from {_mode_of(service)}, the mode of {_GPU_MEMORY_SERVICE}"
             )
             yield problem(f"{path}.mode", "STRATEGY", message)
-        shadows, allows_several = (
-            read_count(config.get("numShadows"), 1),
-            graph.is_v1alpha1 and _mode_of(config) == INTER_POD,
-        )
+        shadows = read_count(config.get("numShadows"), 1)
+        allows_several = graph.is_v1alpha1 and _mode_of(config) == INTER_POD
         if shadows < 1 or (shadows > 1 and not allows_several):
             mark = webhook_problem if graph.is_v1alpha1 else schema_problem
             yield mark(f"{path}.numShadows", "RANGE", f"{shadows}: only one shadow is supported")

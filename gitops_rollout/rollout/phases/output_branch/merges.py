@@ -43,10 +43,8 @@ class MergeOutcome(StrEnum):
 def apply_merges(inputs: PublishedPlanInput, builder: PlanBuilder) -> PlanBuilder:
     """Apply a merged or reverted gate, then any manual edits of the candidate."""
     published = inputs.published
-    approval, due = (
-        published.file.approved,
-        due_gate.next_gate_due(inputs.kind, builder.history, builder.state),
-    )
+    approval = published.file.approved
+    due = due_gate.next_gate_due(inputs.kind, builder.history, builder.state)
     # Router policy changes are never opened as gates, so no merge can approve one.
     due = None if is_router_change(due) else due
     merge = classify_merge(inputs.kind, published, builder, due)

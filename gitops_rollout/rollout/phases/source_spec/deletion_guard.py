@@ -25,9 +25,7 @@ def why_deletions_held(gone: Collection[NamespacedName], published: Collection[N
     limit = max(1, len(published) // 5)
     if len(gone) > limit:
         return f"{len(gone)} of {len(published)} would be deleted at once, more than {limit}"
-    published_counts, gone_counts = (
-        Counter(namespace for namespace, _ in published),
-        Counter(namespace for namespace, _ in gone),
-    )
+    published_counts = Counter(namespace for namespace, _ in published)
+    gone_counts = Counter(namespace for namespace, _ in gone)
     emptied = sorted(name for name, count in gone_counts.items() if count >= published_counts[name])
     return f"everything in namespace {emptied[0]} would be deleted" if emptied else ""

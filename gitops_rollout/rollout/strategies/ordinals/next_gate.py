@@ -97,10 +97,8 @@ class OrdinalGates:
         Raising an ordinal partition does not revert pods, so Ordinals uses the lowest one published.
         Components whose partition covers all replicas are omitted.
         """
-        counts, partition = (
-            self.bounds.counts,
-            self.state.partition if self.partition_is_count else self.state.lowest_partition,
-        )
+        counts = self.bounds.counts
+        partition = self.state.partition if self.partition_is_count else self.state.lowest_partition
         return {
             name: number
             for name, number in (partition or {}).items()

@@ -55,10 +55,8 @@ def lower_traffic_before_scaling(
     For example, under Ordinals the candidate has 2 of 4 replicas and weight 50, and the user scales to 3. It
     will keep 1 of 3, so the weight falls to 33 and requests drain before the replica is removed.
     """
-    before, counts = (
-        routing.component_splits(inputs.kind, builder.history, builder.state),
-        inputs.kind.counts(new_controls),
-    )
+    before = routing.component_splits(inputs.kind, builder.history, builder.state)
+    counts = inputs.kind.counts(new_controls)
     scales_down = any(counts.get(name, 0) < split.total for name, split in before.items())
     counts_unchanged = all(counts.get(name, 0) == split.total for name, split in before.items())
     # During a drain, adding replicas is safe, but removing them could cut off requests.
@@ -69,10 +67,8 @@ def lower_traffic_before_scaling(
     # were removed from the router policy ("unbound").
     if not published.has_traffic or counts_unchanged or router_policy.is_stable_unbound(builder.state):
         return builder, False
-    after, floors = (
-        _splits_after_scaling(inputs, builder, new_controls, by_counts=by_counts),
-        inputs.kind.floors(new_controls),
-    )
+    after = _splits_after_scaling(inputs, builder, new_controls, by_counts=by_counts)
+    floors = inputs.kind.floors(new_controls)
     max_weight = min(
         _max_weight(published.weight or 0, split, floors.get(name, 0)) for name, split in after.items()
     )

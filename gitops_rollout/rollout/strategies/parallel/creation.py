@@ -205,10 +205,8 @@ def _check_router_only(
     stable, workers_revision = builder.history.get(state.stable), builder.history.get(workers_graph.revision)
     if parallel is None or gateway is None or stable is None or workers_revision is None:
         return RouterOnlyUpdate()
-    old, new = (
-        TextWithContracts(workers_revision.text, own_graph.contracts),
-        TextWithContracts(offered.text, contracts),
-    )
+    old = TextWithContracts(workers_revision.text, own_graph.contracts)
+    new = TextWithContracts(offered.text, contracts)
     decision = parallel.plan_router_only_update(old, new, state.accepted.controls, gateway.component)
     worker_scope = parallel.scope(inputs.key.namespace, workers_graph.name)
     overlapping_scopes = sorted(

@@ -89,10 +89,8 @@ def _shrink_to_approved(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
 
 def _roll_back(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
     """Roll back: restore stable's replicas, and shut the candidate down once its requests have drained."""
-    kind, may_have_requests = (
-        inputs.kind,
-        builder.state.published.has_traffic or builder.state.since.drain is not None,
-    )
+    kind = inputs.kind
+    may_have_requests = builder.state.published.has_traffic or builder.state.since.drain is not None
     builder = builder.with_state(graphs=sizing.graphs_with_full_stable(kind, builder.history, builder.state))
     candidate = builder.state.candidate
     graph = builder.state.graph(candidate)
@@ -284,10 +282,8 @@ def scale_graphs(inputs: PlanInput, builder: PlanBuilder, new_controls: Object) 
         return builder
     old_full_size = sizing.full_replicas(kind, history, state, state.stable)
     running = {**old_full_size, **graphs.replicas_of(state, state.stable)}
-    minimum, retired = (
-        sizing.stable_replicas_needed(kind, history, builder.state),
-        graphs.retired_components(state, state.stable),
-    )
+    minimum = sizing.stable_replicas_needed(kind, history, builder.state)
+    retired = graphs.retired_components(state, state.stable)
     # A component of stable that was at full size follows the new count. One that has shrunk keeps its size,
     # capped at the new count, but gets at least the `minimum` that stable's traffic needs.
     replicas = {
@@ -313,10 +309,8 @@ def _fit_surge(kind: Kind, builder: PlanBuilder) -> PlanBuilder:
     """
     history, state = builder.history, builder.state
     counts, partition = kind.counts(state.accepted.controls), dict(state.partition or {})
-    stable, needed = (
-        graphs.replicas_of(state, state.stable),
-        sizing.stable_replicas_needed(kind, history, state),
-    )
+    stable = graphs.replicas_of(state, state.stable)
+    needed = sizing.stable_replicas_needed(kind, history, state)
     for name, wanted in sizing.candidate_replicas(kind, history, state, partition).items():
         max_surge = sizing.allowed_surge(kind, state, counts[name])
         if max_surge is None or name not in needed or name not in stable:
@@ -343,11 +337,9 @@ def _rescaled_partition(kind: Kind, builder: PlanBuilder, before: State) -> Thre
     new = replica_bounds(kind, history, after)
     old_by_step = gates.step_partitions(kind, before, old)
     new_by_step = gates.step_partitions(kind, after, new)
-    step, paused, current = (
-        before.published.step or "",
-        sizing.paused_components(kind, after),
-        before.partition or {},
-    )
+    step = before.published.step or ""
+    paused = sizing.paused_components(kind, after)
+    current = before.partition or {}
     # `advancing` is false for an abandoned candidate: after an abort, or once a newer revision is offered.
     partition, advancing = {}, after.offered == after.candidate
     for name, count in new.counts.items():

@@ -86,10 +86,8 @@ def restart_shutdown(inputs: PlanInput, published: PublishedState, builder: Plan
         or (outgoing == state.stable and state.published.traffic_percent != 100)
     ):
         return builder
-    stopped_last, on_branch = (
-        lifecycle.components_stopped_last(inputs, builder, graph),
-        _stoppable_replicas(parallel, objects[graph.name]),
-    )
+    stopped_last = lifecycle.components_stopped_last(inputs, builder, graph)
+    on_branch = _stoppable_replicas(parallel, objects[graph.name])
     # Ignore autoscaled components: the object does not show their counts.
     others = (graph.replicas or {}).keys() - stopped_last - observed_counts(state.accepted.controls).keys()
     others_restored = any(on_branch.get(name) for name in others)

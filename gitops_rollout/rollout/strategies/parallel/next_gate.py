@@ -98,10 +98,8 @@ def _shrink_stable_gate(kind: Kind, history: History, state: State, bounds: Repl
     graph = state.graph(state.stable)
     if graph is None or graph.replicas is None or graphs.is_shut_down(state, state.stable):
         return None
-    needed, running = (
-        sizing.stable_replicas_needed(kind, history, state),
-        graphs.replicas_of(state, state.stable),
-    )
+    needed = sizing.stable_replicas_needed(kind, history, state)
+    running = graphs.replicas_of(state, state.stable)
     # The shutdown needs its gate even if stable has no surplus replicas left.
     retires = state.published.traffic_percent == 100 and not any(needed.values())
     if not retires and not is_lower(needed, running):
