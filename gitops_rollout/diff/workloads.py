@@ -389,7 +389,7 @@ def _move_warnings(kind: Kind, new: Spec, before: Side, after: Side) -> Iterator
 
 def _router_only_change(kind: Kind, old: Spec, new: Spec, was: Policy, now: Policy) -> RouterOnlyUpdate:
     """Determine whether the rollout would replace only the routers and keep the workers."""
-    if (parallel := kind.parallel) is None or now.gateway is None:
+    if (parallel := kind.under(now.strategy).parallel) is None or now.gateway is None:
         return RouterOnlyUpdate()
     before = TextWithContracts(old.text, parallel.router_contracts(old.text, was.contracts))
     after = TextWithContracts(new.text, parallel.router_contracts(new.text, now.contracts))
