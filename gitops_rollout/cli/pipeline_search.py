@@ -141,8 +141,8 @@ def _search(selected: SelectedPipeline, name: WorkloadName, *, probe: bool) -> _
 
 def _published(output: Output, name: WorkloadName, wanted: set[str]) -> Iterator[WorkloadKey]:
     """Yield the published workloads whose names are in `wanted`."""
-    for namespace, folder in sorted(output.workload_trees):
-        kind = read_workload_kind(output, namespace, folder) if folder in wanted else None
+    for namespace, folder in sorted(place for place in output.workload_trees if place[1] in wanted):
+        kind = read_workload_kind(output, namespace, folder)
         # A damaged rollout file names no kind. Then the user's word for it counts, or else the source's.
         if kind is not None and (kind or name.kind):
             yield WorkloadKey(namespace, kind or name.kind, folder)

@@ -19,7 +19,7 @@ _BOOKKEEPING_PREFIXES = (
     "argocd.argoproj.io/installation-id",
     "argocd.argoproj.io/instance",
     "argocd.argoproj.io/refresh",
-    "kustomize.toolkit.fluxcd.io/name",
+    "kustomize.toolkit.fluxcd.io/name",  # also matches .../namespace, as does Helm's below
     "kustomize.toolkit.fluxcd.io/checksum",
     "helm.toolkit.fluxcd.io/name",
     "reconcile.fluxcd.io/",
