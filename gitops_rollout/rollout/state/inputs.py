@@ -127,6 +127,8 @@ class Desired:
     """A text in place of a STABLE_NEEDED hold, or ""."""
     holds: tuple[Hold, ...] = ()
     """The reasons to wait that the planner cannot see by itself, such as the queue or a dry run."""
+    suspended: bool = False
+    """Whether a readable policy says `suspend: true`. It counts even if `spec` or `policy` is unknown."""
 
     @property
     def all_holds(self) -> tuple[Hold, ...]:
