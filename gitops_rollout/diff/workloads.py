@@ -161,7 +161,9 @@ class Side:
         is_elsewhere = (
             not self.is_whole_source and self.default_policy not in source.policies.rollout_policies
         )
-        return source.policy(key, None if is_elsewhere else self.default_policy)
+        if is_elsewhere:
+            return replace(source, default_policy=None).policy(key)
+        return source.policy(key, self.default_policy)
 
     @property
     def with_shared_policies(self) -> Source:

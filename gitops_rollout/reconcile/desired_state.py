@@ -10,7 +10,7 @@ Terms:
 """
 
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from functools import cached_property, lru_cache, partial
 
 from gitops_rollout.api.policy.merge import MergedPolicy
@@ -68,23 +68,26 @@ class DesiredState:
         return lru_cache(maxsize=1)(partial(self.source.policy, default=self.pipeline.default_policy))
 
     def for_workload(self, key: WorkloadKey) -> Desired:
+        desired = self._look_up(key)
+        if desired.policy is not None:
+            return replace(desired, suspended=desired.policy.suspend)
+        return replace(desired, suspended=self.source.is_suspended(key, self.pipeline.default_policy))
+
+    def _look_up(self, key: WorkloadKey) -> Desired:
         source = self.source
         if source.repository_error:
             # The source could not be read at all, so nothing is known about the spec.
             return Desired(Presence.UNSEEN)
         if key in source.specs:
             merged_policy = self._policy_of(key)
-            # The policy is passed as None (unknown) if it is invalid, or if an unreadable file may hold part
-            # of it.
-            policy_is_known = not merged_policy.problems and not source.partly_unreadable
             return Desired(
                 Presence.PRESENT,
                 source.specs[key],
-                merged_policy.policy if policy_is_known else None,
+                None if merged_policy.problems else merged_policy.policy,
                 merged_policy.problems,
                 freezes=source.policies.freezes,
                 other_dynamo_namespaces=self.discovery_scopes
-                if is_parallel(merged_policy.policy.strategy)
+                if merged_policy.problems or is_parallel(merged_policy.policy.strategy)
                 else frozenset(),
             )
         if key in source.refused:
@@ -94,7 +97,8 @@ class DesiredState:
         # yet.
         successor = self.moved.get(key)
         if source.partly_unreadable or (successor is not None and successor not in self.published_workloads):
-            return Desired(Presence.HELD, freezes=source.policies.freezes)
+            causes = dict.fromkeys(suspect.cause for suspect in source.find_unread_specs(key))
+            return Desired(Presence.HELD, problems=tuple(causes), freezes=source.policies.freezes)
         # It is also held if `guard_removals` has not exempted it from a hold on removals.
         if self.removal_hold_reason and key not in self.exempt_from_hold and successor is None:
             return Desired(Presence.HELD, freezes=source.policies.freezes)

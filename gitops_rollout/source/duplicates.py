@@ -15,8 +15,9 @@ from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping, Seq
 from dataclasses import dataclass, field, replace
 from typing import TypeVar
 
+from gitops_rollout.api.json_values import at
 from gitops_rollout.api.policy.calendar import Freeze
-from gitops_rollout.api.policy.calendar_schema import INVALID_FREEZE_REASON, read_freeze
+from gitops_rollout.api.policy.calendar_schema import read_freeze
 from gitops_rollout.api.policy.parsing import (
     FOLDER_ANNOTATION,
     RevisionRollout,
@@ -28,6 +29,7 @@ from gitops_rollout.api.policy.parsing import (
 from gitops_rollout.api.policy.probe_requests import RequestSet, read_probe_requests, with_requests
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.workload import Spec, WorkloadKey
+from gitops_rollout.source.broken.suspects import assume_freeze
 from gitops_rollout.source.classify.classification import ParseOptions
 from gitops_rollout.source.items import ItemCategory, SourceItem
 from gitops_rollout.source.parsed_source import LoadContent, ObjectKey, Policies
@@ -292,9 +294,11 @@ def _name_different_kinds(*rollouts: RevisionRollout) -> bool:
 
 
 def _parse_freeze(item: SourceItem) -> Freeze:
-    """Parse a freeze. A refused one freezes everything, because its intended scope is unknown."""
+    """Parse a freeze. A refused one has no end, and freezes everything unless its `namespaces` are valid."""
     freeze, _ = read_freeze(item.value or {})
-    freeze = Freeze(freeze.name, reason=INVALID_FREEZE_REASON) if item.problems else freeze
+    if item.problems:
+        scope, _ = read_freeze({"spec": {"namespaces": at(item.value, "spec", "namespaces")}})
+        freeze = assume_freeze(freeze.name, scope.namespaces)
     return replace(freeze, file=item.file, document=item.document)
 
 

@@ -9,7 +9,7 @@ Problem codes:
 
 - OUT_OF_BOUNDS: a symbolic link that may not be followed.
 - NAME: a file name that cannot be printed.
-- LIMIT: a file that is too large, which is checked before it is read.
+- LIMIT: a file that is too large, which is checked before it is parsed.
 - CHART_SKIPPED, SUBMODULE_SKIPPED: warnings.
 """
 
@@ -48,6 +48,8 @@ class DiscoveredFiles:
     warnings: tuple[Problem, ...]
     covered_files: Mapping[str, Entry] = field(default_factory=dict)
     """The files in and below the folders of the kustomizations, by path."""
+    refused_files: Mapping[str, Entry] = field(default_factory=dict)
+    """The files that are too large or badly named, by the path in their problem."""
 
 
 def is_json(path: str) -> bool:
@@ -92,7 +94,10 @@ def discover_files(
     )
     read = [entry.path for entry in (*files, *kustomizations.values())]
     warnings += check_tool_files(repository, commit, paths, hidden, read)
-    return DiscoveredFiles(readable, kustomizations, tuple(problems), tuple(warnings), covered)
+    misnamed = [entry for entry in everything if entry.mode in REGULAR and not entry.path.isprintable()]
+    refused = {_unprintable_name(entry).file: entry for entry in misnamed}
+    refused |= {entry.path: entry for entry in oversized}
+    return DiscoveredFiles(readable, kustomizations, tuple(problems), tuple(warnings), covered, refused)
 
 
 def _walk_visible(repository: Trees, commit: str, path: str, hidden: list[str]) -> Iterator[Entry]:

@@ -14,6 +14,7 @@ from typing import Any
 from gitops_rollout.api.json_values import Json, Object
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.workload import DeviceClaims
+from gitops_rollout.source.broken.outlines import Outline
 from gitops_rollout.source.classify.scale_targets import ScaleTarget
 
 
@@ -69,6 +70,8 @@ class SourceItem:
     """For a spec: the names of the ConfigMaps that its pods use."""
     claims: DeviceClaims | None = None
     """For a spec: the claims of its namespace. They come from other documents, and so are not cached."""
+    outlines: tuple[Outline, ...] = ()
+    """For a refused document without a full identity: the objects that it may be meant as."""
 
     @property
     def location(self) -> str:
@@ -145,7 +148,7 @@ def _encode_item(item: SourceItem, file: str) -> list[Json]:
     warnings: list[Json] = [_encode_problem(warning, file) for warning in item.warnings]
     targets: list[Json] = [[*target] for target in item.scale_targets]
     flat += [dict(item.annotations), problems, warnings, item.value, item.built_by]
-    return [*flat, targets, [*item.config_maps]]
+    return [*flat, targets, [*item.config_maps], json.loads(json.dumps(item.outlines))]
 
 
 def _decode_item(row: Sequence[Any], file: str) -> SourceItem:
@@ -156,7 +159,7 @@ def _decode_item(row: Sequence[Any], file: str) -> SourceItem:
     )
     if not rest:
         return item
-    annotations, problems, warnings, value, built_by, targets, config_maps = rest
+    annotations, problems, warnings, value, built_by, targets, config_maps, outlines = rest
     return replace(
         item,
         annotations=annotations,
@@ -166,6 +169,7 @@ def _decode_item(row: Sequence[Any], file: str) -> SourceItem:
         built_by=built_by,
         scale_targets=tuple(ScaleTarget(*target) for target in targets),
         config_maps=tuple(config_maps),
+        outlines=tuple(Outline(*outline) for outline in outlines),
     )
 
 

@@ -24,12 +24,13 @@ from gitops_rollout.api.policy.strategy import Strategy
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.text.wording import describe_absence
 from gitops_rollout.api.workload import Spec, WorkloadKey
-from gitops_rollout.documents.load import Limits, load
+from gitops_rollout.documents.load import Limits, iter_strings, load
 from gitops_rollout.kinds.capabilities import check_capabilities
 from gitops_rollout.kinds.observation.pod_labels import PodLabels
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.kinds.registry import drop_default_strategy, exposure_of
 from gitops_rollout.revision.record import NO_INJECTION
+from gitops_rollout.source.broken.suspects import ANY_KIND, Suspect, add_causes, is_suspended, select_suspects
 from gitops_rollout.source.items import SourceItem
 from gitops_rollout.source.kustomize.references import Rename
 from gitops_rollout.source.lint.policy import find_field_origins, lint_workload
@@ -208,7 +209,7 @@ class Policies:
     revision_rollouts: Mapping[WorkloadKey, RevisionRollout] = field(default_factory=dict)
     """RevisionRollouts, by the workload that they configure."""
     freezes: tuple[Freeze, ...] = ()
-    """All of them apply together. A refused one freezes everything."""
+    """All of them apply together. A broken one has no end."""
     sharing_route: Mapping[WorkloadKey, tuple[RevisionRollout, ...]] = field(default_factory=dict)
     """For each workload whose route matches the same requests as others: the RevisionRollouts of those."""
     probe_requests: Mapping[str, RequestSet] = field(default_factory=dict)
@@ -240,7 +241,7 @@ class Source:
     partly_unreadable: bool
     """Some content could not be read.
 
-    Nothing may then count as deleted, and a missing policy may still exist.
+    Nothing may then count as deleted. `suspects` decides which policies are in doubt.
     """
     dry_commit: DryCommit | None
     kinds: Mapping[str, Kind]
@@ -269,6 +270,12 @@ class Source:
     """The path of the chart of each spec that a Helm release renders."""
     unreadable_files: tuple[str, ...] = ()
     """The files that make the source `partly_unreadable`, for messages."""
+    suspects: tuple[Suspect, ...] = ()
+    """The objects that broken files, failed builds and refused policy documents may define."""
+    refused_specs: Mapping[WorkloadKey, Sequence[SourceItem]] = field(default_factory=dict)
+    """The documents of the `refused` workloads."""
+    default_policy: str | None = None
+    """The pipeline's default policy."""
 
     def without_irrelevant_warnings(self) -> "Source":
         """Return a copy without the spec warnings that do not apply under each workload's strategy."""
@@ -297,18 +304,11 @@ class Source:
     def policy(self, key: WorkloadKey, default: str | None = None) -> MergedPolicy:
         """Merge and validate the policy of an accepted spec.
 
-        The result records where each field comes from.
+        Every command gets the effective policy here. If the result has problems, the policy is unknown, and
+        its values must not be shown or followed. `default` overrides `default_policy`.
         """
-        annotation = self.annotations.get(key, {}).get(POLICY_ANNOTATION)
         revision_rollout = self.policies.revision_rollouts.get(key)
-        selection = PolicySelection(
-            self.specs.file(key),
-            revision_rollout,
-            annotation,
-            default,
-            self.defaults_to_cluster_proof,
-            self.unreadable_files,
-        )
+        (selection,) = self._list_selections(key, default)
         merged = merge_policy(selection, self.policies.rollout_policies)
         if missing := self._find_missing_capabilities(merged, key, revision_rollout):
             merged = replace(merged, problems=(*merged.problems, *missing))
@@ -319,6 +319,12 @@ class Source:
             *self._find_unsupported(merged, key),
             *self._find_missing_requests(merged, key),
         )
+        if self.suspects:
+            suspects = [
+                *select_suspects(self.suspects, key, selection, self.policies.rollout_policies),
+                *self._find_route_suspects(key),
+            ]
+            problems = add_causes(problems, suspects, selection.file)
         file = revision_rollout.file if revision_rollout is not None else self.specs.file(key)
         route_warnings = (_locate_problem(warning, revision_rollout, file) for warning in merged.warnings)
         return replace(
@@ -327,6 +333,62 @@ class Source:
             problems=tuple(_locate_problem(problem, revision_rollout, file) for problem in problems),
             warnings=() if problems else (*route_warnings, *self._lint(merged, key)),
         )
+
+    def is_suspended(self, key: WorkloadKey, default: str | None = None) -> bool:
+        """Return whether a legible `suspend: true` applies, even if the spec or the policy is broken."""
+        return any(
+            is_suspended(self.suspects, key, selection, self.policies.rollout_policies)
+            for selection in self._list_selections(key, default)
+        )
+
+    def may_hide(self, kind: str) -> bool:
+        """Return whether an object of this kind may be in a part of the source that cannot be read."""
+        kinds = (kind, ANY_KIND, "ChartRelease")
+        return bool(self.repository_error) or any(suspect.outline.kind in kinds for suspect in self.suspects)
+
+    def find_unread_specs(self, key: WorkloadKey) -> list[Suspect]:
+        """Return the suspects that may be the spec of a workload."""
+        return [suspect for suspect in self.suspects if suspect.may_be([key.kind], key.namespace, [key.name])]
+
+    def _list_selections(self, key: WorkloadKey, default: str | None) -> list[PolicySelection]:
+        """Return a selection for each place where the spec may be. An accepted spec has exactly one."""
+        places = [
+            (item.file, item.annotations.get(POLICY_ANNOTATION)) for item in self.refused_specs.get(key, ())
+        ]
+        if key in self.specs:
+            places = [(self.specs.file(key), self.annotations.get(key, {}).get(POLICY_ANNOTATION))]
+        elif not places:
+            for suspect in self.find_unread_specs(key):
+                places += [(suspect.file, name) for name in suspect.outline.references] or [
+                    (suspect.file, None)
+                ]
+        rollout = self.policies.revision_rollouts.get(key)
+        default = default or self.default_policy
+        return [
+            PolicySelection(
+                file, rollout, name, default, self.defaults_to_cluster_proof, self.unreadable_files
+            )
+            for file, name in places or [(file, None) for file in self.unreadable_files or ("",)]
+        ]
+
+    def _find_route_suspects(self, key: WorkloadKey) -> Iterator[Suspect]:
+        """Yield the suspects that may be objects from which the workload's route is derived."""
+        rollout = self.policies.revision_rollouts.get(key)
+        if rollout is None or rollout.routing is None:
+            return
+        needed: list[tuple[Sequence[str], Sequence[str]]] = []
+        if route := self.replaced_route_key(key):
+            if route in self.passthrough:
+                named = list(iter_strings(self.passthrough[route].value.get("spec")))
+                needed += [([route.kind], [route.name]), ([MODEL_SERVER, "Service", "InferencePool"], named)]
+            else:
+                needed.append(([*ROUTE_GROUPS], [route.name]))
+        for suspect in self.suspects:
+            is_named = any(suspect.may_be(kinds, key.namespace, names) for kinds, names in needed)
+            # A picker's companions are found by their selectors, so their names prove nothing.
+            is_companion = suspect.may_be(COMPANION_KINDS, key.namespace) and self.picker_inputs(key)
+            if (is_named and suspect.outline.names) or (is_companion and suspect.outline.namespaces):
+                yield suspect
 
     def replaced_route_key(self, key: WorkloadKey) -> ObjectKey | None:
         """Return the key of the source route that this workload's generated route replaces, if any."""

@@ -12,19 +12,20 @@ from functools import cache as memoize
 from functools import partial
 
 from gitops_rollout.api.json_values import text
-from gitops_rollout.api.policy.calendar import Freeze
-from gitops_rollout.api.policy.calendar_schema import INVALID_FREEZE_REASON
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.settings.settings import Pipeline, Settings
 from gitops_rollout.cache.content_cache import Cache
 from gitops_rollout.documents.load import Limits
 from gitops_rollout.kinds.registry import InstalledSchemas, kinds_of
 from gitops_rollout.ports import Trees
+from gitops_rollout.source.broken.search import SuspectSearch
+from gitops_rollout.source.broken.suspects import assume_freezes
 from gitops_rollout.source.cached_parser import CachedParser, ContentLoader
-from gitops_rollout.source.classify.classification import ParseOptions, parse_options_of
+from gitops_rollout.source.classify.classification import parse_options_of
 from gitops_rollout.source.device_claims import add_device_claims
-from gitops_rollout.source.duplicates import GroupedDocuments, group_documents
+from gitops_rollout.source.duplicates import group_documents
 from gitops_rollout.source.file_discovery import DiscoveredFiles, discover_files
+from gitops_rollout.source.helm.chart_files import ChartFiles
 from gitops_rollout.source.helm.overlays import warn_of_unreached_objects
 from gitops_rollout.source.helm.release import NamedChart
 from gitops_rollout.source.helm.releases import LocatedRelease, Releases, may_declare_release
@@ -39,7 +40,7 @@ from gitops_rollout.source.kustomize.runner import KustomizeRunner, find_kustomi
 from gitops_rollout.source.kustomize.unlisted import find_unlisted_objects, warn_of_unlisted
 from gitops_rollout.source.lint.manifests.autoscalers import add_autoscaler_warnings
 from gitops_rollout.source.name_collisions import check_name_collisions
-from gitops_rollout.source.parsed_source import ObjectKey, Policies, Source, SourceObjects, Specs
+from gitops_rollout.source.parsed_source import ObjectKey, Source, SourceObjects, Specs
 from gitops_rollout.source.restriction import Restriction, restriction_of
 from gitops_rollout.source.restriction_enforcement import enforce_restriction
 
@@ -173,6 +174,12 @@ class SourceReader:
         unidentified = {item.file for item in grouped.rest if item.category is ItemCategory.UNKNOWN}
         unreadable_files = tuple(sorted({problem.file for problem in unreadable} | unidentified))
         partly_unreadable = bool(unreadable_files)
+        declared = [
+            item for file in parsed_files for item in file.items if item.category is ItemCategory.RELEASE
+        ]
+        tree = ChartFiles(repository, commit, self.parser.cache)
+        suspects = SuspectSearch(self.parser, tree, discovered, [*items, *declared]).run(unreadable)
+        policies = grouped.policies(self.parser.options)
         warnings = {
             *(() if partly_unreadable else grouped.warn_of_unused_rollouts()),
             *releases.without_used(discovered.warnings),
@@ -188,12 +195,15 @@ class SourceReader:
             passthrough=SourceObjects(grouped.accepted_objects, load_content),
             publishes_passthrough=self.publishes_passthrough,
             refused_objects=grouped.refused_objects,
-            policies=_with_unread_freezes(grouped, self.parser.options, unreadable),
+            policies=replace(policies, freezes=(*policies.freezes, *assume_freezes(suspects))),
             annotations={key: item.annotations for key, item in specs.items() if item.annotations},
             problems=tuple(sorted({*unreadable, *(problem for item in items for problem in item.problems)})),
             warnings=tuple(sorted(warnings)),
             partly_unreadable=partly_unreadable,
             unreadable_files=unreadable_files,
+            suspects=suspects,
+            refused_specs={key: copies for key, copies in grouped.workloads.items() if key not in specs},
+            default_policy=self.default_policy,
             dry_commit=read_dry_commit(repository, commit, self.paths),
             kinds={kind.kind: kind for kind in self.parser.options.kinds.values()},
             allows_cluster_proof=self.allows_cluster_proof,
@@ -238,25 +248,6 @@ def _describe_release(located: LocatedRelease, overlay: Build | None = None) -> 
     inputs = (*located.inputs, *(overlay.inputs if overlay else ()))
     overlay_key = overlay.key if overlay else ""
     return Build(located.key, inputs, located.release.namespace, is_release=True, overlay_key=overlay_key)
-
-
-def _with_unread_freezes(
-    grouped: GroupedDocuments, options: ParseOptions, unreadable: Sequence[Problem]
-) -> Policies:
-    """Return the policies, adding a total freeze for each unreadable file named like `freeze.yaml`.
-
-    Other unreadable files are not assumed to contain a freeze.
-    """
-    unknown = [item.file for item in grouped.rest if item.category is ItemCategory.UNKNOWN]
-    files = {*unknown, *(problem.file for problem in unreadable)}
-    unread = sorted(
-        file for file in files if file.rpartition("/")[2] in ("freeze.yaml", "freeze.yml", "freeze.json")
-    )
-    policies = grouped.policies(options)
-    return replace(
-        policies,
-        freezes=(*policies.freezes, *(Freeze(file, reason=INVALID_FREEZE_REASON) for file in unread)),
-    )
 
 
 def make_reader(

@@ -43,6 +43,7 @@ from gitops_rollout.kinds.registry import index_kinds_by_alias
 from gitops_rollout.kinds.rendering.prune_protection import NEVER_PRUNED_KINDS, add_prune_protection
 from gitops_rollout.kinds.revision.references import find_config_maps
 from gitops_rollout.semantics.sops import is_ciphertext, is_encrypted
+from gitops_rollout.source.broken.outlines import find_outlines
 from gitops_rollout.source.classify.cluster_scoped_kinds import CLUSTER_SCOPED
 from gitops_rollout.source.classify.encryption import (
     ENCRYPTED_IDENTITY,
@@ -72,7 +73,7 @@ from gitops_rollout.source.lint.manifests.document import lint_manifest
 from gitops_rollout.traffic.kthena.objects import API_VERSION as MODEL_ROUTE_VERSION
 from gitops_rollout.traffic.kthena.schema import model_route_problems
 
-CACHE_FORMAT = 16
+CACHE_FORMAT = 17
 """Part of every cache key. Increase it when the same bytes would be parsed differently."""
 
 _MAX_OBJECT_BYTES = 1536 * 1024
@@ -166,6 +167,13 @@ def classify_document(document: Document, file: str, options: ParseOptions) -> t
     restart nothing, such as replica counts). That of a pass-through object is its bytes. Other documents have
     none.
     """
+    item, body = _classify(document, file, options)
+    if item.problems and item.category in (ItemCategory.UNKNOWN, ItemCategory.NOTHING):
+        item = replace(item, outlines=find_outlines(document.raw))
+    return item, body
+
+
+def _classify(document: Document, file: str, options: ParseOptions) -> tuple[SourceItem, bytes]:
     blank = SourceItem(ItemCategory.UNKNOWN, document.index, file=file)
     value = document.value
     if is_json(file) and not (isinstance(value, dict) and {"apiVersion", "kind"} & value.keys()):
