@@ -9,6 +9,7 @@ from collections.abc import Callable
 from dataclasses import replace
 
 from gitops_rollout.api.json_values import Object
+from gitops_rollout.api.workload import Thresholds
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.rollout.routers import router_policy
 from gitops_rollout.rollout.state import gate as gates
@@ -113,7 +114,7 @@ def _max_weight(weight: int, after: ReplicaSplit, floor: int) -> int:
 def rescale_ordinals(
     kind: Kind, builder: PlanBuilder, before: ReplicaBounds, after: ReplicaBounds
 ) -> PlanBuilder:
-    """Raise the partition for added replicas and for a raised floor. It is never lowered here.
+    """Raise the partition for added replicas and for a raised floor. No remaining replica is released.
 
     For example, the user merged a step to partition 2 of 4, and then scales to 8. The partition rises to 8,
     so that ordinals 4 to 7 start on stable, while 2 and 3 keep running the candidate. Once the last step is
@@ -132,7 +133,7 @@ def rescale_ordinals(
                 f"scaled up in mid-rollout: new replicas start on stable; "
                 f"updated replicas stay {on_candidate_until}",
             )
-        partition = adjusted
+        partition = _expose_surplus(adjusted, state.lowest_partition or adjusted, before, after)
     # A candidate that is about to be replaced keeps its partition, because its successor takes it over.
     if state.offered == state.candidate:
         raised = partition_after_raised_floor(partition, before.floors, after.floors)
@@ -144,6 +145,21 @@ def rescale_ordinals(
             )
         partition = raised
     return builder.with_partition(partition, state.lowest_partition or partition)
+
+
+def _expose_surplus(
+    partition: Thresholds, lowest: Thresholds, before: ReplicaBounds, after: ReplicaBounds
+) -> Thresholds:
+    """Let a raised partition follow a scale-down, so that the highest ordinals are the ones to go.
+
+    Among protected replicas Kthena deletes the unready ones first, which may be all of stable's. It then
+    takes the candidate for the current revision, and creates every later replica from it.
+    """
+    exposed = dict(partition)
+    for name, count in after.counts.items():
+        if name in partition and count < before.counts.get(name, count):
+            exposed[name] = min(partition[name], max(count, lowest.get(name, 0)))
+    return exposed
 
 
 def _keep_partition(builder: PlanBuilder, before: ReplicaBounds, after: ReplicaBounds) -> PlanBuilder:

@@ -141,3 +141,10 @@ def test_rollout_can_start_at_zero_replicas() -> None:
 def test_without_steps_one_gate_asks_for_everything() -> None:
     stage = Stage(groups("engine:a"), None).settle().source(groups(B)).settle()
     assert stage.through("all", "complete").state.stable == stage.revision(B)
+
+
+@pytest.mark.parametrize(("replicas", "partition"), [(5, 5), (1, 3)])
+def test_a_raised_partition_protects_no_replica_that_a_scale_down_removes(replicas, partition) -> None:
+    stage = rolling("1").source(groups(B, 6)).settle()
+    assert stage.partition == 6
+    assert stage.source(groups(B, replicas)).settle().partition == partition
