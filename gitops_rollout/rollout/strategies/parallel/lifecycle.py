@@ -335,6 +335,9 @@ def _rescaled_partition(kind: Kind, builder: PlanBuilder, before: State) -> Thre
     history, after = builder.history, builder.state
     old = replica_bounds(kind, history, before)
     new = replica_bounds(kind, history, after)
+    # With few replicas, an early step can replace all of stable. Nothing is then left to share the new ones.
+    if builder.rolling_out and before.published.split == 100:
+        return new.clamp(dict.fromkeys(new.counts, 0))
     old_by_step = gates.step_partitions(kind, before, old)
     new_by_step = gates.step_partitions(kind, after, new)
     step = before.published.step or ""
