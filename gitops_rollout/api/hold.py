@@ -14,6 +14,8 @@ class HoldKind(StrEnum):
     STABLE_NEEDED = "StableNeeded"
     """A user must make a change before stable's pods may go."""
     POLICY_UNREADABLE = "PolicyUnreadable"
+    SPEC_REFUSED = "SpecRefused"
+    """The spec is invalid, unreadable or missing, so no step is taken without a merge."""
     ENVIRONMENT = "Environment"
     DRY_RUN_REFUSED = "DryRunRefused"
     DRY_RUN_PENDING = "DryRunPending"

@@ -326,7 +326,13 @@ def catch_up_with_cluster(published: PublishedState, live_seq: int) -> Published
         f"the cluster holds change {live_seq}, which the branch has lost; "
         "the rollout continues from the branch"
     )
-    return replace(published, file=file, recovery_reason=reason, stale_files=frozenset(published.file.files))
+    return replace(
+        published,
+        file=file,
+        recovery_reason=reason,
+        stale_files=frozenset(published.file.files),
+        has_lost_commits=True,
+    )
 
 
 def _with_history(location: WorkloadLocation, commit: str, published: PublishedState) -> PublishedState:

@@ -35,6 +35,9 @@ from gitops_rollout.rollout.state.timestamps import format_timestamp
 from gitops_rollout.source.unversioned_config import CONFIG_UNVERSIONED
 
 _REVIEWER_CODES = (
+    "APPROVAL_OUTDATED",
+    "CLEANUP_HELD",
+    "WAITING_FOR_ROLLOUT",
     COUNTERPART_UNKNOWN,
     CONFIG_UNVERSIONED,
     GRAPH_RENAMED,

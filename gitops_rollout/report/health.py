@@ -116,6 +116,8 @@ def _rollout_faults(evidence: Evidence) -> Iterator[Diagnosis]:
         yield Diagnosis(
             Health.FAILED, ": ".join(["spec refused", *(problem.code for problem in report.problems[:1])])
         )
+    if report.doubts and not report.gate_branch:
+        yield Diagnosis(Health.WARNING, f"waiting for {report.closed}")
     if any(note.code == "STABLE_UNHEALTHY" for note in report.notes):
         yield Diagnosis(Health.WARNING, "stable is unhealthy")
 

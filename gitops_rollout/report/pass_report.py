@@ -10,6 +10,7 @@ from dataclasses import dataclass, field
 from datetime import datetime
 
 from gitops_rollout.api.failures import Failure
+from gitops_rollout.api.hold import HoldKind
 from gitops_rollout.api.impact import Impact
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.workload import WorkloadKey
@@ -64,7 +65,20 @@ class WorkloadReport(Progress):
 
     @property
     def can_abort(self) -> bool:
-        return self.state is not None and self.state.offered is not None and self.state.withdraw is None
+        state = self.state
+        if state is None or state.withdraw is not None:
+            return False
+        return state.offered is not None or state.is_superseded
+
+    @property
+    def doubts(self) -> tuple[Problem, ...]:
+        """Return the warnings that say why a rollout does not go on by itself, as its policy would let it."""
+        codes: tuple[str, ...] = ()
+        if self.hold is not None and self.hold.kind is HoldKind.SPEC_REFUSED:
+            codes = ("DELETION_HELD", "KEPT")
+        elif self.gate_branch:
+            codes = ("APPROVAL_OUTDATED", "CLEANUP_HELD")
+        return tuple(note for note in self.notes if note.code in codes)
 
     @property
     def checks(self) -> Mapping[str, Finding]:

@@ -32,6 +32,7 @@ _HOLD_OWNERS = {
     HoldKind.FREEZE: "the freeze's owner",
     HoldKind.QUEUE: "the reviewers of their gates",
     HoldKind.DRY_RUN_REFUSED: SPEC_OWNER,
+    HoldKind.SPEC_REFUSED: SPEC_OWNER,
     HoldKind.DRY_RUN_PENDING: SERVICE,
 }
 """The person or system that can end each kind of hold."""
@@ -346,4 +347,4 @@ def _gate_passes_at_deadline(report: WorkloadReport) -> bool:
     gate, state = report.gate, report.state
     if gate is None or state is None:
         return False
-    return state.has_deadlines or (is_cleanup(state, gate) and not report.cleanup_held)
+    return (state.has_deadlines or is_cleanup(state, gate)) and not report.cleanup_held

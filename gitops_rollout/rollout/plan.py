@@ -24,7 +24,7 @@ from gitops_rollout.api.workload import Spec
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.revision.history import History
 from gitops_rollout.rollout.controller_profile import is_gate_open
-from gitops_rollout.rollout.phases import adoption, cleanup, due_gate, notes, parking, timing
+from gitops_rollout.rollout.phases import adoption, cleanup, due_gate, notes, parking, timing, unattended
 from gitops_rollout.rollout.phases.blocked import apply_safe_changes
 from gitops_rollout.rollout.phases.commands import baselines, dispatch, rollback
 from gitops_rollout.rollout.phases.observation import advance, autoscaler, stuck_rollback
@@ -63,6 +63,7 @@ PHASES: tuple[Phase, ...] = (
     dispatch.run_command,  # run the user's command
     track_deletion,  # start or cancel the workload's deletion
     sync_with_source,  # adopt the source's policy, revision and replicas; move traffic and pods
+    unattended.void_lost_approvals,  # ask for a new merge if the output branch has lost commits
     autoscaler.follow_autoscaler,  # size a parallel rollout from the live counts, and move its autoscaler
     rollback.publish_now,  # skip the gate of a `rollback --now`
     retire_orphans,  # remove objects that were committed without approval
@@ -107,7 +108,7 @@ class Progress:
     spelling: Respelling | None = None
     """Set if the source reformats a recorded revision in a way that would have restarted pods."""
     cleanup_held: bool = False
-    """Whether the gate needs a merge although `cleanup: Deadline` covers it."""
+    """Whether the gate needs a merge although a deadline would otherwise pass it."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -301,6 +302,8 @@ def _finish_plan(inputs: PlanInput, builder: PlanBuilder) -> Plan:
     removing = state.withdraw is not None and state.withdraw.stage == "remove"  # the last stage of a deletion
     gate = None if gate is None or advance.is_gate_suppressed(inputs, builder, gate) else gate
     builder = stuck_rollback.warn_if_stuck(inputs, notes.warn_of_downtime(inputs, builder, gate), gate)
+    if objection := unattended.decide_unattended(inputs, builder, gate).objection:
+        builder = builder.note(objection.code, objection.message)
     gate_timing = timing.gate_timing(inputs, builder, gate)
     missing = advance.missing_facts(inputs, builder, gate)
     return Plan(
@@ -373,8 +376,10 @@ def stamp_plan(plan: Plan, seq: int, source_commit: str, now: datetime) -> Plan:
     )
 
 
-def hold_gate_without_source(kind: Kind, planned: Plan, gate_refs: Mapping[str, str]) -> Plan:
-    """Hold back a new gate while the source is unreadable, because the source may contain a freeze.
+def hold_gate_without_source(
+    kind: Kind, planned: Plan, gate_refs: Mapping[str, str], hold: Hold = timing.SOURCE_UNREADABLE
+) -> Plan:
+    """Hold back a new gate while the source is unreadable, because it may contain a freeze or a policy.
 
     Gates that are already open (their branches are in `gate_refs`) stay open. Neither an abort nor a rollback
     to a former stable revision is held back.
@@ -384,5 +389,4 @@ def hold_gate_without_source(kind: Kind, planned: Plan, gate_refs: Mapping[str, 
         return planned
     if is_gate_open(gate, gate_refs):
         return planned
-    hold = timing.SOURCE_UNREADABLE
     return replace(planned, closed=hold.message, hold=hold)

@@ -18,6 +18,8 @@ _MARK = "<!-- rollout-result "
 def needs_no_more_gates(kind: Kind, state: State) -> bool:
     """Return whether the service takes the rest of a running rollout by itself."""
     is_last_step = state.published.step == rollout_steps(kind, state)[-1].name
+    if state.needs_new_approval:
+        return False
     if state.accepted.parsed_policy.proof is Proof.CLUSTER:
         return is_last_step or state.is_approved_once
     return state.cleans_up_at_deadline and state.published.weight == 100
@@ -28,7 +30,7 @@ def describe_obstacle(report: WorkloadReport) -> str:
     if failed := [name for name, finding in report.checks.items() if finding.answer is Answer.NO]:
         return f"check {', '.join(failed)} failed"
     if report.gate_branch:
-        return "its next gate is not merged yet"
+        return report.doubts[0].message if report.doubts else "its next gate is not merged yet"
     if report.blocked:
         return report.blocked[0].code
     return "its progress deadline has passed" if report.stuck else report.closed

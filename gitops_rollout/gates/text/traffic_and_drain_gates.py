@@ -24,7 +24,12 @@ def stable_traffic_gate_lines(_key: WorkloadKey, context: GateContext, _gate: Ga
     state = context.state
     limit = format_duration(state.accepted.parsed_policy.timeouts.rollback)
     fact = f"the restored pods of {state.stable} are ready and serving"
-    then = f"After the merge, {state.candidate} gets no traffic. {_without_merge(limit)}"
+    otherwise = (
+        "Until then it keeps serving, and the newer revision waits."
+        if state.is_superseded
+        else _without_merge(limit)
+    )
+    then = f"After the merge, {state.candidate} gets no traffic. {otherwise}"
     return confirmation_lines(fact, then=then)
 
 
@@ -77,6 +82,12 @@ def traffic_gate_lines(_key: WorkloadKey, context: GateContext, gate: Gate) -> l
     if 0 < (gate.weight or 0) < 100:
         share = f"{gate.weight}% of {'other' if gate.header else 'all'} traffic"
         effects.append(f"{share} then goes to {gate.revision}.")
+    if gate.weight == 100 and state.cleans_up_at_deadline:
+        limit = format_duration(state.accepted.parsed_policy.timeouts.drain)
+        effects.append(
+            f"After any soak, and at least {limit}, the pods of {state.stable} stop without another merge. "
+            f"Abort before then if the route has not synced, or if {gate.revision} misbehaves."
+        )
     return [*confirmation_lines(*facts), *(effects or ["The merge moves no traffic."])]
 
 

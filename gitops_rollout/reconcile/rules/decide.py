@@ -18,6 +18,7 @@ from gitops_rollout.reconcile.rules.stable_guard import guard_stable
 from gitops_rollout.reconcile.rules.surroundings import Surroundings
 from gitops_rollout.reconcile.upstream.unread_crd import excuse_known_problems
 from gitops_rollout.rollout.controller_profile import select_profile
+from gitops_rollout.rollout.phases.timing import SOURCE_UNREADABLE, find_unknown_policy
 from gitops_rollout.rollout.plan import Plan, hold_gate_without_source, why_command_refused
 from gitops_rollout.rollout.state.inputs import PlanInput, PublishedState
 
@@ -49,8 +50,9 @@ def decide(inputs: PlanInput, published: PublishedState, surroundings: Surroundi
     # These rules judge a plan.
     def plan_and_render(inputs: PlanInput, precomputed: Plan | None = None) -> RenderedPlan:
         planned = guard_stable(git, inputs, run_planner(inputs, precomputed), cluster, run_planner)
-        if source.repository_error:
-            planned = hold_gate_without_source(kind, planned, open_gates())
+        unknown_policy = find_unknown_policy(inputs.desired, planned.state)
+        if unread := SOURCE_UNREADABLE if source.repository_error else unknown_policy:
+            planned = hold_gate_without_source(kind, planned, open_gates(), unread)
         planned = keep_running_revisions(planned, published, location, cluster)
         if kind.kind in surroundings.unread_crds:
             planned = excuse_known_problems(kind, planned, published, inputs.now)

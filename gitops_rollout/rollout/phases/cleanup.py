@@ -8,6 +8,7 @@ from gitops_rollout.rollout.phases import due_gate, timing
 from gitops_rollout.rollout.phases.observation.advance import missing_facts
 from gitops_rollout.rollout.phases.output_branch.merges import take_gate
 from gitops_rollout.rollout.phases.settle import settle
+from gitops_rollout.rollout.phases.unattended import Authority, decide_unattended
 from gitops_rollout.rollout.state.builder import PlanBuilder
 from gitops_rollout.rollout.state.facts import LIVE, Answer, FactType
 from gitops_rollout.rollout.state.gate import DRAINED, Gate, is_cleanup
@@ -24,6 +25,8 @@ def clean_up_at_deadline(inputs: PublishedPlanInput, builder: PlanBuilder) -> Pl
         return builder
     gate = due_gate.next_gate_due(inputs.kind, builder.history, state)
     if gate is None or not _is_due(inputs, builder, gate):
+        return builder
+    if not decide_unattended(inputs, builder, gate).allows(Authority.CLEANUP_DEADLINE):
         return builder
     if obstacle := _describe_obstacle(inputs, builder, gate):
         return builder.note("CLEANUP_HELD", f"{gate.step} does not pass at its deadline: {obstacle}")
@@ -43,11 +46,13 @@ def needs_no_review(inputs: PlanInput, builder: PlanBuilder, gate: Gate) -> bool
     """Return whether a gate waits for its deadline without being opened."""
     if timing.cleanup_deadline(inputs, builder, gate) is None or timing.is_urgent(inputs, builder, gate):
         return False
-    return not _is_obstructed(inputs, builder, gate)
+    return not is_held(inputs, builder, gate)
 
 
 def is_held(inputs: PlanInput, builder: PlanBuilder, gate: Gate) -> bool:
-    """Return whether a gate that `cleanup: Deadline` covers needs a merge nevertheless."""
+    """Return whether a gate needs a merge although a deadline would otherwise pass it."""
+    if decide_unattended(inputs, builder, gate).objection is not None:
+        return True
     if not is_cleanup(builder.state, gate):
         return False
     return bool(shared_deletion_label(builder.history, builder.state)) or _is_obstructed(

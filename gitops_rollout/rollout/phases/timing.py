@@ -5,7 +5,7 @@ A gate that advances a rollout can be delayed in three ways:
   time.
 - The calendar forbids rollouts: a freeze is active, or the time is outside the policy's rollout windows.
 - A prerequisite is missing: a readable policy, an earlier environment, the end of concurrent rollouts, or a
-  fix without which stable's pods must stay.
+  fix without which stable's pods must stay. `unattended` adds those of a gate that nobody merges.
 
 `gate_timing` combines them into a `GateTiming`. Neither kind of rollback waits for them: abandoning the
 candidate for stable (`rolling_back`), or rolling out a revision that was stable earlier
@@ -16,21 +16,21 @@ adds the candidate to it, and `PROMOTE` removes (unbinds) stable. `State.withdra
 is being deleted.
 """
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import datetime, timedelta
 
 from gitops_rollout.api.hold import Hold, HoldKind, first_hold
 from gitops_rollout.api.policy.calendar import Calendar
 from gitops_rollout.api.policy.policy import BUILT_IN_POLICY, Deletion
 from gitops_rollout.kinds.protocol import Kind
-from gitops_rollout.rollout.phases import promotion
+from gitops_rollout.rollout.phases import promotion, unattended
 from gitops_rollout.rollout.routers import router_policy
 from gitops_rollout.rollout.state import clocks
 from gitops_rollout.rollout.state import gate as gates
 from gitops_rollout.rollout.state.builder import PlanBuilder
 from gitops_rollout.rollout.state.facts import Answer, FactType
 from gitops_rollout.rollout.state.gate import Gate
-from gitops_rollout.rollout.state.inputs import PlanInput, Presence
+from gitops_rollout.rollout.state.inputs import Desired, PlanInput, Presence
 from gitops_rollout.rollout.state.metric_window import soak_seconds
 from gitops_rollout.rollout.state.model import Promotion, State
 from gitops_rollout.rollout.state.timestamps import parse_timestamp, soak_ends_at
@@ -38,7 +38,7 @@ from gitops_rollout.rollout.strategies import graphs
 from gitops_rollout.rollout.strategies.registry import strategy_of
 from gitops_rollout.rollout.traffic import draining
 
-SOURCE_UNREADABLE = Hold(HoldKind.SOURCE_UNREADABLE, "the source, which is unreadable now")
+SOURCE_UNREADABLE = unattended.SOURCE_UNREADABLE
 
 
 @dataclass(frozen=True, slots=True)
@@ -70,11 +70,13 @@ def gate_timing(inputs: PlanInput, builder: PlanBuilder, gate: Gate | None) -> G
     # An active freeze, or the gap between two rollout windows.
     calendar_block = calendar.closure_at(inputs.now) if advancing else None
     fix = find_awaited_fix(inputs, builder, gate)
-    holds, next_block_at = [fix], None
+    holds = [fix, unattended.decide_unattended(inputs, builder, gate).hold]
+    next_block_at = None
     if calendar_block is not None:
         holds.append(calendar_block.hold)
     elif advancing:
-        holds += [_find_unknown_policy(inputs, builder), _find_unread_source(inputs, builder, gate)]
+        if inputs.desired.presence is Presence.PRESENT and inputs.desired.problems:
+            holds.append(find_unknown_policy(inputs.desired, builder.state))
         holds += [hold for hold in other_holds if hold.kind is not HoldKind.STABLE_NEEDED]
         next_block_at = calendar.next_closing(inputs.now)
     hold = first_hold(holds)
@@ -153,27 +155,25 @@ def awaited_fix(inputs: PlanInput, builder: PlanBuilder, gate: Gate | None) -> s
     return str(find_awaited_fix(inputs, builder, gate) or "")
 
 
-def _find_unknown_policy(inputs: PlanInput, builder: PlanBuilder) -> Hold | None:
-    """Return a hold if the workload references a policy that has never been readable.
+def find_unknown_policy(desired: Desired, state: State) -> Hold | None:
+    """Return a hold if the workload's policy is unknown, and none has been accepted before.
 
-    Such a workload has only the built-in policy, which would roll everything out at once. A workload with a
-    previously accepted policy continues under that one.
+    Such a workload has only the built-in policy, which would roll everything out at once. Under a previously
+    accepted policy, gates still open for a merge.
     """
-    unknown = inputs.desired.policy is None and bool(inputs.desired.problems)
-    if inputs.desired.presence is not Presence.PRESENT or not unknown or builder.policy != BUILT_IN_POLICY:
+    if desired.policy is not None or state.withdraw is not None:
         return None
-    remedy = "fix it, or remove the reference to it"
-    message = f"its policy, which has never been readable: {remedy}"
+    # The default proof depends on the pipeline.
+    accepted = state.accepted.parsed_policy
+    if accepted != replace(BUILT_IN_POLICY, proof=accepted.proof):
+        return None
+    if desired.presence is not Presence.PRESENT:
+        remedy = "fix or restore the spec"
+        message = f"its policy, which is unknown without a valid spec: {remedy}"
+    else:
+        remedy = "fix it, or remove the reference to it"
+        message = f"its policy, which has never been readable: {remedy}"
     return Hold(HoldKind.POLICY_UNREADABLE, message, remedy=remedy)
-
-
-def _find_unread_source(inputs: PlanInput, builder: PlanBuilder, gate: Gate | None) -> Hold | None:
-    """Hold a gate that would pass without a merge, while a freeze or a changed policy cannot be seen."""
-    if gate is None or inputs.desired.presence is not Presence.UNSEEN:
-        return None
-    state = builder.state
-    needs_no_merge = gates.is_preapproved(inputs.kind, state, gate) or gates.is_cleanup(state, gate)
-    return SOURCE_UNREADABLE if needs_no_merge else None
 
 
 def cleanup_deadline(inputs: PlanInput, builder: PlanBuilder, gate: Gate | None) -> datetime | None:

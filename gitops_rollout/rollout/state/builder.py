@@ -66,6 +66,8 @@ class PlanBuilder:
             immediate=None,
             promoted=None,
             approvedOnce=None,
+            superseded=None,
+            rewound=None,
         )
         since = replace(self.state.since, proven=None, drain=None, unsynced=None)
         return replace(ended.with_state(since=since), approved=None)

@@ -243,7 +243,7 @@ def why_steps_collapse(kind: Kind, state: State) -> str:
 
 def is_automatic(kind: Kind, state: State, gate: Gate) -> bool:
     """Return whether a gate needs no approval because its step has `gate: Automatic`."""
-    return gate_mode(kind, state, gate) is GateMode.AUTOMATIC
+    return not state.needs_new_approval and gate_mode(kind, state, gate) is GateMode.AUTOMATIC
 
 
 def is_preapproved(kind: Kind, state: State, gate: Gate) -> bool:
@@ -260,8 +260,8 @@ def bind_to_policy(kind: Kind, state: State, gate: Gate) -> Gate:
 
 def is_cleanup(state: State, gate: Gate) -> bool:
     """Return whether `cleanup: Deadline` covers a gate. A candidate's drain has a deadline anyway."""
-    is_confirmed = state.candidate == state.offered and bool(state.published.weight)
-    return state.cleans_up_at_deadline and (gate.step == COMPLETE or (gate.step == DRAINED and is_confirmed))
+    has_traffic = state.candidate == state.offered and bool(state.published.weight)
+    return state.cleans_up_at_deadline and (gate.step == COMPLETE or (gate.step == DRAINED and has_traffic))
 
 
 def gate_mode(kind: Kind, state: State, gate: Gate) -> GateMode:

@@ -109,7 +109,7 @@ class Desired:
     spec: Spec | None = None
     """Set if and only if `presence` is PRESENT."""
     policy: Policy | None = None
-    """None if the policy cannot be determined now. The last accepted policy then stays in effect."""
+    """None if the policy cannot be determined now. The accepted one stays, but only merges advance it."""
     problems: tuple[Problem, ...] = ()
     moved_to: str = ""
     """The workload whose `moved-from` annotation names this one."""
@@ -186,6 +186,8 @@ class PublishedState:
 
     They get a new sequence number, because that number is how a live object proves which commit was applied.
     """
+    has_lost_commits: bool = False
+    """Whether the cluster holds changes that neither the branch nor the cache knows."""
 
     @property
     def head_version(self) -> FolderContents:

@@ -23,7 +23,7 @@ from gitops_rollout.rollout.state.router_bindings import Bindings, RouterPolicy
 from gitops_rollout.semantics.canonical import canonical_bytes
 from gitops_rollout.traffic.pools import Pool
 
-FORMAT = 2
+FORMAT = 3
 """The version of the rollout file's format. Raise it with every new key or value, in the policy too.
 
 A release drops the keys that it does not know, then takes the file for damaged and restores an earlier state.
@@ -432,6 +432,19 @@ class State:
     undecided: tuple[CheckVerdict, ...] = ()
     """Why probes have reached no verdict yet. Only reports read it."""
     approvedOnce: RolloutApproval | None = None  # noqa: N815  # a key of the rollout file
+    superseded: int | None = None
+    """The attempt in which the candidate leaves only because the source has a newer revision."""
+    rewound: int | None = None
+    """The attempt in which the output branch lost commits. The next merge or `promote` clears it."""
+
+    @property
+    def is_superseded(self) -> bool:
+        """Return whether the candidate's traffic waits for stable without a deadline, as nothing failed."""
+        return self.superseded == self.attempt and self.published.has_traffic
+
+    @property
+    def needs_new_approval(self) -> bool:
+        return self.rewound == self.attempt
 
     @property
     def rollout_approval(self) -> RolloutApproval:
@@ -463,7 +476,7 @@ class State:
     def has_deadlines(self) -> bool:
         """Return whether the next gate may pass at a deadline, without a merge or a proof."""
         is_immediate = self.immediate == self.attempt and self.published.traffic_percent < 100
-        return self.since.drain is not None or is_immediate
+        return (self.since.drain is not None and not self.is_superseded) or is_immediate
 
     @property
     def partition(self) -> Thresholds | None:

@@ -51,6 +51,8 @@ _OPTIONAL_FIELDS = {
     "promoted",
     "undecided",
     "approvedOnce",
+    "superseded",
+    "rewound",
 }
 """Fields that the first files lack. They are omitted when empty, so that those files keep their seals."""
 _OPTIONAL_GRAPH_FIELDS = ("workers", "holds", "contracts", "released", "omittedLabels", "standsFor")

@@ -7,7 +7,7 @@ There are up to two waits. If stable is too small for all traffic, it is scaled 
 for at most `timeouts.rollback`. After traffic has moved, the candidate drains for at most `timeouts.drain`. A
 merged gate or an observation ends a wait early. Otherwise the deadline ends it, with a warning, so a rollback
 never depends on an approval. `since.drain` holds the start of the current wait, and `RESTORING_STEP` marks
-the first.
+the first. That one has no deadline if a newer revision is the only reason to leave (`State.is_superseded`).
 
 A deadline stands in for missing knowledge, and does not override what the cluster shows: it neither removes
 pods while the live route is not the published one, nor sends traffic to a stable without ready pods.
@@ -103,9 +103,9 @@ def end_wait(builder: PlanBuilder) -> PlanBuilder:
 
 
 def wait_deadline(builder: PlanBuilder) -> datetime | None:
-    """Return the deadline of the current wait; None if there is no wait, or only a sync can end it."""
+    """Return the deadline of the current wait; None if there is no wait, or it has no deadline."""
     since, timeouts = builder.state.since, builder.policy.timeouts
-    if since.drain is None or since.unsynced is not None:
+    if since.drain is None or since.unsynced is not None or not builder.state.has_deadlines:
         return None
     length = timeouts.rollback if routing.is_restoring_stable(builder.state) else timeouts.drain
     return parse_timestamp(since.drain) + timedelta(seconds=length)
@@ -132,7 +132,11 @@ def is_held_by_cluster(inputs: PlanInput, builder: PlanBuilder) -> bool:
     since = builder.state.since
     if since.drain is None or not (since.unsynced or routing.is_restoring_stable(builder.state)):
         return False
-    return inputs.now - parse_timestamp(since.drain) >= timedelta(seconds=builder.policy.timeouts.rollback)
+    waited = (inputs.now - parse_timestamp(since.drain)).total_seconds()
+    if builder.state.is_superseded:  # stable has as long to load as a candidate has
+        is_short = inputs.observation.answer_to(Fact(FactType.ROUTABLE, builder.state.stable)) is Answer.NO
+        return is_short and waited >= builder.policy.timeouts.progress
+    return waited >= builder.policy.timeouts.rollback
 
 
 def _check_deadline(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
@@ -204,7 +208,7 @@ def _restore_stable_graph(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilde
     """Under the parallel strategy, scale stable to full size before it gets all traffic back."""
     restored_graphs = sizing.graphs_with_full_stable(inputs.kind, builder.history, builder.state)
     # With `maxSurge: 0`, stable cannot grow until the candidate is gone, so waiting would not help.
-    if restored_graphs != builder.state.graphs and sizing.has_no_surge_room(inputs.kind, builder.state):
+    if stable_capacity.cannot_grow(inputs, builder):
         return remove_candidate_traffic(inputs, builder).note(
             "BACK_AT_ONCE", _NO_ROOM.format(builder.state.candidate)
         )

@@ -93,6 +93,12 @@ def is_published_empty(inputs: PlanInput, builder: PlanBuilder) -> bool:
     )
 
 
+def cannot_grow(inputs: PlanInput, builder: PlanBuilder) -> bool:
+    """Return whether stable's own object has shrunk, and `maxSurge: 0` leaves it no room to grow again."""
+    restored = sizing.graphs_with_full_stable(inputs.kind, builder.history, builder.state)
+    return restored != builder.state.graphs and sizing.has_no_surge_room(inputs.kind, builder.state)
+
+
 def why_stable_cannot_serve(inputs: PlanInput, builder: PlanBuilder) -> str:
     """Explain why stable is seen to be unable to answer any request, now or after the next sync; else ""."""
     state, observation = builder.state, inputs.observation

@@ -20,7 +20,7 @@ WORKLOAD_GAUGES: Mapping[str, tuple[str, tuple[str, ...]]] = {
         ("revision", "role"),
     ),
     "rollout_state": ("State of a workload: the reason that `status` shows.", ("state",)),
-    "rollout_blocked": ("Codes that block a workload or refuse its spec.", ("reason",)),
+    "rollout_blocked": ("Codes that block a workload, refuse its spec or hold its rollout.", ("reason",)),
     "rollout_traffic_share": (
         "Published traffic weight of a revision, 0 to 1.",
         ("revision",),
@@ -102,7 +102,7 @@ def workload_metrics_of(pipeline: str, report: WorkloadReport) -> WorkloadMetric
     view = view_of(report, datetime.now(UTC))
     key, state, status = view.key, view.state, view.status
     labels = (pipeline, key.namespace, key.kind, key.name)
-    blocked = tuple(dict.fromkeys(problem.code for problem in view.problems))
+    blocked = tuple(dict.fromkeys(problem.code for problem in (*view.problems, *report.doubts)))
     if state is None:
         return WorkloadMetrics(labels, reason=status.reason, blocked=blocked)
     return WorkloadMetrics(

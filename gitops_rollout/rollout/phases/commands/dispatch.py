@@ -47,6 +47,8 @@ def _decline(inputs: PlanInput, builder: PlanBuilder, _command: Command) -> Plan
 def _abort(inputs: PlanInput, builder: PlanBuilder, _command: Command) -> PlanBuilder:
     if builder.state.offered is not None:
         return end_attempt(mark_aborted(inputs, builder))
+    if builder.state.is_superseded:
+        return builder.with_state(superseded=None)  # the deadlines of an abort apply from now on
     # A repeated abort. Raising `turns` reorders stable's roles, so that the controller sees a change.
     return (
         builder.with_state(turns=builder.state.turns + 1)
@@ -64,11 +66,11 @@ def _abort_reorders_roles(inputs: PlanInput, builder: PlanBuilder) -> bool:
 
 
 def can_abort(inputs: PlanInput, builder: PlanBuilder) -> bool:
-    """Return whether a revision is offered, or repeating an abort would apply the rollback again."""
+    """Return whether an abort would end an offer, hurry a return to stable, or apply it again."""
     state = builder.state
     # `rejected.why` is otherwise "aborted" or "failed". Only a decline starts no rollback.
     was_aborted = builder.rolling_back or (state.rejected is not None and state.rejected.why != "declined")
-    return state.offered is not None or (was_aborted and inputs.applies_to_cluster)
+    return state.offered is not None or state.is_superseded or (was_aborted and inputs.applies_to_cluster)
 
 
 def mark_aborted(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:

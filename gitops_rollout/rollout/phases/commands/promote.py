@@ -14,6 +14,7 @@ from gitops_rollout.rollout.phases import due_gate, promotion, timing
 from gitops_rollout.rollout.phases.commands import verdicts
 from gitops_rollout.rollout.phases.observation import checks, unhealthy_stable
 from gitops_rollout.rollout.phases.output_branch.merges import take_gate
+from gitops_rollout.rollout.phases.unattended import decide_unattended
 from gitops_rollout.rollout.state import gate as gates
 from gitops_rollout.rollout.state.builder import PlanBuilder
 from gitops_rollout.rollout.state.external_checks import bypassed_checks
@@ -61,7 +62,7 @@ def promote(inputs: PlanInput, builder: PlanBuilder, command: Command) -> PlanBu
     active = [freeze.name for freeze in inputs.desired.freezes if freeze.is_active(inputs.now)]
     promoted = Promotion(state.attempt, target, command.override, tuple(active) if command.override else ())
     builder = verdicts.waive_checks(inputs, builder, bypassed_checks(state, due, target), command.reason)
-    builder = builder.with_state(promoted=promoted)
+    builder = builder.with_state(promoted=promoted, rewound=None)
 
     message = "to the end by command" if target == COMPLETE else f"to step {target} by command"
     message += f", over {hold}" if hold else ""
@@ -69,7 +70,9 @@ def promote(inputs: PlanInput, builder: PlanBuilder, command: Command) -> PlanBu
     if gate is not None:
         builder = take_gate(inputs, builder, gate, gate.approval(builder.approved_base))
     following = due_gate.next_gate_due(inputs.kind, builder.history, builder.state)
-    if promotion.covering(inputs.kind, builder, following):
+    if doubt := decide_unattended(inputs, builder, following).hold:
+        message += f". The next gate still waits for {doubt}"
+    elif promotion.covering(inputs.kind, builder, following):
         message += (
             ". Each gate on the way follows as soon as the cluster is ready for it"
             if is_observed

@@ -3,7 +3,7 @@
 A rollback to the stable revision is published (committed to the output branch) at once, like an abort. Any
 other revision is offered through a gate, unless the command says `--now` and the revision is within the
 policy's `rollbackWindow`. Its traffic then follows as that of an abort does: on proof, on a merge, or at a
-deadline.
+deadline. The pods that it replaces stop only on proof or after a merge.
 
 The hold is stored in `State.held`, together with the digest of the source's revision that it overrides
 (`insteadOf`). It ends when the source changes to another revision, or with `resume`.
@@ -14,6 +14,7 @@ from gitops_rollout.revision.record import Revision
 from gitops_rollout.rollout.phases import due_gate, timing
 from gitops_rollout.rollout.phases.output_branch.merges import take_gate
 from gitops_rollout.rollout.phases.settle import settle
+from gitops_rollout.rollout.phases.unattended import Authority, decide_unattended
 from gitops_rollout.rollout.state import gate as gates
 from gitops_rollout.rollout.state.builder import PlanBuilder
 from gitops_rollout.rollout.state.facts import Answer
@@ -50,7 +51,9 @@ def hold_target(inputs: PlanInput, builder: PlanBuilder, command: Command) -> Pl
         return builder
     # The revision that the source wants needs no hold, and ends the one before it.
     return builder.with_state(
-        held=None if target.digest == source_digest else Held(target.id, source_digest), rejected=None
+        held=None if target.digest == source_digest else Held(target.id, source_digest),
+        rejected=None,
+        superseded=None,
     )
 
 
@@ -103,11 +106,13 @@ def continue_at_deadline(inputs: PublishedPlanInput, builder: PlanBuilder) -> Pl
         return builder
     if (
         any(inputs.observation.answer_to(fact) is Answer.NO for fact in required_facts(state, gate))
+        or not decide_unattended(inputs, builder, gate).allows(Authority.ROLLBACK_DEADLINE)
         or not timing.gate_timing(inputs, builder, gate).may_open
         or strategy_of(inputs.kind).withheld(inputs.observation, state, gate)
     ):
         return builder
-    builder = settle(inputs, take_gate(inputs, builder, gate, gate.approval(builder.approved_base)))
+    # The empty base records that no merge has confirmed this gate.
+    builder = settle(inputs, take_gate(inputs, builder, gate, gate.approval("")))
     code = "DRAIN_DEADLINE" if gate.step == gates.DRAINED else "ROLLBACK_DEADLINE"
     return builder.note(code, f"the deadline has passed: the rollback takes {gate.step} without proof")
 
@@ -146,7 +151,7 @@ def why_refused(inputs: PlanInput, builder: PlanBuilder, command: Command) -> st
         return "its spec is gone from the source: put it back, then roll back"
     if target is None:
         return _why_not_found(builder, command.revision.strip())
-    if target.id == state.stable and state.offered is None:
+    if target.id == state.stable and state.offered is None and not state.is_superseded:
         if builder.rolling_back:
             return f"it is rolling back to {target.id} already"
         return f"{target.id} is stable, and no rollout is in progress"

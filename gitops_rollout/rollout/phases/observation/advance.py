@@ -14,9 +14,9 @@ Terms:
 from dataclasses import replace
 from datetime import timedelta
 
-from gitops_rollout.api.policy.policy import Deletion, Proof
+from gitops_rollout.api.policy.policy import Proof
 from gitops_rollout.rollout import transitions
-from gitops_rollout.rollout.phases import due_gate, promotion, timing
+from gitops_rollout.rollout.phases import due_gate, timing
 from gitops_rollout.rollout.phases.observation import (
     checks,
     health,
@@ -27,21 +27,19 @@ from gitops_rollout.rollout.phases.observation import (
 )
 from gitops_rollout.rollout.phases.output_branch.merges import take_gate
 from gitops_rollout.rollout.phases.settle import settle
+from gitops_rollout.rollout.phases.unattended import Authority, decide_unattended
 from gitops_rollout.rollout.routers import router_policy
-from gitops_rollout.rollout.state import clocks, facts
+from gitops_rollout.rollout.state import clocks
 from gitops_rollout.rollout.state import gate as gates
 from gitops_rollout.rollout.state.builder import PlanBuilder
-from gitops_rollout.rollout.state.facts import Answer, Fact
+from gitops_rollout.rollout.state.facts import Fact
 from gitops_rollout.rollout.state.gate import DELETE, Gate
 from gitops_rollout.rollout.state.inputs import PlanInput, Presence, PublishedPlanInput, PublishedState
 from gitops_rollout.rollout.state.ready_replicas import ready_units
 from gitops_rollout.rollout.state.timestamps import parse_timestamp
-from gitops_rollout.rollout.strategies import graphs
 from gitops_rollout.rollout.strategies.live_ordinals import count_renumbered
 from gitops_rollout.rollout.strategies.registry import strategy_of
-from gitops_rollout.rollout.strategies.traits import strategy_traits
-from gitops_rollout.rollout.traffic import model_servers, pool_lifecycle, routing, stable_capacity
-from gitops_rollout.rollout.transitions import Transition
+from gitops_rollout.rollout.traffic import pool_lifecycle, routing, stable_capacity
 
 
 def act_on_observation(inputs: PublishedPlanInput, builder: PlanBuilder) -> PlanBuilder:
@@ -232,44 +230,10 @@ def is_gate_suppressed(inputs: PlanInput, builder: PlanBuilder, gate: Gate) -> b
 
 
 def is_taken_automatically(inputs: PlanInput, builder: PlanBuilder, gate: Gate) -> bool:
-    """Return whether a gate is taken without approval once its facts are observed."""
-    if builder.policy.proof is not Proof.CLUSTER:
+    """Return whether a gate is taken without approval once its facts are observed and no hold applies."""
+    if gate.step == DELETE and not timing.is_absence_confirmed(inputs, builder):
         return False
-    if gate.step == gates.DRAINED and graphs.shared_deletion_label(builder.history, builder.state):
-        return False  # it would restart the pods that serve
-    if gate.step == DELETE:
-        return builder.policy.deletion is Deletion.AUTOMATIC and timing.is_absence_confirmed(inputs, builder)
-    # With pull requests, a `gate: Automatic` step is auto-merged on the forge instead of being taken here.
-    automatic = not inputs.uses_pull_requests and gates.is_automatic(inputs.kind, builder.state, gate)
-    transition_type = transitions.classify_gate(builder.state, gate)
-    merged = gate.base_step in gates.merged_steps(builder.state, builder.approved)
-    # The rest of an approved step, which `capacity` had no room for, needs no second approval.
-    remainder = (
-        transition_type is Transition.STEP and merged and strategy_traits(inputs.kind).object_per_revision
-    )
-    # A step that only moves traffic has no replica gate, so its traffic gate needs the approval.
-    unapproved = transition_type is Transition.REQUESTS and not merged
-    needs_no_approval = transition_type not in transitions.NEEDS_APPROVAL and not unapproved
-    return (
-        automatic
-        or remainder
-        or gates.is_preapproved(inputs.kind, builder.state, gate)
-        or promotion.approves(inputs.kind, builder, gate)
-        or needs_no_approval
-        or _is_uncontested_attach(inputs, builder, transition_type)
-    )
-
-
-def _is_uncontested_attach(inputs: PlanInput, builder: PlanBuilder, transition_type: Transition) -> bool:
-    """Return whether this attaches a first route that takes traffic only from the route it replaces.
-
-    Moving that route's rate limit to the generated one counts too.
-    """
-    published = routing.published_route(builder.state)
-    first = published is None and inputs.observation.answer_to(facts.UNCONTESTED) is Answer.YES
-    return transition_type is Transition.ATTACH and (
-        first or model_servers.adds_only_rate_limit(published, routing.wanted_route(builder.state))
-    )
+    return Authority.OBSERVATION in decide_unattended(inputs, builder, gate).authorities
 
 
 def _take_proven_gate(inputs: PlanInput, builder: PlanBuilder, gate: Gate) -> PlanBuilder:

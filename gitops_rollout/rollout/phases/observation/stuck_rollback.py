@@ -135,12 +135,16 @@ def _describe_held_wait(inputs: PlanInput, builder: PlanBuilder) -> str:
     state, observation = builder.state, inputs.observation
     sync_remedy = "Look for an error or a suspension in the tool that applies the output branch"
     if state.since.unsynced is None:
-        obstacle = stable_capacity.why_stable_cannot_serve(inputs, builder) or "stable cannot serve"
+        obstacle = stable_capacity.why_stable_cannot_serve(inputs, builder) or "stable is not fully ready"
         remedy = (
             sync_remedy
             if state.stable in observation.unapplied
             else "If stable's pods cannot be scheduled, make room by deleting some of the candidate's"
         )
+        if state.is_superseded:
+            remedy += (
+                f". To use stable's ready pods now, run `gitops-rollout abort {workload_ref(inputs.key)}`"
+            )
         return f"{obstacle}, so the candidate keeps its traffic. {remedy}"
     live = observation.live_traffic
     weight = live.weights.get(state.candidate or "", 0) if live is not None else 0

@@ -60,6 +60,7 @@ def apply_merges(inputs: PublishedPlanInput, builder: PlanBuilder) -> PlanBuilde
         case MergeOutcome.FRESH if why_withheld:
             builder = builder.note("NOT_KEPT", why_withheld)
         case MergeOutcome.FRESH if approval is not None and due is not None:
+            builder = builder.with_state(rewound=None)
             if due.approves_rest:
                 builder = builder.with_state(approvedOnce=builder.state.rollout_approval)
             builder = take_gate(inputs, pool_lifecycle.delete_retired_objects(inputs, builder), due, approval)

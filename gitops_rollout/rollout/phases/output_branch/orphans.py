@@ -52,6 +52,10 @@ def retire_orphans(inputs: PublishedPlanInput, builder: PlanBuilder) -> PlanBuil
             f"the output branch held {name} without an approval: it {pods}, and the next gate removes it"
         )
         builder = builder.note("ORPHAN_RETIRED", message)
+    for name in sorted(orphans.keys() - protected_manifests.keys()):
+        if strategy.emptied(inputs.kind, orphans[name]) != orphans[name]:
+            message = f"{name} has no approval, and keeps its pods and GPUs until the next gate removes it"
+            builder = builder.note("ORPHAN_RETIRED", message)
     builder = _retire_restored_pools(inputs, builder)
     return builder if orphans == builder.state.orphans else builder.with_state(orphans=orphans)
 

@@ -23,11 +23,12 @@ from gitops_rollout.revision.release_groups import add_release_group_label, grou
 from gitops_rollout.rollout.phases.source_spec import replica_ownership
 from gitops_rollout.rollout.routers.router_policy import needs_revision_labels
 from gitops_rollout.rollout.state.builder import PlanBuilder, end_attempt
+from gitops_rollout.rollout.state.facts import Answer, Fact, FactType
 from gitops_rollout.rollout.state.inputs import PlanInput, Presence
 from gitops_rollout.rollout.state.model import State, Withdraw
 from gitops_rollout.rollout.state.timestamps import format_timestamp, parse_timestamp
 from gitops_rollout.rollout.strategies.registry import strategy_of
-from gitops_rollout.rollout.traffic import routing
+from gitops_rollout.rollout.traffic import routing, stable_capacity
 
 
 def track_deletion(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
@@ -235,35 +236,61 @@ def _move_towards(inputs: PlanInput, builder: PlanBuilder, wanted: Revision) -> 
     if state.rejected is not None and wanted.id != state.rejected.revision:
         builder = builder.with_state(rejected=None)
     if wanted.id == state.stable:
+        if state.is_superseded:
+            builder = builder.with_state(superseded=None)  # a revert is as urgent as an abort
         return end_attempt(builder) if state.offered is not None else builder
     # The wanted revision is still rejected, or is on offer already.
     if builder.state.rejected is not None or wanted.id == state.offered:
         return builder
     if builder.rolling_back:
         return builder.note("WAITING_FOR_ROLLBACK", "the current rollback must end first")
-    if _has_to_wait(inputs, builder, state, wanted):
-        return builder.note("WAITING_FOR_ROLLOUT", "the new revision starts when this rollout has ended")
+    if why := _why_rollout_ends_first(inputs, builder, state, wanted):
+        return builder.note("WAITING_FOR_ROLLOUT", why)
     # A candidate with its own object cannot be replaced in place, so it is rolled back first.
     if state.candidate and not strategy_of(inputs.kind).one_object:
         message = (
             "the source wants another revision: the candidate drains first, then a gate opens for the new one"
         )
-        return end_attempt(builder).note("DRAINS_FIRST", message)
+        builder = end_attempt(builder).note("DRAINS_FIRST", message)
+        is_routine = state.held is None and state.published.has_traffic
+        return builder.with_state(superseded=builder.state.attempt) if is_routine else builder
     return offer_revision(builder, wanted)
 
 
-def _has_to_wait(inputs: PlanInput, builder: PlanBuilder, state: State, wanted: Revision) -> bool:
+def _why_rollout_ends_first(inputs: PlanInput, builder: PlanBuilder, state: State, wanted: Revision) -> str:
+    """Explain why a new revision does not replace the candidate now, or return ""."""
+    message = "the new revision starts when this rollout has ended"
+    if _is_stable_unavailable(inputs, builder, state):
+        return f"{message}, because stable cannot take the traffic back. If the candidate is bad, abort it"
+    return message if _has_to_wait(builder, state, wanted) else ""
+
+
+def _is_stable_unavailable(inputs: PlanInput, builder: PlanBuilder, state: State) -> bool:
+    """Return whether replacing the candidate would leave its traffic without enough pods."""
+    kind = inputs.kind
+    if not state.published.has_traffic:
+        return False
+    one_object = strategy_of(kind).one_object
+    if one_object and routing.is_stable_undersized(kind, builder.history, state):
+        return True
+    # A `rollback` command is urgent, and a declined rollout would never end.
+    if state.held is not None or state.rejected is not None:
+        return False
+    is_short = inputs.observation.answer_to(Fact(FactType.ROUTABLE, state.stable)) is Answer.NO
+    is_down = is_short and stable_capacity.why_stable_cannot_serve(inputs, builder)
+    if is_down and stable_capacity.is_candidate_needed(inputs, builder):
+        return True
+    return not one_object and (
+        stable_capacity.is_published_empty(inputs, builder) or stable_capacity.cannot_grow(inputs, builder)
+    )
+
+
+def _has_to_wait(builder: PlanBuilder, state: State, wanted: Revision) -> bool:
     """Return whether a new revision must wait for the current rollout to end (`onNewRevision: Wait`).
 
     Rollbacks do not wait, whether by command or to a former stable revision. Nothing waits for a declined
-    rollout, which would never end. But every revision waits while stable has too few replicas to take back
-    all traffic, because replacing the candidate would leave requests unserved.
+    rollout, which would never end.
     """
-    stable_undersized = strategy_of(inputs.kind).one_object and routing.is_stable_undersized(
-        inputs.kind, builder.history, state
-    )
-    if stable_undersized and state.published.has_traffic:
-        return True
     rolling_out = state.candidate is not None and state.offered == state.candidate
     # A `rollback` command has chosen a target that is not offered yet.
     commanded = state.held is not None and state.held.revision != state.offered

@@ -40,6 +40,7 @@ def _accept_and_settle(
     builder = _accept_spec(
         inputs, replace(builder, problems=inputs.desired.problems), with_controls=with_controls
     )
+    builder = _accept_suspension(inputs, builder)
     builder = image_updates.label_offered_revision(inputs, builder)
     return settle(with_accepted_strategy(inputs, builder), builder)
 
@@ -63,7 +64,7 @@ def _accept_spec(inputs: PlanInput, builder: PlanBuilder, *, with_controls: bool
         *strategy_of(kind).mixed(kind, builder, spec, policy),
     )
     if refused:
-        # The last accepted spec stays in effect, and its rollout continues.
+        # The last accepted spec stays in effect, and its rollout continues only through merges.
         problems = tuple(problem.within(spec.file, spec.document) for problem in refused)
         return replace(spec_changes.continue_held_rollback(inputs, builder), problems=problems)
     builder = accept_policy(inputs, builder)
@@ -71,6 +72,16 @@ def _accept_spec(inputs: PlanInput, builder: PlanBuilder, *, with_controls: bool
     builder = spec_changes.offer_wanted_revision(inputs, builder, spec)
     builder = spec_changes.accept_controls(inputs, builder, spec) if with_controls else builder
     return replica_ownership.prune_released(inputs.kind, builder)
+
+
+def _accept_suspension(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
+    """Obey `suspend: true` even if nothing else is accepted. Only an accepted policy lifts it."""
+    desired = inputs.desired
+    is_requested = desired.policy.suspend if desired.policy is not None else desired.suspended
+    if not is_requested or builder.policy.suspend:
+        return builder
+    accepted = builder.state.accepted
+    return builder.with_state(accepted=replace(accepted, policy={**accepted.policy, "suspend": True}))
 
 
 def _changes_traffic_and_replicas(before: State, after: State) -> bool:

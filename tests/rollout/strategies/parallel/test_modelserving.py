@@ -179,3 +179,16 @@ def test_scaling_in_mid_rollout_stays_within_max_surge(before: int, after: int, 
         assert after <= sum(stage.sizes.values()) <= after + 1
         stage.merge()
     assert stage.sizes == {NEW: after}
+
+
+def test_a_newer_revision_waits_if_stable_has_no_room_to_grow() -> None:
+    stage = rolling("1", "50pct", policy=NO_SURGE)
+    before = stage.sizes
+    stage.source(groups("engine:c")).settle().later(hours=1).settle()
+    assert (stage.sizes, stage.codes) == (before, {"WAITING_FOR_ROLLOUT"})
+
+
+def test_scaling_up_after_stable_has_stopped_grows_the_candidate() -> None:
+    stage = rolling("1", "50pct", "100pct", policy=NO_SURGE)
+    stage.source(groups(NEW, 1)).settle().through("drained")
+    assert stage.source(groups(NEW, 4)).settle().through("complete").sizes == {NEW: 4}

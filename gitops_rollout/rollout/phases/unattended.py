@@ -1,0 +1,198 @@
+"""Decide whether the service may take a gate without a merge.
+
+`Authority` lists everything that can stand in for a merge, and `decide_unattended` applies one rule to all of
+them. A rollout moves forward by itself only if
+
+1. the workload's current spec and policy were read and accepted,
+2. its approval still stands, and
+3. the previous change was observed or confirmed. A deadline confirms nothing.
+
+A return to stable is exempt, because it is needed most when other things are broken. The soak, the calendar
+and the facts of a gate apply with or without a merge, so `timing` and `advance` check those.
+"""
+
+from dataclasses import dataclass
+from enum import Enum, auto
+
+from gitops_rollout.api.hold import Hold, HoldKind
+from gitops_rollout.api.policy.policy import Deletion, Proof
+from gitops_rollout.api.problems import Problem
+from gitops_rollout.api.text.wording import first_few
+from gitops_rollout.rollout.phases import promotion
+from gitops_rollout.rollout.state import gate as gates
+from gitops_rollout.rollout.state.builder import PlanBuilder
+from gitops_rollout.rollout.state.facts import LIVE, UNCONTESTED, Answer, Fact, FactType
+from gitops_rollout.rollout.state.gate import Gate
+from gitops_rollout.rollout.state.inputs import CommandKind, PlanInput, Presence, PublishedPlanInput
+from gitops_rollout.rollout.state.model import State
+from gitops_rollout.rollout.strategies import graphs
+from gitops_rollout.rollout.strategies.traits import strategy_traits
+from gitops_rollout.rollout.traffic import model_servers, routing
+from gitops_rollout.rollout.transitions import NEEDS_APPROVAL, Transition, classify_gate
+
+SOURCE_UNREADABLE = Hold(HoldKind.SOURCE_UNREADABLE, "the source, which is unreadable now")
+_COMMITS_LOST = Problem(
+    code="APPROVAL_OUTDATED",
+    message="the output branch has lost commits, which may have aborted this rollout: "
+    "merge its next gate to continue, or abort it",
+)
+_TARGET_UNCONFIRMED = Problem(
+    code="CLEANUP_HELD",
+    message="nothing has confirmed that the rollback's pods serve, so the previous pods keep running: "
+    "merge the gate when the new ones are ready, or if they need the GPUs",
+)
+
+
+class Authority(Enum):
+    """The ways in which a gate can pass without a person's merge."""
+
+    OBSERVATION = auto()
+    """Under Cluster proof, the gate is approved already or needs no approval, and its facts are observed."""
+    AUTO_MERGE = auto()
+    """The service merges the pull request of a step with `gate: Automatic`."""
+    CLEANUP_DEADLINE = auto()
+    """`cleanup: Deadline` removes unused pods and objects."""
+    ROLLBACK_DEADLINE = auto()
+    """An abort, a drain or a `rollback --now` has waited for as long as the policy's timeouts allow."""
+
+
+@dataclass(frozen=True, slots=True)
+class UnattendedDecision:
+    """How a gate may pass without a merge, or why it may not although the policy provides for that."""
+
+    authorities: frozenset[Authority] = frozenset()
+    hold: Hold | None = None
+    """A doubt about the source. The gate waits until it is fixed, and then passes by `authorities`."""
+    objection: Problem | None = None
+    """A doubt that a person can settle, so the gate opens for a merge."""
+
+    def allows(self, authority: Authority) -> bool:
+        return authority in self.authorities and self.hold is None
+
+
+def decide_unattended(inputs: PlanInput, builder: PlanBuilder, gate: Gate | None) -> UnattendedDecision:
+    """Decide whether the due gate may pass without a merge."""
+    if gate is None:
+        return UnattendedDecision()
+    state = builder.state
+    authorities = _find_authorities(inputs, builder, gate)
+    if not _moves_forward(state, gate):
+        return UnattendedDecision(authorities)
+    if gates.targets_former_stable(state):
+        # A rollback needs no source, but unlike an abort it has started pods that may not serve yet.
+        if authorities and _is_target_unconfirmed(inputs, builder, gate):
+            observed = authorities & {Authority.OBSERVATION}
+            return UnattendedDecision(observed, objection=None if observed else _TARGET_UNCONFIRMED)
+        return UnattendedDecision(authorities)
+    # A change of the router policy cannot be merged, and moves neither pods nor traffic.
+    if state.needs_new_approval and gate.step not in gates.POLICY_CHANGES:
+        return UnattendedDecision(objection=_COMMITS_LOST)
+    return UnattendedDecision(authorities, _find_unaccepted_input(inputs, builder) if authorities else None)
+
+
+def void_lost_approvals(inputs: PublishedPlanInput, builder: PlanBuilder) -> PlanBuilder:
+    """Ask for a new merge if the output branch has lost commits, since one of them may have been an abort."""
+    if not inputs.published.has_lost_commits or builder.state.offered is None:
+        return builder
+    builder = builder.with_state(approvedOnce=None)
+    if inputs.command is not None and inputs.command.kind is CommandKind.PROMOTE:
+        return builder
+    return builder.with_state(promoted=None, rewound=builder.state.attempt)
+
+
+def _find_authorities(inputs: PlanInput, builder: PlanBuilder, gate: Gate) -> frozenset[Authority]:
+    state = builder.state
+    is_observed = builder.policy.proof is Proof.CLUSTER
+    applies = {
+        Authority.OBSERVATION: is_observed and _follows_observation(inputs, builder, gate),
+        Authority.AUTO_MERGE: inputs.uses_pull_requests and gates.is_automatic(inputs.kind, state, gate),
+        Authority.CLEANUP_DEADLINE: gates.is_cleanup(state, gate),
+        Authority.ROLLBACK_DEADLINE: state.has_deadlines,
+    }
+    return frozenset(authority for authority in applies if applies[authority])
+
+
+def _follows_observation(inputs: PlanInput, builder: PlanBuilder, gate: Gate) -> bool:
+    state = builder.state
+    if gate.step == gates.DRAINED and graphs.shared_deletion_label(builder.history, state):
+        return False  # it would restart the pods that serve
+    if gate.step == gates.DELETE:
+        return builder.policy.deletion is Deletion.AUTOMATIC
+    transition = classify_gate(state, gate)
+    merged = gate.base_step in gates.merged_steps(state, builder.approved)
+    # The rest of an approved step, which `capacity` had no room for, needs no second approval.
+    remainder = transition is Transition.STEP and merged and strategy_traits(inputs.kind).object_per_revision
+    # A step that only moves traffic has no replica gate, so its traffic gate needs the approval.
+    needs_approval = transition in NEEDS_APPROVAL or (transition is Transition.REQUESTS and not merged)
+    return (
+        not needs_approval
+        or remainder
+        or (not inputs.uses_pull_requests and gates.is_automatic(inputs.kind, state, gate))
+        or gates.is_preapproved(inputs.kind, state, gate)
+        or promotion.approves(inputs.kind, builder, gate)
+        or (transition is Transition.ATTACH and _is_uncontested_route(inputs, state))
+    )
+
+
+def _is_uncontested_route(inputs: PlanInput, state: State) -> bool:
+    """Return whether a first route would take traffic only from the route that it replaces.
+
+    Moving that route's rate limit to the generated one counts too.
+    """
+    published = routing.published_route(state)
+    first = published is None and inputs.observation.answer_to(UNCONTESTED) is Answer.YES
+    return first or model_servers.adds_only_rate_limit(published, routing.wanted_route(state))
+
+
+def _moves_forward(state: State, gate: Gate) -> bool:
+    """Return False for the gates that restore stable, or that end a drain which has already begun."""
+    transition = classify_gate(state, gate)
+    if transition is Transition.DRAINED:
+        return gate.partition is not None
+    return transition not in {
+        Transition.BACK,
+        Transition.COMPLETE_BACK,
+        Transition.BIND_STABLE,
+        Transition.RESTORE,
+        Transition.UNBIND,
+    }
+
+
+def _is_target_unconfirmed(inputs: PlanInput, builder: PlanBuilder, gate: Gate) -> bool:
+    """Return whether a `rollback --now` would stop pods although its own are not known to serve."""
+    state = builder.state
+    # Without a route, each step of a Parallel rollout also shrinks stable.
+    stops_pods = gate.step == gates.DRAINED or (gate.partition is not None and state.routed is None)
+    if state.immediate != state.attempt or not stops_pods:
+        return False
+    # A gate that passed at its deadline has no base.
+    last = builder.approved
+    if last is not None and last.base and last.step.endswith(gates.TRAFFIC_SUFFIX):
+        return False
+    return bool(inputs.observation.missing((LIVE, Fact(FactType.ROUTABLE, gate.revision))))
+
+
+def _find_unaccepted_input(inputs: PlanInput, builder: PlanBuilder) -> Hold | None:
+    """Return a hold unless the current spec and policy are accepted. Either may be an attempt to stop."""
+    desired = inputs.desired
+    problems = builder.problems or desired.problems
+    match desired.presence:
+        case Presence.UNSEEN:
+            return SOURCE_UNREADABLE
+        case Presence.ABSENT if builder.state.withdraw is not None:
+            return None
+        case Presence.ABSENT | Presence.HELD:
+            return _hold_for(HoldKind.SPEC_REFUSED, "its spec, which is missing or unreadable", problems)
+        case Presence.PRESENT if desired.policy is None:
+            return _hold_for(HoldKind.POLICY_UNREADABLE, "its policy, which is unknown", desired.problems)
+        case Presence.PRESENT if not problems:
+            return None
+        case _:
+            return _hold_for(HoldKind.SPEC_REFUSED, "its spec, which is refused", problems)
+
+
+def _hold_for(kind: HoldKind, awaited: str, problems: tuple[Problem, ...]) -> Hold:
+    files = tuple(dict.fromkeys(problem.file for problem in problems if problem.file))
+    remedy = f"fix {first_few(files)}" if files else "fix or restore it in the source"
+    cause = f" ({problems[0].code})" if problems else ""
+    return Hold(kind, f"{awaited}{cause}: {remedy}", files, remedy=remedy)
