@@ -60,7 +60,7 @@ class Environment:
         """Return whether a workload of this kind may come from a file or chart without that being known."""
         source = self.source
         return source is not None and (
-            source.partly_unreadable or any(key.kind == kind for key in source.refused)
+            source.may_hide(kind) or any(key.kind == kind for key in source.refused)
         )
 
 

@@ -143,7 +143,9 @@ class Snapshot:
             self._shared_fingerprint,
             self.output.tree(key),
             (sorted(gates.items()), self._pod_selectors_digest) if gates else None,
-            (specs.digest(key), specs.file(key)) if key in specs else key in source.refused,
+            (specs.digest(key), specs.file(key))
+            if key in specs
+            else source.refused_specs.get(key, key in source.refused),
             sorted(annotations.items()) if annotations else None,
             self._rollout_inputs(key) if key in source.policies.revision_rollouts else None,
             self.config_maps.digests_for(key),
@@ -186,6 +188,7 @@ class Snapshot:
             policies.rollout_policies,
             policies.freezes,
             self.source.partly_unreadable,
+            self.source.suspects,
             self.desired_state.pipeline.versions_config_maps,
         )
 
