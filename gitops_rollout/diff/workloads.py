@@ -19,6 +19,7 @@ from gitops_rollout.api.policy.strategy import Strategy, is_parallel
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.workload import Spec, WorkloadKey
 from gitops_rollout.diff.locations import display_name
+from gitops_rollout.diff.policies import compare_policies
 from gitops_rollout.kinds.config_map_diff import compare_specs
 from gitops_rollout.kinds.protocol import Kind, RouterOnlyUpdate, TextWithContracts
 from gitops_rollout.kinds.registry import workload_ref
@@ -87,7 +88,7 @@ class Side:
         problems = []
         for key in sorted(self.source.specs):
             for problem in self.policy(key).problems:
-                if problem.code != "POLICY_UNKNOWN":
+                if problem.code != "POLICY_UNKNOWN" or (self.is_complete and self.source.find_suspects(key)):
                     problems.append(problem)
                 elif self.is_complete and problem.file not in self.named_files:
                     message = f"{problem.message}. If it is in another folder, name that folder, too"
@@ -296,7 +297,13 @@ def _update_impact(kind: Kind, specs: tuple[Spec, Spec], before: Side, after: Si
     """Compute the impact for a workload that exists on both sides."""
     old, new = specs
     key = old.key
-    was, now = before.policy(key), after.policy(key)
+    was = before.policy(key)
+    now = after.policy(key)
+    # A pass keeps the last accepted policy in place of an unknown one.
+    if now.problems and not was.problems:
+        now = replace(now, policy=was.policy)
+    elif was.problems:
+        was = replace(was, policy=now.policy)
     kind = kind.under(now.policy.strategy)
     routers = _router_only_change(kind, old, new, was.policy, now.policy)
     # Compare the replica counts that a pass would publish, given who owns them.
@@ -313,6 +320,8 @@ def _update_impact(kind: Kind, specs: tuple[Spec, Spec], before: Side, after: Si
         *impact.warnings,
         *note_routers_only(routers, "a rollout of it", "stable"),
         *_config_warnings(new, before, after),
+        # A new problem is an error of the comparison. An old one still makes this forecast uncertain.
+        *(now.problems if was.problems and impact.restarts and after.is_whole_source else ()),
         *_replica_owner_warnings(kind, specs, controls, was.policy, now.policy),
         *added_problems(earlier, (*now.warnings, *after.stranded_warnings(key, before))),
     )
@@ -339,13 +348,7 @@ def _policy_changes(key: WorkloadKey, before: Side, after: Side) -> Iterator[Fie
     """Yield the changed fields of a workload's effective policy. A file is not compared with a folder."""
     if before.is_complete != after.is_complete:
         return
-    was, now = (
-        {origin.field: origin.value for origin in side.policy(key).origins if not side.policy(key).problems}
-        for side in (before, after)
-    )
-    for name in sorted(was.keys() & now.keys()) if was and now else ():
-        if was[name] != now[name]:
-            yield FieldChange(f"policy/{name}", was[name], now[name])
+    yield from compare_policies(before.policy(key), after.policy(key))
 
 
 def _config_warnings(spec: Spec, before: Side, after: Side) -> Iterator[Problem]:

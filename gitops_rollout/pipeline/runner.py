@@ -355,13 +355,14 @@ class PipelineRunner(PipelineParts):
         return report if count_at is None else live.with_replica_counts(report, count_at)
 
     def policy_origins(self) -> dict[WorkloadKey, tuple[FieldOrigin, ...]]:
-        """Return, for each workload, where every value of its effective policy comes from."""
+        """Return, for each workload, where every value of its policy comes from; nothing if it is unknown."""
         refs = self.source.refs(self._source_ref)
         self.source.fetch(refs)
         if not refs:
             return {}
         source = self.reader.read(refs[self._source_ref])
-        return {key: source.policy(key, self.pipeline.default_policy).origins for key in sorted(source.specs)}
+        policies = ((key, source.policy(key, self.pipeline.default_policy)) for key in sorted(source.specs))
+        return {key: () if merged.problems else merged.origins for key, merged in policies}
 
     def probe(self, report: Report) -> Report:
         """Add the failures that read-only checks of the forge and the cluster find to a previewed report."""

@@ -319,12 +319,7 @@ class Source:
             *self._find_unsupported(merged, key),
             *self._find_missing_requests(merged, key),
         )
-        if self.suspects:
-            suspects = [
-                *select_suspects(self.suspects, key, selection, self.policies.rollout_policies),
-                *self._find_route_suspects(key),
-            ]
-            problems = add_causes(problems, suspects, selection.file)
+        problems = add_causes(problems, self.find_suspects(key, default), selection.file)
         file = revision_rollout.file if revision_rollout is not None else self.specs.file(key)
         route_warnings = (_locate_problem(warning, revision_rollout, file) for warning in merged.warnings)
         return replace(
@@ -333,6 +328,14 @@ class Source:
             problems=tuple(_locate_problem(problem, revision_rollout, file) for problem in problems),
             warnings=() if problems else (*route_warnings, *self._lint(merged, key)),
         )
+
+    def find_suspects(self, key: WorkloadKey, default: str | None = None) -> list[Suspect]:
+        """Return the suspects that the policy of an accepted spec may depend on."""
+        if not self.suspects:
+            return []
+        (selection,) = self._list_selections(key, default)
+        documents = select_suspects(self.suspects, key, selection, self.policies.rollout_policies)
+        return [*documents, *self._find_route_suspects(key)]
 
     def is_suspended(self, key: WorkloadKey, default: str | None = None) -> bool:
         """Return whether a legible `suspend: true` applies, even if the spec or the policy is broken."""

@@ -3,7 +3,7 @@
 import pytest
 
 from tests.onboarding.specs import AUTOSCALER, GRAPH, MODEL_ROUTE, MODEL_SERVER, http_route, serving
-from tests.reconcile.support.specs import policy
+from tests.reconcile.support.specs import policy, routed
 
 
 def propose(user, *manifests, options=()):
@@ -160,3 +160,11 @@ def test_parallel_canary_of_one_replica_announces_no_downtime(user):
     result = user("once")
     assert list(user.gates()) == ["all"]
     assert "NONE_READY" not in result.out + result.err
+
+
+def test_init_proposes_no_second_policy_beside_a_broken_one(user):
+    files = {"specs/chat.yaml": serving(), "specs/values.yaml": "retention: 7d\n"}
+    user.write(files | {"specs/own.yaml": routed() + "oops: ["})
+    result = user("init")
+    assert "POLICY_UNKNOWN" in result.out + result.err
+    assert "chat-rollout.yaml" not in result.out

@@ -68,7 +68,7 @@ class MergedPolicy:
     """The effective policy of one workload, and the origin of each field.
 
     `problems` mean that a referenced policy is missing or invalid, or that the documents conflict. A workload
-    then keeps the last valid policy that was stored for it, and `policy` is used only if it has none yet.
+    then keeps the last valid policy that was stored for it, and `policy` holds only the readable part.
     """
 
     policy: Policy

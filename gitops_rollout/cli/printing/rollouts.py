@@ -168,5 +168,7 @@ def show_policies(origins: Mapping[WorkloadKey, Iterable[FieldOrigin]]) -> None:
     """Print each value of the policies, and where it comes from."""
     for key, fields in origins.items():
         out.print(f"\n[bold]{workload_ref(key)}[/] policy")
+        if not fields:
+            out.print("  unknown until its errors are corrected")
         for field in fields:
             out.print(f"  {escape(field.label)}: {escape(field.value)}  [dim]({escape(field.origin)})[/]")

@@ -24,15 +24,18 @@ def simulate_rollout(
 ) -> SimulatedRollout | None:
     """Simulate one workload's rollout from the `before` spec and policy to the `after` ones.
 
-    Return None if the workload is new or deleted, or cannot be simulated.
+    Return None if the workload is new or deleted, has an unknown policy, or cannot be simulated.
     """
     if workload.old is None or workload.new is None:
         return None
+    policies = {BEFORE: before.policy(workload.key), AFTER: after.policy(workload.key)}
+    if policies[AFTER].problems:
+        return None
+    if policies[BEFORE].problems:
+        policies[BEFORE] = policies[AFTER]
     states: dict[tuple[str, int | None], SourceState] = {
-        (name, None): SourceState(
-            name, name, Desired(Presence.PRESENT, spec, side.policy(workload.key).policy)
-        )
-        for name, spec, side in ((BEFORE, workload.old, before), (AFTER, workload.new, after))
+        (name, None): SourceState(name, name, Desired(Presence.PRESENT, spec, policies[name].policy))
+        for name, spec in ((BEFORE, workload.old), (AFTER, workload.new))
     }
     refs = {BEFORE: BEFORE, AFTER: AFTER}
     try:

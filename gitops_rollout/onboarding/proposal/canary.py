@@ -78,12 +78,13 @@ class Canary:
 
 
 def has_policy(source: Source, key: WorkloadKey) -> bool:
-    """Return whether the source already has or names a policy for a workload."""
+    """Return whether the source already has or names a policy for a workload, even a broken one."""
     annotation = source.annotations.get(key, {}).get(POLICY_ANNOTATION)
     selection = PolicySelection(
         source.specs.file(key), source.policies.revision_rollouts.get(key), annotation
     )
-    return bool(annotation or select_documents(selection, source.policies.rollout_policies))
+    documents = select_documents(selection, source.policies.rollout_policies)
+    return bool(annotation or documents or source.find_suspects(key))
 
 
 def list_options(finder: RouteFinder, key: WorkloadKey, capabilities: Capabilities) -> list[Canary]:

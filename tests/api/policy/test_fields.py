@@ -8,7 +8,6 @@ import json
 
 import pytest
 
-from gitops_rollout.api.duration import DURATION_PATTERN
 from gitops_rollout.api.policy.fields import Weaker
 from gitops_rollout.api.policy.merge import merge_documents
 from gitops_rollout.api.policy.parsing import read_rollout
@@ -19,36 +18,9 @@ from gitops_rollout.api.policy.policy import (
     Policy,
     PolicyFields,
 )
-from gitops_rollout.api.policy.schema import RolloutModel, TimeoutsModel
+from gitops_rollout.api.policy.schema import TimeoutsModel
 from gitops_rollout.api.policy.weakening import find_weakenings
-
-PROPERTIES = RolloutModel.model_json_schema()["properties"]
-NOT_MERGED = {"workload", "policyRef", "route", "gateway", "adopt"}
-EXAMPLES = {
-    "steps": [["50%", "100%"]],
-    "checks": [["errors"]],
-    "capacity": [{"maxSurge": 1}, {"maxUnavailable": 1}],
-    "timeouts": [{name: "7m"} for name in TimeoutsModel.model_json_schema()["properties"]],
-    "windows": [[{"cron": "0 9 * * *", "duration": "8h", "tz": "UTC"}]],
-    "releaseGroups": [[{"name": "workers", "components": ["prefill", "decode"]}]],
-    "compatibility": [[{"edge": ["prefill", "decode"], "contract": "nixl"}]],
-    "routerPolicy": [{"mode": "ManagementAPI", "port": 9000, "auth": {"tokenFile": "token"}}],
-}
-
-
-def values_of(name):
-    match PROPERTIES[name]["anyOf"][0]:
-        case {"enum": choices}:
-            return choices
-        case {"const": choice}:
-            return [choice]
-        case {"type": "boolean"}:
-            return [False, True]
-        case {"type": "integer", "minimum": least}:
-            return [least, least + 1]
-        case {"pattern": pattern} if pattern == DURATION_PATTERN:
-            return ["0s", "7m"]
-    return EXAMPLES[name]
+from tests.api.policy.field_values import EXAMPLES, NOT_MERGED, PROPERTIES, values_of
 
 
 def merged(**spec):

@@ -48,4 +48,5 @@ def _publishes_count(source: Source, key: WorkloadKey, default_policy: str | Non
         source.specs.file(key), rollout, annotation, default_policy, source.defaults_to_cluster_proof
     )
     merged = merge_policy(selection, source.policies.rollout_policies)
-    return not merged.problems and merged.policy.replicas_from is ReplicasFrom.SOURCE
+    is_known = not merged.problems and not source.find_suspects(key, default_policy)
+    return is_known and merged.policy.replicas_from is ReplicasFrom.SOURCE
