@@ -110,6 +110,25 @@ def check_requests_finished(result: Sequence[Series], replicas: int, since: date
     return Finding(Answer.YES, f"no request is in flight in {reporting}", idle_since)
 
 
+def count_pods(result: Sequence[Series], since: datetime) -> int:
+    """Count the pods that were scraped after `since`."""
+    return len(
+        {_pod_of(series) for series in result if any(time > since.timestamp() for time, _ in series.samples)}
+    )
+
+
+def are_frontends_unused(result: Sequence[Series]) -> bool:
+    """Return whether the series are those of Dynamo frontends that never had a request."""
+    return {series.labels.get("__name__") for series in result} == {_FRONTEND_UP}
+
+
+def count_finished(result: Sequence[Series]) -> float:
+    """Return the fall of the requests in flight from the first scrape to the last."""
+    return sum(
+        series.samples[0][1] - series.samples[-1][1] for series in _select_gauges(result) if series.samples
+    )
+
+
 def count_in_flight(result: Sequence[Series]) -> float | None:
     """Sum the latest value of each series; None if there is no series."""
     gauges = _select_gauges(result)

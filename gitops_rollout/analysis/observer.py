@@ -8,15 +8,23 @@ The policy's `proof` says who verifies a step: the service, by reading the clust
 who merges the gate (`Manual`).
 """
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field, replace
 from datetime import datetime, timedelta
 
+from gitops_rollout.analysis.arrivals import (
+    check_arrivals_stopped,
+    count_gauge_rises,
+    engine_counter_selectors,
+)
 from gitops_rollout.analysis.evaluate import evaluate_check
 from gitops_rollout.analysis.in_flight_query import (
+    are_frontends_unused,
     check_requests_finished,
+    count_finished,
     count_in_flight,
+    count_pods,
     in_flight_selectors,
 )
 from gitops_rollout.analysis.preset_check import SHORT_WINDOW
@@ -32,6 +40,7 @@ from gitops_rollout.errors import MetricsUnavailable, NoAnswer
 from gitops_rollout.kinds.registry import list_exporters
 from gitops_rollout.ports import Metrics, Series
 from gitops_rollout.rollout.phases.due_gate import awaited_drain
+from gitops_rollout.rollout.state.clocks import traffic_changed
 from gitops_rollout.rollout.state.facts import Answer, Fact, FactType, Finding, Observation, PodState
 from gitops_rollout.rollout.state.inputs import PlanInput, PublishedState
 from gitops_rollout.rollout.state.metric_subjects import subject_of
@@ -42,6 +51,8 @@ from gitops_rollout.rollout.state.timestamps import parse_timestamp
 from gitops_rollout.rollout.traffic import routing
 from gitops_rollout.rollout.transitions import soak_facts
 
+_MIN_LOOKBACK = 600
+"""The seconds of samples that a drain is judged by, unless `timeouts.drain` is longer."""
 _NO_PROMETHEUS_MESSAGE = (
     "checks cannot run, so the rollout waits: name a Prometheus under `metrics` in the settings"
 )
@@ -105,7 +116,7 @@ class MetricsObserver:
         return results
 
     def add_drain_status(self, inputs: PlanInput, published: PublishedState) -> PlanInput:
-        """Add to the plan input whether the requests to a draining revision have finished.
+        """Add to the plan input whether the requests to a draining revision have stopped and finished.
 
         Only samples from after the revision stopped receiving traffic count. Under Cluster proof that time
         comes from the live route. Under Manual proof it is the time of our commit, and the count is shown to
@@ -115,49 +126,86 @@ class MetricsObserver:
         observation = inputs.observation
         kind = inputs.kind.under(published.file.state.strategy)
         fact = awaited_drain(kind, published.history, state) if self.metrics is not None else None
-        if (
-            fact is None
-            or published.history.get(fact.subject) is None
-            or observation.answer_to(fact) is Answer.YES
-        ):
+        if fact is None or published.history.get(fact.subject) is None:
             return inputs
-        cluster_proof = state.accepted.parsed_policy.proof is Proof.CLUSTER
+        policy = state.accepted.parsed_policy
+        cluster_proof = policy.proof is Proof.CLUSTER
         default_since = "" if cluster_proof else state.since.changed
         since = observation.findings[fact].since if fact in observation.findings else default_since
-        if not since:
-            return inputs  # the cluster does not show yet that its traffic has stopped
+        # Gateways need `timeouts.settle` to apply the change, and may send new requests until then.
+        settled = parse_timestamp(since or traffic_changed(state)) + timedelta(seconds=policy.timeouts.settle)
         subject = subject_of(inputs.key, published.history, state, fact.subject, kind)
         # Under Manual proof the number of pods is unknown, so one is enough.
         replicas = _pods_that_must_report(inputs, published, subject) if cluster_proof else 1
-        # Gateways need `timeouts.settle` to apply the change, and may send new requests until then.
-        settled = parse_timestamp(since) + timedelta(seconds=state.accepted.parsed_policy.timeouts.settle)
-        series = self._in_flight(in_flight_selectors(subject, settled, inputs.now), settled, inputs.now)
-        finding, count = check_requests_finished(series, replicas, settled), count_in_flight(series)
-        # Busy engines count in any case, because they also see requests that bypass the route.
-        if finding.answer is not Answer.NO:
-            query = router_in_flight_selector(inputs.key.namespace, state, fact.subject, settled, inputs.now)
-            if series := self._in_flight([query] if query else [], settled, inputs.now):
-                finding, count = check_router_idle(series, settled), count_in_flight(series)
+        try:
+            finding, count = self._measure_drain(published, subject, replicas, settled, inputs.now)
+        except MetricsUnavailable as error:  # the other queries alone could look idle
+            self._record_failure(f"Prometheus: {error}")
+            finding = Finding(Answer.UNKNOWN, "its requests cannot be counted")
+            count = None
+        # Before the route is in effect, and after the drain time, only arrivals change the cluster's finding.
+        if not finding.has_arrivals and (not since or observation.answer_to(fact) is Answer.YES):
+            return inputs
         if count is not None:
             inputs = replace(inputs, observation=replace(observation, in_flight={fact.subject: count}))
-        if count is None and inputs.now > settled and _runs_no_server(observation, fact.subject):
+        if not count and since and inputs.now > settled and _runs_no_server(observation, fact.subject):
             finding = Finding(Answer.YES, "none of its pods runs a server", since)
-        # Without a count, keep the cluster's finding, which goes by the drain timeout.
+        # Without evidence, keep the cluster's finding, which goes by the drain timeout.
         return (
             inputs
             if finding.answer is Answer.UNKNOWN and cluster_proof
             else _with_findings(inputs, {fact: finding})
         )
 
-    def _in_flight(self, queries: Sequence[str], since: datetime, now: datetime) -> tuple[Series, ...]:
-        """Return the series of all queries, or none if one fails: a part could look idle."""
-        if self.metrics is None or self._outage or now <= since:
-            return ()
-        try:
-            return tuple(series for query in queries for series in self.metrics.samples(query, now))
-        except MetricsUnavailable as error:
-            self._record_failure(f"Prometheus: {error}")
-            return ()
+    def _measure_drain(
+        self,
+        published: PublishedState,
+        subject: QuerySubject,
+        replicas: int,
+        settled: datetime,
+        now: datetime,
+    ) -> tuple[Finding, float | None]:
+        """Return whether a revision is drained, and its requests in flight. Raises MetricsUnavailable."""
+        state = published.file.state
+        drain = state.accepted.parsed_policy.timeouts.drain
+        lookback = max(drain, _MIN_LOOKBACK)
+        since = max(settled, now - timedelta(seconds=lookback))
+
+        def read(*queries: str) -> list[Series]:
+            if self.metrics is None or self._outage or now <= since:
+                return []
+            return [series for query in queries if query for series in self.metrics.samples(query, now)]
+
+        engine_gauges = read(*in_flight_selectors(subject, since, now))
+        router_gauges = read(
+            router_in_flight_selector(subject.namespace, state, subject.revision, since, now)
+        )
+        engines_idle = check_requests_finished(engine_gauges, replicas, since)
+        # Busy engines count in any case, because they also see requests that bypass the route.
+        uses_router = bool(router_gauges) and engines_idle.answer is not Answer.NO
+        idle = check_router_idle(router_gauges, since) if uses_router else engines_idle
+        count = count_in_flight(router_gauges if uses_router else engine_gauges)
+
+        window = f"[{2 * lookback}s]"
+        selectors = engine_counter_selectors(subject, published.history[subject.revision].text)
+        engine_counters = read(*(selector + window for selector in selectors))
+        backend = subject.backend
+        router_counters = read(f"{backend.name}{{{backend.matchers}}}{window}") if backend else []
+        counters = [*engine_counters, *router_counters, *map(count_gauge_rises, router_gauges)]
+        finished = max(count_finished(engine_gauges), count_finished(router_gauges))
+        stopped = check_arrivals_stopped(counters, since, now, drain, finished)
+        if stopped.has_arrivals:
+            return stopped, count
+        all_report = engines_idle.answer is Answer.YES
+        if idle.answer is not Answer.YES or (all_report and are_frontends_unused(engine_gauges)):
+            return idle, count
+        # Some engines create a counter at their first request, so a pod that reports gauges may have none.
+        needed = 1 if all_report else replicas
+        if not count_pods(router_counters, since) and not 0 < needed <= count_pods(engine_counters, since):
+            return Finding(
+                Answer.UNKNOWN, f"{idle.description}, but no counter shows that none arrives"
+            ), count
+        return (idle if stopped.answer is Answer.YES else stopped), count
 
     def _check_result(self, key: WorkloadKey, check: Check, step: StepChecks) -> Finding:
         soak, deadline = step.soak, step.deadline

@@ -1,7 +1,7 @@
 """Count a draining revision's requests by the gauge that Kthena's router keeps for each ModelServer.
 
-It needs no metrics from the engines, and includes a response that is still being streamed. A router exports
-the gauge from its first request to the ModelServer.
+It includes a response that is still being streamed. A router exports the gauge from its first request to the
+ModelServer.
 """
 
 from collections.abc import Sequence

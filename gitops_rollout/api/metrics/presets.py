@@ -166,6 +166,13 @@ _ITL = {
 
 REQUESTS: Mapping[Engine, Counter] = {engine: buckets.where('le="+Inf"') for engine, buckets in _TTFT.items()}
 """The counter of requests that received a first token, by engine."""
+REQUEST_COUNTERS: Mapping[Engine, tuple[Counter, ...]] = {
+    Engine.VLLM: (_VLLM, REQUESTS[Engine.VLLM]),
+    Engine.SGLANG: (_sglang("num_requests_total"), REQUESTS[Engine.SGLANG]),
+    Engine.TRTLLM: (_TRTLLM,),
+    Engine.DYNAMO: (_DYNAMO, _counter("dynamo_frontend_requests_started_total")),
+}
+"""The counters that inference requests raise, but scrapes and ordinary health checks do not."""
 
 COUNTERS: Mapping[tuple[Preset, Engine], Mapping[CounterRole, Counter]] = {
     **{(Preset.ERRORS, engine): parts for engine, parts in _ERRORS.items()},

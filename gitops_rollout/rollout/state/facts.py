@@ -99,6 +99,8 @@ class Finding:
     """Whether an undecided metric check only needs more time. Otherwise it lacks data."""
     has_timed_out: bool = field(default=False, compare=False)
     """Whether an undecided metric check has had all the time that it gets, while Prometheus worked."""
+    has_arrivals: bool = False
+    """Whether new requests are seen to reach a draining revision. No deadline may then end its drain."""
 
     def __str__(self) -> str:
         since = f", since {self.since}" if self.since else ""
