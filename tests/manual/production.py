@@ -25,6 +25,7 @@ from tests.cluster.rollouts.test_parallel import KthenaPlayers
 from tests.forge.support.testbed import MEL, eventually
 from tests.journeys.exporter import Exporter
 from tests.manual.clusters import define_monitoring, own_cluster
+from tests.manual.pod import emulate_pod, env_command
 from tests.servers import prometheus
 from tests.servers.api_server import wait_until
 from tests.servers.crds import GATEWAYS, ROUTES, install_crds
@@ -40,6 +41,14 @@ ACCOUNT = "production-service"
 """Not the page's name for it, because the test of the forge guide creates that one on the same server."""
 WORKLOADS = "/apis/workload.serving.volcano.sh/v1alpha1"
 BAD = "vllm/vllm-openai:v0.12.0"
+SET_UP = (
+    "1. Build the image",
+    "2. Write the installation",
+    "3. Hand over the running workloads",
+    "4. Protect the output branch",
+    "5. Install and check",
+)
+EXEC = "kubectl --context production -n gitops-rollout exec deploy/gitops-rollout --"
 _PASS = timedelta(minutes=6)
 _NUMBERS = itertools.count(1)
 
@@ -69,6 +78,8 @@ class Controllers:
 
 
 class Production:
+    has_broken_files = False
+
     def __init__(self, guide, gitea, tool, controllers, metrics_url):
         self.guide, self.gitea, self.tool, self.controllers = guide, gitea, tool, controllers
         self.server, self.exporter = tool.objects.server, Exporter(metrics_url)
@@ -186,7 +197,10 @@ class Production:
         """Run passes on a fast clock, and review and merge each pull request. Yield each with `chat`."""
         synced = None
         for _ in range(60):
-            head = self.gitea.ask(MEL, "GET", f"/repos/{self.repository}/branches/rollouts")["commit"]["id"]
+            branches = self.gitea.ask(MEL, "GET", f"/repos/{self.repository}/branches")
+            head = next(
+                (branch["commit"]["id"] for branch in branches if branch["name"] == "rollouts"), synced
+            )
             if head != synced:
                 self._sync(head)
                 self.controllers.reconcile()
@@ -197,7 +211,7 @@ class Production:
             chat = _find_chat(report) or _find_chat(self._read_status())
             status = status_of(chat)
             print(f"{datetime.now(UTC):%X} {status.reason}: {status.message}")
-            assert not report.refused, report
+            assert self.has_broken_files or not report.refused, report
             yield report, chat
             self._merge_pull_requests()
         raise AssertionError("the passes come to no end")
@@ -236,12 +250,12 @@ class Production:
         self.tool.refresh()
         wait_until(is_applied)
 
-    def serve_requests(self):
-        """Advance the clock. The pods that the live route reaches serve requests meanwhile."""
+    def find_routed(self, pods):
+        """Return the UIDs of the pods that the live routes reach."""
         selectors = {
             value["metadata"]["name"]: value["spec"]["selector"] for value in self.list("/api/v1", "services")
         }
-        pods, routed = self.list("/api/v1", "pods"), set()
+        routed = set()
         for route in self.list(GATEWAY, "httproutes"):
             for backend in route["spec"]["rules"][-1]["backendRefs"]:
                 if backend["weight"]:
@@ -251,6 +265,12 @@ class Production:
                     }
                     assert behind, f"the route sends requests to {backend['name']}, which has no pod"
                     routed |= behind
+        return routed
+
+    def serve_requests(self):
+        """Advance the clock. The pods that the live route reaches serve requests meanwhile."""
+        pods = self.list("/api/v1", "pods")
+        routed = self.find_routed(pods)
 
         def behaviour(pod):
             if pod["metadata"]["uid"] not in routed:
@@ -279,6 +299,16 @@ class Production:
             time.sleep(0.5)
             return False
         return True
+
+
+def install(guide, production, folder):
+    """Run the commands up to `doctor`. Return the variables of the service's pod."""
+    guide.run(until="adopt --take")
+    production.tool.resync()  # the old owner sees the policies
+    guide.run(until="exec deploy")
+    variables = emulate_pod(guide, production.server, folder / "pod")
+    guide.replace(EXEC, env_command(variables))
+    return variables
 
 
 def _list(server, api, plural):

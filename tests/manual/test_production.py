@@ -13,21 +13,12 @@ from itertools import islice
 import pytest
 
 from tests.manual.guide import DOCS, follows, read_commands
-from tests.manual.pod import emulate_pod, env_command
-from tests.manual.production import BAD, WORKLOADS, open_production
+from tests.manual.production import BAD, SET_UP, WORKLOADS, install, open_production
 from tests.servers.gateways import GATEWAY
 from tests.servers.sync_tools import real_controllers
 
 pytestmark = [pytest.mark.real, pytest.mark.slow]
 OLD, GOOD = "vllm/vllm-openai:v0.10.2", "vllm/vllm-openai:v0.11.0"
-SET_UP = (
-    "1. Build the image",
-    "2. Write the installation",
-    "3. Hand over the running workloads",
-    "4. Protect the output branch",
-    "5. Install and check",
-)
-EXEC = "kubectl --context production -n gitops-rollout exec deploy/gitops-rollout --"
 WORKLOAD = """\
 apiVersion: workload.serving.volcano.sh/v1alpha1
 kind: ModelServing
@@ -89,16 +80,6 @@ def production(request, guide, populated, tmp_path):
             {**workload("chat", OLD), **workload("coder", OLD), "models/shared.yaml": SHARED}
         )
         yield opened
-
-
-def install(guide, production, folder):
-    """Run the commands up to `doctor`. Return the variables of the service's pod."""
-    guide.run(until="adopt --take")
-    production.tool.resync()  # the old owner sees the policies
-    guide.run(until="exec deploy")
-    variables = emulate_pod(guide, production.server, folder / "pod")
-    guide.replace(EXEC, env_command(variables))
-    return variables
 
 
 def test_the_set_up_has_at_most_eight_commands():

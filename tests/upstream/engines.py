@@ -28,6 +28,7 @@ class Engines:
     metrics: str = "vllm:num_requests_waiting 0\n"
     """The text that every engine serves at /metrics."""
     served: list[Served] = field(default_factory=list)
+    models: tuple[str, ...] = ()
 
     @contextmanager
     def __call__(self, pod: Any, address: str) -> Iterator[None]:
@@ -54,7 +55,7 @@ class Engines:
             )
 
         async def list_models(_: web.Request) -> web.Response:
-            return web.json_response({"data": []})
+            return web.json_response({"data": [{"id": model} for model in self.models]})
 
         async def export(_: web.Request) -> web.Response:
             return web.Response(text=self.metrics)
