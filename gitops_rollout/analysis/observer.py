@@ -143,6 +143,8 @@ class MetricsObserver:
             self._record_failure(f"Prometheus: {error}")
             finding = Finding(Answer.UNKNOWN, "its requests cannot be counted")
             count = None
+        if finding.has_arrivals and fact.subject == state.stable and state.published.traffic_percent < 100:
+            return inputs  # stable is meant to get them: only some replicas are leaving
         # Before the route is in effect, and after the drain time, only arrivals change the cluster's finding.
         if not finding.has_arrivals and (not since or observation.answer_to(fact) is Answer.YES):
             return inputs

@@ -30,7 +30,9 @@ from gitops_rollout.rollout.plan import Plan
 from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.strategies import graphs
 from gitops_rollout.rollout.strategies.traits import strategy_traits
-from gitops_rollout.source.parsed_source import ObjectKey
+from gitops_rollout.rollout.traffic.routing import wanted_route
+from gitops_rollout.source.parsed_source import ObjectKey, Source, route_key
+from gitops_rollout.traffic.kthena.objects import MODEL_SERVER
 
 _LIVE_KINDS = tuple(
     dict.fromkeys(
@@ -86,7 +88,7 @@ def check_senders(
     live, unreadable = _read_live_objects(observer, key.namespace) if observer and reads_cluster else ({}, [])
     # An object that left the source stays published only for as long as stable needs it.
     leaving = () if source.partly_unreadable else snapshot.passthrough.removed.values()
-    ignored = selectors.replaced_objects(source, key) | {removal.key for removal in leaving}
+    ignored = _replaced_objects(source, key, state) | {removal.key for removal in leaving}
     senders += [
         selectors.read_sender(found, live[found]) for found in live if found.kind in selectors.SENDING_KINDS
     ]
@@ -106,6 +108,20 @@ def check_senders(
     ):
         by_key.setdefault(stranded.sender.key, stranded)
     return SenderCheck(tuple(by_key.values()), reads_cluster, tuple(unreadable), stale)
+
+
+def _replaced_objects(source: Source, key: WorkloadKey, state: State) -> frozenset[ObjectKey]:
+    """Return the objects that the generated ones replace. The accepted policy stands in for a refused one."""
+    route = wanted_route(state)
+    declared = selectors.replaced_objects(source, key)
+    if route is None or not route.replaces:
+        return declared
+    replaced = route_key(key.namespace, route.route_kind, route.replaces)
+    if route.model_routing is None:
+        return declared | {replaced}
+    server = ObjectKey(key.namespace, replaced.group, MODEL_SERVER, route.model_routing.server_name)
+    is_shared = len(source.passthrough.router_objects.routes_to((key.namespace, server.name))) > 1
+    return declared | ({replaced} if is_shared else {replaced, server})
 
 
 def _find_stale_selectors(
@@ -131,7 +147,7 @@ def warn_of_abandoned_senders(
     stable, candidate = plan.history.get(state.stable), plan.history.get(state.candidate)
     if stable is None or candidate is None or candidate.id == state.offered:
         return
-    ignored = selectors.replaced_objects(snapshot.source, key)
+    ignored = _replaced_objects(snapshot.source, key, state)
     read = _read_output_senders if snapshot.source.repository_error else _read_published_senders
     senders = (sender for sender in read(snapshot, key.namespace) if sender.key not in ignored)
     before, after = (_predict_pods(kind, key, state, revision) for revision in (candidate, stable))

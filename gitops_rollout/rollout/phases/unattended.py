@@ -7,8 +7,10 @@ them. A rollout moves forward by itself only if
 2. its approval still stands, and
 3. the previous change was observed or confirmed. A deadline confirms nothing.
 
-A return to stable is exempt, because it is needed most when other things are broken. The soak, the calendar
-and the facts of a gate apply with or without a merge, so `timing` and `advance` check those.
+An abort is needed most when other things are broken, so only requests that still reach the candidate hold it.
+A rollback to a former stable revision needs only the third condition.
+
+The soak, the calendar and the facts of a gate apply with or without a merge: see `timing` and `advance`.
 """
 
 from dataclasses import dataclass
@@ -27,7 +29,7 @@ from gitops_rollout.rollout.state.inputs import CommandKind, PlanInput, Presence
 from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.strategies import graphs
 from gitops_rollout.rollout.strategies.traits import strategy_traits
-from gitops_rollout.rollout.traffic import model_servers, routing
+from gitops_rollout.rollout.traffic import draining, model_servers, routing
 from gitops_rollout.rollout.transitions import NEEDS_APPROVAL, Transition, classify_gate
 
 SOURCE_UNREADABLE = Hold(HoldKind.SOURCE_UNREADABLE, "the source, which is unreadable now")
@@ -76,13 +78,14 @@ def decide_unattended(inputs: PlanInput, builder: PlanBuilder, gate: Gate | None
         return UnattendedDecision()
     state = builder.state
     authorities = _find_authorities(inputs, builder, gate)
-    if not _moves_forward(state, gate):
-        return UnattendedDecision(authorities)
-    if gates.targets_former_stable(state):
-        # A rollback needs no source, but unlike an abort it has started pods that may not serve yet.
-        if authorities and _is_target_unconfirmed(inputs, builder, gate):
-            observed = authorities & {Authority.OBSERVATION}
-            return UnattendedDecision(observed, objection=None if observed else _TARGET_UNCONFIRMED)
+    if gate.step == gates.DRAINED and (fact := draining.find_endless_drain(inputs, builder)):
+        message = f"{fact.subject}: {inputs.observation.findings[fact]}. To stop them anyway, merge the gate"
+        return UnattendedDecision(objection=Problem(code="CLEANUP_HELD", message=message))
+    is_forward = _moves_forward(state, gate)
+    if is_forward and authorities and _is_target_unconfirmed(inputs, builder, gate):
+        observed = authorities & {Authority.OBSERVATION}
+        return UnattendedDecision(observed, objection=None if observed else _TARGET_UNCONFIRMED)
+    if not is_forward or gates.targets_former_stable(state):
         return UnattendedDecision(authorities)
     # A change of the router policy cannot be merged, and moves neither pods nor traffic.
     if state.needs_new_approval and gate.step not in gates.POLICY_CHANGES:
@@ -185,7 +188,8 @@ def _find_unaccepted_input(inputs: PlanInput, builder: PlanBuilder) -> Hold | No
             return _hold_for(HoldKind.SPEC_REFUSED, "its spec, which is missing or unreadable", problems)
         case Presence.PRESENT if desired.policy is None:
             return _hold_for(HoldKind.POLICY_UNREADABLE, "its policy, which is unknown", desired.problems)
-        case Presence.PRESENT if not problems:
+        # A file in the place of the route refuses nothing, and `advance` suppresses the gates itself.
+        case Presence.PRESENT if not problems or (desired.route_obstructed and problems == desired.problems):
             return None
         case _:
             return _hold_for(HoldKind.SPEC_REFUSED, "its spec, which is refused", problems)

@@ -10,7 +10,8 @@ never depends on an approval. `since.drain` holds the start of the current wait,
 the first. That one has no deadline if a newer revision is the only reason to leave (`State.is_superseded`).
 
 A deadline stands in for missing knowledge, and does not override what the cluster shows: it neither removes
-pods while the live route is not the published one, nor sends traffic to a stable without ready pods.
+pods while the live route is not the published one or requests still arrive, nor sends traffic to a stable
+without ready pods.
 """
 
 from dataclasses import replace
@@ -18,6 +19,7 @@ from datetime import datetime, timedelta
 
 from gitops_rollout.rollout.routers import router_policy
 from gitops_rollout.rollout.state.builder import PlanBuilder
+from gitops_rollout.rollout.state.clocks import traffic_changed
 from gitops_rollout.rollout.state.facts import Answer, Fact, FactType
 from gitops_rollout.rollout.state.inputs import PlanInput
 from gitops_rollout.rollout.state.timestamps import format_timestamp, parse_timestamp
@@ -127,6 +129,15 @@ def is_overdue(inputs: PlanInput, builder: PlanBuilder) -> bool:
     return not timedelta() <= drained_for < timedelta(seconds=builder.policy.timeouts.drain)
 
 
+def find_endless_drain(inputs: PlanInput, builder: PlanBuilder) -> Fact | None:
+    """Return the Drained fact of a revision that still gets new requests after `timeouts.drain`."""
+    state = builder.state
+    began = parse_timestamp(state.since.drain or traffic_changed(state))
+    if inputs.now < began + timedelta(seconds=builder.policy.timeouts.drain):
+        return None
+    return next((fact for fact, found in inputs.observation.findings.items() if found.has_arrivals), None)
+
+
 def is_held_by_cluster(inputs: PlanInput, builder: PlanBuilder) -> bool:
     """Return whether the cluster has kept a wait from ending at its deadline, for `timeouts.rollback`."""
     since = builder.state.since
@@ -162,6 +173,8 @@ def _wait_for_drain(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
     # This is recorded, so that a later pass which cannot read the cluster does not remove them either.
     if live is not None and not live.is_current and deadline is not None and deadline <= inputs.now:
         return builder.with_state(since=replace(since, unsynced=format_timestamp(inputs.now)))
+    if find_endless_drain(inputs, builder):
+        return builder
     # A router binding must be removed first, in a separate commit.
     if not is_overdue(inputs, builder) or router_policy.must_unbind_candidate(builder.state):
         return builder

@@ -10,7 +10,7 @@ from gitops_rollout.api.policy.policy import Cleanup, GateMode, Proof
 from gitops_rollout.api.policy.strategy import Capacity
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.output.published_state import catch_up_with_cluster
-from gitops_rollout.rollout.state.facts import Fact, FactType
+from gitops_rollout.rollout.state.facts import Answer, Fact, FactType, Finding, Observation
 from gitops_rollout.rollout.state.gate import is_automatic
 from gitops_rollout.rollout.state.inputs import Command, CommandKind, Presence
 from tests.rollout.support import graphs, observed
@@ -192,3 +192,28 @@ def test_newer_revision_leaves_the_traffic_off_a_stable_that_is_down():
     stage.yes = frozenset({Fact(FactType.GONE, stage.state.stable)})
     wait(stage.source(graph(THIRD)))
     assert (stage.state.published.header, "WAITING_FOR_ROLLOUT" in stage.codes) == (True, True)
+
+
+@pytest.mark.parametrize("ending", ["merge", "silence"])
+@pytest.mark.parametrize("leaving", [OLD, NEW], ids=["rollout", "abort"])
+@pytest.mark.parametrize("mode", ["Once", "Deadline"])
+def test_pods_that_still_get_requests_outlast_the_deadline(mode, leaving, ending):
+    stage = started(mode)
+    while stage.state.published.weight != 100:
+        assert tick(stage)
+    fact = Fact(FactType.DRAINED, stage.revision_of(leaving))
+    arriving = Finding(Answer.NO, has_arrivals=True)
+
+    def plan_input(command=None):
+        inputs = type(stage).plan_input(stage, command)
+        answers = {**inputs.observation.answers, fact: Answer.NO}
+        return replace(inputs, observation=Observation(answers, findings={fact: arriving}))
+
+    stage.plan_input = plan_input
+    if leaving == NEW:
+        stage.run_command(Command.ABORT)
+    assert wait(stage).sizes[leaving]["Decode"]
+    assert (stage.gate.step, "CLEANUP_HELD" in stage.codes) == ("drained", True)
+    if ending == "merge":
+        assert stage.merge().sizes[leaving]["Decode"] == 0
+    assert leaving not in wait(override(stage)).sizes

@@ -39,7 +39,7 @@ from gitops_rollout.rollout.state.ready_replicas import ready_units
 from gitops_rollout.rollout.state.timestamps import parse_timestamp
 from gitops_rollout.rollout.strategies.live_ordinals import count_renumbered
 from gitops_rollout.rollout.strategies.registry import strategy_of
-from gitops_rollout.rollout.traffic import pool_lifecycle, routing, stable_capacity
+from gitops_rollout.rollout.traffic import draining, pool_lifecycle, routing, stable_capacity
 
 
 def act_on_observation(inputs: PublishedPlanInput, builder: PlanBuilder) -> PlanBuilder:
@@ -202,6 +202,8 @@ def _overdue_facts(inputs: PlanInput, builder: PlanBuilder, gate: Gate | None) -
 def _missing_transition_facts(inputs: PlanInput, builder: PlanBuilder, gate: Gate) -> tuple[Fact, ...]:
     """Return the facts that the gate's transition requires and that are neither observed nor waived."""
     waived = {_waived_stable_fact(inputs, builder, gate), *stuck_rollback.waived_facts(inputs, builder, gate)}
+    if gate.step == gates.DRAINED:  # the gate then opens, so that a person can end the drain
+        waived.add(draining.find_endless_drain(inputs, builder))
     return tuple(
         fact
         for fact in inputs.observation.missing(transitions.required_facts(builder.state, gate))
