@@ -80,12 +80,14 @@ class DesiredState:
             return Desired(Presence.UNSEEN)
         if key in source.specs:
             merged_policy = self._policy_of(key)
+            suspects = source.find_suspects(key, self.pipeline.default_policy)
             return Desired(
                 Presence.PRESENT,
                 source.specs[key],
                 None if merged_policy.problems else merged_policy.policy,
                 merged_policy.problems,
                 freezes=source.policies.freezes,
+                broken_files=tuple(suspect.cause.file for suspect in suspects),
                 other_dynamo_namespaces=self.discovery_scopes
                 if merged_policy.problems or is_parallel(merged_policy.policy.strategy)
                 else frozenset(),

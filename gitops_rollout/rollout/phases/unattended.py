@@ -179,24 +179,22 @@ def _find_unaccepted_input(inputs: PlanInput, builder: PlanBuilder) -> Hold | No
     """Return a hold unless the current spec and policy are accepted. Either may be an attempt to stop."""
     desired = inputs.desired
     problems = builder.problems or desired.problems
+    kind = HoldKind.SPEC_REFUSED
     match desired.presence:
         case Presence.UNSEEN:
             return SOURCE_UNREADABLE
         case Presence.ABSENT if builder.state.withdraw is not None:
             return None
         case Presence.ABSENT | Presence.HELD:
-            return _hold_for(HoldKind.SPEC_REFUSED, "its spec, which is missing or unreadable", problems)
+            awaited = "its spec, which is missing or unreadable"
         case Presence.PRESENT if desired.policy is None:
-            return _hold_for(HoldKind.POLICY_UNREADABLE, "its policy, which is unknown", desired.problems)
+            kind = HoldKind.POLICY_UNREADABLE
+            awaited = "its policy, which is unknown"
         # A file in the place of the route refuses nothing, and `advance` suppresses the gates itself.
         case Presence.PRESENT if not problems or (desired.route_obstructed and problems == desired.problems):
             return None
         case _:
-            return _hold_for(HoldKind.SPEC_REFUSED, "its spec, which is refused", problems)
-
-
-def _hold_for(kind: HoldKind, awaited: str, problems: tuple[Problem, ...]) -> Hold:
-    files = tuple(dict.fromkeys(problem.file for problem in problems if problem.file))
+            awaited = "its spec, which is refused"
+    files = sorted({*(desired.broken_files or (problem.file for problem in problems))} - {""})
     remedy = f"fix {first_few(files)}" if files else "fix or restore it in the source"
-    cause = f" ({problems[0].code})" if problems else ""
-    return Hold(kind, f"{awaited}{cause}: {remedy}", files, remedy=remedy)
+    return Hold(kind, f"{awaited}: {remedy}", tuple(files), remedy=remedy)

@@ -129,6 +129,8 @@ class Desired:
     """The reasons to wait that the planner cannot see by itself, such as the queue or a dry run."""
     suspended: bool = False
     """Whether a readable policy says `suspend: true`. It counts even if `spec` or `policy` is unknown."""
+    broken_files: tuple[str, ...] = ()
+    """The files that may hold a part of the policy, but were unreadable or refused."""
 
     @property
     def all_holds(self) -> tuple[Hold, ...]:

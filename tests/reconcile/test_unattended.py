@@ -1,0 +1,77 @@
+"""A rollout without a cluster meets mistakes in the source, and tells people why it holds."""
+
+import pytest
+
+from gitops_rollout.forge.results.wording import describe_obstacle
+from gitops_rollout.report.workload_status import status_of
+from gitops_rollout.rollout.state.inputs import Command, CommandKind
+from gitops_rollout.service.metrics.workload_metrics import workload_metrics_of
+from tests import gitrepo
+from tests.traffic.kthena.files import EXAMPLE, NEW, OLD
+
+POLICY = EXAMPLE["rollout.yaml"].partition("  steps:")[0] + "  cleanup: Deadline\n"
+SPEC = EXAMPLE["chat.yaml"].replace(OLD, NEW)
+
+
+def commit(world, files):
+    world.commit({f"specs/{name}": text for name, text in files.items()})
+
+
+def wait(world):
+    """Let several deadlines pass, and return the workload's last report."""
+    reports = []
+    for _ in range(4):
+        world.later(minutes=11)
+        reports += world.poll().workloads
+    return reports[-1]
+
+
+def give_all_traffic(world):
+    for files in ({**EXAMPLE, "rollout.yaml": POLICY}, {"chat.yaml": SPEC}):
+        commit(world, files)
+        world.settle()
+        while world.gates():
+            world.merge()
+            world.settle()
+
+
+@pytest.mark.parametrize(
+    ("file", "text"),
+    [
+        ("rollout.yaml", POLICY + "  suspended: true\n"),
+        ("rollout.yaml", POLICY + "  steps: [\n"),
+        ("chat.yaml", EXAMPLE["chat.yaml"] + "  replica: 4\n"),
+        ("chat.yaml", SPEC + "  replicas: [\n"),
+    ],
+    ids=["refused-policy", "broken-policy", "refused-revert", "broken-spec"],
+)
+def test_stable_keeps_its_pods_until_the_named_file_is_fixed(world, file, text):
+    give_all_traffic(world)
+    head = world.head()
+    commit(world, {file: text})
+    report = wait(world)
+    assert (world.head(), world.gates()) == (head, [])
+    assert file in status_of(report).message
+    assert file in describe_obstacle(report)
+    assert workload_metrics_of("test", report).blocked
+
+    commit(world, {"rollout.yaml": POLICY, "chat.yaml": SPEC, "values.yaml": "replicaCount: 2\n"})
+    assert wait(world).state.stable == report.state.candidate
+
+
+def test_unconfirmed_rollback_asks_for_a_merge(world):
+    give_all_traffic(world)
+    wait(world)
+    world.poll(Command(CommandKind.ROLLBACK, immediate=True))
+    report = wait(world)
+    assert workload_metrics_of("test", report).blocked == ("CLEANUP_HELD",)
+    assert "automatically" not in str(status_of(report).waiting)
+    assert "nothing has confirmed" in gitrepo.git(world.output, "log", "-1", "--format=%B", world.gate())
+
+
+def test_unknown_policy_never_opens_the_default_gate(world):
+    commit(world, {**EXAMPLE, "rollout.yaml": POLICY + "  steps: [\n"})
+    world.settle()
+    for spec in (SPEC, SPEC + "  replica: 4\n", SPEC + "  replicas: [\n"):
+        commit(world, {"chat.yaml": spec})
+        assert (wait(world).hold.kind, world.gates()) == ("PolicyUnreadable", [])
