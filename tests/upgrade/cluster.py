@@ -10,16 +10,27 @@ from gitops_rollout.api.controllers import Dynamo
 from gitops_rollout.cluster.client.reader import KubernetesCluster
 from tests import gitrepo
 from tests.analysis.support.vllm_history import Pod
+from tests.cluster.rollouts.test_parallel import KthenaPlayers
 from tests.servers import prometheus
-from tests.servers.crds import DYNAMO, GATEWAYS, KTHENA, ROUTES, graph_crd_with_partitions, install_crds
+from tests.servers.crds import (
+    DYNAMO,
+    GATEWAYS,
+    KTHENA,
+    MODEL_ROUTES,
+    ROUTES,
+    graph_crd_with_partitions,
+    install_crds,
+)
 from tests.servers.dynamo import DynamoPlayer
 from tests.servers.gateways import CONTROLLER, GatewayPlayer, create_gateway
-from tests.servers.kthena import KthenaPlayer
+from tests.servers.kthena_router import KthenaRouterPlayer
 
 COLLECTIONS = {
     "modelservings": "apis/workload.serving.volcano.sh/v1alpha1",
     "dynamographdeployments": "apis/nvidia.com/v1beta1",
     "httproutes": "apis/gateway.networking.k8s.io/v1",
+    "modelroutes": "apis/networking.serving.volcano.sh/v1alpha1",
+    "modelservers": "apis/networking.serving.volcano.sh/v1alpha1",
     "controllerrevisions": "apis/apps/v1",
     "services": "api/v1",
     "pods": "api/v1",
@@ -40,7 +51,7 @@ def empty_namespace(server, namespace):
 @contextmanager
 def connect(stage, server, metrics_url):
     """Connect a stage to the servers. Its namespace is emptied before and afterwards."""
-    install_crds(server, KTHENA, DYNAMO, *ROUTES, *GATEWAYS)
+    install_crds(server, KTHENA, DYNAMO, *ROUTES, *GATEWAYS, *MODEL_ROUTES)
     namespace, pipeline = stage.namespace, stage.settings["pipelines"][0]
     if server.ask("POST", "/api/v1/namespaces", {"metadata": {"name": namespace}}).status == 201:
         create_gateway(server, CONTROLLER, namespace, "inference-gateway")
@@ -53,9 +64,8 @@ def connect(stage, server, metrics_url):
     dynamo = Dynamo(pipeline.get("dynamo", "managed"))
     stage.server = server
     stage.players = [
-        KthenaPlayer(server, namespace, "chat")
-        if "kthena" in pipeline
-        else DynamoPlayer(server, namespace, dynamo),
+        DynamoPlayer(server, namespace, dynamo) if "graph" in namespace else KthenaPlayers(stage),
+        KthenaRouterPlayer(server, namespace),
         GatewayPlayer(server, namespace),
     ]
     with ExitStack() as stack:

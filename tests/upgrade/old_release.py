@@ -29,6 +29,7 @@ def run_pass(request):
     return {
         "wrote": not report.settled,
         "soaking": workload.gate_from is not None,
+        "draining": workload.gate is not None and workload.gate.step == "drained",
         "done": not (workload.gate or workload.state.candidate or workload.state.offered),
     }
 

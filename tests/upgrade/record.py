@@ -8,7 +8,7 @@ import sys
 import tempfile
 from contextlib import ExitStack
 from dataclasses import dataclass, field
-from datetime import timedelta
+from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
 from tests import gitrepo
@@ -43,7 +43,7 @@ class Recorder:
 
     def advance(self, phase, merges=None):
         """Merge gates until the workload is at rest, or so many times. Save each gate and the first soak."""
-        for _ in range(45):
+        for _ in range(90):
             result = self.run_pass()
             if result["wrote"]:
                 continue
@@ -60,6 +60,8 @@ class Recorder:
                 snapshot.setdefault("merged", gitrepo.head(self.stage.team.output))
                 merges = None if merges is None else merges - 1
                 continue
+            if merges is None and result["draining"]:
+                self.save(f"{phase}-draining")
             if result["soaking"] and merges is None:
                 self.save(f"{phase}-soaking")
             self.stage.now += timedelta(minutes=3)
@@ -115,7 +117,9 @@ def record(checkout, name):
         def temporary():
             return Path(stack.enter_context(tempfile.TemporaryDirectory()))
 
-        stage = create_stage(temporary(), name, NOON)
+        # A drain counts from the API server's own time of the route's last change.
+        start = datetime.now(UTC).replace(microsecond=0) if SCENARIOS[name].cluster else NOON
+        stage = create_stage(temporary(), name, start)
         if SCENARIOS[name].cluster:
             server = stack.enter_context(api_server.serve(temporary()))
             stack.enter_context(connect(stage, server, stack.enter_context(serve_metrics(temporary()))))

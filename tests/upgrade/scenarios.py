@@ -20,6 +20,10 @@ RELEASE_GROUPS = (
 MAIN = {"kthena": "main"}
 COORDINATED = {"type: RoleRollingUpdate\n": "type: RoleRollingUpdate\n    roleCoordination: {maxSkew: 50%}\n"}
 KNOWS_COORDINATION = {**MAIN, "knownFields": ["spec.rolloutStrategy.roleCoordination"]}
+SHARED_LABEL = {
+    "      entryTemplate:\n": "      entryTemplate:\n        metadata: {labels: {app: chat}}\n",
+    "modelserving.volcano.sh/name: chat": "app: chat",
+}
 DEFAULT_ROLES = "    multinode: {nodeCount: 2}\n    roles: [{name: leader}, {name: worker}]\n"
 
 
@@ -57,6 +61,21 @@ SCENARIOS = {
         {"rollout.yaml": GRAPH_POLICY + RELEASE_GROUPS},
         {"knownFields": ["spec.components.roles"]},
         replaced={"    type: decode\n": f"    type: decode\n{DEFAULT_ROLES}"},
+    ),
+    "plain-init": Scenario(
+        "12-kthena-router", {"rollout.yaml": f"  cleanup: Deadline\n{PRESETS}"}, replaced=SHARED_LABEL
+    ),
+    "cluster-once": Scenario(
+        "12-kthena-router",
+        {"rollout.yaml": f"  proof: Cluster\n  gate: Once\n{QUERY}"},
+        cluster=True,
+        replaced={
+            **SHARED_LABEL,
+            "modelName: chat": "modelName: once",
+            "chat-legal": "once-legal",
+            "  - {name: canary": "  # ",
+            "  - {name: tenth": "  # ",
+        },
     ),
     "cluster-groups": Scenario("01-first-rollout", {"policy.yaml": QUERY}, MAIN, cluster=True),
     "cluster-graph-traffic": Scenario("06-graph-by-requests", {"rollout.yaml": QUERY}, cluster=True),

@@ -112,7 +112,7 @@ def test_a_gate_of_the_old_release_has_the_approved_effect(snapshot, stage, merg
     assert gitrepo.branches(stage.team.output).get(gate) != snapshot.output[gate]
 
 
-@select(SNAPSHOTS, "update-soaking", "abort-ordered")
+@select(SNAPSHOTS, "update-soaking", "update-draining", "abort-ordered")
 def test_the_rollout_reaches_its_end(snapshot, stage):
     phase = snapshot.name.partition("-")[0]
     for _ in range(80):
@@ -129,6 +129,10 @@ def test_the_rollout_reaches_its_end(snapshot, stage):
     assert status_of(workload).reason == ("Aborted" if phase == "abort" else "Stable"), status_of(
         workload
     ).message
+    if snapshot.scenario == "cluster-once" and phase == "update":  # only the first gate needs a merge
+        assert len(stage.merged) == bool(snapshot.merged)
+    if snapshot.scenario == "plain-init" and phase == "update":  # deadlines still clean up
+        assert not {"drained", "complete"} & set(stage.merged)
     final = with_short_rule_names(published_specs(stage))
     recorded = {str(other): other for other in SNAPSHOTS}
     if end := recorded.get(f"{snapshot.release}-{snapshot.scenario}-{phase}-rest"):
