@@ -32,7 +32,7 @@ def add_coordination(kind: Kind, file: RolloutFile, revisions: list[Revision]) -
     )
     is_own = state.strategy is Strategy.PARALLEL and is_complete
     default = None if is_own else coordination_in(state.accepted.controls)
-    return [_complete(revision, by_revision.get(revision.id, default)) for revision in revisions]
+    return [with_coordination(revision, by_revision.get(revision.id, default)) for revision in revisions]
 
 
 def _read_coordination(raw: bytes) -> Object | None:
@@ -41,7 +41,7 @@ def _read_coordination(raw: bytes) -> Object | None:
     return coordination_in(at(load_single_or_none(raw), "spec"))
 
 
-def _complete(revision: Revision, coordination: Object | None) -> Revision:
+def with_coordination(revision: Revision, coordination: Object | None) -> Revision:
     spec = mapping(revision.text.get("spec"))
     if coordination is None or "rolloutStrategy" in spec:
         return revision

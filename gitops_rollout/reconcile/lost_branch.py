@@ -8,11 +8,15 @@ were based on it, or any ref that contains this pipeline's rollout files.
 from collections.abc import Iterator, Mapping
 
 from gitops_rollout.api.json_values import at, text
+from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.documents.load import load_published
 from gitops_rollout.errors import PushRejected, Refused
 from gitops_rollout.gates.branches import GateOwner, gates_of_output
+from gitops_rollout.kinds.validation.names import REVISION_OBJECT
 from gitops_rollout.output.listing import read_output
-from gitops_rollout.ports import Repository
+from gitops_rollout.output.render.object_files import is_numbered
+from gitops_rollout.ports import Repository, Trees
+from gitops_rollout.reconcile.snapshot import Snapshot
 from gitops_rollout.rollout.state.rollout_file import NAME
 
 _BRANCHES_AND_TAGS = ("refs/heads/*", "refs/tags/*")
@@ -36,6 +40,45 @@ def refuse_if_branch_lost(
             f"git push URL '{evidence[-1]}:refs/heads/{branch}'. To start over instead, first delete the "
             "refs that hold its records"
         )
+
+
+def find_earlier_outputs(snapshot: Snapshot, source: Trees) -> Iterator[tuple[WorkloadKey, str]]:
+    """Yield the workloads that Git shows to have been published before, each with evidence and remedy.
+
+    This lists both repositories, so it is meant for a first publication.
+    """
+    output = snapshot.output
+    by_folder = {(key.namespace, key.name): key for key in snapshot.workload_kinds}
+    remedy = "Set `cluster` in the settings, so that it is adopted as it runs"
+
+    def owner_of(path: str) -> WorkloadKey | None:
+        *_, namespace, name, _ = f"//{path}".split("/")
+        return by_folder.get((namespace, name))
+
+    pipeline = snapshot.desired_state.pipeline.name
+    for entry in output.repository.walk(output.head) if output.head else ():
+        key = owner_of(entry.path) if entry.path.endswith(f"/{NAME}") else None
+        if key and _belongs_to_pipeline(output.repository.blob(entry.oid), pipeline):
+            root = entry.path.rsplit("/", 3)[0]
+            yield (
+                key,
+                (
+                    f"this pipeline has published it below {root}. {remedy}. Or move that folder to "
+                    f"{output.root} on the output branch. If this is a second pipeline, give it another name"
+                ),
+            )
+    exported = f"{remedy}. If it does not run in this pipeline's cluster, remove the export"
+    for entry in source.walk(snapshot.source.commit) if snapshot.source.commit else ():
+        key = owner_of(entry.path)
+        if key is None or (key in snapshot.source.specs and snapshot.source.specs.file(key) == entry.path):
+            continue
+        stem = snapshot.workload_kinds[key].filename.rpartition(".")[0]
+        if entry.path.rpartition("/")[2].startswith(stem) and is_numbered(source.blob(entry.oid)):
+            yield key, f"it may run from the export {entry.path}. {exported}"
+    for key in snapshot.workload_kinds:
+        if renamed := REVISION_OBJECT.fullmatch(key.name):
+            original = by_folder.get((key.namespace, renamed[1]), key)
+            yield original, f"{key.name} in the source has the name of an exported object. {exported}"
 
 
 def _refs_with_rollout_files(repository: Repository, output_location: str, pipeline: str) -> Iterator[str]:

@@ -15,7 +15,11 @@ from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.workload import Spec
 from gitops_rollout.cluster.observe.config_maps import add_live_config_maps
 from gitops_rollout.cluster.observe.observer import ClusterObserver
+from gitops_rollout.cluster.observe.read_results import Unreadable
 from gitops_rollout.output.workload_folder import WorkloadLocation
+from gitops_rollout.reconcile.rules.recovery.other_writers import why_not_ours, why_sync_would_prune
+from gitops_rollout.reconcile.rules.recovery.plan import Unrecovered, plan_recovery
+from gitops_rollout.reconcile.snapshot import Snapshot
 from gitops_rollout.rollout.plan import Plan, plan, plan_initial_state
 from gitops_rollout.rollout.state.inputs import LiveWorkload, PlanInput, PublishedState
 from gitops_rollout.rollout.strategies.autoscaling import autoscaled_components
@@ -80,21 +84,36 @@ def _needs_live_counts(inputs: PlanInput, published: PublishedState) -> bool:
     return inputs.command is not None and bool(autoscaled_components(kind, published.history, state))
 
 
-def plan_new_workload(
+def plan_new_workload(  # noqa: PLR0913
     inputs: PlanInput,
     spec: Spec,
     last_seq: int,
     location: WorkloadLocation,
     cluster_observer: ClusterObserver | None,
+    *,
+    snapshot: Snapshot | None = None,
 ) -> Plan | Problem:
     """Plan a workload's first publication, adopting the object that already runs in the cluster, if any.
 
-    Return a Problem if the cluster's state prevents that.
+    Return a Problem if the cluster's state prevents that. Without `snapshot`, syncs are not checked.
     """
-    running = (
-        cluster_observer.inspect_running(location, inputs.desired) if cluster_observer is not None else None
-    )
-    if cluster_observer is not None and isinstance(running, LiveWorkload):
+    if cluster_observer is None:
+        return plan_initial_state(inputs, spec, last_seq)
+    own = cluster_observer.find_own_objects(location.kind, location.key, spec.text)
+    if isinstance(own, Unreadable):
+        return Unrecovered.because(f"cannot check whether it already runs: {own.why}")
+    if own is not None:
+        planned = plan_recovery(inputs, spec, last_seq, own)
+        if snapshot is None:
+            return planned
+        pipeline = snapshot.desired_state.pipeline
+        tools = snapshot.read_sync_tools()
+        why = why_not_ours(pipeline, own, tools)
+        if not why and isinstance(planned, Plan):
+            why = why_sync_would_prune(pipeline, snapshot.source, own, planned, tools)
+        return Unrecovered.because(why) if why else planned
+    running = cluster_observer.inspect_running(location, inputs.desired)
+    if isinstance(running, LiveWorkload):
         running = add_live_config_maps(cluster_observer, running, inputs.desired)
     if isinstance(running, Problem):
         return running

@@ -12,6 +12,7 @@ from collections.abc import Callable, Collection, Iterator, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field, replace
 from datetime import datetime
+from functools import cache
 from typing import TypeVar
 
 from gitops_rollout.analysis.observer import MetricsObserver
@@ -20,6 +21,7 @@ from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.settings.settings import Pipeline
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.cluster.observe.observer import ClusterObserver
+from gitops_rollout.cluster.sync_tools.syncers import read_sync_tools
 from gitops_rollout.errors import (
     BranchProtected,
     CredentialsRefused,
@@ -47,6 +49,7 @@ from gitops_rollout.reconcile.desired_state import build_desired_state
 from gitops_rollout.reconcile.dropped_folders import without_dropped_folders
 from gitops_rollout.reconcile.environments import EarlierEnvironments
 from gitops_rollout.reconcile.lost_branch import refuse_if_branch_lost
+from gitops_rollout.reconcile.lost_state import OUTPUT_HELD, hold_new_output, withheld_files
 from gitops_rollout.reconcile.objects.autoscalers import AutoscalerRewriter
 from gitops_rollout.reconcile.objects.passthrough import (
     PassOutcome,
@@ -236,6 +239,16 @@ class Reconciler:
             else:
                 decisions.add(snapshot, publisher, location, decision)
         decisions.warn(earlier.warnings if kept else ())
+        if held := hold_new_output(snapshot, decisions, self.kinds, self.cluster_observer, self.source):
+            problems = (*snapshot.problems, *snapshot.source.problems, OUTPUT_HELD)
+            return Report(
+                self.pipeline.name,
+                snapshot.source.commit,
+                remote_refs.output_head,
+                held,
+                problems,
+                snapshot.warnings,
+            )
 
         # Publish the commits first, then open gates on top of them.
         files, warnings = self.passthrough_changes(snapshot, decisions, unchanged)
@@ -366,6 +379,8 @@ class Reconciler:
         plain_names = None if rewrites else self._plain_name_cache(output, own_commits)
         inputs = (desired_state, problems, rewrites, rewound_head, read_live_seq, plain_names)
         snapshot = Snapshot(source, output, own_commits, gates, keys, removed, passthrough, *inputs)
+        if observer := self.cluster_observer:
+            snapshot = replace(snapshot, read_sync_tools=cache(lambda: read_sync_tools(observer.cluster)))
         return guard_removals(snapshot, self.source, self.read_source)
 
     def _plain_name_cache(self, output: Output, own_commits: OwnCommits) -> PlainNameCache | None:
@@ -518,7 +533,7 @@ class Reconciler:
             subfolder: folders_after_pass(snapshot, subfolder, states, unchanged)
             for subfolder in WORKLOAD_SUBFOLDERS
         }
-        replaced = replaced_routes(snapshot, states)
+        replaced = replaced_routes(snapshot, states) | withheld_files(snapshot, decisions)
         holds = hold_objects(snapshot, decisions.needs, replaced)
         # Routes that generated ones replace, and confirmed deletions, are removed in any case. An unreadable
         # source file holds all other removals, because the missing objects may be in it.

@@ -19,6 +19,7 @@ from gitops_rollout.output.change_summary import ChangeSummary
 from gitops_rollout.output.commit_message import summarize_transition
 from gitops_rollout.output.render.context import RenderContext
 from gitops_rollout.output.render.workload import inventory, render_gate_folder, render_workload_folder
+from gitops_rollout.reconcile.rules.recovery.plan import RecoveredPlan
 from gitops_rollout.revision.describe import describe_revisions
 from gitops_rollout.revision.history import History
 from gitops_rollout.rollout.controller_profile import record_profile
@@ -87,6 +88,8 @@ def render_plan(
     """
     before = dict(published.file.files) if published else {}
     context = RenderContext(key, kind, before, published.stale_files if published else frozenset())
+    if isinstance(plan, RecoveredPlan):
+        context = replace(context, published_files=plan.live_files)
     # A blocked workload gets no commit, unless the plan changes its state anyway, as an abort does.
     if plan.blocked and (published is None or plan.state == published.file.state):
         return RenderedPlan(key, plan, plan.state, before, {}, {}, "", context)

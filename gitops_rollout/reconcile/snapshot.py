@@ -16,6 +16,7 @@ from functools import cached_property
 
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.workload import WorkloadKey
+from gitops_rollout.cluster.sync_tools.syncers import SyncTools
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.output.listing import Output, read_workload_kind
 from gitops_rollout.output.own_commits import OwnCommits
@@ -94,6 +95,17 @@ class Snapshot:
     case the cluster cannot be ahead of it.
     """
     plain_name_cache: PlainNameCache | None = None
+    read_sync_tools: Callable[[], SyncTools] = lambda: SyncTools({})
+    """Returns the objects of Flux and Argo CD in the observed cluster, which are listed on first use."""
+
+    @cached_property
+    def is_new_output(self) -> bool:
+        """Whether nothing is published below the output root, also not in its history or the cache."""
+        output = self.output
+        if self.head_before_rewind or self.deleted_rollout_files:
+            return False
+        has_workloads = any(output.has_file(*folder, NAME) for folder in output.workload_trees)
+        return not has_workloads and not output.passthrough_folders()
 
     @cached_property
     def owned_routes(self) -> Mapping[ObjectKey, Sequence[WorkloadKey]]:

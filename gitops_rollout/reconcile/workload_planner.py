@@ -75,7 +75,7 @@ class WorkloadPlanner:
                 key, blocked=(path_taken_problem(f"{location.folder}/{published.occupied_paths[0]}"),)
             )
         initial_plan = plan_new_workload(
-            inputs, desired.spec, published.last_seq, location, self.cluster_observer
+            inputs, desired.spec, published.last_seq, location, self.cluster_observer, snapshot=snapshot
         )
         if isinstance(initial_plan, Problem):
             return WorkloadReport(key, blocked=(initial_plan,), depends_on_cluster=True)

@@ -15,7 +15,7 @@ from collections.abc import Callable, Iterable
 from dataclasses import dataclass, replace
 
 from gitops_rollout.api.config_maps import ConfigMapVersion, build_version, read_content
-from gitops_rollout.api.json_values import Json, Object, at, mapping, text
+from gitops_rollout.api.json_values import Json, Object, at, mapping, text, with_at
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.kinds.rendering.injection import Injection
@@ -178,6 +178,15 @@ def read_controller_revision(
     if at(manifest, "metadata", "name") != revision.name(key):
         return _unusable_problem("its name does not match its revision")
     return _with_config_maps(key, revision, annotations.get(CONFIG_MAPS_ANNOTATION), find_copy)
+
+
+def read_live_revision(key: WorkloadKey, live: Object, find_copy: FindCopy) -> Revision | Problem:
+    """Parse a revision in the cluster, whose seal no longer fits: the server and the sync add metadata."""
+    resealed = with_at(live, ("metadata", "annotations", f"{LABEL_DOMAIN}/seal"), _compute_seal(live))
+    try:
+        return read_controller_revision(key, resealed, find_copy)
+    except ValueError:
+        return _unusable_problem("its annotations were changed after it was recorded")
 
 
 def _with_config_maps(

@@ -22,6 +22,7 @@ from gitops_rollout.cluster.client.batching import BatchedCluster
 from gitops_rollout.cluster.observe.adoption import inspect_running_workload
 from gitops_rollout.cluster.observe.autoscalers import add_autoscaling
 from gitops_rollout.cluster.observe.facts import POOL, ROUTE, FactEvaluator, LiveObjects
+from gitops_rollout.cluster.observe.own_objects import OwnObjectFinder, OwnObjects
 from gitops_rollout.cluster.observe.pod_probes import find_non_serving_pods
 from gitops_rollout.cluster.observe.read_log import Read, ReadLog, probe_version, version_of
 from gitops_rollout.cluster.observe.read_results import Listed, Live, Unreadable
@@ -38,6 +39,7 @@ from gitops_rollout.cluster.observe.traffic.router_acknowledgements import Route
 from gitops_rollout.documents.single_document import load_single_or_none
 from gitops_rollout.errors import ClusterUnavailable, NotReadable, NotServed
 from gitops_rollout.kinds.protocol import Kind
+from gitops_rollout.kinds.validation.names import REVISION_OBJECT
 from gitops_rollout.output.manifests import WORKLOAD_SUBFOLDERS
 from gitops_rollout.output.object_names import change_number_of
 from gitops_rollout.output.workload_folder import WorkloadLocation
@@ -81,6 +83,7 @@ class ClusterObserver:
     """The failed reads of this pass that a rollout depends on."""
     _log: ReadLog | None = None
     _namespace_lists: dict[Read, Listed] = field(default_factory=dict)
+    _workloads_by_stem: dict[Read, dict[str, list[Object]] | Unreadable] = field(default_factory=dict)
 
     @contextmanager
     def recording(self, log: ReadLog) -> Iterator[None]:
@@ -268,6 +271,41 @@ class ClusterObserver:
         labels = location.kind.observed.pods(location.key.name)
         revisions = self._list("apps/v1", CONTROLLER_REVISION, location.key.namespace, labels) if live else ()
         return inspect_running_workload(location.kind, live, desired, revisions)
+
+    def find_own_objects(
+        self, kind: Kind, key: WorkloadKey, source_text: Object | None = None
+    ) -> OwnObjects | Unreadable | None:
+        """Find the objects that an earlier output has published for a workload, under any name."""
+        version = text(at(source_text, "apiVersion")) or kind.api_versions[0]
+        index = self._index_workloads(Read("list", version, key.kind, key.namespace))
+        if isinstance(index, Unreadable):
+            return index
+        stems = (key.name, *(f"*{key.name[:length]}" for length in range(len(key.name) + 1)))
+        finder = OwnObjectFinder(
+            kind,
+            key,
+            lambda version, kind, name: self._get(version, kind, key.namespace, name),
+            lambda version, kind, labels: self._list(version, kind, key.namespace, labels),
+            source_text,
+        )
+        traffic_kinds = sorted({*TRAFFIC_KINDS, *kthena_router.KTHENA_TRAFFIC_KINDS})
+        try:
+            return finder.find([live for stem in stems for live in index.get(stem, ())], traffic_kinds)
+        except ClusterUnavailable as error:
+            return Unreadable(str(error))
+
+    def _index_workloads(self, read: Read) -> dict[str, list[Object]] | Unreadable:
+        """List a namespace once, by name. A renamed object is also listed with `*` in place of its hash."""
+        if read not in self._workloads_by_stem:
+            listed = self._request_list(read.api_version, read.kind, read.namespace, {})
+            index: dict[str, list[Object]] = {}
+            for live in () if isinstance(listed, Unreadable) else listed:
+                _, name = _namespaced_name(live)
+                index[name] = [live]
+                if renamed := REVISION_OBJECT.fullmatch(name):
+                    index.setdefault(f"*{renamed[1] or ''}", []).append(live)
+            self._workloads_by_stem[read] = listed if isinstance(listed, Unreadable) else index
+        return self._workloads_by_stem[read]
 
     def startup_seconds(self, kind: Kind, key: WorkloadKey) -> float | None:
         """Estimate a workload's pod startup time in seconds from its running pods."""

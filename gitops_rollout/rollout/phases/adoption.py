@@ -48,7 +48,7 @@ def choose_first_publication(inputs: PlanInput, spec: Spec) -> FirstPublication:
         return FirstPublication(
             _unlabelled_revision(inputs, live, ""), live.controls, (_LIVE_SPEC_DIFFERS, *notes), running.uid
         )
-    spelled = spec if _is_subset(spec.text.get("spec"), live.text.get("spec")) else live
+    spelled = spec if is_spelled_as(spec.text, live.text) else live
     return FirstPublication(
         _unlabelled_revision(inputs, spelled, inputs.source_commit), spec.controls, notes, running.uid
     )
@@ -96,6 +96,11 @@ def _labelled_revision(inputs: PlanInput, spec: Spec) -> Revision:
         labels = add_revision_label(labels, None, unlabelled.id)
     groups = group_by_component(kind, policy, spec.controls)
     return replace(unlabelled, injection=add_release_group_label(labels, groups, ()))
+
+
+def is_spelled_as(written: Object, live: Object) -> bool:
+    """Return whether applying the spec of `written` would respell no value of the live object."""
+    return _is_subset(written.get("spec"), live.get("spec"))
 
 
 def _is_subset(written: Json, live: Json) -> bool:

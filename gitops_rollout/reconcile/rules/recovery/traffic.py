@@ -1,0 +1,149 @@
+"""Recover a workload's generated route and pools, provided that the policy still describes them."""
+
+from dataclasses import replace
+
+from gitops_rollout.api.json_values import Json, Object, at, mapping, text, with_at
+from gitops_rollout.api.policy.gateway import HTTP_ROUTE, MODEL_ROUTE, RATE_LIMIT, Gateway
+from gitops_rollout.api.workload import WorkloadKey
+from gitops_rollout.cluster.observe.fields.drift import differences, is_equivalent
+from gitops_rollout.cluster.observe.own_objects import OwnObjects
+from gitops_rollout.cluster.observe.read_results import Unreadable
+from gitops_rollout.errors import Refused
+from gitops_rollout.kinds.rendering.prune_protection import add_prune_protection
+from gitops_rollout.kinds.values import without
+from gitops_rollout.revision.history import REVISION_LABEL
+from gitops_rollout.revision.identity import data_digest
+from gitops_rollout.revision.record import LABEL_DOMAIN
+from gitops_rollout.rollout.state.builder import PlanBuilder
+from gitops_rollout.rollout.state.inputs import PlanInput
+from gitops_rollout.rollout.state.model import Routed
+from gitops_rollout.rollout.traffic import routing
+from gitops_rollout.traffic.kthena.objects import match_labels, rules_of
+from gitops_rollout.traffic.objects import render_pool, render_route, route_backends
+from gitops_rollout.traffic.pickers.render import picker_files, render_picker_object
+from gitops_rollout.traffic.pools import NoPool, Pool, TrafficSplit, build_pool
+
+_REMEDY = "Revert the route settings in the source to those that run, and change them after the adoption"
+
+
+def recover_traffic(inputs: PlanInput, builder: PlanBuilder, own: OwnObjects) -> Routed | None:
+    """Return the route and pools that run, or None if no route was attached. Raises Refused."""
+    routes = [live for live in own.traffic if live["kind"] in (HTTP_ROUTE, MODEL_ROUTE)]
+    if not routes:
+        return None
+    gateway = builder.policy.gateway
+    names = [f"{live['kind']}/{_name(live)}" for live in routes]
+    if gateway is None or names != [f"{gateway.route_kind}/{gateway.name}"]:
+        raise Refused(f"its policy does not describe the generated {' and '.join(names)}. {_REMEDY}")
+    if inputs.desired.route_obstructed:
+        raise Refused(f"a file of yours claims the generated {names[0]}. Remove that file")
+    (route,) = routes
+    if gateway.model_routing is not None and at(route, "spec", RATE_LIMIT) is None:
+        fields = without(gateway.model_routing.route_fields, (RATE_LIMIT,))
+        gateway = replace(gateway, model_routing=replace(gateway.model_routing, route_fields=fields))
+    try:
+        gateway, pool = _find_stable_pool(inputs, builder, own, gateway, route)
+    except NoPool as error:
+        raise Refused(f"{names[0]} cannot be kept: {error}. {_REMEDY}") from None
+    if not _is_same_route(inputs.key, gateway, pool, route, own):
+        raise Refused(f"the generated {names[0]} differs from the route in the source. {_REMEDY}")
+    # Unused pools are published once more, without prune protection, so that a sync removes them later.
+    retiring = tuple(
+        _read_unused_pool(live, pool)
+        for live in own.traffic
+        if live["kind"] == pool.backend and _name(live) != pool.name
+    )
+    replaced = (
+        own.get(text(route["apiVersion"]), gateway.route_kind, gateway.replaces) if gateway.replaces else None
+    )
+    if isinstance(replaced, Unreadable):
+        raise Refused(f"{replaced.why}. Restore that access")
+    return Routed(gateway.to_json(), "alone" if replaced is None else "beside", (pool,), retiring)
+
+
+def _find_stable_pool(
+    inputs: PlanInput, builder: PlanBuilder, own: OwnObjects, gateway: Gateway, route: Object
+) -> tuple[Gateway, Pool]:
+    """Return stable's pool under its live name, and the route configuration that yields it."""
+    key = inputs.key
+    stable = builder.history[builder.state.stable]
+    object_name = routing.object_name(builder.state, stable.id)
+    pool = build_pool(inputs.kind, key, stable, gateway, object_name)
+    if not pool.ours:
+        return gateway, pool
+    matching = [
+        live for live in own.traffic if live["kind"] == pool.backend and _selector(live) == pool.selector
+    ]
+    if not matching:
+        raise NoPool(f"no live {pool.backend} has the selector that the source gives {stable.id}")
+    live = max(matching, key=lambda other: (pool.backend.value, _name(other)) in route_backends(route))
+    pool = replace(pool, name=_name(live))
+    if gateway.model_routing is not None and not _is_unchanged(render_pool(key, pool), live):
+        # The source's ModelServer describes the source's revision, so stable keeps the live settings.
+        labels = match_labels(gateway.model_routing.server)
+        server = with_at(mapping(live["spec"]), ("workloadSelector", "matchLabels"), labels)
+        gateway = replace(
+            gateway, model_routing=replace(gateway.model_routing, kept_servers={stable.id: server})
+        )
+        pool = replace(build_pool(inputs.kind, key, stable, gateway, object_name), name=pool.name)
+    pickers = [render_picker_object(key, pool, template) for template in picker_files(pool).values()]
+    for rendered in (render_pool(key, pool), *pickers):
+        found = own.get(text(rendered["apiVersion"]), text(rendered["kind"]), _name(rendered))
+        if not isinstance(found, dict) or not (
+            _has_digest(rendered, found) or not any(differences(rendered["spec"], found.get("spec")))
+        ):
+            raise NoPool(f"{rendered['kind']}/{_name(rendered)} does not run as the source describes it")
+    return gateway, pool
+
+
+def _is_same_route(key: WorkloadKey, gateway: Gateway, pool: Pool, live: Object, own: OwnObjects) -> bool:
+    """Compare the routes, apart from rule names, and from the weights and canary rules of a rollout."""
+    rendered = render_route(key, gateway, TrafficSplit(pool))
+    if _is_unchanged(rendered, live):
+        return True
+    pools = {(text(other["kind"]), _name(other)) for other in own.traffic}
+    if route_backends(live) - pools != route_backends(rendered) - pools:
+        return False
+    with_header = render_route(key, gateway, TrafficSplit(pool, pool, header=True))
+    return any(
+        is_equivalent(_without_backends(route), _without_backends(live)) for route in (rendered, with_header)
+    )
+
+
+def _without_backends(route: Object) -> Object:
+    rules: list[Json] = [without(rule, ("name", "backendRefs", "targetModels")) for rule in rules_of(route)]
+    return {**mapping(route["spec"]), "rules": rules}
+
+
+def _is_unchanged(rendered: Object, live: Object) -> bool:
+    return _has_digest(rendered, live) or is_equivalent(rendered["spec"], live.get("spec"))
+
+
+def _has_digest(rendered: Object, live: Object) -> bool:
+    """Return whether `live` was applied from `rendered`, whatever defaults the server has added."""
+    return at(live, "metadata", "annotations", f"{LABEL_DOMAIN}/digest") == data_digest(
+        add_prune_protection(rendered)
+    )
+
+
+def _selector(pool: Object) -> dict[str, str]:
+    selector = mapping(at(pool, "spec", "workloadSelector") or at(pool, "spec", "selector"))
+    return {name: text(value) for name, value in mapping(selector.get("matchLabels", selector)).items()}
+
+
+def _read_unused_pool(live: Object, stable: Pool) -> Pool:
+    picker = stable.picker
+    if picker is not None and picker.template is None:
+        picker = replace(picker, name=text(at(live, "spec", "endpointPickerRef", "name")))
+    return replace(
+        stable,
+        name=_name(live),
+        revision=text(at(live, "metadata", "labels", REVISION_LABEL)) or _name(live),
+        selector=_selector(live),
+        picker=picker,
+        server=stable.server and mapping(live["spec"]),
+    )
+
+
+def _name(manifest: Object) -> str:
+    return text(at(manifest, "metadata", "name"))
