@@ -30,7 +30,14 @@ from gitops_rollout.kinds.observation.pod_labels import PodLabels
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.kinds.registry import drop_default_strategy, exposure_of
 from gitops_rollout.revision.record import NO_INJECTION
-from gitops_rollout.source.broken.suspects import ANY_KIND, Suspect, add_causes, is_suspended, select_suspects
+from gitops_rollout.source.broken.suspects import (
+    ANY_KIND,
+    NO_POLICY,
+    Suspect,
+    add_causes,
+    is_suspended,
+    select_suspects,
+)
 from gitops_rollout.source.items import SourceItem
 from gitops_rollout.source.kustomize.references import Rename
 from gitops_rollout.source.lint.policy import find_field_origins, lint_workload
@@ -346,7 +353,7 @@ class Source:
 
     def may_hide(self, kind: str) -> bool:
         """Return whether an object of this kind may be in a part of the source that cannot be read."""
-        kinds = (kind, ANY_KIND, "ChartRelease")
+        kinds = (kind, ANY_KIND, NO_POLICY, "ChartRelease")
         return bool(self.repository_error) or any(suspect.outline.kind in kinds for suspect in self.suspects)
 
     def find_unread_specs(self, key: WorkloadKey) -> list[Suspect]:

@@ -6,6 +6,7 @@ counts as unknown.
 
 import re
 from collections.abc import Iterator, Sequence
+from functools import cache, partial
 from typing import NamedTuple
 
 from gitops_rollout.api.policy.parsing import API_VERSION, GROUP, POLICY_ANNOTATION
@@ -56,10 +57,12 @@ def decode_leniently(raw: bytes) -> str:
 def find_outlines(raw: bytes) -> tuple[Outline, ...]:
     """Return an outline for each object that a file or document may define."""
     outlines = []
-    for document in _SEPARATOR.split(decode_leniently(raw)):
+    for document in dict.fromkeys(_SEPARATOR.split(decode_leniently(raw))):
         kinds = list(_find_kinds(document))
+        # All other kinds share one search, because a large List has many.
+        outline_as = cache(partial(_outline, document=document, is_alone=len(kinds) == 1))
         for kind in dict.fromkeys(kinds):
-            outlines.append(_outline(kind, document, is_alone=len(kinds) == 1))
+            outlines.append(outline_as(kind if kind in _TELLING_KEYS else "")._replace(kind=kind))
     return tuple(outlines)
 
 
@@ -115,7 +118,7 @@ def _outline(kind: str, document: str, *, is_alone: bool) -> Outline:
     names = find_values("name", metadata)
     namespaces = find_values("namespace", metadata)
     is_cut_off = not sections or not find_values("spec", document)
-    if not namespaces:
+    if not namespaces or (is_cut_off and document.endswith(namespaces[-1])):
         namespaces = [] if is_cut_off or "namesp" in document.lower() else [""]
     elif (namespaces := keep_if_legible(namespaces)) and not is_alone and len(namespaces) < len(sections):
         namespaces.append("")

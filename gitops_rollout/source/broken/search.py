@@ -9,6 +9,7 @@ import re
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
+from functools import cached_property
 
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.documents.emit import emit
@@ -16,6 +17,7 @@ from gitops_rollout.ports import Entry
 from gitops_rollout.source.broken.outlines import (
     FREEZE,
     RELEASE,
+    ROLLOUT,
     Outline,
     decode_leniently,
     find_outlines,
@@ -23,7 +25,7 @@ from gitops_rollout.source.broken.outlines import (
     find_words,
     keep_if_legible,
 )
-from gitops_rollout.source.broken.suspects import ANY_KIND, Suspect, encloses
+from gitops_rollout.source.broken.suspects import ANY_KIND, NO_POLICY, Suspect, encloses
 from gitops_rollout.source.cached_parser import CachedParser
 from gitops_rollout.source.file_discovery import KUSTOMIZATIONS, DiscoveredFiles, is_manifest
 from gitops_rollout.source.helm.archives import Budget, iter_files, unpack
@@ -66,12 +68,31 @@ class SuspectSearch:
                 suspects.append(Suspect(outline._replace(namespaces=namespaces), file, cause))
         return tuple(suspects)
 
+    @cached_property
+    def _specs(self) -> list[SourceItem]:
+        return [item for item in self.items if item.kind in self.parser.options.kind_names]
+
+    @cached_property
+    def _policies(self) -> dict[tuple[str, int], SourceItem]:
+        categories = (ItemCategory.POLICY, ItemCategory.ROLLOUT)
+        return {(item.file, item.document): item for item in self.items if item.category in categories}
+
     def _search_document(self, item: SourceItem) -> _Found:
         outlines = item.outlines
         if item.category in (ItemCategory.POLICY, ItemCategory.ROLLOUT, ItemCategory.RELEASE):
             outlines = find_outlines(emit({"spec": {}, **(item.value or {})}).encode())
         elif item.category is ItemCategory.UNKNOWN and posixpath.basename(item.file) in _FREEZE_FILES:
             outlines = outlines or (Outline(FREEZE),)
+        elif item.category is ItemCategory.UNKNOWN and not outlines:
+            # A stray separator may have cut this fragment off the policy before it.
+            if policy := self._policies.get((item.file, item.document - 1)):
+                return self._search_document(policy)
+        elif item.kind == ROLLOUT:
+            # Its `workload` is malformed, so the name in it counts only if such a workload exists.
+            known = {spec.name for spec in self._specs}
+            outlines = tuple(
+                found if known.issuperset(found.names) else found._replace(names=[]) for found in outlines
+            )
         return self._expand(outlines, item.file)
 
     def _search_failure(self, problem: Problem) -> _Found:
@@ -85,6 +106,7 @@ class SuspectSearch:
         for release in releases:
             yield from self._search_document(release)
         if posixpath.basename(path) in KUSTOMIZATIONS:
+            yield Outline(NO_POLICY), path
             yield from self._search_kustomization(path)
         elif not releases and path.lower().endswith(_TEMPLATES):
             yield from self._search_file(path)
@@ -97,12 +119,11 @@ class SuspectSearch:
             yield Outline(FREEZE), path
         elif _POLICY_PATH.search(path):
             # Policies often have a folder of their own, so look upwards for the nearest workloads.
-            specs = [item.file for item in self.items if item.kind in self.parser.options.kind_names]
-            while "/" in path and not any(encloses(path, spec) for spec in specs):
+            while "/" in path and not any(encloses(path, spec.file) for spec in self._specs):
                 path = posixpath.dirname(path)
             yield Outline(ANY_KIND), path
-        elif not _KEY.search(decode_leniently(self._read(entry))):
-            yield Outline(ANY_KIND), path
+        else:
+            yield Outline(ANY_KIND if _may_be_anything(self._read(entry)) else NO_POLICY), path
 
     def _search_kustomization(self, root: str) -> _Found:
         """Search the files that a kustomization leads to, and those below it: an entry may be misspelt."""
@@ -189,6 +210,14 @@ class SuspectSearch:
             raw = json.dumps(find_outlines(self._read(entry))).encode()
             self.parser.cache.put(key, raw)
         return [Outline(*row) for row in json.loads(raw)]
+
+
+def _may_be_anything(raw: bytes) -> bool:
+    """Return whether a file without a legible kind is garbled, or is the remains of a manifest."""
+    content = decode_leniently(raw)
+    if any(version[:1].isalpha() for version in find_values("apiVersion", content, top_level=True)):
+        return False  # our own version would have given it an outline
+    return not _KEY.search(content) or bool(find_values("apiVersion|kind|spec|soak", content, top_level=True))
 
 
 def _resolve_all(file: str, words: Sequence[str]) -> list[str]:

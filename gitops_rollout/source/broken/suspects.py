@@ -14,6 +14,8 @@ from gitops_rollout.source.broken.outlines import FREEZE, POLICY, ROLLOUT, Outli
 
 ANY_KIND = ""
 """The kind of a suspect of which nothing is legible. It concerns the workloads in and below its folder."""
+NO_POLICY = "?"
+"""The kind of a suspect that shows no sign of a policy, but may have taken the place of another object."""
 
 
 @dataclass(frozen=True, slots=True)
