@@ -4,8 +4,10 @@ import os
 import shlex
 from collections import Counter
 from collections.abc import Mapping
+from contextlib import ExitStack
 from datetime import UTC, datetime
 from pathlib import Path
+from tempfile import TemporaryDirectory
 from typing import Annotated
 
 import typer
@@ -67,19 +69,36 @@ def _write_new_files(folder: Path, files: Mapping[str, bytes]) -> None:
     """Write all files or none. A partial export would let a sync prune the objects that it lacks."""
     if taken := [path for path in files if os.path.lexists(folder / path)]:
         raise Refused(f"{folder / taken[0]} exists, and export overwrites nothing; name a new folder")
-    written: list[Path] = []
+    target = folder.resolve()
     try:
-        for path, raw in files.items():
-            (folder / path).parent.mkdir(parents=True, exist_ok=True)
-            with (folder / path).open("xb") as file:
-                written.append(folder / path)
-                file.write(raw)
+        # Stage the files on the same file system. A new folder then appears in one step, even after a kill.
+        existing = next(path for path in (target, *target.parents) if path.exists())
+        with TemporaryDirectory(prefix=".export-", dir=existing) as staging:
+            for path, raw in files.items():
+                file = Path(staging, target.relative_to(existing), path)
+                file.parent.mkdir(parents=True, exist_ok=True)
+                file.write_bytes(raw)
+            with ExitStack() as undo:
+                _move_contents(Path(staging), existing, undo)
+                undo.pop_all()
     except OSError as error:
-        for file_path in written:
-            file_path.unlink()
-        raise Refused(
-            f"cannot write {error.filename or folder}: {error.strerror}; name another folder"
-        ) from None
+        raise Refused(f"cannot write {folder}: {error.strerror}; name another folder") from None
+
+
+def _move_contents(staged: Path, target: Path, undo: ExitStack) -> None:
+    """Merge one folder into another. Folders go first, so that a kustomization follows its resources."""
+    for entry in sorted(staged.iterdir(), key=Path.is_file):
+        destination = target / entry.name
+        if destination.is_dir():
+            _move_contents(entry, destination, undo)
+        else:
+            undo.callback(_move_back, destination, entry)
+            entry.rename(destination)
+
+
+def _move_back(destination: Path, entry: Path) -> None:
+    if not entry.exists():
+        destination.rename(entry)
 
 
 def _show_export(result: Export, folder: Path) -> None:

@@ -1,5 +1,7 @@
 """Test `export` without a cluster. tests/manual/test_leave.py applies its result to one."""
 
+from pathlib import Path
+
 import pytest
 import yaml
 
@@ -127,6 +129,25 @@ def test_export_overwrites_nothing_and_leaves_no_partial_result(stable, tmp_path
         (tmp_path / name / taken).write_text("mine")
         assert stable("export", tmp_path / name).code == 1
         assert [path.read_text() for path in (tmp_path / name).rglob("*")] == ["mine"]
+
+
+@pytest.mark.parametrize("operation", ["write_bytes", "rename"])
+def test_an_interrupted_export_leaves_nothing_and_can_be_repeated(stable, tmp_path, monkeypatch, operation):
+    folder = tmp_path / "plain"
+    folder.mkdir()
+    original = getattr(Path, operation)
+
+    def interrupt(path, argument):
+        if path.name == "kustomization.yaml":
+            raise KeyboardInterrupt
+        return original(path, argument)
+
+    with monkeypatch.context() as patch:
+        patch.setattr(Path, operation, interrupt)
+        assert stable("export", folder).code != 0
+    assert list(folder.iterdir()) == []
+    assert stable("export", folder).code == 0
+    assert "ModelServing/chat" in listed_objects(folder)
 
 
 def test_an_empty_output_is_refused(team, tmp_path):
