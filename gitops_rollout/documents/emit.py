@@ -32,6 +32,14 @@ _AMBIGUOUS = re.compile(
     re.IGNORECASE | re.VERBOSE,
 )
 """Unquoted text that some parser reads as null, a boolean, a number (also base 60, `1:30`) or a date."""
+_GO_NUMBER = re.compile(
+    r"""
+      [-+]?0(?:[bB][01]+ | [oO][0-7]+ | [xX][0-9a-fA-F]+) | 0b[-+][01]+ | 0o[-+][0-7]+
+    | [-+]?(?:[0-9]+(?:\.[0-9]*)? | \.[0-9]+)(?:[eE][-+]?[0-9]+)?
+    """,
+    re.VERBOSE,
+)
+"""Go's parsers drop the underscores after a sign or digit first, and accept a sign after `0b` and `0o`."""
 # The first characters of all ambiguous strings. Checking them first avoids the regex for most strings.
 _AMBIGUOUS_STARTS = frozenset(["", *"~=<nNtTfFyYoO+-.0123456789"])
 # Characters that need escaping: control characters, and line breaks of YAML 1.1 that YAML 1.2 lacks.
@@ -158,7 +166,11 @@ def _scalar_style(text: str) -> str | None:
 
 def is_ambiguous_scalar(text: str) -> bool:
     """Return whether some parser would read this unquoted string as another type."""
-    return text[:1] in _AMBIGUOUS_STARTS and _AMBIGUOUS.fullmatch(text) is not None
+    if text[:1] not in _AMBIGUOUS_STARTS:
+        return False
+    return bool(
+        _AMBIGUOUS.fullmatch(text) or (text[0] != "." and _GO_NUMBER.fullmatch(text.replace("_", "")))
+    )
 
 
 def _format_scalar(value: bool | int | float | None) -> str:

@@ -2,6 +2,7 @@
 
 import random
 import re
+from itertools import product
 
 import pytest
 import yaml
@@ -11,6 +12,7 @@ from hypothesis import strategies as st
 from gitops_rollout.api.json_values import Json
 from gitops_rollout.documents.emit import _emit_with_libyaml, emit
 from gitops_rollout.documents.load import Limits, load
+from gitops_rollout.documents.single_document import load_single
 from tests.documents.strategies import CONTROLS, LINES, PHRASES, WORDS, awkward, json_equal, texts, values
 from tests.shared import case
 
@@ -100,6 +102,18 @@ def test_special_yaml_words_are_quoted(word: str) -> None:
 @pytest.mark.parametrize("word", PLAIN.split())
 def test_ordinary_words_are_not_quoted(word: str) -> None:
     assert emit({"a": word}) == f"a: {word}\n"
+
+
+def test_go_numbers_are_quoted_and_similar_words_keep_their_bytes() -> None:
+    for word in ("+_1", "0_x1", "0b-1", "0o+7", "-_.5", "1e_+3", "0_b_1"):
+        assert emit({word: word}) == f'"{word}": "{word}"\n'
+    for word in ("_1", "0b-2", "0x-1", "1_x", "t_rue", "-_"):
+        assert emit({word: word}) == f"{word}: {word}\n"
+
+
+def test_every_short_number_like_string_is_read_back() -> None:
+    words: Json = ["".join(letters) for letters in product("+_.01ebx", repeat=4)]
+    assert load_single(emit(words).encode()) == words
 
 
 def test_layout_has_sorted_keys_block_scalars_and_no_wrapping() -> None:
