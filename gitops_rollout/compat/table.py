@@ -4188,6 +4188,7 @@ RENAMED_MEMBERS: dict[str, dict[str, str]] = {
         "InPlace.hold": "hold(scene=inputs, draft=builder)",
         "InPlace.requests_first": "requests_first(scene=inputs, draft=builder)",
         "InPlace.scaled": "scaled(scene=inputs, draft=builder)",
+        "InPlace.keeps_shown": "keeps_shown(_scene=inputs, _head=published, draft=builder)",
         "InPlace.mixed": "mixed(draft=builder)",
         "InPlace.mixes": "mixes(scene=inputs, draft=builder)",
         "InPlace.explain": "explain(scene=inputs, draft=builder)",

@@ -166,6 +166,13 @@ def test_an_old_keyword_reaches_the_renamed_parameter():
         assert scale(2, by=4) == 8
 
 
+def test_an_override_keeps_the_old_keyword_of_the_method_that_it_used_to_inherit():
+    strategy = import_module("gitops_rollout.rollout.strategies.in_place.strategy").InPlace()
+    builder = mock.Mock(rolling_back=False)
+    with pytest.warns(DeprecationWarning, match="use builder="):
+        assert strategy.keeps_shown(None, mock.Mock(), draft=builder) is builder
+
+
 def test_a_name_that_never_existed_is_still_an_error():
     with pytest.raises(ModuleNotFoundError):
         import_module("gitops_rollout.nothing")
