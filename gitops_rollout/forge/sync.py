@@ -191,7 +191,11 @@ class PullRequestSync:
         if any(request.state is not PullRequestState.OPEN for request in by_branch.values()):
             refs = self._refs(prefixes)
         # A gate whose lookup failed gets no new pull request, because a user may have closed its old one.
-        gates = tuple(gate for gate in self._read_open_gates(refs) if gate.branch not in unknown)
+        gates = tuple(
+            gate
+            for gate in self._read_open_gates(refs)
+            if gate.branch not in unknown and not gate.metadata.has_unknown_kind
+        )
         queued = find_queue_commits(refs, self._output_ref.removeprefix("refs/heads/"))
         return GateSnapshot(self.owner.output, refs.get(self._output_ref), gates, by_branch, latest, queued)
 

@@ -5,6 +5,7 @@ from dataclasses import dataclass
 
 from gitops_rollout.api.pull_request import PullRequest
 from gitops_rollout.api.workload import WorkloadKey
+from gitops_rollout.kinds.registry import kind_named
 from gitops_rollout.rollout.state.gate import GATE_REF_PREFIX
 
 _GATE_BRANCH_PREFIX = f"{GATE_REF_PREFIX.removeprefix('refs/heads/')}/"
@@ -53,6 +54,11 @@ class GateMetadata:
     def workload_attempts(self) -> tuple[tuple[WorkloadKey, int], ...]:
         """Return each workload that the gate applies to, with its attempt."""
         return self.members or ((self.key, self.attempt),)
+
+    @property
+    def has_unknown_kind(self) -> bool:
+        """Return whether a build with more workload kinds opened this gate."""
+        return any(kind_named(key.kind) is None for key, _ in self.workload_attempts)
 
 
 @dataclass(frozen=True, slots=True)

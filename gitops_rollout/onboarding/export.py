@@ -28,6 +28,7 @@ from gitops_rollout.output.render.kustomization import GENERATED_HEADER, render_
 from gitops_rollout.output.render.namespace_patches import FolderNamespacer, PatchTarget, read_patch_targets
 from gitops_rollout.output.workload_folder import WorkloadLocation
 from gitops_rollout.pipeline.runner import PipelineRunner
+from gitops_rollout.reconcile.snapshot import unknown_kind_problem
 from gitops_rollout.rollout.state.facts import Answer
 from gitops_rollout.rollout.state.inputs import PublishedState
 from gitops_rollout.rollout.state.model import State
@@ -93,6 +94,8 @@ def plan_export(runner: PipelineRunner) -> Export:
         if key.kind in runner.kinds:
             location = WorkloadLocation(runner.output, output.root, key, runner.kinds[key.kind])
             _add_workload(export, output, location, own_commits)
+        elif key.kind:
+            export.obstacles.append(str(unknown_kind_problem(output, namespace, name)))
         elif any(output.has_file(namespace, name, path) for path in ("rollout.yaml", "capacity")):
             export.obstacles.append(_describe_damage(output.path(namespace, name, "rollout.yaml")))
         else:

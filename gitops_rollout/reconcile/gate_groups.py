@@ -39,6 +39,7 @@ class GateGroups:
         if head is None:
             return 0
         gate_branches = read_open_gates(self.output, refs, self.owner, head)
+        gate_branches = tuple(gate for gate in gate_branches if not gate.metadata.has_unknown_kind)
         # A branch with `members` is a group; any other is the gate of one workload.
         current = [
             gate_branch
@@ -105,8 +106,6 @@ class GateGroups:
 
     def _is_current(self, gate_branch: GateBranch, head: str) -> bool:
         """Return whether a gate was built on the workload's folder as it is published now."""
-        if kind_named(gate_branch.metadata.key.kind) is None:
-            return False
         folder, base = self._location(gate_branch.metadata.key).folder, self._base(gate_branch.commit)
         return self.output.tree(base, folder) == self.output.tree(head, folder)
 

@@ -31,7 +31,7 @@ from gitops_rollout.errors import (
     RepositoryUnfit,
     UnknownWorkload,
 )
-from gitops_rollout.gates.branches import GateOwner
+from gitops_rollout.gates.branches import GateOwner, read_open_gates
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.kinds.registry import workload_ref
 from gitops_rollout.net.progress import report_progress
@@ -51,6 +51,7 @@ from gitops_rollout.reconcile.environments import EarlierEnvironments
 from gitops_rollout.reconcile.lost_branch import refuse_if_branch_lost
 from gitops_rollout.reconcile.lost_state import OUTPUT_HELD, hold_new_output, withheld_files
 from gitops_rollout.reconcile.objects.autoscalers import AutoscalerRewriter
+from gitops_rollout.reconcile.objects.new_kinds import protect_new_workloads
 from gitops_rollout.reconcile.objects.passthrough import (
     PassOutcome,
     passthrough_files,
@@ -63,6 +64,7 @@ from gitops_rollout.reconcile.objects.routes_and_folders import (
     replaced_routes,
 )
 from gitops_rollout.reconcile.objects.still_needed import warn_of_missing_objects
+from gitops_rollout.reconcile.objects.unknown_kinds import find_unknown_workloads, hold_unknown_workloads
 from gitops_rollout.reconcile.pass_cache import PassCache
 from gitops_rollout.reconcile.publisher import (
     GATE_REF_PATTERN,
@@ -72,7 +74,13 @@ from gitops_rollout.reconcile.publisher import (
 )
 from gitops_rollout.reconcile.removal_guard import guard_removals, hold_objects
 from gitops_rollout.reconcile.rendered_plan import RenderedPlan
-from gitops_rollout.reconcile.snapshot import RemoteRefs, Snapshot, history_rewritten_warning, list_workloads
+from gitops_rollout.reconcile.snapshot import (
+    RemoteRefs,
+    Snapshot,
+    history_rewritten_warning,
+    list_workloads,
+    unknown_kind_problem,
+)
 from gitops_rollout.reconcile.upstream.server_dry_run import ServerDryRun
 from gitops_rollout.reconcile.upstream.unread_crd import without_excused
 from gitops_rollout.reconcile.waiting_rollouts import ReportStore, WaitingRollout, WaitingRollouts
@@ -207,6 +215,8 @@ class Reconciler:
         remote_refs = self._fetch_source(remote_refs)
         snapshot = self.read_snapshot(remote_refs)
         for key in self.commands.keys() - snapshot.workload_kinds.keys():
+            if key in snapshot.unknown_workloads:
+                raise Refused(unknown_kind_problem(snapshot.output, key.namespace, key.name).message)
             raise UnknownWorkload(
                 [workload_ref(known) for known in snapshot.workload_kinds if known.name == key.name]
             )
@@ -359,6 +369,8 @@ class Reconciler:
         keeps_passthrough = self._ignores_passthrough or source.repository_error
         passthrough = unchanged_passthrough(output) if keeps_passthrough else read_passthrough(source, output)
         passthrough = replace(passthrough, dropped_folders=dropped_folders)
+        unknown = tuple(find_unknown_workloads(output, keys)) if problems else ()
+        passthrough = protect_new_workloads(hold_unknown_workloads(passthrough, output, unknown), keys)
         desired_state = build_desired_state(
             source,
             with_recorded_mode(self.pipeline, output),
@@ -378,7 +390,9 @@ class Reconciler:
         )
         plain_names = None if rewrites else self._plain_name_cache(output, own_commits)
         inputs = (desired_state, problems, rewrites, rewound_head, read_live_seq, plain_names)
-        snapshot = Snapshot(source, output, own_commits, gates, keys, removed, passthrough, *inputs)
+        snapshot = Snapshot(
+            source, output, own_commits, gates, keys, removed, passthrough, *inputs, unknown_workloads=unknown
+        )
         if observer := self.cluster_observer:
             snapshot = replace(snapshot, read_sync_tools=cache(lambda: read_sync_tools(observer.cluster)))
         return guard_removals(snapshot, self.source, self.read_source)
@@ -474,7 +488,12 @@ class Reconciler:
         """Return the gate branches of workloads that no longer exist, with their commits."""
         folders = {gate_ref_prefix(key, kind.short) for key, kind in snapshot.workload_kinds.items()}
         gone = (refs for folder, refs in snapshot.gate_refs.items() if folder not in folders)
-        return {ref: commit for refs in gone for ref, commit in refs.items()}
+        orphans = {ref: commit for refs in gone for ref, commit in refs.items()}
+        owner = GateOwner(self.committer, self.pipeline.output.branch_and_root)
+        for gate in read_open_gates(self.output, orphans, owner) if snapshot.unknown_workloads else ():
+            if gate.metadata.key in snapshot.unknown_workloads:
+                del orphans[f"refs/heads/{gate.branch}"]
+        return orphans
 
     def plan_workload(
         self, snapshot: Snapshot, location: WorkloadLocation, now: datetime, queue_reason: Hold | str = ""
@@ -534,6 +553,11 @@ class Reconciler:
             for subfolder in WORKLOAD_SUBFOLDERS
         }
         replaced = replaced_routes(snapshot, states) | withheld_files(snapshot, decisions)
+        replaced |= {
+            path
+            for key, (path, _) in snapshot.passthrough.moving.items()
+            if key in states or str(key) in unchanged
+        }
         holds = hold_objects(snapshot, decisions.needs, replaced)
         # Routes that generated ones replace, and confirmed deletions, are removed in any case. An unreadable
         # source file holds all other removals, because the missing objects may be in it.

@@ -97,6 +97,8 @@ class Snapshot:
     plain_name_cache: PlainNameCache | None = None
     read_sync_tools: Callable[[], SyncTools] = lambda: SyncTools({})
     """Returns the objects of Flux and Argo CD in the observed cluster, which are listed on first use."""
+    unknown_workloads: tuple[WorkloadKey, ...] = ()
+    """The published workloads whose kind this build lacks."""
 
     @cached_property
     def is_new_output(self) -> bool:
@@ -256,6 +258,12 @@ def other_pipeline_problem(location: WorkloadLocation, pipeline_name: str) -> Pr
 
 def unknown_kind_problem(output: Output, namespace: str, name: str) -> Problem:
     """Build the problem for a rollout file that does not name a known workload kind."""
+    if kind := read_workload_kind(output, namespace, name):
+        message = (
+            f"this build lacks the kind {kind}, so it leaves {name}, its gates and its pods alone, and "
+            "cannot abort it. Run the build that published it, or a newer one"
+        )
+        return Problem(file=output.path(namespace, name, NAME), code="NEWER_FORMAT", message=message)
     return Problem(
         file=output.path(namespace, name, NAME),
         code="RECORD_TAMPERED",

@@ -12,11 +12,13 @@ from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.cluster.observe.observer import ClusterObserver
 from gitops_rollout.errors import Refused
 from gitops_rollout.kinds.registry import workload_ref
+from gitops_rollout.kinds.rendering.prune_protection import remove_prune_protection
 from gitops_rollout.output.published_state import Unpublished
 from gitops_rollout.output.render.root import path_taken_problem
 from gitops_rollout.output.workload_folder import WorkloadLocation
 from gitops_rollout.probe.prober import Prober
 from gitops_rollout.reconcile.environments import EarlierEnvironments
+from gitops_rollout.reconcile.objects.new_kinds import why_move_waits
 from gitops_rollout.reconcile.objects.routes_and_folders import find_route_conflict
 from gitops_rollout.reconcile.planning import add_observations, plan_new_workload
 from gitops_rollout.reconcile.rendered_plan import RenderedPlan, render_plan
@@ -26,7 +28,7 @@ from gitops_rollout.reconcile.snapshot import Snapshot
 from gitops_rollout.reconcile.upstream.server_dry_run import ServerDryRun
 from gitops_rollout.report.pass_report import WorkloadReport
 from gitops_rollout.rollout.plan import Plan
-from gitops_rollout.rollout.state.inputs import Command, Desired, PlanInput, PublishedState
+from gitops_rollout.rollout.state.inputs import Command, Desired, LiveWorkload, PlanInput, PublishedState
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -65,8 +67,15 @@ class WorkloadPlanner:
             if desired.spec is not None and desired.spec.claims:
                 published = replace(published, history=replace(published.history, claims=desired.spec.claims))
             return decide(inputs, published, self._surroundings(snapshot, location, published))
-        # From here on, the workload has no rollout file: it is new, or its deletion has completed.
-        if command is not None:
+        return self._plan_unpublished(snapshot, location, inputs, published)
+
+    def _plan_unpublished(
+        self, snapshot: Snapshot, location: WorkloadLocation, inputs: PlanInput, published: Unpublished
+    ) -> WorkloadReport | RenderedPlan:
+        """Plan a workload without a rollout file: it is new, was deleted, or has lost the file."""
+        key = location.key
+        desired = inputs.desired
+        if inputs.command is not None:
             raise Refused(f"{workload_ref(key)}: it is not published yet")
         if desired.spec is None:
             return WorkloadReport(key, problems=snapshot.source.refused.get(key, ()))
@@ -74,12 +83,19 @@ class WorkloadPlanner:
             return WorkloadReport(
                 key, blocked=(path_taken_problem(f"{location.folder}/{published.occupied_paths[0]}"),)
             )
+        if key in snapshot.passthrough.moving:
+            path, value = snapshot.passthrough.moving[key]
+            if waits := why_move_waits(snapshot.output, path, value, self.cluster_observer, inputs.now):
+                return WorkloadReport(key, blocked=(waits,), depends_on_cluster=True)
+            # Without a cluster, the published file is the best evidence of the running spec.
+            if running := location.kind.observed.read(remove_prune_protection(value)):
+                inputs = replace(inputs, live_workload=LiveWorkload(running))
         initial_plan = plan_new_workload(
             inputs, desired.spec, published.last_seq, location, self.cluster_observer, snapshot=snapshot
         )
         if isinstance(initial_plan, Problem):
             return WorkloadReport(key, blocked=(initial_plan,), depends_on_cluster=True)
-        return render_plan(location.kind, key, initial_plan, None, (commit, now))
+        return render_plan(location.kind, key, initial_plan, None, (inputs.source_commit, inputs.now))
 
     def _surroundings(
         self, snapshot: Snapshot, location: WorkloadLocation, published: PublishedState

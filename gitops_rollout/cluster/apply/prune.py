@@ -24,7 +24,9 @@ from gitops_rollout.cluster.apply.single_object import PreparedApply, apply_obje
 from gitops_rollout.documents.single_document import load_single_or_none
 from gitops_rollout.errors import NotReadable
 from gitops_rollout.kinds.rendering.prune_protection import is_protected
+from gitops_rollout.output.listing import read_inventory
 from gitops_rollout.output.manifests import PublishedManifest
+from gitops_rollout.output.render.root import OTHERS
 from gitops_rollout.ports import Repository
 
 _REASONS_TO_STAY = {
@@ -76,6 +78,11 @@ def _prune_object(
     folder: OutputFolder, item: InventoryItem, record: InventoryRecord, cluster: Applier
 ) -> PruneDecision | Refusal:
     """Try to prune one object. DELETE is returned only once the object is gone."""
+    name = item.name
+    if folder.path.endswith(OTHERS) and f"{name.kind}/{name.name}" in read_inventory(
+        folder.output, name.namespace, name.name
+    ):
+        return PruneDecision.GONE  # it has become a workload, whose folder applies it now
     try:
         live = cluster.live(item.api_version, item.name)
     except NotReadable:

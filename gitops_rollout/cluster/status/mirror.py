@@ -131,6 +131,8 @@ class StatusMirror:
 
         Those of earlier releases name no owner, and match by workload.
         """
+        if parse_workload_reference(_workload_key(live)) is None:
+            return False  # a build with more workload kinds maintains it
         owner = status_owner(live)
         return _workload_key(live) in workloads if owner is None else self.is_ours(owner)
 

@@ -85,7 +85,9 @@ class PullRequestPlanner:
         branches = {open_gate.branch for open_gate in self.open_gates}
         for request in self.recent_requests:
             gate = gate_of(request)
-            if gate is not None and gate.output == self.output and request.branch not in branches:
+            if gate is None or gate.has_unknown_kind:
+                continue
+            if gate.output == self.output and request.branch not in branches:
                 yield from self._plan_former_gate(request, gate)
 
     def _plan_open_gate(self, open_gate: GateBranch) -> Iterator[PullRequestAction]:

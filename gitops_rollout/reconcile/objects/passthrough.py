@@ -16,6 +16,7 @@ from dataclasses import dataclass, field
 
 from gitops_rollout.api.json_values import Object, at, mapping, text
 from gitops_rollout.api.problems import Problem
+from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.documents.load import load_published
 from gitops_rollout.output.dropped_folders import render_dropped_folders
 from gitops_rollout.output.listing import AGGREGATES, Output
@@ -65,6 +66,8 @@ class PassThrough:
     """The published objects that have left the source, by folder/name."""
     dropped_folders: frozenset[str] | None = None
     """The source folders to record as dropped; None leaves the record alone."""
+    moving: Mapping[WorkloadKey, tuple[str, Object]] = field(default_factory=dict)
+    """The file and the published content of each object whose kind has become a workload kind."""
 
     def stays_by_item(self) -> dict[NamespacedName, bool]:
         """Map every published object to whether it stays: it is still in the source, or it holds data.

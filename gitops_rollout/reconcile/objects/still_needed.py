@@ -36,7 +36,7 @@ from gitops_rollout.passthrough.workload_needs import (
     summarize_needs,
 )
 from gitops_rollout.reconcile.objects.passthrough import read_object
-from gitops_rollout.reconcile.snapshot import Snapshot
+from gitops_rollout.reconcile.snapshot import Snapshot, unknown_kind_problem
 from gitops_rollout.revision.config_maps import plain_uses_in
 from gitops_rollout.revision.history import History
 from gitops_rollout.rollout.state.inputs import PublishedState
@@ -120,6 +120,9 @@ def examine_removals(
     reasons: dict[ObjectKey, str] = {}
     # The Services and routes that lead to some workload. A removed one that no workload needs is superseded.
     serving: set[ObjectKey] = set()
+    for key in snapshot.unknown_workloads:
+        unknown = unknown_kind_problem(snapshot.output, key.namespace, key.name)
+        reasons |= _needed_by(dependencies, key, unknown, confirmed)
     for key in sorted(snapshot.workload_kinds):
         needs = needs_after_pass[key] if key in needs_after_pass else read_needs(snapshot, key, pipeline_name)
         if isinstance(needs, WorkloadNeeds):

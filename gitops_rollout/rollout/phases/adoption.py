@@ -46,11 +46,14 @@ def choose_first_publication(inputs: PlanInput, spec: Spec) -> FirstPublication:
     live, notes = running.spec, tuple(_warn_of_unread_config_maps(inputs, running, running.spec))
     if not forms_equal(inputs.kind.canonical(live.text), inputs.kind.canonical(spec.text)):
         return FirstPublication(
-            _unlabelled_revision(inputs, live, ""), live.controls, (_LIVE_SPEC_DIFFERS, *notes), running.uid
+            _unlabelled_revision(inputs, live, ""),
+            live.controls,
+            (_LIVE_SPEC_DIFFERS, *notes),
+            running.uid or None,
         )
     spelled = spec if is_spelled_as(spec.text, live.text) else live
     return FirstPublication(
-        _unlabelled_revision(inputs, spelled, inputs.source_commit), spec.controls, notes, running.uid
+        _unlabelled_revision(inputs, spelled, inputs.source_commit), spec.controls, notes, running.uid or None
     )
 
 

@@ -2,15 +2,21 @@
 support it.
 """
 
+from datetime import timedelta
 from pathlib import Path
 
 import pytest
 import yaml
 
+from tests import gitrepo
 from tests.cli.shell import Team, create_team, run
+from tests.forge.support import team as forge_team
+from tests.forge.support.fake_testbeds import on_github
 from tests.kinds.leader_worker_set import GROUP, LEADER_WORKER_SET, NAME
 from tests.kinds.registration import load_released_kind, registered
-from tests.reconcile.support.specs import policy
+from tests.reconcile.support.specs import config, policy
+from tests.reconcile.support.world import NOON, codes
+from tests.upgrade.recordings import create_stage
 
 FILE = "capacity/leaderworkerset.yaml"
 CHAT = ("lws/chat", "-n", "serving")
@@ -121,3 +127,37 @@ def test_every_command_supports_the_kind(team: Team, tmp_path: Path) -> None:
     assert "✔ lws/chat  stable" in team("status").out
     assert team("history", *CHAT).code == 0
     assert team("rollback", *CHAT, "--to", "r0000000000").code == 1
+
+
+def test_a_build_without_the_kind_leaves_its_files_gate_and_pull_request_alone(tmp_path: Path) -> None:
+    with on_github(tmp_path) as forge:
+        team = forge_team.create_team(forge, tmp_path)
+        with registered(LEADER_WORKER_SET):
+            for image in ("engine:1", "engine:2"):
+                spec = leader_worker_set(image).replace("name: chat", "name: wide")
+                team.commit(
+                    {"specs/wide.yaml": spec, "specs/policy.yaml": policy(), "specs/notes.yaml": config()}
+                )
+                team.settle()
+        before = team.refs(), team.request()
+        team.commit({"specs/notes.yaml": None})
+        (problem,) = team.poll().problems
+        assert f"this build lacks the kind {NAME}" in problem.message
+        assert (team.refs(), team.request()) == before
+
+
+def test_a_pass_through_object_is_protected_and_then_moves_into_its_folder(tmp_path: Path) -> None:
+    stage = create_stage(tmp_path, "groups", NOON)
+    stage.team.commit({"chat.yaml": leader_worker_set("engine:1"), "policy.yaml": policy()})
+    stage.once()
+    (old,) = (path for path in gitrepo.paths(stage.team.output) if path.endswith("-chat.yaml"))
+    stage.change("engine:1", "engine:2")
+    with registered(LEADER_WORKER_SET):
+        for _ in range(2):
+            assert "DELETION_HELD" not in codes(stage.once())
+            assert "prune: disabled" in gitrepo.read(stage.team.output, "main", old)
+        stage.now += timedelta(minutes=10)
+        stage.once()
+        assert old not in gitrepo.paths(stage.team.output)
+        stage.until("WaitingForGate", merges=0)
+    assert published_image_and_partition(stage.team) == ("engine:1", None)

@@ -1,12 +1,16 @@
 """After the output branch and the cache are lost, running objects are adopted, or nothing is published."""
 
 import shutil
+from unittest import mock
 
+from gitops_rollout.kinds.registry import KINDS, KINDS_BY_ALIAS
 from tests import gitrepo
 from tests.cluster.conftest import stage_example
-from tests.cluster.rollouts.test_parallel import KthenaPlayers
+from tests.cluster.support.stage import KthenaPlayers
 from tests.reconcile.support.world import codes
 from tests.servers.crds import DYNAMO, MODEL_ROUTES, install_crds
+from tests.servers.dynamo import DynamoPlayer
+from tests.servers.gateways import CONTROLLER, GatewayPlayer, create_gateway
 from tests.servers.kthena_router import KthenaRouterPlayer
 from tests.upgrade.cluster import COLLECTIONS
 
@@ -132,3 +136,43 @@ def test_one_object_keeps_its_labels_and_is_not_adopted_in_mid_rollout(groups):
     groups.unplug()
     assert groups.once().workloads[0].blocked
     assert gitrepo.branches(groups.team.output) == {}
+
+
+def test_a_graph_is_adopted_below_another_root(server, tmp_path):
+    install_crds(server, DYNAMO, *MODEL_ROUTES)
+    stage = stage_example(server, tmp_path, "06-graph-by-requests", apply=True)
+    pipeline = stage.settings["pipelines"][0]
+    pipeline["cluster"]["namespace"] = stage.namespace
+    create_gateway(server, CONTROLLER, stage.namespace, "inference-gateway")
+    stage.players = [DynamoPlayer(server, stage.namespace), GatewayPlayer(server, stage.namespace)]
+    stage.pace = 660
+    stage.until("Stable")
+    stage.change("1.1.0", "1.2.0", "assist.yaml")
+    (graph,) = stage.until("Stable").state.graphs
+    before = running(stage)
+    pipeline["output"]["root"] = "moved"
+    assert stage.once().workloads[0].state.graphs == (graph,)
+    owner = stage.live("DynamoGraphDeployment", graph.name)["metadata"]["annotations"][
+        "gitops-rollout.io/owner"
+    ]
+    assert stage.typed("adopt", "--take", "--from", owner).code == 0
+    assert not stage.once().refused
+    stage.until("Stable", merges=0)
+    assert running(stage) == before
+
+
+def test_direct_apply_keeps_a_pass_through_object_that_becomes_a_workload(groups):
+    install_crds(groups.server, DYNAMO, *MODEL_ROUTES)
+    pipeline = groups.settings["pipelines"][0]
+    pipeline["apply"] = True
+    pipeline["cluster"]["namespace"] = groups.namespace
+    with mock.patch.dict(KINDS, clear=True), mock.patch.dict(KINDS_BY_ALIAS, clear=True):
+        assert groups.once().workloads == ()
+    groups.player.settle()
+    before = running(groups)
+    assert before
+    shutil.rmtree(groups.settings["cache"])
+    groups.until("Stable", merges=0)
+    assert not groups.once().refused
+    assert not any("_others" in path for path in gitrepo.paths(groups.team.output))
+    assert running(groups) == before

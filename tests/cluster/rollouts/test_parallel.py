@@ -3,25 +3,8 @@
 from pathlib import Path
 
 from tests.cluster.conftest import stage_example
-from tests.cluster.support.stage import Stage
+from tests.cluster.support.stage import KthenaPlayers
 from tests.servers.api_server import ApiServer
-from tests.servers.kthena import KthenaPlayer
-
-
-class KthenaPlayers:
-    """Runs a `KthenaPlayer` for every ModelServing in the namespace."""
-
-    def __init__(self, stage: Stage) -> None:
-        self.stage = stage
-        self.known: dict[str, KthenaPlayer] = {}
-
-    def tick(self) -> None:
-        path = f"/apis/workload.serving.volcano.sh/v1alpha1/namespaces/{self.stage.namespace}/modelservings"
-        for workload in self.stage.server.ask("GET", path).body["items"]:
-            name = workload["metadata"]["name"]
-            self.known.setdefault(name, KthenaPlayer(self.stage.server, self.stage.namespace, name))
-        for player in self.known.values():
-            player.tick()
 
 
 def test_a_parallel_rollout_needs_one_merge_per_step(server: ApiServer, tmp_path: Path) -> None:

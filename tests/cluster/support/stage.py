@@ -265,5 +265,21 @@ class Stage:
         assert answer.status in (200, 404), answer.message
 
 
+class KthenaPlayers:
+    """Runs a `KthenaPlayer` for every ModelServing in the namespace."""
+
+    def __init__(self, stage: Stage) -> None:
+        self.stage = stage
+        self.known: dict[str, KthenaPlayer] = {}
+
+    def tick(self) -> None:
+        path = f"/apis/workload.serving.volcano.sh/v1alpha1/namespaces/{self.stage.namespace}/modelservings"
+        for workload in self.stage.server.ask("GET", path).body["items"]:
+            name = workload["metadata"]["name"]
+            self.known.setdefault(name, KthenaPlayer(self.stage.server, self.stage.namespace, name))
+        for player in self.known.values():
+            player.tick()
+
+
 def _is_applied(path: str) -> bool:
     return path.endswith(".yaml") and not path.endswith(("kustomization.yaml", "rollout.yaml"))
