@@ -23,9 +23,10 @@ from gitops_rollout.simulate.actors.actions import Actors
 from gitops_rollout.simulate.actors.observer import first_out_of_sync
 from gitops_rollout.simulate.actors.pod_faults import PodFaults
 from gitops_rollout.simulate.actors.service import POLL_INTERVAL
+from gitops_rollout.simulate.cluster.model_loading import ModelLoading
 from gitops_rollout.simulate.faults import Faults
 from gitops_rollout.simulate.invariants.catalog import ENDS
-from gitops_rollout.simulate.invariants.definition import Violation
+from gitops_rollout.simulate.invariants.excuses import Excuse
 from gitops_rollout.simulate.invariants.liveness import Liveness
 from gitops_rollout.simulate.snapshots import WorldSnapshot
 from gitops_rollout.simulate.source import AFTER
@@ -78,6 +79,7 @@ def _describe_position(state: State) -> str:
 NO_FAULTS = Faults()
 STEP_DURATION = timedelta(seconds=5)
 """The simulated time that one step takes."""
+_MAX_LOAD_MINUTES = 120
 _MAX_STEPS = 4000  # limit on the steps of one round-robin phase
 _IDLE_POLLS = 20  # idle polls after which the interval grows to this fraction of the time bound
 
@@ -111,6 +113,8 @@ class Simulation:
         yield world.step("source", "changes to the new spec")
         if faults:
             world.faults = faults
+            if faults.slow_load and world.rng.random() < faults.slow_load:
+                world.loading = ModelLoading(timedelta(minutes=world.rng.randint(1, _MAX_LOAD_MINUTES)))
             yield from self._run_chaos()
             # Stop all faults but those of pods, and let the CRD keep the partition field again.
             world.faults, world.controller.prunes = Faults(**faults.pod_fault_rates), False
@@ -133,12 +137,8 @@ class Simulation:
             or self._is_out_of_sync()
         )
         # A blocked rollout is no violation if a careless user may have caused it.
-        if (
-            self.unfinished_reason
-            and not self.deliberate_hold
-            and not (world.ledger.careless_user and blocked)
-        ):
-            world.violations.append(Violation(world.tick, ENDS, self.unfinished_reason))
+        excuses = (Excuse.CARELESS_USER,) if world.ledger.careless_user and blocked else ()
+        world.judge(ENDS, "" if self.deliberate_hold else self.unfinished_reason, excuses)
 
     def _describe_hold(self) -> str:
         """Describe the deliberate hold that keeps the rollout from ending, if there is one."""
@@ -208,7 +208,12 @@ class Simulation:
         # Polling never ends by itself, so wait for a poll only while the rollout may still move.
         polls = unfinished and service.polls and liveness.may_continue
         resumptions = [agent.stalled_until for agent in self.world.sync_agents]
-        times = (service.wake_at, self._next_poll(liveness) if polls else None, *resumptions)
+        times = (
+            service.wake_at,
+            self._next_poll(liveness) if polls else None,
+            *resumptions,
+            *self.world.loading.ready_at.values(),
+        )
         due = min((time for time in times if time is not None and time > now), default=None)
         if due is None:
             return False

@@ -58,6 +58,12 @@ class Faults:
     readiness_blip: float = _fault(0.1, "one candidate pod is briefly unready")
     broken_stable: float = _fault(0.3, "the stable pods to be replaced are down")
     stall: float = _fault(0.02, "the sync of one folder stops for up to an hour")
+    stray_files: float = _fault(0.1, "the source gets an unrelated file that is broken or no manifest")
+    suspends: float = _fault(0.1, "users suspend the rollout beside a broken file")
+    typos: float = _fault(0.1, "the spec or the policy is invalid")
+    restored_backup: float = _fault(0.05, "the output branch is rewound, and the cache is empty")
+    lost_branch: float = _fault(0.02, "the output branch is deleted, and the cache is empty")
+    slow_load: float = _fault(0.5, "new pods load their model for up to two hours")
 
     @property
     def pod_fault_rates(self) -> Mapping[str, float]:

@@ -1,7 +1,7 @@
 """The entry point of the simulator: choose the controller, run the simulation and collect the result."""
 
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import TypeVar
 
 from gitops_rollout.api.controllers import LATEST_KTHENA, Kthena, parse_dynamo_mode, parse_kthena_version
@@ -24,6 +24,7 @@ from gitops_rollout.simulate.controllers.per_object import PerObjectController
 from gitops_rollout.simulate.controllers.protocol import SimulatedController
 from gitops_rollout.simulate.engine import Simulation
 from gitops_rollout.simulate.faults import Faults
+from gitops_rollout.simulate.invariants.coverage import Coverage
 from gitops_rollout.simulate.invariants.definition import Violation
 from gitops_rollout.simulate.source import AFTER, BEFORE, NotPlayable, SimulatedSource
 from gitops_rollout.simulate.timeline import record_timeline
@@ -44,6 +45,7 @@ class SimulationResult:
     steps: int
     deliberate_hold: str = ""
     """Where and why users hold the rollout on purpose; empty if they do not."""
+    coverage: Coverage = field(default_factory=Coverage)
 
     @property
     def succeeded(self) -> bool:
@@ -105,6 +107,7 @@ def run_simulation(source: SimulatedSource, faults: Faults, seed: int = 0) -> Si
         violations,
         simulation.world.tick,
         simulation.deliberate_hold,
+        simulation.world.coverage,
     )
 
 

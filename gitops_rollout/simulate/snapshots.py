@@ -4,14 +4,15 @@ After every step the world produces a `WorldSnapshot`: pods, traffic, live objec
 branch (`PublishedCommit`), and the earlier events that relax some invariants (`Ledger`).
 """
 
+from collections import Counter
 from collections.abc import Callable, Iterable, Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from datetime import datetime
 from functools import cached_property
 
-from gitops_rollout.api.json_values import Json
+from gitops_rollout.api.json_values import Json, Object
 from gitops_rollout.api.policy.policy import Policy
-from gitops_rollout.api.workload import Thresholds
+from gitops_rollout.api.workload import WHOLE, Thresholds
 from gitops_rollout.cluster.observe.replicas.live import count_replicas
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.output.workload_folder import FolderAtCommit
@@ -23,6 +24,7 @@ from gitops_rollout.simulate.cluster.gateway import POOLS, ROUTES, TrafficSplit
 from gitops_rollout.simulate.cluster.manifests import KindAndName, Manifest, ManifestCache
 from gitops_rollout.simulate.cluster.routers import AcceptedPolicy, HeldPolicy
 from gitops_rollout.simulate.controllers.protocol import Death, Pod, ReachableWorkers
+from gitops_rollout.simulate.mistakes import Mistake
 from gitops_rollout.simulate.repository import Files
 from gitops_rollout.timeline.rows import ReplicaCount
 
@@ -110,7 +112,10 @@ def read_published_commit(
 
 @dataclass(frozen=True, slots=True)
 class Ledger:
-    """The events of a run so far that invariants depend on, mostly actions of users."""
+    """The events of a run so far that invariants depend on, mostly actions of users.
+
+    The flags are the causes of excuses, and are reset when those expire.
+    """
 
     approved_revisions: frozenset[str] = frozenset()
     """The revisions that may run: published initially, by a merge, by an automatic step or by hand."""
@@ -121,7 +126,7 @@ class Ledger:
     forced_by_deadline: bool = False
     """Whether a deadline ended a wait for capacity, so that pods may get more traffic than they can carry."""
     replicas_changed: bool = False
-    """Whether the replica counts changed during the rollout."""
+    """Whether the replica counts have changed, and pods or traffic have yet to follow."""
     rewound: bool = False
     """Whether the branch was rewound. A restarted service cannot know what the lost commits held."""
     highest_seq: int = 0
@@ -135,11 +140,41 @@ class Ledger:
     approved_rollouts: frozenset[RolloutApproval] = frozenset()
     """The attempts and policies for which a user merged a gate that approves all steps."""
     forced_blindly: bool = False
-    """Whether a deadline ended a wait while the service could not see the pods or the route."""
+    """Whether a deadline moved traffic while the service could not see the pods."""
     candidate_lost_pods: bool = False
     """Whether traffic went back to stable because a fault took down pods of the candidate, or seemed to."""
     revived_objects: frozenset[str] = frozenset()
     """The objects that the retry of an old sync has created although they were no longer published."""
+    drained_blindly: bool = False
+    """Whether a deadline stopped pods while the service could not see the route."""
+    scaled_to_zero: bool = False
+    """Whether users asked for no replicas, and the pods have not come back."""
+    fewest_replicas: Thresholds | None = None
+    """The lowest replica counts since `replicas_changed` was set."""
+    approval_lost: bool = False
+    """Whether a service without a cache has found the cluster ahead of the branch since the last merge."""
+    superseded: bool = False
+    """Whether a newer revision, and no abort, revert or failure, is why the candidate is being removed."""
+
+    def with_scaling(self, before: Thresholds, after: Thresholds) -> "Ledger":
+        """Record a change of the replica counts."""
+        earlier = {**before, **(self.fewest_replicas or {})}
+        fewest = {name: min(count, earlier.get(name, count)) for name, count in after.items()}
+        return replace(self, replicas_changed=True, fewest_replicas=fewest)
+
+
+@dataclass(frozen=True, slots=True)
+class PassContext:
+    """The true circumstances of a pass, whatever the service made of them."""
+
+    mistake: Mistake | None = None
+    written_policy: Policy | None = None
+    """If there is a mistake, the policy that the source has without it."""
+    is_behind_cluster: bool = False
+    """Whether the pass had no cache, and could read a live object that is newer than the branch."""
+    source_text: Object | None = None
+    """The revision in the source, if the pass could read it."""
+    has_command: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -204,6 +239,67 @@ class WorldSnapshot:
     _served_cache: dict[tuple[str, str], frozenset[str]] = field(
         default_factory=dict, repr=False, compare=False
     )
+    lost_pods: tuple[Pod, ...] = field(default=(), repr=False)
+    """The pods that a fault took down, until their template has recovered."""
+
+    @cached_property
+    def is_workload_applied(self) -> bool:
+        """Return whether the live workload objects are those at the head of the output branch."""
+        head = self.head
+        return head is not None and all(
+            self.live.get(manifest.key) is manifest for manifest in head.workloads
+        )
+
+    @property
+    def is_cluster_ahead(self) -> bool:
+        """Return whether a published object is live with a higher `seq` than the branch has reached."""
+        head = self.head
+        if head is None or head.folder.file is None:
+            return False
+        live = (self.live[key] for key in (*head.capacity, *head.traffic) if key in self.live)
+        return any((manifest.seq or 0) > head.folder.file.fence.seq for manifest in live)
+
+    @property
+    def is_route_applied(self) -> bool:
+        """Return whether the gateway follows the route at the head of the output branch."""
+        return self.head is not None and self.programmed_route is self.head.route
+
+    @property
+    def are_pods_ready(self) -> bool:
+        """Return whether the live objects have exactly their desired replicas, and all are ready."""
+        existing = Counter(pod.component for pod in self.pods)
+        return all(pod.ready for pod in self.pods) and existing == Counter(self.desired_replicas)
+
+    @property
+    def assured_replicas(self) -> Thresholds:
+        """Return the replica counts that users can expect: the lowest ones while pods follow a scaling."""
+        counts = self.kind.counts(self.state.accepted.controls) if self.state is not None else {}
+        return {**counts, **(self.ledger.fewest_replicas or {})}
+
+    def can_serve(self, revision: str | None) -> bool:
+        """Return whether a revision has pods, and a ready one in each component that has any."""
+        counts = self.serving_counts.get(revision or "", {})
+        return bool(counts) and all(count.ready for count in counts.values())
+
+    def added_replicas(self, component: str | None, desired: int) -> int:
+        """Return how many of a component's desired replicas a scaling in progress may have added."""
+        fewest = self.ledger.fewest_replicas or {}
+        return max(0, desired - fewest.get(WHOLE, fewest.get(component or "", desired)))
+
+    def lost_replicas(self, revision: str | None, component: str | None = None) -> int:
+        """Count the replicas that are down through a fault. None stands for any revision or component."""
+        if not self.recovering_templates:
+            return 0
+        # A router also stops serving when it has lost its workers or its policy.
+        routers = [
+            pod
+            for pod in self.pods
+            if not pod.ready
+            and (pod.lacks_workers or pod.uid in self.router_policies)
+            and any(map(self.is_recovering, self.revisions_of(pod)))
+        ]
+        lost = [pod for pod in (*self.lost_pods, *routers) if component in (None, pod.component)]
+        return len({pod.uid for pod in lost if revision is None or revision in self.revisions_served_by(pod)})
 
     @cached_property
     def state(self) -> State | None:
@@ -303,7 +399,7 @@ class WorldSnapshot:
         return any(
             revision in self.revisions_by_template.get(made_from, ())
             for made_from in self.recovering_templates
-        )
+        ) or any(revision in self.revisions_served_by(pod) for pod in self.lost_pods)
 
 
 def sum_counts(counts: Iterable[Mapping[str, int]]) -> dict[str, int]:

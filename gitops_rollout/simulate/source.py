@@ -1,9 +1,9 @@
 """The simulated source repository, which holds the input of a simulation.
 
 The user supplies two manifests, `before` and `after`, and optionally policies and routes. Faults derive
-further states from them: other replica counts, and a `third` revision, which is `after` with different
-images. Every state is committed to an in-memory repository and parsed by the production source reader, so it
-is validated as it would be in a real pass.
+further states from them: other replica counts, mistakes, and a `third` revision, which is `after` with
+different images. Every state is committed to an in-memory repository and read by the production code, so the
+planner gets the input that it would get in a real pass.
 """
 
 from collections.abc import Callable, Mapping
@@ -13,6 +13,7 @@ from functools import cached_property
 from gitops_rollout.api.controllers import Dynamo, Kthena
 from gitops_rollout.api.json_values import Json, Object, mapping, sequence, text
 from gitops_rollout.api.problems import Problem
+from gitops_rollout.api.settings.settings import OutputSettings, Pipeline, SourceSettings
 from gitops_rollout.api.text.wording import plural
 from gitops_rollout.api.workload import Spec, WorkloadKey
 from gitops_rollout.cache.content_cache import MemoryCache
@@ -24,7 +25,9 @@ from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.kinds.registry import KINDS, UpstreamSettings, kind_of, known_kinds
 from gitops_rollout.kinds.values import read_count
 from gitops_rollout.ports import NewCommit
-from gitops_rollout.rollout.state.inputs import Desired, Presence
+from gitops_rollout.reconcile.desired_state import build_desired_state
+from gitops_rollout.rollout.state.inputs import Desired
+from gitops_rollout.simulate.mistakes import Mistake, with_mistake
 from gitops_rollout.simulate.repository import MemoryRepository
 from gitops_rollout.source.cached_parser import CachedParser
 from gitops_rollout.source.classify.classification import ParseOptions
@@ -35,6 +38,7 @@ from gitops_rollout.source.unversioned_config import warn_of_unversioned_config
 
 BEFORE, AFTER, THIRD = "before", "after", "third"
 SIMULATED_KINDS = {kind.kind: kind for kind in KINDS.values()}
+_PIPELINE = Pipeline("simulated", SourceSettings("source"), OutputSettings("output"))
 _NO_OTHER_OBJECTS = replace(unreachable_source("", SIMULATED_KINDS), warnings=(), partly_unreadable=False)
 
 
@@ -59,9 +63,11 @@ class SourceState:
     """A replica count that overrides the manifest's, if any."""
     parsed: Source = field(default_factory=lambda: _NO_OTHER_OBJECTS, compare=False, repr=False)
     """The whole source, with the objects besides the workload."""
+    mistake: Mistake | None = None
 
     def __str__(self) -> str:
-        return self.name if self.replicas is None else f"{self.name} with {plural(self.replicas, 'replica')}"
+        name = self.name if self.replicas is None else f"{self.name} with {plural(self.replicas, 'replica')}"
+        return f"{name}, and {self.mistake}" if self.mistake else name
 
 
 @dataclass
@@ -92,16 +98,22 @@ class SimulatedSource:
     """The warning that the simulation leaves the workload's ConfigMaps out, if it does."""
     key: WorkloadKey = field(init=False)
     kind: Kind = field(init=False)
+    _mistaken_states: dict[tuple[str, int | None, Mistake], SourceState] = field(
+        init=False, default_factory=dict
+    )
 
     def __post_init__(self) -> None:
         self.key, self.kind = self._identity()
         for name in (BEFORE, AFTER):
             self.state(name)
 
-    def state(self, name: str, replicas: int | None = None) -> SourceState:
-        """Return a state of the source. Raise NotPlayable if it is invalid."""
+    def state(self, name: str, replicas: int | None = None, mistake: Mistake | None = None) -> SourceState:
+        """Return a state of the source. Raise NotPlayable if it is invalid without a mistake."""
+        if mistake is not None:
+            return self._mistaken_state(name, replicas, mistake)
         if (name, replicas) not in self.states:
             source = self._read(name, replicas)
+            self._require_valid(source)
             desired = self._desired(source)
             if name == AFTER and not self.versions_config_maps:
                 self.warnings = _warn_of_unsimulated_config(source, self.key)
@@ -120,7 +132,15 @@ class SimulatedSource:
         )
         return component if endpoint is not None and endpoint.pool else ""
 
-    def _desired(self, source: Source) -> Desired:
+    def _mistaken_state(self, name: str, replicas: int | None, mistake: Mistake) -> SourceState:
+        key = (name, replicas, mistake)
+        if key not in self._mistaken_states:
+            source = self._read(*key)
+            desired = self._desired(source)
+            self._mistaken_states[key] = SourceState(name, source.commit, desired, replicas, source, mistake)
+        return self._mistaken_states[key]
+
+    def _require_valid(self, source: Source) -> None:
         problems = (*source.problems, *source.refused.get(self.key, ()))
         if problems or self.key not in source.specs:
             raise NotPlayable(
@@ -129,8 +149,12 @@ class SimulatedSource:
         explained = source.policy(self.key)
         if explained.problems:
             raise NotPlayable(*explained.problems)
-        spec = self._bind_config_maps(source) if self.versions_config_maps else source.specs[self.key]
-        return Desired(Presence.PRESENT, spec, explained.policy, freezes=source.policies.freezes)
+
+    def _desired(self, source: Source) -> Desired:
+        desired = build_desired_state(source, _PIPELINE, (self.key,), {}).for_workload(self.key)
+        if self.versions_config_maps and desired.spec is not None:
+            return replace(desired, spec=self._bind_config_maps(source))
+        return desired
 
     def _bind_config_maps(self, source: Source) -> Spec:
         found = (
@@ -161,18 +185,20 @@ class SimulatedSource:
             raise NotPlayable(_problem("NOT_ONE_WORKLOAD", message))
         return keys[0], kind
 
-    def _read(self, name: str, replicas: int | None) -> Source:
+    def _read(self, name: str, replicas: int | None, mistake: Mistake | None = None) -> Source:
         """Commit one state to a scratch repository and read it with the production source reader."""
         tree = MemoryRepository()
         file = self.file_names[AFTER if name == THIRD else name]
-        files: dict[str, bytes | None] = {**self.attachments, file: self._manifest(name, replicas)}
+        files = {**self.attachments, file: self._manifest(name, replicas)}
+        if mistake is not None:
+            files = with_mistake(files, mistake, self.key, self.limits)
         commit = tree.write(NewCommit((), files, "", 0))
         options = ParseOptions(self._kinds())
         source = SourceReader(
             CachedParser(tree, options, MemoryCache(), self.limits), ("",), allows_cluster_proof=True
         ).read(commit)
         variant = name if replicas is None else f"{name}-{replicas}"
-        return replace(source, commit=variant)
+        return replace(source, commit=f"{variant}-{mistake.name.lower()}" if mistake else variant)
 
     def _manifest(self, name: str, replicas: int | None) -> bytes:
         raw = self.manifests[AFTER if name == THIRD else name]

@@ -9,13 +9,14 @@ Pods are attributed to revisions by their templates, which the world learns by r
 ControllerRevision that appears on the branch.
 """
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime, timedelta
 from random import Random
 
 from gitops_rollout.api.json_values import Object
 from gitops_rollout.api.policy.gateway import Gateway as GatewaySettings
+from gitops_rollout.api.policy.policy import Policy
 from gitops_rollout.api.policy.strategy import uses_component_partitions
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.rollout.state.facts import Observation
@@ -23,7 +24,7 @@ from gitops_rollout.rollout.state.model import RolloutApproval, State
 from gitops_rollout.rollout.state.partition_math import lowest_partition
 from gitops_rollout.rollout.strategies.graphs import published_text
 from gitops_rollout.rollout.traffic import routing
-from gitops_rollout.semantics.canonical import canonical_bytes
+from gitops_rollout.semantics.canonical import canonical_bytes, forms_equal
 from gitops_rollout.simulate.actors.service import ROOT, SimulatedService
 from gitops_rollout.simulate.actors.users import Users
 from gitops_rollout.simulate.cluster.api_server import LastWrite, SimulatedApiServer, record_writes
@@ -35,19 +36,28 @@ from gitops_rollout.simulate.cluster.manifests import (
     Manifest,
     ManifestCache,
 )
+from gitops_rollout.simulate.cluster.model_loading import ModelLoading
 from gitops_rollout.simulate.cluster.pod_status import PodStatus, update_statuses
 from gitops_rollout.simulate.cluster.routers import SimulatedRouters
 from gitops_rollout.simulate.cluster.sync_agent import SyncAgent
 from gitops_rollout.simulate.controllers.dynamo_spec import render_operator_pool
-from gitops_rollout.simulate.controllers.protocol import Pod, SimulatedController, admission_check_for
+from gitops_rollout.simulate.controllers.protocol import (
+    DeathCause,
+    Pod,
+    SimulatedController,
+    admission_check_for,
+)
 from gitops_rollout.simulate.faults import Faults
 from gitops_rollout.simulate.invariants.catalog import NO_FORCE, check_commit, check_step
 from gitops_rollout.simulate.invariants.commit_checks import CommitChange, approved_by_policy
-from gitops_rollout.simulate.invariants.definition import Violation
+from gitops_rollout.simulate.invariants.coverage import Coverage
+from gitops_rollout.simulate.invariants.definition import Invariant, Violation
+from gitops_rollout.simulate.invariants.excuses import Excuse, expire_excuses
 from gitops_rollout.simulate.output_reader import CachedLocation
-from gitops_rollout.simulate.repository import SERVICE_COMMITTER, MemoryRepository
+from gitops_rollout.simulate.repository import MAIN, SERVICE_COMMITTER, MemoryRepository
 from gitops_rollout.simulate.snapshots import (
     Ledger,
+    PassContext,
     PoolSelection,
     PublishedCommit,
     WorldSnapshot,
@@ -59,7 +69,7 @@ from gitops_rollout.simulate.source import BEFORE, SimulatedSource, SourceState
 NOON = datetime(2026, 1, 5, 12, tzinfo=UTC)
 
 
-@dataclass
+@dataclass(repr=False)  # it would include every commit
 class World:
     """All state of one simulation. `snapshot` is the one taken after the last step."""
 
@@ -112,6 +122,13 @@ class World:
     """How many of the controller's pod deletions earlier snapshots have reported."""
     _reported_violations: frozenset[tuple[str, str]] = frozenset()
     """The violations of the previous step, so that a lasting one is reported only once."""
+    coverage: Coverage = field(default_factory=Coverage)
+    reconciled: tuple[Manifest, ...] = ()
+    """The workload objects that the controller saw last."""
+    loading: ModelLoading = field(default_factory=ModelLoading)
+    pass_contexts: dict[str, PassContext] = field(default_factory=dict)
+    """The circumstances of the pass that wrote each commit."""
+    _lost_pods: tuple[Pod, ...] = ()
 
     def __post_init__(self) -> None:
         self.cluster.admission_check = admission_check_for(self.controller)
@@ -139,6 +156,12 @@ class World:
         """Return the existing pods. Routers that lack a policy are marked unready."""
         self.routers.track(reach.router for reach in self.controller.reach)
         return self.routers.with_policy_readiness(self.controller.pods, self.revisions_by_template)
+
+    @property
+    def written_policy(self) -> Policy | None:
+        """Return the policy in the source, as it is without any mistake."""
+        state = self.source_state
+        return (self.source.state(state.name, state.replicas) if state.mistake else state).desired.policy
 
     def selected_routers(self) -> Mapping[str, str]:
         """Return the boot ID of each router that a live pool selects, by pod UID."""
@@ -175,13 +198,51 @@ class World:
             self.pods_down = self.pods_down.intersection(self.pod_statuses)
         violations = {
             (violation.invariant.id, violation.description): violation
-            for violation in check_step(before, self.snapshot)
+            for violation in check_step(before, self.snapshot, self.coverage)
         }
         self.violations += [
             violation for key, violation in violations.items() if key not in self._reported_violations
         ]
         self._reported_violations = frozenset(violations)
+        self._expire_excuses()
         return self.snapshot
+
+    def judge(self, invariant: Invariant, violation: str = "", excuses: tuple[Excuse, ...] = ()) -> None:
+        """Count a check of an invariant of a whole pass or run, and record its violation, if any."""
+        state = self.snapshot.state
+        self.coverage.record(invariant, excuses, has_candidate=bool(state and state.candidate))
+        if violation and not excuses:
+            self.violations.append(Violation(self.tick, invariant, violation))
+
+    def _expire_excuses(self) -> None:
+        snapshot = self.snapshot
+        is_current = set(self.reconciled) == set(self.cluster.of_kind(self.controller.kind).values())
+        is_idle = any(
+            service.idle_pass
+            and not service.is_blocked
+            and (MAIN, self.branch.head) in service.idle_pass.refs
+            for service in self.services
+        )
+        self.ledger = expire_excuses(snapshot, is_controller_current=is_current, is_service_idle=is_idle)
+        if self.ledger.careless_user and is_current and is_idle and snapshot.state and self._has_settled():
+            highest_seq = snapshot.state.seq if self.ledger.rewound else self.ledger.highest_seq
+            ledger = replace(self.ledger, careless_user=False, rewound=False, highest_seq=highest_seq)
+            # Some damage outlasts the repair of the branch, such as a protected pod that was replaced.
+            if not any(check_step(snapshot, replace(snapshot, ledger=ledger))):
+                self.ledger = ledger
+
+    def _has_settled(self) -> bool:
+        """Return whether the cluster runs the head and nothing else, with no older commit left to sync."""
+        snapshot = self.snapshot
+        head = snapshot.head
+        return (
+            head is not None
+            and all(agent.commit == head.commit and not agent.stalled_until for agent in self.sync_agents)
+            and snapshot.live == {**head.capacity, **head.traffic, **head.pools}
+            and snapshot.is_route_applied
+            and snapshot.are_pods_ready
+            and not snapshot.draining
+        )
 
     def read_commit(self, commit: str) -> PublishedCommit:
         """Return the parsed contents of a commit, cached."""
@@ -225,19 +286,25 @@ class World:
 
     def _process_commits(self, old: str | None, new: str | None, *, pushed_by_service: bool) -> None:
         """Check the service's commits since the last step, and update the ledger for every commit."""
-        # The branch was deleted or rewound, so there are no new commits to walk.
-        if new is None or (old is not None and not self.branch.is_ancestor(old, new)):
-            if pushed_by_service:
-                self.violations.append(Violation(self.tick, NO_FORCE, f"{old} is not an ancestor of {new}"))
+        is_rewound = new is None or (old is not None and not self.branch.is_ancestor(old, new))
+        if pushed_by_service:
+            self.judge(NO_FORCE, f"{old} is not an ancestor of {new}" if is_rewound else "")
+        if is_rewound:  # there are no new commits to walk
             self.ledger = replace(self.ledger, rewound=True, careless_user=True)
             return
+        if old is None and not pushed_by_service and self.ledger.rewound:
+            return  # a user has pushed the lost branch again, whose commits were checked before
         for commit in self.branch.commits_between(old, new):
+            context = self.pass_contexts.get(commit, PassContext())
+            if context.is_behind_cluster:
+                self.ledger = replace(self.ledger, approval_lost=True)
             after, before = self.read_commit(commit), self._read_parent(commit)
             self._register_revisions(after)
             self._register_routers(after)
             self._register_omitted_labels(after)
             by_service = self.branch.commits[commit].committer == SERVICE_COMMITTER
             if by_service and before is not None:
+                self.ledger = replace(self.ledger, superseded=self._is_superseded(before, after, context))
                 desired_replicas_of, kind = self.controller.wanted, self.kind_of(after)
                 change = CommitChange(
                     kind,
@@ -247,9 +314,24 @@ class World:
                     desired_replicas_of,
                     self.revision_specs,
                     self.ledger,
+                    context,
+                    self.snapshot,
                 )
-                self.violations += check_commit(self.tick, change)
+                self.violations += check_commit(self.tick, change, self.coverage)
             self.ledger = self._updated_ledger(before, after, by_service=by_service)
+
+    def _is_superseded(self, before: PublishedCommit, after: PublishedCommit, context: PassContext) -> bool:
+        old = before.state
+        new = after.state
+        if old is None or new is None or new.candidate in (None, new.offered) or context.has_command:
+            return False
+        if new.held or (new.rejected is not None and new.rejected.revision == new.candidate):
+            return False
+        if context.source_text is None:
+            return self.ledger.superseded
+        canonical = self.location.kind.canonical
+        is_revert = forms_equal(canonical(context.source_text), canonical(self.revision_specs[new.stable]))
+        return not is_revert and (self.ledger.superseded or old.offered == new.candidate)
 
     def _read_parent(self, commit: str) -> PublishedCommit | None:
         """Return the parsed contents of a commit's parent."""
@@ -323,7 +405,7 @@ class World:
         ledger, state = self.ledger, after.state
         rendered = {self.revision_of(manifest) for manifest in after.workloads}
         # Every revision in the first commit, or in a user's commit (a merge or an edit), is approved.
-        if not by_service or before is None:
+        if not by_service or not ledger.approved_revisions:
             ledger = replace(ledger, approved_revisions=ledger.approved_revisions | rendered)
         merged = after.folder.file.approved if after.folder.file and not by_service else None
         if merged is not None and "policy" in merged.allows:
@@ -331,6 +413,8 @@ class World:
             ledger = replace(ledger, approved_rollouts=ledger.approved_rollouts | {approval})
         if state is None:
             return ledger
+        if merged is not None:
+            ledger = replace(ledger, approval_lost=False)
         ledger = replace(
             ledger, approved_revisions=ledger.approved_revisions | (rendered & approved_by_policy(state))
         )
@@ -343,7 +427,6 @@ class World:
         ]
         if partitions or lowest is not None:
             lowest = lowest_partition(lowest, *partitions)
-        was_rolling = before is not None and before.state is not None and before.state.candidate is not None
         ended = by_service and state.candidate is None
         ledger = replace(
             ledger,
@@ -353,28 +436,11 @@ class World:
         ledger = replace(
             ledger, fully_released=frozenset() if ended else ledger.fully_released | _fully_released(state)
         )
-        # Pods need time to follow a commit that changes the replicas, even one that ends the rollout.
         previous = before.state if before is not None else None
-        commit_scales = previous is not None and previous.accepted.controls != state.accepted.controls
-        if not (ended and was_rolling):
-            return replace(ledger, replicas_changed=ledger.replicas_changed or commit_scales)
-        # This commit ends a rollout, so its excuses expire. `replicas_changed` stays only if scaling may
-        # still be under way: this commit scales, the source overrides the replicas or is ahead of the branch,
-        # or pods are starting.
-        spec, kind = self.source_state.desired.spec, self.kind_of(after)
-        source_ahead = spec is not None and kind.counts(spec.controls) != kind.counts(state.accepted.controls)
-        # A rollback to a broken stable may end before the pods of a scale-up are ready.
-        starting = not all(pod.ready for pod in self.snapshot.pods)
-        scaled = commit_scales or (
-            ledger.replicas_changed and (self.source_state.replicas is not None or source_ahead or starting)
-        )
-        return replace(
-            ledger,
-            forced_by_deadline=False,
-            forced_blindly=False,
-            candidate_lost_pods=False,
-            replicas_changed=scaled,
-        )
+        if previous is None or previous.accepted.controls == state.accepted.controls:
+            return ledger
+        counts = self.kind_of(after).counts
+        return ledger.with_scaling(counts(previous.accepted.controls), counts(state.accepted.controls))
 
     def _take_snapshot(self, actor: str, description: str) -> WorldSnapshot:
         head = self.read_commit(self.branch.head) if self.branch.head is not None else None
@@ -385,6 +451,10 @@ class World:
         live, dead = self.cluster.live, frozenset(self.controller.hurt)
         dead |= {pod.made_from for pod in pods if pod.uid in self.pods_down}
         objects = self.cluster.of_kind(self.controller.kind).values()
+        recovering = dead | self.routers.update_recovering(pods, self.revisions_by_template, dead)
+        killed = [death.pod for death in deaths if death.cause in (DeathCause.DIED, DeathCause.RENAMED)]
+        self._lost_pods = tuple(pod for pod in (*self._lost_pods, *killed) if pod.made_from in recovering)
+        self._record_zero_replicas(objects)
         return WorldSnapshot(
             self.tick,
             self.now,
@@ -398,7 +468,7 @@ class World:
             self._pool_selection(pods),
             live,
             self.gateway.programmed_route,
-            dead | self.routers.update_recovering(pods, self.revisions_by_template, dead),
+            recovering,
             self.ledger,
             self.components_by_revision,
             # The desired replicas, then the minimum that must serve during an update.
@@ -414,7 +484,14 @@ class World:
             self.cluster.refused,
             self.controller.wedged,
             self.controller.strays,
+            lost_pods=(*self._lost_pods, *(pod for pod in pods if pod.uid in self.pods_down)),
         )
+
+    def _record_zero_replicas(self, objects: Iterable[Manifest]) -> None:
+        """Begin the excuse of a scaling to zero once that has reached the cluster."""
+        is_asked_for = 0 in (self.ledger.fewest_replicas or {}).values()
+        if is_asked_for and any(0 in self.controller.wanted(manifest).values() for manifest in objects):
+            self.ledger = replace(self.ledger, scaled_to_zero=True)
 
     def _pool_selection(self, pods: tuple[Pod, ...]) -> PoolSelection:
         pools = tuple(self.cluster.of_kind(*POOLS).values())

@@ -201,7 +201,9 @@ def test_abort_does_not_wait_for_a_group_that_has_failed():
 def test_immediate_rollback_moves_all_traffic_without_a_merge(monkeypatch, shape, proof):
     simulation, good = run_with_faults(sweep_source(shape, "bare", proof))
     world = simulation.world
-    monkeypatch.setattr(simulation.actors, "merge", lambda: "")
+    # Without room the serving pods must stop first, which no blind deadline may decide.
+    if (shape, proof) != ("parallel-no-room", "Manual"):
+        monkeypatch.setattr(simulation.actors, "merge", lambda: "")
     assert simulation.actors._ordered(Command(CommandKind.ROLLBACK, immediate=True))
     world.ledger = replace(world.ledger, approved_revisions=world.ledger.approved_revisions | {good})
     world.step("command", "rollback")

@@ -13,6 +13,7 @@ from gitops_rollout.cli.app import app
 from gitops_rollout.errors import BadSettings
 from gitops_rollout.simulate.faults import fault_descriptions
 from gitops_rollout.simulate.invariants.catalog import INVARIANTS, PASS_AND_RUN_INVARIANTS
+from gitops_rollout.simulate.invariants.excuses import Excuse
 from tests.project.checkout import ROOT
 from tests.rollout.support.routed import ALL_GATES
 from tests.simulate.support.policies import PLAIN, ROUTED
@@ -64,6 +65,26 @@ def test_docs_list_every_fault_and_invariant() -> None:
         for invariant in (*INVARIANTS, *PASS_AND_RUN_INVARIANTS)
     )
     assert [name for name, what in fault_descriptions().items() if name not in page or what not in page] == []
+
+
+def test_docs_list_every_excuse() -> None:
+    page = (ROOT / "docs/internals/simulator.md").read_text(encoding="utf-8")
+    assert [excuse for excuse in Excuse if f"| `{excuse}` |" not in page] == []
+
+
+def test_verdict_counts_only_the_invariants_and_ticks_that_were_judged(files: Path) -> None:
+    words = ("--faults", "edits", "--seed", "1")
+    run = json.loads(simulate(files, *words, "-o", "json").stdout)
+    text = simulate(files, *words).stdout
+    counts = run["invariants"]["protected-ordinals-stay"]
+    assert counts["excuses"] == {"careless-user": counts["excused"]}
+    assert counts["judged"] + counts["excused"] == run["steps"]
+    assert not run["invariants"].keys() & {"every-component-serves", "partitions-fit", "policy-is-coherent"}
+    assert (
+        f"protected-ordinals-stay: judged {counts['judged']} of {run['steps']} ticks; excused by careless"
+        in text
+    )
+    assert f"Passed: {sum(ticks['judged'] > 0 for ticks in run['invariants'].values())} invariants" in text
 
 
 def test_equal_seeds_give_equal_output(files: Path) -> None:

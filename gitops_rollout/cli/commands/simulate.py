@@ -50,7 +50,7 @@ from gitops_rollout.kinds.registry import UpstreamSettings
 from gitops_rollout.pipeline.settings_file import load_limits
 from gitops_rollout.report.summaries import plain_summary
 from gitops_rollout.simulate.faults import Faults, fault_descriptions
-from gitops_rollout.simulate.invariants.catalog import INVARIANTS, PASS_AND_RUN_INVARIANTS
+from gitops_rollout.simulate.invariants.coverage import Coverage, TickCounts
 from gitops_rollout.simulate.invariants.definition import Violation
 from gitops_rollout.simulate.run import SimulationResult, run_simulation
 from gitops_rollout.simulate.source import AFTER, BEFORE, NotPlayable, SimulatedSource
@@ -236,13 +236,19 @@ def _cells(row: TimelineRow) -> tuple[str, ...]:
 
 
 def _print_verdict(run: SimulationResult) -> None:
-    checked = len(INVARIANTS) + len(PASS_AND_RUN_INVARIANTS)
+    counts = run.coverage.all_ticks
+    checked = sum(ticks.judged > 0 for ticks in counts.values())
+    excused = {name: ticks for name, ticks in sorted(counts.items()) if ticks.excused}
+    for name, ticks in excused.items():
+        due = plural(ticks.judged + ticks.excused, "tick")
+        typer.echo(f"{name}: judged {ticks.judged} of {due}; excused by {', '.join(sorted(ticks.by_excuse))}")
     for finding in run.violations:
         console.err.print(f"[red]violated[/] {escape(str(finding))}")
     if run.succeeded:
         if run.deliberate_hold:
             console.out.print(f"The rollout is held at {escape(run.deliberate_hold)}.")
-        console.out.print(f"[green]Passed[/]: {checked} invariants held in all {run.steps} ticks.")
+        extent = f"{run.steps} ticks, {len(excused)} with excuses" if excused else f"all {run.steps} ticks"
+        console.out.print(f"[green]Passed[/]: {checked} invariants held in {extent}.")
     else:
         summary = plural(len(run.violations), "violation")
         console.out.print(f"[red]Failed[/]: {summary} in {run.steps} ticks.")
@@ -258,7 +264,23 @@ def _run_json(run: SimulationResult, faults: Faults, seed: int) -> Object:
         "revisions": dict(run.revisions),
         "timeline": [_row_json(row) for row in run.timeline.rows],
         "findings": [_finding_json(finding) for finding in run.violations],
+        "invariants": _coverage_json(run.coverage),
     }
+
+
+def _coverage_json(coverage: Coverage) -> Json:
+    return {
+        name: {
+            **_ticks_json(ticks),
+            "withCandidate": _ticks_json(coverage.with_candidate.get(name, TickCounts())),
+        }
+        for name, ticks in sorted(coverage.all_ticks.items())
+    }
+
+
+def _ticks_json(ticks: TickCounts) -> Object:
+    excuses: Object = {excuse.value: count for excuse, count in sorted(ticks.by_excuse.items())}
+    return {"judged": ticks.judged, "excused": ticks.excused, "excuses": excuses}
 
 
 def _row_json(row: TimelineRow) -> Json:

@@ -1,8 +1,9 @@
 """Random events that no user causes: pod deaths, router restarts, autoscaling, upgrades, clock jumps."""
 
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from datetime import timedelta
 
+from gitops_rollout.simulate.snapshots import sum_counts
 from gitops_rollout.simulate.world import World
 
 
@@ -32,8 +33,14 @@ class Accidents:
 
     def autoscale(self) -> str:
         """Let the autoscaler choose a random replica count."""
-        self.world.controller.scale(self.world.rng.randrange(1, 9))
-        self.world.ledger = replace(self.world.ledger, replicas_changed=True)
+        world = self.world
+        world.controller.scale(world.rng.randrange(1, 9))
+        before = world.snapshot.desired_replicas
+        after = sum_counts(
+            map(world.controller.wanted, world.cluster.of_kind(world.controller.kind).values())
+        )
+        if after != before:
+            world.ledger = world.ledger.with_scaling(before, after)
         return "changes the replica count"
 
     def kill_pod(self) -> str:

@@ -13,11 +13,13 @@ from dataclasses import dataclass, field, replace
 from datetime import timedelta
 from typing import TypeAlias
 
+from gitops_rollout.api.hold import HoldKind
 from gitops_rollout.rollout.routers.delivery import policy_to_send
 from gitops_rollout.rollout.state.check_verdict import CheckVerdict
-from gitops_rollout.rollout.state.facts import EMPTY_OBSERVATION, LIVE, Answer
+from gitops_rollout.rollout.state.facts import EMPTY_OBSERVATION, LIVE, Answer, Observation
 from gitops_rollout.rollout.state.inputs import Command, CommandKind
 from gitops_rollout.simulate.actors.accidents import Accidents
+from gitops_rollout.simulate.actors.mishaps import Mishaps
 from gitops_rollout.simulate.actors.observer import SimulatedObserver
 from gitops_rollout.simulate.actors.review import reason_not_to_merge
 from gitops_rollout.simulate.actors.service import SimulatedService
@@ -27,7 +29,7 @@ from gitops_rollout.simulate.cluster.manifests import ARGO_PROTECTION
 from gitops_rollout.simulate.cluster.routers import PolicyClient
 from gitops_rollout.simulate.cluster.sync_agent import SyncAgent
 from gitops_rollout.simulate.invariants.catalog import SETTLES
-from gitops_rollout.simulate.invariants.definition import Invariant, Violation
+from gitops_rollout.simulate.invariants.definition import Invariant
 from gitops_rollout.simulate.invariants.pass_checks import (
     AFTER_GATE_PUSH,
     AFTER_PLANNING,
@@ -35,13 +37,17 @@ from gitops_rollout.simulate.invariants.pass_checks import (
     PassCheck,
     run_pass_checks,
 )
+from gitops_rollout.simulate.mistakes import Mistake
 from gitops_rollout.simulate.repository import MAIN
+from gitops_rollout.simulate.snapshots import PassContext
 from gitops_rollout.simulate.source import AFTER, BEFORE, THIRD
 from gitops_rollout.simulate.world import World
 
 Actor: TypeAlias = tuple[str, Callable[[], str]]
 _MAX_CONSECUTIVE_WRITES = 8  # limit on consecutive passes that write although no other actor did anything
 _SOURCE_VARIANTS = (AFTER, BEFORE, THIRD)
+_STRAY_FILES = (Mistake.BROKEN_FILE, Mistake.STRAY_FILE)
+_TYPOS = (Mistake.REFUSED_SPEC, Mistake.REFUSED_POLICY, Mistake.BROKEN_POLICY)
 
 
 @dataclass
@@ -56,12 +62,14 @@ class Actors:
     observer: SimulatedObserver = field(init=False)
     policy_clients: list[PolicyClient] = field(init=False)
     accidents: Accidents = field(init=False)
+    mishaps: Mishaps = field(init=False)
     _consecutive_writes: int = 0
     """Pushes to the output branch since the last idle pass or outside action."""
 
     def __post_init__(self) -> None:
         self.command_process = SimulatedService(self.world.branch, self.world.location)
         self.observer, self.accidents = SimulatedObserver(self.world), Accidents(self.world)
+        self.mishaps = Mishaps(self.world)
         self.policy_clients = [PolicyClient(self.world.routers) for _ in self.world.services]
 
     def regular_actors(self) -> list[Actor]:
@@ -98,6 +106,19 @@ class Actors:
             (faults.controller_upgrade * 0.3, "controller", self.accidents.upgrade_controller),
             (restarts, "routers", self.accidents.restart_router),
             (faults.obstacles * 0.3, "outside", self.observer.toggle_obstacle),
+            (faults.stray_files * 0.1, "source", lambda: self._toggle_mistake(*_STRAY_FILES)),
+            (
+                faults.suspends * 0.1,
+                "source",
+                lambda: self._toggle_mistake(Mistake.SUSPEND_BESIDE_BROKEN_FILE),
+            ),
+            (faults.typos * 0.1, "source", lambda: self._toggle_mistake(*_TYPOS)),
+            (
+                faults.restored_backup * 0.1,
+                "people",
+                lambda: self._record_manual_change(self.mishaps.restore_backup()),
+            ),
+            (faults.lost_branch * 0.1, "people", self._lose_branch),
         )
         for rate, name, act in (*fault_actors, *(actor for actor in optional_actors if actor[0])):
             if rng.random() < rate:
@@ -111,6 +132,7 @@ class Actors:
         """Return the actions with which users clean up after the faults have stopped."""
         return [
             ("source", self.restore_replicas),
+            ("people", self.mishaps.push_lost_branch),
             ("people", self.delete_revived_objects),
             ("command", lambda: self._ordered(Command.RETRY)),
             ("command", self.abort_deadlock),
@@ -119,7 +141,8 @@ class Actors:
 
     def run_service(self, service: SimulatedService) -> str:
         """Perform the next push of the service's current pass, or begin a new pass."""
-        world, faults, rng = self.world, self.world.faults, self.world.rng
+        faults = self.world.faults
+        rng = self.world.rng
         if service.has_pushes and rng.random() < faults.crash:
             service.crash()
             return "crashes during a pass"
@@ -127,12 +150,38 @@ class Actors:
             service.drop_pushes()
             return "has its push rejected"
         if not service.has_pushes:
-            has_pushes = service.begin_pass(
-                world.source_state, world.now, None, self.observer.observe(), self.observer.outside_systems()
+            has_pushes = self._begin_pass(
+                service, None, self.observer.observe(), self.observer.outside_systems()
             )
             self._check_pass(service, has_pushes=has_pushes)
             return "decides" if has_pushes else ""
         return self._push(service)
+
+    def _begin_pass(
+        self,
+        service: SimulatedService,
+        command: Command | None,
+        observation: Observation,
+        outside: OutsideSystems,
+    ) -> bool:
+        """Plan a pass, and record its circumstances for the invariants of its commit."""
+        world = self.world
+        is_readable = outside.obstacle is not HoldKind.SOURCE_UNREADABLE
+        mistake = world.source_state.mistake if is_readable else None
+        is_behind = not service.has_cache and outside.observer is not None and world.snapshot.is_cluster_ahead
+        spec = world.source_state.desired.spec if is_readable else None
+        context = PassContext(
+            mistake=mistake,
+            written_policy=world.written_policy if mistake else None,
+            is_behind_cluster=is_behind,
+            source_text=spec.text if spec is not None else None,
+            has_command=command is not None,
+        )
+        has_pushes = service.begin_pass(world.source_state, world.now, command, observation, outside)
+        world.pass_contexts.update(
+            {update.new: context for update in service.push_queue.waiting if update.new}
+        )
+        return has_pushes
 
     def _push(self, service: SimulatedService) -> str:
         """Perform the service's next push and describe it."""
@@ -160,7 +209,7 @@ class Actors:
                 ledger, forced_by_deadline=True, forced_blindly=ledger.forced_blindly or is_blind
             )
         if "DRAIN_DEADLINE" in codes and seen.answer_to(LIVE) is Answer.UNKNOWN:
-            ledger = replace(ledger, forced_by_deadline=True, forced_blindly=True)
+            ledger = replace(ledger, drained_blindly=True)
         faults = self.world.faults
         may_lose_pods = (
             faults.pod_fault_rates or faults.pod_deaths or faults.router_restarts or faults.flapping
@@ -174,17 +223,18 @@ class Actors:
         self._run_checks(AFTER_PLANNING, service)
         if not has_pushes:
             self._consecutive_writes = 0
-            self._run_checks(WHEN_IDLE, service)
-        elif self._consecutive_writes > _MAX_CONSECUTIVE_WRITES:
-            self._add_violation(SETTLES, f"{self._consecutive_writes} passes in a row wrote a commit")
+            if not self.world.ledger.superseded:  # nothing has failed, so no deadline is wanted
+                self._run_checks(WHEN_IDLE, service)
+        if self._consecutive_writes > _MAX_CONSECUTIVE_WRITES:
+            self.world.judge(SETTLES, f"{self._consecutive_writes} passes in a row wrote a commit")
             self._consecutive_writes = 0
+        else:
+            self.world.judge(SETTLES)
 
     def _run_checks(self, checks: Mapping[PassCheck, Invariant], service: SimulatedService) -> None:
-        for invariant, description in run_pass_checks(checks, service):
-            self._add_violation(invariant, description)
-
-    def _add_violation(self, invariant: Invariant, description: str) -> None:
-        self.world.violations.append(Violation(self.world.tick, invariant, description))
+        violations = dict(run_pass_checks(checks, service))
+        for invariant in checks.values():
+            self.world.judge(invariant, violations.get(invariant, ""))
 
     def _agent_name(self, agent: SyncAgent) -> str:
         return agent.folder.rpartition("/")[2]
@@ -204,15 +254,26 @@ class Actors:
                 known = {*world.snapshot.live, *world.snapshot.head.capacity, *world.snapshot.head.traffic}
                 revived = {name for _, name in world.cluster.live.keys() - known}
                 world.ledger = replace(world.ledger, revived_objects=world.ledger.revived_objects | revived)
+            if not world.cluster.ignores_older_seq and self._has_applied_older_object():
+                self._mark_careless()  # a user has switched off the admission policy that prevents this
             return "is applied"
 
         return sync
 
+    def _has_applied_older_object(self) -> bool:
+        live = self.world.cluster.live
+        before = self.world.snapshot.live
+        return any((live[key].seq or 0) < (before[key].seq or 0) for key in live.keys() & before.keys())
+
     def run_controller(self) -> str:
         """Let the controller reconcile."""
-        kind = self.world.controller.kind
-        objects = [manifest for _, manifest in sorted(self.world.cluster.of_kind(kind).items())]
-        return "moves pods" if self.world.controller.tick(objects) else ""
+        world = self.world
+        objects = [manifest for _, manifest in sorted(world.cluster.of_kind(world.controller.kind).items())]
+        world.reconciled = tuple(objects)
+        has_changed = world.controller.tick(objects)
+        loading = world.loading
+        world.loading = loading.advance(world.controller, world.pod_statuses, world.now)
+        return "moves pods" if has_changed or world.loading != loading else ""
 
     def _policy_senders(self, client: PolicyClient, name: str) -> list[Actor]:
         return [(name, lambda: self.send_policy(client))] if self.world.routers.managed else []
@@ -302,8 +363,10 @@ class Actors:
         gates = [gate for gate in self.world.users.open_gates() if self.world.users.mergeable(gate)]
         if not gates:
             return ""
-        self._mark_careless()
-        return self._merge_gate(self.world.rng.choice(gates))
+        gate = self.world.rng.choice(gates)
+        if reason_not_to_merge(self.world, gate, self.observer.observe_as_reviewer()):
+            self._mark_careless()
+        return self._merge_gate(gate)
 
     def merge_stale(self) -> str:
         """Force-merge any gate that was ever opened, even if it conflicts."""
@@ -334,11 +397,12 @@ class Actors:
         if self.command_process.why_refused(world.source_state, world.now, command):
             return ""
         self._consecutive_writes = 0
-        outside = OutsideSystems(obstacle=self.observer.outside_systems().obstacle)
+        outside = replace(self.observer.outside_systems(), cluster=None, admission=None)
         observation = self.observer.observe() if self.observer.has_cluster else EMPTY_OBSERVATION
-        self.command_process.begin_pass(world.source_state, world.now, command, observation, outside=outside)
+        self._begin_pass(self.command_process, command, observation, outside)
         while self.command_process.has_pushes:
             self.command_process.push()
+        self._record_excuses(self.command_process)
         return str(command.kind)
 
     def abort_deadlock(self) -> str:
@@ -361,7 +425,9 @@ class Actors:
         """Change the source to a random one of the three revisions."""
         self._consecutive_writes = 0
         self.world.source_state = self.world.source.state(
-            self.world.rng.choice(_SOURCE_VARIANTS), self.world.source_state.replicas
+            self.world.rng.choice(_SOURCE_VARIANTS),
+            self.world.source_state.replicas,
+            self.world.source_state.mistake,
         )
         return f"changes to {self.world.source_state}"
 
@@ -369,15 +435,24 @@ class Actors:
         """Change the replica count in the source."""
         self._consecutive_writes = 0
         replicas = self.world.rng.choice((0, 1, 2, 3, 4, 6, 9))
-        self.world.source_state = self.world.source.state(self.world.source_state.name, replicas)
-        self.world.ledger = replace(self.world.ledger, replicas_changed=True)
+        self.world.source_state = self.world.source.state(
+            self.world.source_state.name, replicas, self.world.source_state.mistake
+        )
         return f"changes to {self.world.source_state}"
 
     def restore_replicas(self) -> str:
-        """Restore the replica counts of the original manifest in the source."""
+        """Restore the replica counts of the original manifest in the source, and repair any mistake."""
         self.world.source_state = self.world.source.state(self.world.source_state.name)
-        self.world.ledger = replace(self.world.ledger, replicas_changed=True)
         return f"changes to {self.world.source_state}"
+
+    def _toggle_mistake(self, *mistakes: Mistake) -> str:
+        self._consecutive_writes = 0
+        return self.mishaps.toggle_mistake(*mistakes)
+
+    def _lose_branch(self) -> str:
+        """Delete the output branch if the service has a cluster. Nothing else could tell it what runs."""
+        has_cluster = self.observer.outside_systems().observer is not None
+        return self._record_manual_change(self.mishaps.lose_branch()) if has_cluster else ""
 
     def revert(self) -> str:
         """Revert the last gate that was merged."""

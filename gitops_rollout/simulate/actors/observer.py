@@ -121,7 +121,10 @@ class SimulatedObserver:
         obstacle = self._obstacle if self.world.faults.obstacles else None
         if not self._uses_cluster_proof():
             return OutsideSystems(obstacle=obstacle)
-        return OutsideSystems(ClusterObserver(lambda: ApiView(self.world)), self._admission, obstacle)
+        cluster = ClusterObserver(lambda: ApiView(self.world))
+        # The first publication stands for a workload that ran before the service did.
+        has_run = bool(self.world.cluster.live)
+        return OutsideSystems(cluster, self._admission, obstacle, cluster if has_run else None)
 
     def toggle_obstacle(self) -> str:
         """End the current obstacle, or else start a random one."""
@@ -189,7 +192,8 @@ class SimulatedObserver:
 
     def _uses_cluster_proof(self) -> bool:
         """Return whether the published policy or the one in the source uses Cluster proof."""
-        head, source_policy = self.world.snapshot.head, self.world.source_state.desired.policy
+        head = self.world.snapshot.head
+        source_policy = self.world.written_policy
         policies = (head.policy if head is not None else None, source_policy)
         return any(policy is not None and policy.proof is Proof.CLUSTER for policy in policies)
 

@@ -41,7 +41,7 @@ class PodFaults:
             self._first_stable = world.snapshot.state.stable
         self._draw_blip()
         broken = self._draw("stable") < faults.broken_stable
-        pods = {pod.uid: pod for pod in world.snapshot.pods}
+        pods = {pod.uid: pod for pod in world.snapshot.pods if pod.uid not in world.loading.ready_at}
         events = [self._update(pod, stable_broken=broken) for pod in pods.values()]
         return ", ".join(dict.fromkeys(filter(None, events)))
 

@@ -14,14 +14,14 @@ from gitops_rollout.api.settings.settings import OutputSettings, Pipeline, Sourc
 from gitops_rollout.errors import PushRejected, Refused
 from gitops_rollout.output.commit_message import CommitOrigin
 from gitops_rollout.output.listing import Output
-from gitops_rollout.output.published_state import Unpublished
+from gitops_rollout.output.published_state import Unpublished, catch_up_with_cluster
+from gitops_rollout.reconcile.planning import plan_new_workload
 from gitops_rollout.reconcile.publisher import GATE_REF_PATTERN, Publisher, gate_refs_by_workload
 from gitops_rollout.reconcile.rendered_plan import RenderedPlan, render_plan
 from gitops_rollout.reconcile.rules.decide import decide
 from gitops_rollout.reconcile.rules.dry_run import DRY_RUN_REFUSED
 from gitops_rollout.reconcile.rules.surroundings import Surroundings
 from gitops_rollout.report.pass_report import WorkloadReport
-from gitops_rollout.rollout.plan import plan_initial_state
 from gitops_rollout.rollout.state.facts import EMPTY_OBSERVATION, Observation
 from gitops_rollout.rollout.state.inputs import Command, Desired, PlanInput, Presence, PublishedState
 from gitops_rollout.simulate.actors.surroundings import NO_OUTSIDE_SYSTEMS, OutsideSystems, SimulatedGit
@@ -100,6 +100,8 @@ class SimulatedService:
     """The cluster observation of the last pass."""
     _last_known_head: str | None = None
     """The last head that this process saw or pushed, used to detect a rewind."""
+    has_cache: bool = False
+    """Whether a pass has finished since the process started."""
 
     def __post_init__(self) -> None:
         self.push_queue = DeferredPushRepository.view_of(self.branch)
@@ -157,19 +159,21 @@ class SimulatedService:
             source_state = _UNREADABLE_SOURCE
         plan_input = self._plan_input(source_state, now, command, observation)
         commit = refs.get(MAIN)
-        head = self.location.published_state(commit, self._head_before_rewind(commit))
+        old_head = self._head_before_rewind(commit)
+        head = self.location.published_state(commit, old_head)
+        if isinstance(head, PublishedState) and outside.observer and (old_head or not self.has_cache):
+            head = catch_up_with_cluster(head, outside.observer.highest_change_number(head))
         self._last_known_head, self.last_pass_at, self.observation = commit, now, observation
         self.read_problem = str(head) if isinstance(head, Problem) else ""
         self.idle_pass = None
         if isinstance(head, PublishedState):
             self.last_rendered = self._decide(head, plan_input, source_state, outside)
-        elif isinstance(head, Unpublished) and plan_input.desired.spec is not None:
-            initial_plan = plan_initial_state(plan_input, plan_input.desired.spec, head.last_seq)
-            stamp = (plan_input.source_commit, now)
-            self.last_rendered = render_plan(self.location.kind, self.location.key, initial_plan, None, stamp)
-        if not isinstance(head, Problem) and self.last_rendered is not None:
+        elif isinstance(head, Unpublished):
+            self.last_rendered = self._plan_first_commit(head, plan_input, outside)
+        if not self.read_problem and self.last_rendered is not None:
             self._publish(self.last_rendered, plan_input)
         if not self.has_pushes:
+            self.has_cache = True
             self.idle_pass = replace(this_pass, wake_at=self._next_deadline())
         return self.has_pushes
 
@@ -184,6 +188,7 @@ class SimulatedService:
             return False
         if update.ref == MAIN:
             self._last_known_head = update.new
+            self.has_cache = True
         return True
 
     def drop_pushes(self) -> None:
@@ -195,6 +200,7 @@ class SimulatedService:
         """Simulate a crash: lose the queued pushes and the last known head."""
         self.drop_pushes()
         self._last_known_head = None
+        self.has_cache = False
 
     def why_refused(
         self,
@@ -213,6 +219,18 @@ class SimulatedService:
         except Refused as refusal:
             return str(refusal)
         return ""
+
+    def _plan_first_commit(
+        self, head: Unpublished, inputs: PlanInput, outside: OutsideSystems
+    ) -> RenderedPlan | None:
+        if inputs.desired.spec is None:
+            return None
+        location = self.location
+        plan = plan_new_workload(inputs, inputs.desired.spec, head.last_seq, location, outside.observer)
+        if isinstance(plan, Problem):
+            self.read_problem = str(plan)
+            return None
+        return render_plan(location.kind, location.key, plan, None, (inputs.source_commit, inputs.now))
 
     def _decide(
         self, published: PublishedState, inputs: PlanInput, source_state: SourceState, outside: OutsideSystems

@@ -12,6 +12,7 @@ from functools import cached_property
 from gitops_rollout.api.hold import Hold, HoldKind
 from gitops_rollout.api.json_values import Object
 from gitops_rollout.api.workload import WorkloadKey
+from gitops_rollout.cluster.observe.observer import ClusterObserver
 from gitops_rollout.output.listing import Output
 from gitops_rollout.passthrough.pod_selectors import PodSelector, read_source_selectors
 from gitops_rollout.passthrough.selectors import sender_keys_by_namespace
@@ -69,6 +70,8 @@ class OutsideSystems:
     cluster: ClusterReader | None = None
     admission: SimulatedAdmission | None = None
     obstacle: HoldKind | None = None
+    observer: ClusterObserver | None = None
+    """Reads the cluster when the output branch may have lost commits."""
 
     @property
     def holds(self) -> tuple[Hold, ...]:

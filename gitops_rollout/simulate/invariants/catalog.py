@@ -7,11 +7,14 @@ and add its ID to docs/internals/simulator.md.
 
 from collections.abc import Iterator
 
+from gitops_rollout.kinds.protocol import Kind
+from gitops_rollout.rollout.state.model import State
 from gitops_rollout.simulate.invariants import commit_checks as commits
 from gitops_rollout.simulate.invariants import in_place_checks as in_place
-from gitops_rollout.simulate.invariants import parallel_checks, step_checks
+from gitops_rollout.simulate.invariants import parallel_checks, step_checks, unattended_checks
 from gitops_rollout.simulate.invariants import router_checks as routers
 from gitops_rollout.simulate.invariants.commit_checks import CommitChange
+from gitops_rollout.simulate.invariants.coverage import Coverage
 from gitops_rollout.simulate.invariants.definition import (
     Invariant,
     Violation,
@@ -20,6 +23,7 @@ from gitops_rollout.simulate.invariants.definition import (
     uses_component_partitions,
     uses_ordinals,
 )
+from gitops_rollout.simulate.invariants.excuses import Excuse, excuses_of_commit, excuses_of_step
 from gitops_rollout.simulate.snapshots import WorldSnapshot
 
 PARALLEL_INVARIANTS = (
@@ -34,24 +38,28 @@ PARALLEL_INVARIANTS = (
         "a graph keeps the replicas that its traffic needs",
         parallel_checks.replicas_follow_requests,
         applies_to=is_parallel,
+        excuses=(Excuse.OUTDATED_STATE,),
     ),
     Invariant(
         "candidate-grows-by-merge",
         "the candidate's graph grows only by an approved step or when the source scales up",
         parallel_checks.candidate_grows_by_merge,
         applies_to=is_parallel,
+        excuses=(Excuse.OUTDATED_STATE, Excuse.CARELESS_USER),
     ),
     Invariant(
         "prefill-is-removed-last",
         "prefill workers are scaled to zero last",
         parallel_checks.prefill_is_removed_last,
         applies_to=is_parallel,
+        excuses=(Excuse.OUTDATED_STATE,),
     ),
     Invariant(
         "removed-graph-is-empty",
         "a graph is scaled to zero before it is removed",
         parallel_checks.removed_graph_is_empty,
         applies_to=is_parallel,
+        excuses=(Excuse.OUTDATED_STATE, Excuse.EDITED, Excuse.REWOUND),
     ),
     Invariant(
         "components-grow-in-proportion",
@@ -71,6 +79,7 @@ PARALLEL_INVARIANTS = (
         step_check=parallel_checks.every_component_serves,
         needs_careful_users=True,
         applies_to=is_parallel,
+        excuses=(Excuse.SCALED_TO_ZERO, Excuse.BLIND_ROLLBACK, Excuse.BLIND_DRAIN),
     ),
     Invariant(
         "components-cover-traffic-share",
@@ -78,6 +87,7 @@ PARALLEL_INVARIANTS = (
         step_check=parallel_checks.components_cover_traffic_share,
         needs_careful_users=True,
         applies_to=is_parallel,
+        excuses=(Excuse.SCALED_TO_ZERO, Excuse.ROLLBACK_DEADLINE, Excuse.BLIND_DRAIN),
     ),
     Invariant(
         "components-keep-their-floor",
@@ -85,6 +95,7 @@ PARALLEL_INVARIANTS = (
         step_check=parallel_checks.components_keep_their_floor,
         needs_careful_users=True,
         applies_to=is_parallel,
+        excuses=(Excuse.SCALED_TO_ZERO,),
     ),
     Invariant(
         "two-graphs-at-most-have-pods",
@@ -112,6 +123,7 @@ PARALLEL_INVARIANTS = (
         step_check=parallel_checks.graph_outlives_its_requests,
         needs_careful_users=True,
         applies_to=is_parallel,
+        excuses=(Excuse.BLIND_DRAIN,),
     ),
     Invariant(
         "desired-replicas-serve",
@@ -119,6 +131,7 @@ PARALLEL_INVARIANTS = (
         step_check=parallel_checks.desired_replicas_serve,
         needs_careful_users=True,
         applies_to=is_parallel,
+        excuses=(Excuse.SCALED_TO_ZERO, Excuse.ROLLBACK_DEADLINE),
     ),
 )
 """Invariants of the Parallel strategy, where each revision is a separate object."""
@@ -128,8 +141,14 @@ ROUTER_INVARIANTS = (
         "policy-changes-alone",
         "the router policy changes in a commit of its own",
         routers.policy_changes_alone,
+        excuses=(Excuse.EDITED, Excuse.REWOUND),
     ),
-    Invariant("policy-versions-grow", "router policy versions only increase", routers.policy_versions_grow),
+    Invariant(
+        "policy-versions-grow",
+        "router policy versions only increase",
+        routers.policy_versions_grow,
+        excuses=(Excuse.OUTDATED_STATE,),
+    ),
     Invariant(
         "policy-is-coherent", "a router policy binds only compatible workers", routers.policy_is_coherent
     ),
@@ -187,6 +206,7 @@ INVARIANTS = (
         "pool-precedes-reference",
         "a route references only pools that an earlier commit published",
         commits.pool_precedes_reference,
+        excuses=(Excuse.EDITED, Excuse.REWOUND),
     ),
     Invariant(
         "pool-outlives-reference",
@@ -202,6 +222,7 @@ INVARIANTS = (
         "workload-and-route-change-separately",
         "a commit changes the workload or its route, never both",
         commits.workload_and_route_change_separately,
+        excuses=(Excuse.EDITED, Excuse.REWOUND),
     ),
     Invariant("selector-stays", "the selector of a published pool never changes", commits.selector_stays),
     Invariant("route-is-valid", "every route and pool is valid", commits.route_is_valid),
@@ -219,25 +240,34 @@ INVARIANTS = (
         "share-rises-by-merge",
         "traffic rises only as far as an approved step allows",
         commits.share_rises_by_merge,
+        excuses=(Excuse.OUTDATED_STATE,),
     ),
     Invariant(
         "partition-falls-by-merge",
         "a partition is lowered only by a merged gate or an automatic step",
         commits.partition_falls_by_merge,
         applies_to=is_single_object,
+        excuses=(Excuse.OUTDATED_STATE,),
     ),
     Invariant(
         "scaling-adds-to-stable",
         "replicas added during a rollout start on stable",
         commits.scaling_adds_to_stable,
         applies_to=uses_ordinals,
+        excuses=(Excuse.OUTDATED_STATE,),
     ),
     Invariant(
         "only-approved-revisions-are-published",
         "no revision is published without an approval",
         commits.only_approved_revisions_are_published,
+        excuses=(Excuse.OUTDATED_STATE,),
     ),
-    Invariant("seq-grows", "the sequence number (seq) increases with every commit", commits.seq_grows),
+    Invariant(
+        "seq-grows",
+        "the sequence number (seq) increases with every commit",
+        commits.seq_grows,
+        excuses=(Excuse.REWOUND,),
+    ),
     Invariant(
         "recorded-data-stays", "the data of a recorded revision never changes", commits.recorded_data_stays
     ),
@@ -245,13 +275,20 @@ INVARIANTS = (
         "lowest-never-rises",
         "the lowest recorded partition never rises during a rollout",
         commits.lowest_never_rises,
+        excuses=(Excuse.OUTDATED_STATE,),
     ),
     Invariant(
         "stable-changes-by-complete",
         "a revision becomes stable only after it is proven to be fully rolled out",
         commits.stable_changes_by_complete,
+        excuses=(Excuse.OUTDATED_STATE,),
     ),
-    Invariant("attempt-never-falls", "the attempt counter never decreases", commits.attempt_never_falls),
+    Invariant(
+        "attempt-never-falls",
+        "the attempt counter never decreases",
+        commits.attempt_never_falls,
+        excuses=(Excuse.OUTDATED_STATE, Excuse.REWOUND),
+    ),
     Invariant(
         "stable-is-all-that-runs",
         "no pod of another revision is left when a revision becomes stable",
@@ -281,6 +318,7 @@ INVARIANTS = (
         step_check=step_checks.stable_is_restarted_by_steps_only,
         needs_careful_users=True,
         applies_to=is_single_object,
+        excuses=(Excuse.SYNC_BEHIND,),
     ),
     Invariant(
         "at-most-two-revisions-get-traffic",
@@ -292,12 +330,14 @@ INVARIANTS = (
         "an abandoned revision never gains replicas",
         step_check=step_checks.abandoned_revision_never_grows,
         needs_careful_users=True,
+        excuses=(Excuse.SYNC_BEHIND,),
     ),
     Invariant(
         "requests-find-pods",
         "every revision with traffic has a ready pod",
         step_check=step_checks.requests_find_pods,
         needs_careful_users=True,
+        excuses=(Excuse.SCALED_TO_ZERO, Excuse.BLIND_ROLLBACK, Excuse.BLIND_DRAIN),
     ),
     Invariant(
         "replicas-cover-traffic-share",
@@ -305,6 +345,7 @@ INVARIANTS = (
         step_check=step_checks.replicas_cover_traffic_share,
         needs_careful_users=True,
         applies_to=is_single_object,
+        excuses=(Excuse.SCALED_TO_ZERO, Excuse.ROLLBACK_DEADLINE, Excuse.BLIND_DRAIN),
     ),
     Invariant(
         "traffic-returns-to-restored-stable",
@@ -312,6 +353,7 @@ INVARIANTS = (
         step_check=step_checks.traffic_returns_to_restored_stable,
         needs_careful_users=True,
         applies_to=is_single_object,
+        excuses=(Excuse.SCALED_TO_ZERO, Excuse.ROLLBACK_DEADLINE, Excuse.CANDIDATE_LOST_PODS),
     ),
     Invariant(
         "stable-keeps-protected-replicas",
@@ -319,6 +361,7 @@ INVARIANTS = (
         step_check=step_checks.stable_keeps_protected_replicas,
         needs_careful_users=True,
         applies_to=is_single_object,
+        excuses=(Excuse.SCALED_TO_ZERO,),
     ),
     Invariant(
         "pools-do-not-overlap",
@@ -330,6 +373,7 @@ INVARIANTS = (
         "no pod is deleted while its revision is draining requests",
         step_check=step_checks.nothing_in_flight_is_cut,
         needs_careful_users=True,
+        excuses=(Excuse.SCALED_TO_ZERO, Excuse.BLIND_DRAIN),
     ),
     Invariant(
         "workers-are-of-one-revision",
@@ -356,6 +400,38 @@ INVARIANTS = (
     *PARALLEL_INVARIANTS,
     *ROUTER_INVARIANTS,
     *IN_PLACE_INVARIANTS,
+    Invariant(
+        "doubt-holds-rollout",
+        "only a merge advances a rollout that is suspended, or whose spec or policy is invalid",
+        unattended_checks.doubt_holds_rollout,
+        excuses=(Excuse.OUTDATED_STATE, Excuse.EDITED),
+    ),
+    Invariant(
+        "mistakes-keep-the-policy",
+        "a broken or stray file changes no step of the policy",
+        unattended_checks.mistakes_keep_the_policy,
+    ),
+    Invariant(
+        "lost-commits-void-approval",
+        "a step needs a new merge after the output branch has lost commits",
+        unattended_checks.lost_commits_void_approval,
+    ),
+    Invariant(
+        "new-commit-is-no-emergency",
+        "a newer revision never sends users back to a stable that has stopped or is loading",
+        unattended_checks.new_commit_is_no_emergency,
+        needs_careful_users=True,
+        applies_to=is_parallel,
+        excuses=(Excuse.OUTDATED_STATE, Excuse.SCALED_TO_ZERO),
+    ),
+    Invariant(
+        "serving-pods-outlast-deadlines",
+        "no deadline stops stable while only its pods can serve",
+        unattended_checks.serving_pods_outlast_deadlines,
+        needs_careful_users=True,
+        applies_to=is_parallel,
+        excuses=(Excuse.OUTDATED_STATE, Excuse.SCALED_TO_ZERO),
+    ),
 )
 """The invariants that are checked on every commit of the service or after every step."""
 
@@ -389,30 +465,40 @@ They have no check function here: the actors, the engine, the world and `Livenes
 """
 
 
-def check_commit(tick: int, change: CommitChange) -> Iterator[Violation]:
+_ROUTER_IDS = frozenset(invariant.id for invariant in ROUTER_INVARIANTS)
+
+
+def check_commit(tick: int, change: CommitChange, coverage: Coverage | None = None) -> Iterator[Violation]:
     """Yield the violations in a commit of the service."""
+    present = excuses_of_commit(change)
     for invariant in INVARIANTS:
-        description = (
-            invariant.commit_check(change)
-            if invariant.commit_check is not None and invariant.applies_to(change.kind)
-            else ""
-        )
-        if description:
+        check = invariant.commit_check
+        if check is None or not _must_judge(invariant, change.kind, change.after.state, present, coverage):
+            continue
+        if description := check(change):
             yield Violation(tick, invariant, description)
 
 
-def check_step(before: WorldSnapshot, after: WorldSnapshot) -> Iterator[Violation]:
-    """Yield the violations after a step.
-
-    Invariants that rely on careful users are skipped once one was careless.
-    """
+def check_step(
+    before: WorldSnapshot, after: WorldSnapshot, coverage: Coverage | None = None
+) -> Iterator[Violation]:
+    """Yield the violations after a step."""
+    present = excuses_of_step(after)
     for invariant in INVARIANTS:
-        if (
-            invariant.step_check is None
-            or not invariant.applies_to(after.kind)
-            or (invariant.needs_careful_users and after.ledger.careless_user)
-        ):
+        check = invariant.step_check
+        if check is None or not _must_judge(invariant, after.kind, after.state, present, coverage):
             continue
-        description = invariant.step_check(before, after)
-        if description:
+        if description := check(before, after):
             yield Violation(after.tick, invariant, description)
+
+
+def _must_judge(
+    invariant: Invariant, kind: Kind, state: State | None, present: set[Excuse], coverage: Coverage | None
+) -> bool:
+    """Return whether an invariant applies and is not excused, and count the tick if it applies."""
+    if not invariant.applies_to(kind):
+        return False
+    excuses = invariant.accepted_excuses(present) if present else present
+    if coverage is not None and (invariant.id not in _ROUTER_IDS or (state and state.routerPolicy)):
+        coverage.record(invariant, excuses, has_candidate=bool(state and state.candidate))
+    return not excuses

@@ -10,7 +10,7 @@ counts the service's commits.
 """
 
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from fractions import Fraction
 from functools import cached_property
 from itertools import takewhile
@@ -33,7 +33,7 @@ from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.state.timestamps import parse_timestamp
 from gitops_rollout.simulate.cluster.gateway import ROUTE, shares_by_revision
 from gitops_rollout.simulate.cluster.manifests import ARGO_PROTECTION, FLUX_PROTECTION, Manifest
-from gitops_rollout.simulate.snapshots import Ledger, PublishedCommit
+from gitops_rollout.simulate.snapshots import Ledger, PassContext, PublishedCommit, WorldSnapshot
 from gitops_rollout.traffic.gateway_api.lint import lint_route
 from gitops_rollout.traffic.gateway_api.schema.inferencepool import pool_problems
 
@@ -53,6 +53,9 @@ class CommitChange:
     """The recorded spec of each revision."""
     ledger: Ledger
     """The history of the run up to the parent commit."""
+    context: PassContext = field(default_factory=PassContext)
+    cluster: WorldSnapshot | None = None
+    """The world just before the commit."""
 
     @cached_property
     def states(self) -> tuple[State, State] | None:
@@ -71,10 +74,7 @@ def pool_precedes_reference(change: CommitChange) -> str:
     before, after = change.before, change.after
     referenced = after.route.backends if after.route is not None else frozenset()
     referenced_before = before.route.backends if before.route is not None else frozenset()
-    # After a force push the pool may be missing from the parent commit. It was live before the rewind,
-    # though, and prune protection has kept it since.
-    applies = before.intact and not change.ledger.rewound
-    missing = sorted(referenced - referenced_before - before.pools.keys()) if applies else []
+    missing = sorted(referenced - referenced_before - before.pools.keys())
     return f"{_first_name(missing)} is referenced before it is published" if missing else ""
 
 
@@ -114,10 +114,7 @@ def workload_and_route_change_separately(change: CommitChange) -> str:
     before, after = change.before, change.after
     return (
         "one commit changes the workload and its route"
-        if before.specs != after.specs
-        and before.intact
-        and not change.ledger.rewound
-        and _route_changed(before, after)
+        if before.specs != after.specs and _route_changed(before, after)
         else ""
     )
 
@@ -341,7 +338,7 @@ def only_approved_revisions_are_published(change: CommitChange) -> str:
 def seq_grows(change: CommitChange) -> str:
     """Check that the rollout file's `seq` is higher than in any earlier commit."""
     new = change.after.state
-    if new is None or change.ledger.rewound:
+    if new is None:
         return ""
     return (
         f"seq {new.seq} comes after {change.ledger.highest_seq}"
@@ -420,7 +417,7 @@ def _identical_components(change: CommitChange, first: str, second: str) -> set[
 
 def attempt_never_falls(change: CommitChange) -> str:
     """Check that the attempt counter never decreases."""
-    if change.states is None or change.ledger.rewound:
+    if change.states is None:
         return ""
     old, new = change.states
     return f"attempt {new.attempt} comes after {old.attempt}" if new.attempt < old.attempt else ""

@@ -9,6 +9,7 @@ from dataclasses import dataclass
 from gitops_rollout.compat.retired import INVARIANT_NUMBERS
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.simulate.invariants.commit_checks import CommitChange
+from gitops_rollout.simulate.invariants.excuses import Excuse
 from gitops_rollout.simulate.snapshots import WorldSnapshot
 
 
@@ -60,6 +61,13 @@ class Invariant:
     """
     applies_to: Callable[[Kind], bool] = any_strategy
     """Selects the workloads that it applies to."""
+    excuses: tuple[Excuse, ...] = ()
+    """The events that suspend it, besides a careless user."""
+
+    def accepted_excuses(self, present: set[Excuse]) -> set[Excuse]:
+        """Return those of the present excuses that suspend it."""
+        careless = (Excuse.CARELESS_USER,) if self.needs_careful_users else ()
+        return present.intersection(self.excuses + careless)
 
     @property
     def numbers(self) -> str:

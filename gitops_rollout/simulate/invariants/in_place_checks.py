@@ -28,12 +28,13 @@ def nothing_runs_where_the_field_is_pruned(_before: WorldSnapshot, after: WorldS
 def components_keep_their_partition(_before: WorldSnapshot, after: WorldSnapshot) -> str:
     """Check that each component keeps as many stable replicas as the lowest partition published so far."""
     state, lowest = after.state, after.ledger.lowest_partitions
-    if state is None or lowest is None or state.candidate is None or after.ledger.replicas_changed:
+    if state is None or lowest is None or state.candidate is None:
         return ""
     stable_replicas: dict[str, ReplicaCount] = dict(after.component_counts.get(state.stable, {}))
     for name, number in _capped_partitions(lowest, after).items():
         existing = stable_replicas.get(name, ReplicaCount()).existing
-        if existing < number and not after.is_recovering(state.stable):
+        added = after.added_replicas(name, after.desired_replicas.get(name, 0))
+        if existing + added + after.lost_replicas(state.stable, name) < number:
             return f"{name} has {existing} stable replicas, but its partition is {number}"
     return ""
 

@@ -17,7 +17,6 @@ from gitops_rollout.report.workload_status import status_of
 from gitops_rollout.rollout.state.gate import rollout_steps
 from gitops_rollout.rollout.state.metric_window import soak_seconds
 from gitops_rollout.simulate.invariants.catalog import BOUNDED_COMMITS, BOUNDED_TIME
-from gitops_rollout.simulate.invariants.definition import Violation
 from gitops_rollout.simulate.snapshots import WorldSnapshot
 from gitops_rollout.simulate.world import World
 
@@ -46,7 +45,9 @@ class Liveness:
 
     def __post_init__(self) -> None:
         # After the clock was set back, waits that began earlier end that much later.
-        self._progressed_at = self._excused_at = max(self.world.now, self.world.latest_time)
+        self._progressed_at = self._excused_at = max(
+            self.world.now, self.world.latest_time, *self.world.loading.ready_at.values()
+        )
 
     @property
     def time_limit(self) -> timedelta:
@@ -67,6 +68,9 @@ class Liveness:
         """Note the progress of one step, and check the bound on commits."""
         if snapshot.actor in _OUTSIDE_ACTORS:
             self._idle_commits = 0
+        # The bound counts from the moment at which the last model has loaded.
+        if loaded_at := max(self.world.loading.ready_at.values(), default=None):
+            self._progressed_at = self._excused_at = max(loaded_at, self._excused_at)
         head, state = snapshot.head, snapshot.state
         if head is None or state is None or head.commit == self._last_commit:
             return
@@ -74,6 +78,7 @@ class Liveness:
         traffic = [manifest.value.get("spec") for manifest in head.traffic.values()]
         position = (state.stable, state.candidate, state.offered, state.published.step, state.bindings)
         published = repr((position, head.specs, traffic))
+        violation = ""
         # A new configuration is progress. A known one that the service commits again is an idle commit.
         if published not in self._published:
             self._published.add(published)
@@ -83,10 +88,10 @@ class Liveness:
             self._idle_commits += 1
             # Report only the first commit beyond the limit.
             if self._idle_commits == MAX_IDLE_COMMITS + 1:
-                description = (
+                violation = (
                     f"{self._idle_commits} commits in a row changed nothing; the last: {snapshot.description}"
                 )
-                self.world.violations.append(Violation(snapshot.tick, BOUNDED_COMMITS, description))
+        self.world.judge(BOUNDED_COMMITS, violation)
 
     def check_time(self) -> bool:
         """Check the bound on time while an unfinished rollout is idle; return whether it holds."""
@@ -95,9 +100,10 @@ class Liveness:
             self._excused_at = max(world.now, self._excused_at)
         waited = world.now - self._excused_at
         if waited <= self.time_limit:
+            world.judge(BOUNDED_TIME)
             return True
         description = f"no progress for {waited // timedelta(minutes=1)} minutes, and the status is {wait}"
-        world.violations.append(Violation(world.tick, BOUNDED_TIME, description))
+        world.judge(BOUNDED_TIME, description)
         return False
 
     def _unattended_wait(self) -> str:

@@ -49,7 +49,8 @@ def replicas_follow_requests(change: CommitChange) -> str:
     before, after = _serving_replicas(change, change.before), _serving_replicas(change, change.after)
     for revision in sorted(before.keys() & after.keys()):
         fewer = [name for name, count in before[revision].items() if after[revision].get(name, 0) < count]
-        needed = _replicas_needed(change.kind, new, _traffic_share(change.before, revision), before[revision])
+        counts = _by_component(change.kind.counts(new.accepted.controls), before[revision])
+        needed = _replicas_needed(change.kind, new, _traffic_share(change.before, revision), counts)
         short = [name for name in fewer if after[revision].get(name, 0) < needed.get(name, 0)]
         if short:
             left, name = after[revision].get(short[0], 0), short[0]
@@ -101,11 +102,11 @@ def _by_component(counts: Thresholds, components: Iterable[str]) -> Thresholds:
     return {name: counts.get(name, counts.get(WHOLE, 0)) for name in components}
 
 
-def _replicas_needed(kind: Kind, state: State, share: Fraction, components: Iterable[str]) -> Thresholds:
+def _replicas_needed(kind: Kind, state: State, share: Fraction, counts: Thresholds) -> Thresholds:
     """Return the replicas of each component that a traffic share needs, less maxUnavailable."""
     policy, group = state.accepted.parsed_policy, sizing.routed_group(kind, state)
     needed = {}
-    for name, count in _by_component(kind.counts(state.accepted.controls), components).items():
+    for name, count in counts.items():
         if share and (not group or name in group):
             unavailable = policy.capacity.max_unavailable.rounded_down(count)
             needed[name] = max(min(1, count), int(share * count) - unavailable)
@@ -114,7 +115,7 @@ def _replicas_needed(kind: Kind, state: State, share: Fraction, components: Iter
 
 def candidate_grows_by_merge(change: CommitChange) -> str:
     """Check that the candidate's graph grows only by an approved step, or because the source scaled up."""
-    if change.states is None or change.before.has_merged_gate or change.ledger.careless_user:
+    if change.states is None or change.before.has_merged_gate:
         return ""
     old, new = change.states
     scaled = change.kind.counts(old.accepted.controls) != change.kind.counts(new.accepted.controls)
@@ -187,7 +188,7 @@ def _replicas_of(sizes: Mapping[str, Thresholds], revision: str, component: str)
 
 def removed_graph_is_empty(change: CommitChange) -> str:
     """Check that a graph is scaled to zero before it is removed."""
-    if change.states is None or not change.before.intact or change.ledger.rewound:
+    if change.states is None:
         return ""
     before, after = _stoppable_replicas(change, change.before), _stoppable_replicas(change, change.after)
     non_empty = [
@@ -244,14 +245,17 @@ def routers_keep_to_their_graph(_before: WorldSnapshot, after: WorldSnapshot) ->
 def every_component_serves(_before: WorldSnapshot, after: WorldSnapshot) -> str:
     """Check that a revision with traffic has at least one ready replica of each component."""
     state, serving_replicas = after.state, after.serving_counts
-    if state is None or after.ledger.forced_blindly or after.ledger.replicas_changed:
+    if state is None:
         return ""
     for revision in sorted(after.traffic_split.revisions & after.ledger.approved_revisions):
         names = _routed_components(after, state, revision)
         lacking = [
-            name for name in names if not serving_replicas.get(revision, {}).get(name, ReplicaCount()).ready
+            name
+            for name in names
+            if not serving_replicas.get(revision, {}).get(name, ReplicaCount()).ready
+            and not after.lost_replicas(revision, name)
         ]
-        if lacking and not after.is_recovering(revision):
+        if lacking:
             return f"{revision} receives traffic, but has no ready {lacking[0]} replica"
     return ""
 
@@ -267,12 +271,7 @@ def _routed_components(snapshot: WorldSnapshot, state: State, revision: str) -> 
 def components_cover_traffic_share(_before: WorldSnapshot, after: WorldSnapshot) -> str:
     """Check that stable and the candidate have enough ready replicas of each component for their traffic."""
     state = after.state
-    if (
-        state is None
-        or state.candidate is None
-        or after.ledger.forced_by_deadline
-        or after.ledger.replicas_changed
-    ):
+    if state is None or state.candidate is None:
         return ""
     # Stable takes the traffic of pods that the candidate has lost, even if it has shrunk.
     for revision in (
@@ -280,9 +279,10 @@ def components_cover_traffic_share(_before: WorldSnapshot, after: WorldSnapshot)
     ):
         share = after.traffic_split.plain.get(revision, Fraction(0))
         components = sorted(after.components_by_revision.get(revision, ()))
-        for name, minimum in _replicas_needed(after.kind, state, share, components).items():
+        counts = _by_component(after.assured_replicas, components)
+        for name, minimum in _replicas_needed(after.kind, state, share, counts).items():
             ready = after.serving_counts.get(revision, {}).get(name, ReplicaCount()).ready
-            if ready < minimum and not after.is_recovering(revision):
+            if ready + after.lost_replicas(revision, name) < minimum:
                 return (
                     f"{revision} has {format_share(share)} of the traffic, but {ready} ready {name} replicas"
                 )
@@ -292,18 +292,13 @@ def components_cover_traffic_share(_before: WorldSnapshot, after: WorldSnapshot)
 def components_keep_their_floor(_before: WorldSnapshot, after: WorldSnapshot) -> str:
     """Check that, during a rollout, stable keeps the replicas that the source's partitions protect."""
     state = after.state
-    if (
-        state is None
-        or state.candidate is None
-        or after.ledger.replicas_changed
-        or after.is_recovering(state.stable)
-    ):
+    if state is None or state.candidate is None:
         return ""
-    counts = after.kind.counts(state.accepted.controls)
+    counts = after.assured_replicas
     for name, floor in after.kind.floors(state.accepted.controls).items():
         minimum = min(floor, counts[name])
         ready = after.serving_counts.get(state.stable, {}).get(name, ReplicaCount()).ready
-        if ready < minimum:
+        if ready + after.lost_replicas(state.stable, name) < minimum:
             return f"only {ready} of stable's {minimum} protected {name} replicas are ready"
     return ""
 
@@ -323,7 +318,7 @@ def two_graphs_at_most_have_pods(_before: WorldSnapshot, after: WorldSnapshot) -
 
 def routers_have_their_workers(_before: WorldSnapshot, after: WorldSnapshot) -> str:
     """Check that a graph stays live as long as a router pod of another graph uses its workers."""
-    live = {name for _, name in after.live}
+    live = {name for kind, name in after.live if kind == after.kind.kind}
     lost = [
         reach.router.graph
         for reach in after.reachable_workers
@@ -340,8 +335,8 @@ def nothing_is_changed_in_place(_before: WorldSnapshot, after: WorldSnapshot) ->
 
 def graph_outlives_its_requests(_before: WorldSnapshot, after: WorldSnapshot) -> str:
     """Check that a graph stays live while it receives traffic or has requests in flight."""
-    state, live = after.state, {name for _, name in after.live}
-    if state is None or after.ledger.forced_blindly:
+    state, live = after.state, {name for kind, name in after.live if kind == after.kind.kind}
+    if state is None:
         return ""
     needed = {
         name
@@ -356,27 +351,26 @@ def graph_outlives_its_requests(_before: WorldSnapshot, after: WorldSnapshot) ->
 def desired_replicas_serve(before: WorldSnapshot, after: WorldSnapshot) -> str:
     """Check that, without a route, both revisions together keep the desired replicas less maxUnavailable.
 
-    Pod deaths and scaling excuse a shortfall. So does a rollback when `capacity` has no room for both
-    revisions: it has to remove the candidate first, and reports that.
+    A rollback is exempt when `capacity` has no room for both revisions: it has to remove the candidate first,
+    and reports that.
     """
     state, kind = after.state, after.kind
     if state is None or state.candidate is None or not sizing.is_unrouted(kind, state):
         return ""
     no_room = state.offered != state.candidate and sizing.has_no_surge_room(kind, state)
-    if (
-        no_room
-        or after.ledger.forced_by_deadline
-        or after.ledger.replicas_changed
-        or after.recovering_templates
-    ):
+    if no_room:
         return ""
     unavailable = state.accepted.parsed_policy.capacity.max_unavailable
-    groups = sum(kind.counts(state.accepted.controls).values())
+    groups = sum(after.assured_replicas.values())
     minimum = groups - unavailable.rounded_down(groups)
     ready: dict[str, int] = {}
     for pod in after.pods:
         ready[pod.component] = ready.get(pod.component, 0) + pod.ready
     # Removing crashed pods costs no capacity, even if their replacements are still starting.
     served = Counter(pod.component for pod in before.pods if pod.ready)
-    short = [name for name, count in sorted(ready.items()) if count < min(minimum, served[name])]
+    short = [
+        name
+        for name, count in sorted(ready.items())
+        if count < min(minimum - after.lost_replicas(None, name), served[name])
+    ]
     return f"{short[0]} has {ready[short[0]]} ready replicas, but needs {minimum}" if short else ""

@@ -24,11 +24,7 @@ _ROUTER_ROLES, _WORKER_ROLES = ("router", "frontend", "epp"), ("worker", "prefil
 
 def policy_changes_alone(change: CommitChange) -> str:
     """Check that a commit which changes the router policy changes neither the workload nor the route."""
-    if (
-        not change.before.intact
-        or change.ledger.rewound
-        or _policy_body(change.before) == _policy_body(change.after)
-    ):
+    if _policy_body(change.before) == _policy_body(change.after):
         return ""
     if change.before.specs != change.after.specs:
         return "one commit changes the workload and the router policy"

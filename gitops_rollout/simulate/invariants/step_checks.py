@@ -1,9 +1,8 @@
 """Invariants of pods and traffic that are checked after every simulation step.
 
 Each check takes the snapshots before and after the step, and returns a description of the violation, or an
-empty string. They judge the live cluster, not the published files. They excuse effects that the service
-cannot prevent, such as pod deaths, scaling in mid-rollout, or a deadline that passed while it could not see
-the cluster; the snapshot's `Ledger` records most of them.
+empty string. They judge the live cluster, not the published files. A pod that a fault took down counts as
+ready until it has recovered, and while pods follow a scaling, the smaller replica count is required.
 
 As in a StatefulSet, a pod has an index (its ordinal, `Pod.place`), and those below the partition stay on the
 stable revision.
@@ -66,12 +65,7 @@ def stable_is_restarted_by_steps_only(before: WorldSnapshot, after: WorldSnapsho
         # otherwise.
         if lowest is None or (pod.place is not None and pod.place < _partition_of(lowest, pod))
     ]
-    sync_behind = not _is_applied(after)  # the sync is lagging, or a manual change overtook it
-    return (
-        f"a pod of stable {state.stable} is restarted (ordinal {wrong[0].place})"
-        if wrong and not sync_behind
-        else ""
-    )
+    return f"a pod of stable {state.stable} is restarted (ordinal {wrong[0].place})" if wrong else ""
 
 
 def at_most_two_revisions_get_traffic(_before: WorldSnapshot, after: WorldSnapshot) -> str:
@@ -98,21 +92,13 @@ def abandoned_revision_never_grows(before: WorldSnapshot, after: WorldSnapshot) 
         and count.existing > before.count(revision).existing
         and _is_published(after, revision)
     ]
-    return f"the abandoned revision {grown[0]} gains replicas" if grown and _is_applied(after) else ""
+    return f"the abandoned revision {grown[0]} gains replicas" if grown else ""
 
 
 def _is_published(snapshot: WorldSnapshot, revision: str) -> bool:
     """Return whether a revision has an object on the branch. Always true for single-object strategies."""
     graph = snapshot.state.graph(revision) if snapshot.state is not None else None
     return snapshot.kind.parallel is None or (graph is not None and graph.stage != "named")
-
-
-def _is_applied(snapshot: WorldSnapshot) -> bool:
-    """Return whether the live workload objects are those at the head of the output branch."""
-    head = snapshot.head
-    return head is not None and all(
-        snapshot.live.get(manifest.key) is manifest for manifest in head.workloads
-    )
 
 
 def requests_find_pods(_before: WorldSnapshot, after: WorldSnapshot) -> str:
@@ -125,12 +111,12 @@ def requests_find_pods(_before: WorldSnapshot, after: WorldSnapshot) -> str:
 
 
 def _describe_unserved(snapshot: WorldSnapshot, shares: Shares) -> str:
-    if snapshot.ledger.forced_blindly or snapshot.ledger.replicas_changed:
-        return ""
     for revision, share in shares.items():
         if revision == NOWHERE:
             return f"{format_share(share)} of the traffic goes to a pool that does not exist"
-        if not snapshot.pools.ready.get(revision, 0) and not snapshot.is_recovering(revision):
+        if not snapshot.pools.ready.get(revision, 0) and not snapshot.lost_replicas(
+            revision, snapshot.routed_component
+        ):
             return f"{format_share(share)} of the traffic goes to {revision}, which has no ready pod"
     return ""
 
@@ -143,23 +129,30 @@ def format_share(share: Fraction) -> str:
 def replicas_cover_traffic_share(_before: WorldSnapshot, after: WorldSnapshot) -> str:
     """Check that the candidate's share of traffic does not exceed its share of ready replicas."""
     state = after.state
-    if (
-        state is None
-        or state.candidate is None
-        or after.ledger.forced_by_deadline
-        or after.ledger.replicas_changed
-    ):
+    if state is None or state.candidate is None:
         return ""
     if state.published.step == routing.RESTORING_STEP:
         # stable regains replicas before traffic, and in one object it takes them from the candidate
         return ""
     share = after.traffic_split.plain.get(state.candidate, Fraction(0))
-    ready, recovering = after.routed_count(state.candidate).ready, after.is_recovering(state.candidate)
+    ready = _routed_replicas(after, state.candidate)
+    desired = _assured_routed_replicas(after)
     # Stable keeps one replica for as long as it has traffic.
-    stable_at_minimum = after.desired_routed_replicas - ready <= _partition_multiplier(after, state)
-    if recovering or stable_at_minimum or share * after.desired_routed_replicas <= ready:
+    stable_at_minimum = desired - ready <= _partition_multiplier(after, state)
+    if stable_at_minimum or share * desired <= ready:
         return ""
-    return f"{format_share(share)} of the traffic goes to {ready} of {after.desired_routed_replicas} replicas"
+    return f"{format_share(share)} of the traffic goes to {ready} of {desired} replicas"
+
+
+def _routed_replicas(snapshot: WorldSnapshot, revision: str) -> int:
+    """Return a revision's replicas of the routed component that are ready, or that a fault took down."""
+    return snapshot.routed_count(revision).ready + snapshot.lost_replicas(revision, snapshot.routed_component)
+
+
+def _assured_routed_replicas(snapshot: WorldSnapshot) -> int:
+    """Return the desired replicas of the routed component, or the fewest of a scaling in progress."""
+    desired = snapshot.desired_routed_replicas
+    return desired - snapshot.added_replicas(snapshot.routed_component, desired)
 
 
 def traffic_returns_to_restored_stable(before: WorldSnapshot, after: WorldSnapshot) -> str:
@@ -167,16 +160,14 @@ def traffic_returns_to_restored_stable(before: WorldSnapshot, after: WorldSnapsh
 
     It may return sooner if that lowers the load on the candidate's pods without exceeding it on stable's.
     """
-    state, ledger = after.state, after.ledger
+    state = after.state
     if state is None or state.candidate is None or state.offered is not None:
         return ""
     share = before.traffic_split.plain.get(state.candidate, Fraction(0))
     if not share or after.traffic_split.plain.get(state.stable) != 1:
         return ""
-    excused = ledger.forced_by_deadline or ledger.replicas_changed or ledger.candidate_lost_pods
-    if excused or after.recovering_templates:
-        return ""
-    ready, desired = after.routed_count(state.stable).ready, after.desired_routed_replicas
+    ready = _routed_replicas(after, state.stable)
+    desired = _assured_routed_replicas(after)
     if ready >= desired // 2 or after.routed_count(state.candidate).ready <= share * ready:
         return ""
     return f"all traffic returns to {ready} of {desired} replicas"
@@ -197,10 +188,10 @@ def stable_keeps_protected_replicas(_before: WorldSnapshot, after: WorldSnapshot
     A partition protects ordinals and not a count, so fewer replicas run if ordinals below it are missing.
     """
     state, lowest = after.state, after.ledger.lowest_partitions
-    if state is None or lowest is None or state.candidate is None or after.ledger.replicas_changed:
+    if state is None or lowest is None or state.candidate is None:
         return ""
     protected = min(
-        after.desired_routed_replicas, lowest.get(WHOLE, lowest.get(after.routed_component or "", 0))
+        _assured_routed_replicas(after), lowest.get(WHOLE, lowest.get(after.routed_component or "", 0))
     )
     # Excuse the protected ordinals that have no pod or an unready one. Kinds without ordinals get no such
     # allowance.
@@ -210,7 +201,9 @@ def stable_keeps_protected_replicas(_before: WorldSnapshot, after: WorldSnapshot
     starting = sum(not pod.ready for pod in after.pods if pod.place is not None and pod.place < protected)
     gaps = missing + starting if any(pod.place is not None for pod in after.pods) else 0
     ready = after.count(state.stable).ready
-    if ready >= protected - gaps or after.is_recovering(state.stable):
+    # The service cannot prevent stray pods: see `protected_ordinals_stay`.
+    strays = len(after.stray_pods & {pod.uid for pod in (*after.pods, *after.lost_pods)})
+    if ready + strays + after.lost_replicas(state.stable) >= protected - gaps:
         return ""
     return f"only {ready} of {protected} protected stable replicas are ready"
 
@@ -241,17 +234,17 @@ def _goes_with_its_graph(snapshot: WorldSnapshot, pod: Pod) -> bool:
 def nothing_in_flight_is_cut(before: WorldSnapshot, after: WorldSnapshot) -> str:
     """Check that no pod is deleted while its revision has requests in flight from an earlier route.
 
-    A pod of a single object, or of stable's own, may stop while its revision still receives traffic: it
-    finishes its own requests as it terminates. Pod deaths and restarts by a controller upgrade are excused.
+    A pod of a single object, of stable's own, or one that users scale away may stop while its revision still
+    receives traffic: it finishes its own requests as it terminates. Pod deaths and restarts by a controller
+    upgrade are excused.
     """
     still_routed = before.traffic_split.revisions
-    if before.kind.parallel is not None:
+    if before.kind.parallel is not None and not after.ledger.replicas_changed:
         still_routed &= {before.state.stable if before.state else ""}
     involuntary = {DeathCause.DIED, DeathCause.RENAMED}
     gone = [before.revision_of(death.pod) for death in after.deaths if death.cause not in involuntary]
     cut = [revision for revision in gone if revision in before.draining - still_routed]
-    excused = after.ledger.forced_blindly or after.ledger.replicas_changed or not _is_applied(after)
-    return f"pods of {cut[0]} are deleted while it has requests in flight" if cut and not excused else ""
+    return f"pods of {cut[0]} are deleted while it has requests in flight" if cut else ""
 
 
 def published_workload_is_admitted(_before: WorldSnapshot, after: WorldSnapshot) -> str:
@@ -276,12 +269,16 @@ def update_respects_max_unavailable(before: WorldSnapshot, after: WorldSnapshot)
     reduced = {
         death.pod.component for death in after.deaths if death.cause not in excused and death.pod.ready
     }
-    if after.recovering_templates or before.recovering_templates or after.ledger.replicas_changed:
-        return ""
     # A router that waits for its policy counts as running; `serving_routers_acknowledged` covers it.
     serving = [pod for pod in after.pods if pod.ready or pod.uid in after.router_policies]
     ready = {name: sum(pod.component == name for pod in serving) for name in reduced}
-    short = [name for name in sorted(reduced) if ready[name] < after.min_available.get(name, 0)]
+    added = {name: after.added_replicas(name, after.desired_replicas.get(name, 0)) for name in reduced}
+    lost = {name: max(moment.lost_replicas(None, name) for moment in (before, after)) for name in reduced}
+    short = [
+        name
+        for name in sorted(reduced)
+        if ready[name] + lost[name] + added[name] < after.min_available.get(name, 0)
+    ]
     return (
         f"{short[0]} has {ready[short[0]]} ready replicas, but needs at least {after.min_available[short[0]]}"
         if short

@@ -13,8 +13,11 @@ from hypothesis import strategies as st
 
 from gitops_rollout.simulate.faults import Faults, fault_descriptions
 from gitops_rollout.simulate.invariants.catalog import INVARIANTS, PASS_AND_RUN_INVARIANTS
+from gitops_rollout.simulate.source import AFTER
 from tests.drawn import LONG, drawn, slow_except
+from tests.simulate.support.mistake_sweep import finish, moments
 from tests.simulate.support.runs import ALL_SCENARIO_NAMES, run, run_findings, run_seeds
+from tests.simulate.support.state_explorer import fork
 
 FAULT_GROUPS = {
     "consumers": "lag,skip,reorder,partial,retry-old",
@@ -26,9 +29,10 @@ FAULT_GROUPS = {
     "routers": "router-restarts,paused-puts,two-services,orders",
     "facts": "unknown-facts,stale-facts,bad-answers,flapping,pod-deaths,changes",
     "pods": "crash-loop,readiness-blip,broken-stable",
+    "mistakes": "stray-files,suspends,typos,restored-backup,lost-branch,slow-load",
 }
 REGRESSION_FAULTS = ",".join(
-    words for group, words in FAULT_GROUPS.items() if group not in ("pods", "stalls")
+    words for group, words in FAULT_GROUPS.items() if group not in ("pods", "stalls", "mistakes")
 )
 REGRESSION_FAULTS = REGRESSION_FAULTS.replace(",obstacles", "")
 """The fault set under which the regression seeds reproduce their bugs."""
@@ -178,3 +182,20 @@ def test_an_abort_under_an_unknown_history_leaves_no_orphan() -> None:
 @pytest.mark.slow
 def test_rollback_may_end_while_stable_scales_up_from_zero() -> None:
     assert run_findings("in-place-routers", "crash-loop,broken-stable,orders,changes,scaling", 784) == []
+
+
+def test_scaling_up_after_stable_has_stopped_does_not_block_the_rollout() -> None:
+    assert run_findings("no-room-v1.0", "some", 322) == []
+
+
+def test_scaling_down_a_broken_stable_gives_the_candidate_no_protected_ordinal() -> None:
+    started = (
+        world for world in moments("plain-main") if world.snapshot.count(world.snapshot.state.candidate).ready
+    )
+    world = fork(next(started))
+    world.faults = Faults(broken_stable=1)
+    for replicas in (6, 1, 4):
+        world.source_state = world.source.state(AFTER, replicas)
+        finish(world, merges=False)
+    assert world.violations == []
+    assert world.snapshot.count(world.snapshot.state.stable).existing >= 3

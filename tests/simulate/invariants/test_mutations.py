@@ -15,8 +15,10 @@ from gitops_rollout.rollout.state.model import Routed
 from gitops_rollout.rollout.strategies.ordinals import next_gate, partition
 from gitops_rollout.rollout.traffic import draining, pool_lifecycle, routing
 from tests.simulate.support.graph_mutations import GRAPH_MUTATIONS
-from tests.simulate.support.mutations import Mutation, invariants_catching, partition_falls
+from tests.simulate.support.mutations import SENTENCES, Mutation, invariants_catching, partition_falls
+from tests.simulate.support.output_mutations import OUTPUT_MUTATIONS
 from tests.simulate.support.router_mutations import ROUTER_MUTATIONS
+from tests.simulate.support.unattended_mutations import UNATTENDED_MUTATIONS
 from tests.simulate.support.version_mutations import VERSION_MUTATIONS
 
 
@@ -112,6 +114,7 @@ MUTATIONS = {
         "update_partition",
         _lowest_is_forgotten,
         "the lowest recorded partition never rises during a rollout",
+        seed=4,
     ),
     "a pool goes with its protection on": Mutation(
         pool_lifecycle,
@@ -133,6 +136,7 @@ MUTATIONS = {
         "an abort first moves all traffic back to stable",
         policy="routed",
         seed=9,
+        also=("rollback-ends",),
     ),
     "a candidate is rendered before its gate": Mutation(
         workload,
@@ -196,6 +200,7 @@ MUTATIONS = {
         "passes stop writing when their inputs stop changing",
         policy="plain",
         faults="none",
+        also=("bounded-commits",),
     ),
     "a partition falls by itself": Mutation(
         partition,
@@ -204,15 +209,28 @@ MUTATIONS = {
         "a partition is lowered only by a merged gate or an automatic step",
     ),
 }
-ALL_MUTATIONS = {**MUTATIONS, **GRAPH_MUTATIONS, **ROUTER_MUTATIONS, **VERSION_MUTATIONS}
+TABLES = (
+    MUTATIONS,
+    GRAPH_MUTATIONS,
+    ROUTER_MUTATIONS,
+    VERSION_MUTATIONS,
+    OUTPUT_MUTATIONS,
+    UNATTENDED_MUTATIONS,
+)
+ALL_MUTATIONS = {name: mutation for table in TABLES for name, mutation in table.items()}
 
 
 def test_mutation_names_are_unique() -> None:
-    assert len(ALL_MUTATIONS) == len(MUTATIONS) + len(GRAPH_MUTATIONS) + len(ROUTER_MUTATIONS) + len(
-        VERSION_MUTATIONS
-    )
+    assert len(ALL_MUTATIONS) == sum(map(len, TABLES))
+
+
+def test_every_invariant_of_traffic_capacity_or_approval_has_a_mutation() -> None:
+    caught = {sentence for mutation in ALL_MUTATIONS.values() for sentence in mutation.expected}
+    without = {name for name, sentence in SENTENCES.items() if sentence not in caught}
+    # These concern counters and history. test_bounds.py has the mutations of the time bound.
+    assert without == {"accepted-versions-grow", "attempt-never-falls", "no-force-push", "bounded-time"}
 
 
 @pytest.mark.parametrize("mutation", ALL_MUTATIONS.values(), ids=list(ALL_MUTATIONS))
 def test_mutation_is_caught_by_its_invariant(mutation: Mutation, monkeypatch: pytest.MonkeyPatch) -> None:
-    assert mutation.told in invariants_catching(mutation, monkeypatch)
+    assert mutation.expected <= invariants_catching(mutation, monkeypatch)

@@ -84,6 +84,7 @@ GRAPH_MUTATIONS = {
         "no graph's Dynamo namespace is a prefix of another graph's",
         policy="new-graph",
         faults="none",
+        also=("routers-keep-to-their-graph",),
     ),
     "prefill goes with the others": Mutation(
         lifecycle,
@@ -100,6 +101,7 @@ GRAPH_MUTATIONS = {
         "a graph keeps the replicas that its traffic needs",
         policy="new-graph",
         faults="none",
+        also=("components-cover-traffic-share", "every-component-serves"),
     ),
     "prefill does not grow with decode": Mutation(
         sizing,
@@ -133,6 +135,7 @@ GRAPH_MUTATIONS = {
         "a graph is scaled to zero before it is removed",
         policy="new-graph",
         faults="changes",
+        also=("two-graphs-at-most-have-pods",),
     ),
     "a graph that moves at once is shown before its gate": Mutation(
         workload,
@@ -141,6 +144,11 @@ GRAPH_MUTATIONS = {
         "no revision is published without an approval",
         policy="whole",
         faults="none",
+        also=(
+            "stable-is-restarted-by-steps-only",
+            "abandoned-revision-never-grows",
+            "nothing-runs-before-its-gate",
+        ),
     ),
     "a gate opens without its facts": Mutation(
         advance,

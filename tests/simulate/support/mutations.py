@@ -6,9 +6,16 @@ from typing import Any
 
 import pytest
 
-from tests.simulate.support.runs import first_findings
+from gitops_rollout.simulate.faults import Faults
+from gitops_rollout.simulate.invariants.catalog import INVARIANTS, PASS_AND_RUN_INVARIANTS
+from gitops_rollout.simulate.run import prepare_simulation
+from gitops_rollout.simulate.world import World
+from tests.simulate.support.mistake_sweep import moments
+from tests.simulate.support.runs import SCENARIOS
 
 Change = Callable[[Any], Any]
+SENTENCES = {invariant.id: invariant.sentence for invariant in (*INVARIANTS, *PASS_AND_RUN_INVARIANTS)}
+_MAX_TICKS = 700
 
 
 @dataclass(frozen=True)
@@ -27,16 +34,39 @@ class Mutation:
 
     It is tried first, because other seeds may run long without a violation.
     """
+    also: tuple[str, ...] = ()
+    """The IDs of further invariants that must catch it."""
+    script: Callable[[str], World] | None = None
+    """Runs the scenario in place of random faults."""
+
+    @property
+    def expected(self) -> set[str]:
+        return {self.told, *(SENTENCES[name] for name in self.also)}
 
 
 def invariants_catching(mutation: Mutation, monkeypatch: pytest.MonkeyPatch) -> set[str]:
-    """Apply the mutation, simulate until the first violation, and return the violated invariants."""
+    """Apply the mutation, and return the violated invariants. Stop once they include the expected ones."""
+    if mutation.script is not None:
+        moments(mutation.policy)  # they are cached, so they must come from the real planner
     real = getattr(mutation.where, mutation.name)
     monkeypatch.setattr(mutation.where, mutation.name, mutation.change(real))
-    seeds = (mutation.seed, *range(40))
-    findings = (first_findings(mutation.policy, mutation.faults, seed) for seed in seeds)
-    first = next((violations for violations in findings if violations), [])
-    return {finding.invariant.sentence for finding in first}
+    if mutation.script is not None:
+        return _violated(mutation.script(mutation.policy))
+    faults = Faults.parse(mutation.faults)
+    violated: set[str] = set()
+    for seed in dict.fromkeys((mutation.seed, *range(40 if faults else 0))):
+        simulation = prepare_simulation(SCENARIOS[mutation.policy], faults, seed)
+        for snapshot in simulation.snapshots():
+            if mutation.expected <= violated | _violated(simulation.world) or snapshot.tick > _MAX_TICKS:
+                break
+        violated |= _violated(simulation.world)
+        if mutation.expected <= violated:
+            break
+    return violated
+
+
+def _violated(world: World) -> set[str]:
+    return {violation.invariant.sentence for violation in world.violations}
 
 
 def partition_falls(real: Any) -> Any:

@@ -97,6 +97,7 @@ ROUTER_MUTATIONS = {
         "no candidate pod runs while the CRD prunes spec.rollout",
         policy="in-place",
         faults="pruned-field",
+        also=("components-keep-their-partition",),
     ),
     "a partition of a graph falls by itself": Mutation(
         partition,

@@ -8,7 +8,8 @@ from gitops_rollout.simulate.run import prepare_simulation
 from gitops_rollout.simulate.source import AFTER, BEFORE, SimulatedSource
 from tests.drawn import LONG
 from tests.simulate.support.graph_runs import POLICIES as GRAPHS
-from tests.simulate.support.graph_runs import graph_source
+from tests.simulate.support.graph_runs import beta, graph_source
+from tests.simulate.support.init_runs import INIT_REQUESTS, init_source
 from tests.simulate.support.policies import (
     CHECKED,
     GREEDY,
@@ -85,6 +86,9 @@ VERSION_SCENARIOS = {
 A route over a single object needs a partition, which v1.0 cannot hold.
 """
 SCENARIOS |= VERSION_SCENARIOS
+SCENARIOS |= {name: init_source(name) for name in INIT_REQUESTS}
+_FLOOR = b"  rollout: {components: [{name: Decode, partition: 2}]}\n"
+SCENARIOS["new-graph-floor"] = graph_source("new-graph", lambda *args: beta(*args) + _FLOOR)
 ALL_SCENARIO_NAMES = (*BASE_SCENARIO_NAMES, *VERSION_SCENARIOS)
 
 
@@ -105,15 +109,6 @@ def sample_findings(policy: str, faults: str) -> list[Violation]:
     """Return the violations of one short run, or of two long runs in the long test suite."""
     seeds, chaos = (range(2), 400) if LONG else (range(1), 150)
     return [finding for seed in seeds for finding in run(policy, faults, seed, chaos).world.violations]
-
-
-def first_findings(policy: str, faults: str, seed: int) -> list[Violation]:
-    """Simulate up to the first step that violates an invariant, and return its violations."""
-    simulation = prepare_simulation(SCENARIOS[policy], Faults.parse(faults), seed)
-    for _ in simulation.snapshots():
-        if simulation.world.violations:
-            break
-    return simulation.world.violations
 
 
 def run_seeds(policy: str, faults: str, seeds: range, steps: int) -> int:

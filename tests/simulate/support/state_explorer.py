@@ -210,8 +210,6 @@ def _change_source(name: str, replicas: int | None) -> Callable[[Actors], str]:
         if coming is world.source_state:
             return ""
         world.source_state = coming
-        if replicas is not None:
-            world.ledger = replace(world.ledger, replicas_changed=True)
         return f"wants {coming}"
 
     return want

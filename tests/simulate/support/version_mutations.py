@@ -35,7 +35,7 @@ VERSION_MUTATIONS = {
         "the sequence number (seq) increases with every commit",
         policy="plain",
         faults="all",
-        seed=14,
+        seed=31,
     ),
     "steps are offered where ordinals do not stay": Mutation(
         guarantees,
@@ -66,6 +66,7 @@ VERSION_MUTATIONS = {
         lambda _real: lambda _inputs, _draft: False,
         "no published spec makes the controller get stuck",
         policy="roles-main",
+        seed=2,
     ),
     "an object goes before its requests have ended": Mutation(
         transitions,

@@ -1,0 +1,92 @@
+"""The events that suspend an invariant because the service cannot prevent their effect, and when each ends.
+
+An actor or a commit records the cause in the `Ledger`. `expire_excuses` removes it once the cluster has got
+over it. The catalog lists the excuses that each invariant accepts.
+"""
+
+from dataclasses import replace
+from enum import StrEnum
+
+from gitops_rollout.rollout.state.model import State
+from gitops_rollout.simulate.invariants.commit_checks import CommitChange
+from gitops_rollout.simulate.snapshots import Ledger, WorldSnapshot
+
+
+class Excuse(StrEnum):
+    """A reason not to judge a tick. docs/internals/simulator.md gives the cause and duration of each."""
+
+    CARELESS_USER = "careless-user"
+    SCALED_TO_ZERO = "scaled-to-zero"
+    ROLLBACK_DEADLINE = "rollback-deadline"
+    BLIND_ROLLBACK = "blind-rollback"
+    BLIND_DRAIN = "blind-drain"
+    CANDIDATE_LOST_PODS = "candidate-lost-pods"
+    SYNC_BEHIND = "sync-behind"
+    REWOUND = "rewound"
+    EDITED = "edited"
+    OUTDATED_STATE = "outdated-state"
+
+
+def excuses_of_step(snapshot: WorldSnapshot) -> set[Excuse]:
+    ledger = snapshot.ledger
+    causes = {
+        Excuse.CARELESS_USER: ledger.careless_user,
+        Excuse.SCALED_TO_ZERO: ledger.scaled_to_zero,
+        Excuse.ROLLBACK_DEADLINE: ledger.forced_by_deadline,
+        Excuse.BLIND_ROLLBACK: ledger.forced_blindly,
+        Excuse.BLIND_DRAIN: ledger.drained_blindly,
+        Excuse.CANDIDATE_LOST_PODS: ledger.candidate_lost_pods,
+        Excuse.SYNC_BEHIND: not snapshot.is_workload_applied,
+    }
+    return {excuse for excuse, applies in causes.items() if applies}
+
+
+def excuses_of_commit(change: CommitChange) -> set[Excuse]:
+    causes = {
+        Excuse.CARELESS_USER: change.ledger.careless_user,
+        Excuse.SCALED_TO_ZERO: change.ledger.scaled_to_zero,
+        Excuse.REWOUND: change.ledger.rewound,
+        Excuse.EDITED: change.ledger.careless_user and not change.before.intact,
+        Excuse.OUTDATED_STATE: change.states is None,
+    }
+    return {excuse for excuse, applies in causes.items() if applies}
+
+
+def expire_excuses(snapshot: WorldSnapshot, *, is_controller_current: bool, is_service_idle: bool) -> Ledger:
+    """Return the snapshot's ledger without the deadlines and scalings that the cluster has got over."""
+    ledger = snapshot.ledger
+    state = snapshot.state
+    if state is None:
+        return ledger
+    if ledger.drained_blindly and snapshot.is_route_applied and not _has_unrouted_requests(snapshot):
+        ledger = replace(ledger, drained_blindly=False)
+    if not (snapshot.is_workload_applied and is_controller_current):
+        return ledger
+    target = state.candidate if state.candidate and state.candidate == state.offered else state.stable
+    if ledger.forced_blindly and snapshot.can_serve(target):
+        ledger = replace(ledger, forced_blindly=False)
+    if not snapshot.is_route_applied:
+        return ledger
+    if ledger.scaled_to_zero and all(snapshot.can_serve(name) for name in snapshot.traffic_split.revisions):
+        ledger = replace(ledger, scaled_to_zero=not any(pod.ready for pod in snapshot.pods))
+    return (
+        _expire_overload(ledger, state, is_service_idle=is_service_idle)
+        if snapshot.are_pods_ready
+        else ledger
+    )
+
+
+def _expire_overload(ledger: Ledger, state: State, *, is_service_idle: bool) -> Ledger:
+    """Remove the excuses for too few replicas, now that all published ones are ready."""
+    if ledger.forced_by_deadline:
+        ledger = replace(ledger, forced_by_deadline=False)
+    # The service may need further commits to match the traffic to the replicas.
+    if is_service_idle and ledger.replicas_changed:
+        ledger = replace(ledger, replicas_changed=False, fewest_replicas=None)
+    if ledger.candidate_lost_pods and not (state.health and state.health.loweredFrom):
+        ledger = replace(ledger, candidate_lost_pods=False)
+    return ledger
+
+
+def _has_unrouted_requests(snapshot: WorldSnapshot) -> bool:
+    return bool(snapshot.draining - snapshot.traffic_split.revisions)

@@ -1,0 +1,123 @@
+"""Invariants of the commits that the service makes without a merge.
+
+They compare the published objects with the users' real actions and the real pods, and call no rule of the
+planner. Each returns a description of the violation, or an empty string.
+"""
+
+from gitops_rollout.api.policy.policy import GateMode
+from gitops_rollout.simulate.invariants.commit_checks import CommitChange, routed_share
+from gitops_rollout.simulate.snapshots import PublishedCommit, WorldSnapshot
+
+
+def doubt_holds_rollout(change: CommitChange) -> str:
+    """Check that only a merge advances a rollout that is suspended, or whose spec or policy is invalid."""
+    mistake = change.context.mistake
+    if mistake is None or not mistake.must_hold or change.before.has_merged_gate or change.states is None:
+        return ""
+    old, new = change.states
+    if old.stable != new.stable:
+        return f"{new.stable} becomes stable despite {mistake}"
+    if new.candidate is None or new.candidate != new.offered or new.held:
+        return ""
+    if _takes_step(change):
+        return f"step {new.published.step} is taken despite {mistake}"
+    if (new.published.weight or 0) > (old.published.weight or 0):
+        return f"the weight rises to {new.published.weight} despite {mistake}"
+    return ""
+
+
+def mistakes_keep_the_policy(change: CommitChange) -> str:
+    """Check that no revision is offered under other steps than the user's, whatever else is in the source."""
+    written = change.context.written_policy
+    state = change.after.state
+    if written is None or state is None or state.offered is None:
+        return ""
+    is_kept = state.accepted.parsed_policy.steps == written.steps
+    return "" if is_kept else f"{change.context.mistake} replaces the policy's steps"
+
+
+def lost_commits_void_approval(change: CommitChange) -> str:
+    """Check that a step needs a new merge once the cluster has shown that the branch lost commits.
+
+    One of them may have been an abort.
+    """
+    state = change.after.state
+    if (
+        not change.ledger.approval_lost
+        or change.before.has_merged_gate
+        or state is None
+        or not _takes_step(change)
+    ):
+        return ""
+    modes = {step.name: step.gate for step in state.accepted.parsed_policy.steps}
+    if modes.get(state.published.step or "") is not GateMode.ONCE:
+        return ""
+    return f"step {state.published.step} is taken on an approval from before the rewind"
+
+
+def new_commit_is_no_emergency(change: CommitChange) -> str:
+    """Check that a newer revision neither restarts a stopped stable, nor sends traffic to loading pods."""
+    if change.states is None or change.cluster is None or not change.ledger.superseded:
+        return ""
+    old, new = change.states
+    is_restarted = not _replicas(change, change.before, new.stable) and _replicas(
+        change, change.after, new.stable
+    )
+    if is_restarted and old.candidate == old.offered and _replicas(change, change.before, old.candidate):
+        return f"a newer revision starts {new.stable} again, whose last pods were released"
+    gains = routed_share(change.after, new.stable) > routed_share(change.before, new.stable)
+    loading = [
+        pod for pod in change.cluster.pods if not pod.ready and change.cluster.revision_of(pod) == new.stable
+    ]
+    is_fault = (
+        change.cluster.recovering_templates
+        or change.ledger.replicas_changed
+        or change.ledger.candidate_lost_pods
+    )
+    if gains and loading and not is_fault and not change.before.has_merged_gate:
+        return f"a newer revision moves traffic to {new.stable}, whose pods are still loading"
+    return ""
+
+
+def serving_pods_outlast_deadlines(change: CommitChange) -> str:
+    """Check that no deadline stops stable's pods while their successors are still loading.
+
+    An aborted candidate does stop at its deadline, since stable may need its GPUs.
+    """
+    if change.states is None or change.cluster is None or change.before.has_merged_gate:
+        return ""
+    old, new = change.states
+    if not all(change.kind.counts(new.accepted.controls).values()):
+        return ""
+    stops = _replicas(change, change.before, old.stable) and not _replicas(change, change.after, old.stable)
+    has_moved = old.published.traffic_percent == 100
+    if stops and has_moved and _is_only_one_serving(change.cluster, old.stable, old.candidate):
+        return f"{old.stable} is stopped without a merge, although {old.candidate} has no ready pod"
+    return ""
+
+
+def _takes_step(change: CommitChange) -> bool:
+    """Return whether the commit publishes a later step of the policy."""
+    old = change.before.state
+    new = change.after.state
+    if old is None or new is None or new.candidate is None or new.candidate != new.offered:
+        return False
+    numbers = {step.name: number for number, step in enumerate(new.accepted.parsed_policy.steps, 1)}
+    reached = numbers.get(old.published.step or "", 0) if old.candidate == new.candidate else 0
+    return numbers.get(new.published.step or "", 0) > reached
+
+
+def _replicas(change: CommitChange, commit: PublishedCommit, revision: str | None) -> int:
+    """Return the published replicas of the smallest component of a revision's object."""
+    own = [manifest for manifest in commit.workloads if change.revision_of(manifest) == revision]
+    return min(
+        (count for manifest in own for count in change.desired_replicas_of(manifest).values()), default=0
+    )
+
+
+def _is_only_one_serving(cluster: WorldSnapshot, revision: str | None, other: str | None) -> bool:
+    return (
+        cluster.can_serve(revision)
+        and not cluster.can_serve(other)
+        and not cluster.is_recovering(other or "")
+    )

@@ -1,0 +1,83 @@
+"""Excuses last only as long as their cause, so that the invariants judge most of a run."""
+
+from datetime import timedelta
+
+from gitops_rollout.simulate.cluster.model_loading import ModelLoading
+from gitops_rollout.simulate.engine import Simulation
+from gitops_rollout.simulate.faults import Faults
+from gitops_rollout.simulate.invariants.coverage import Coverage
+from gitops_rollout.simulate.invariants.excuses import Excuse, excuses_of_step
+from gitops_rollout.simulate.run import prepare_simulation
+from gitops_rollout.simulate.source import AFTER
+from tests.drawn import LONG
+from tests.simulate.support.abort_sweep import start_abort
+from tests.simulate.support.mistake_sweep import moments, with_traffic
+from tests.simulate.support.runs import ALL_SCENARIO_NAMES, SCENARIOS
+from tests.simulate.support.state_explorer import fork
+
+SERVING = (
+    "requests-find-pods",
+    "replicas-cover-traffic-share",
+    "traffic-returns-to-restored-stable",
+    "nothing-in-flight-is-cut",
+    "stable-keeps-protected-replicas",
+    "update-respects-max-unavailable",
+    "every-component-serves",
+    "components-cover-traffic-share",
+    "components-keep-their-floor",
+    "components-keep-their-partition",
+    "graph-outlives-its-requests",
+    "desired-replicas-serve",
+)
+
+
+def test_serving_invariants_judge_most_ticks_with_a_candidate():
+    coverage = Coverage()
+    for name in ("init", "init-once", *(ALL_SCENARIO_NAMES if LONG else ("routed-main", "in-place"))):
+        for seed in range(3):
+            simulation = prepare_simulation(SCENARIOS[name], Faults.parse("some"), seed)
+            simulation.world.coverage = coverage
+            list(simulation.snapshots())
+            assert simulation.world.violations == [], (name, seed)
+    counts = {name: coverage.with_candidate[name] for name in SERVING}
+    shares = {name: ticks.judged / (ticks.judged + ticks.excused) for name, ticks in counts.items()}
+    assert min(shares.values()) >= 0.8, shares
+
+
+def test_autoscaler_that_owns_no_replicas_excuses_nothing():
+    simulation = prepare_simulation(SCENARIOS["plain"], Faults(scaler=1))
+    assert not any(snapshot.ledger.replicas_changed for snapshot in simulation.snapshots())
+
+
+def test_scaling_is_forgotten_once_the_pods_have_followed():
+    world = fork(with_traffic("init", 10)[0])
+    world.source_state = world.source.state(AFTER, 8)
+    snapshots = [snapshot for snapshot in Simulation(world)._calm() if snapshot.state.candidate]
+    required = [
+        snapshot.assured_replicas["*"] for snapshot in snapshots if snapshot.state.published.weight == 50
+    ]
+    assert any(snapshot.ledger.replicas_changed for snapshot in snapshots)
+    assert (set(required), world.violations) == ({8}, [])
+
+
+def test_manual_edit_is_excused_only_until_it_is_repaired():
+    simulation = Simulation(fork(with_traffic("init", 10)[0]))
+    world = simulation.world
+    world.step("people", simulation.actors._record_manual_change(world.users._edit_rollout_file(world.rng)))
+    assert Excuse.CARELESS_USER in excuses_of_step(world.snapshot)
+    later = next(
+        snapshot
+        for snapshot in simulation._calm()
+        if snapshot.state and snapshot.state.published.weight == 100
+    )
+    assert Excuse.CARELESS_USER not in excuses_of_step(later)
+
+
+def test_blind_rollback_is_excused_only_while_stable_loads():
+    simulation = start_abort(moments("init")[-1])
+    simulation.world.loading = ModelLoading(timedelta(minutes=15))
+    excused = [
+        snapshot for snapshot in simulation._calm() if Excuse.BLIND_ROLLBACK in excuses_of_step(snapshot)
+    ]
+    assert timedelta(minutes=4) < excused[-1].now - excused[0].now < timedelta(minutes=6)
+    assert simulation.world.violations == []
