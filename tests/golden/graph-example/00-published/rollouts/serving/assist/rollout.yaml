@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 1-318efba30a
+fence: 1-8d58ca952f
 approved: null
 state:
-  format: 2
+  format: 3
   seq: 1
   workload:
     kind: DynamoGraphDeployment
@@ -122,4 +122,4 @@ state:
   - Service/assist-rc0ba7a97c6
   renderer: 1
   installation: test
-seal: ebb8b3ca2e74232e33a132c3776963d51f47ccf58f7813848856f6de6b4b166d
+seal: 9c6b42f4a9994b28e4ff3ac69a425473b7e80f0f2127fbe31a8838fb14232f97

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 4-57fdc7f24d
+fence: 4-9e39f4e787
 approved: null
 state:
-  format: 2
+  format: 3
   seq: 4
   workload:
     kind: DynamoGraphDeployment
@@ -148,4 +148,4 @@ state:
   - Service/assist-rc0ba7a97c6
   renderer: 1
   installation: test
-seal: 18f6f0d4a3f5e43c77f51f4fdc6d6be0564d97156a20f9997bd01bc9d0d7c574
+seal: 6e09dbce02e3333eb22708450525c261a39f495ef0c5e1c7c8812bd9b6a81c25

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 10-0f5801bf65
+fence: 10-77feb19800
 approved:
   attempt: 1
-  base: 8-7b13579e6c
+  base: 8-5e9a313064
   revision: rcd8d612a14
   digest: cd8d612a14d82637b2361796eba0fe520faa47876834d1b3f934b4a97ee5a11c
   step: half
@@ -14,7 +14,7 @@ approved:
     replicas: 50%
   effect: 75971bd2afbd2e363ce4bf30fa5ea629
 state:
-  format: 2
+  format: 3
   seq: 10
   workload:
     kind: DynamoGraphDeployment
@@ -178,4 +178,4 @@ state:
   - Service/assist-rcd8d612a14
   renderer: 1
   installation: test
-seal: b15f6b88bc171e4557d28662437c869ceeb4b58380f48f661a5af04d2602b6f0
+seal: 544370dbe17cd875442ad63cb87b5c1423e186bf877148a45ab5c1e9a6ae0c1f

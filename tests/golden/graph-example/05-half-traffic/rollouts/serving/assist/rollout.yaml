@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 12-53f03a4de9
+fence: 12-0af4b8d92b
 approved:
   attempt: 1
-  base: 10-0f5801bf65
+  base: 10-77feb19800
   revision: rcd8d612a14
   digest: cd8d612a14d82637b2361796eba0fe520faa47876834d1b3f934b4a97ee5a11c
   step: half-traffic
@@ -14,7 +14,7 @@ approved:
     weight: 50
   effect: 073646475301a1e87ec05e1a18572269
 state:
-  format: 2
+  format: 3
   seq: 12
   workload:
     kind: DynamoGraphDeployment
@@ -178,4 +178,4 @@ state:
   - Service/assist-rcd8d612a14
   renderer: 1
   installation: test
-seal: 1215724346b66a10c83278e1011f072e22cf22a421bab122f9763d4eec644abc
+seal: 851c5b9bb7eea0dc806a7f8dab82adfe2c7d7821e1b415e50e0a088360ed6340

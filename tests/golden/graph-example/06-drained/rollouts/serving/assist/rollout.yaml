@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 14-3b488173b6
+fence: 14-cd71c7c737
 approved:
   attempt: 1
-  base: 12-53f03a4de9
+  base: 12-0af4b8d92b
   revision: rcd8d612a14
   digest: cd8d612a14d82637b2361796eba0fe520faa47876834d1b3f934b4a97ee5a11c
   step: drained
@@ -18,7 +18,7 @@ approved:
     step: half
   effect: f7ff82487198522cf3a4fabe4a0122d0
 state:
-  format: 2
+  format: 3
   seq: 14
   workload:
     kind: DynamoGraphDeployment
@@ -182,4 +182,4 @@ state:
   - Service/assist-rcd8d612a14
   renderer: 1
   installation: test
-seal: 1c0bff623ffd76cf65bb4ccefdcf21367294fffd5b26dd13351ff19f12903d0a
+seal: b1af536eb03c0eb63ae6faa081ae357f4c61a006fa1f06a42783b6de3c8f944d

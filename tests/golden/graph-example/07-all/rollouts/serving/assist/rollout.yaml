@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 16-493d4ed38e
+fence: 16-f89796a162
 approved:
   attempt: 1
-  base: 14-3b488173b6
+  base: 14-cd71c7c737
   revision: rcd8d612a14
   digest: cd8d612a14d82637b2361796eba0fe520faa47876834d1b3f934b4a97ee5a11c
   step: all
@@ -14,7 +14,7 @@ approved:
     replicas: 100%
   effect: f19522e2be56eb9a134ecd8195e62cb0
 state:
-  format: 2
+  format: 3
   seq: 16
   workload:
     kind: DynamoGraphDeployment
@@ -178,4 +178,4 @@ state:
   - Service/assist-rcd8d612a14
   renderer: 1
   installation: test
-seal: 7d19d49886f1481ff886a066c2eb018180047482bdd89275698ce20f89e084b3
+seal: 7210787a8c5ff4d2f4e83da1523abae7fddb76c15cb4e5266c6725ef8c322d1e

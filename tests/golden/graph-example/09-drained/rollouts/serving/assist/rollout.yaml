@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 20-24ef131e1c
+fence: 20-65416c0416
 approved:
   attempt: 1
-  base: 18-91bd0d8ec8
+  base: 18-278507613f
   revision: rcd8d612a14
   digest: cd8d612a14d82637b2361796eba0fe520faa47876834d1b3f934b4a97ee5a11c
   step: drained
@@ -18,7 +18,7 @@ approved:
     step: all
   effect: cf931395427d7ba3e74f798a400f3ec3
 state:
-  format: 2
+  format: 3
   seq: 20
   workload:
     kind: DynamoGraphDeployment
@@ -182,4 +182,4 @@ state:
   - Service/assist-rcd8d612a14
   renderer: 1
   installation: test
-seal: 112fd14c38c1b6f60dd7d2b8d3aa2974d54551da6ab9278f130c4ca2c31891bd
+seal: e38d2862e733963600b20090c4dc28ca4fe96fb13af9706f7003c488268a9543

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 24-0965adbedd
+fence: 24-a5cef7b8d1
 approved: null
 state:
-  format: 2
+  format: 3
   seq: 24
   workload:
     kind: DynamoGraphDeployment
@@ -153,4 +153,4 @@ state:
   - Service/assist-rcd8d612a14
   renderer: 1
   installation: test
-seal: f306bab0c66c72498bd0db374dc83eb72ef3ae4628682f5ca6d957950af0d099
+seal: a17f4b1a347ba0854bb00936b05758cdb33d3e08f8653ebfe0971af4b2485789

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 15-c37da23047
+fence: 15-229cfdacf2
 approved: null
 state:
-  format: 2
+  format: 3
   seq: 15
   workload:
     kind: DynamoGraphDeployment
@@ -175,4 +175,4 @@ state:
   - Service/assist-rcd8d612a14
   renderer: 1
   installation: test
-seal: 51b75e59fb2fc3c13d0f99c519cd09fd9595fe3739a8f8edfb16e53373e5e1c4
+seal: d3bda5bce50e71e92246ba48e63be0021ae81081a0c583b29155014a374a8cd5

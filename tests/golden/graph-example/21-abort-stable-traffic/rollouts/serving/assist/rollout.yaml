@@ -3,17 +3,17 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 17-262f5e489f
+fence: 17-c5542e25bd
 approved:
   attempt: 2
-  base: 15-c37da23047
+  base: 15-229cfdacf2
   revision: rc0ba7a97c6
   digest: c0ba7a97c66a431191588fc0b27e5961954fdd66ed0c4b594294d94f9b4ceb9c
   step: stable-traffic
   allows: {}
   effect: 8a0628a7aa18d4caa4e2937716bbccd9
 state:
-  format: 2
+  format: 3
   seq: 17
   workload:
     kind: DynamoGraphDeployment
@@ -182,4 +182,4 @@ state:
   - Service/assist-rcd8d612a14
   renderer: 1
   installation: test
-seal: 078f2620354cff849f9e91eb7d73c819b5021bd7f7964f024e50f916a9d385af
+seal: 472f0c4b1d71e9103cc41593de28547dae673cc088440e931442f4c4cb4423fa

@@ -3,17 +3,17 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 19-9fc767a4c8
+fence: 19-6e42274458
 approved:
   attempt: 2
-  base: 17-262f5e489f
+  base: 17-c5542e25bd
   revision: rc0ba7a97c6
   digest: c0ba7a97c66a431191588fc0b27e5961954fdd66ed0c4b594294d94f9b4ceb9c
   step: drained
   allows: {}
   effect: dc9b263d047dbe9c8698fb1fa6a10926
 state:
-  format: 2
+  format: 3
   seq: 19
   workload:
     kind: DynamoGraphDeployment
@@ -182,4 +182,4 @@ state:
   - Service/assist-rcd8d612a14
   renderer: 1
   installation: test
-seal: 9a611552027c02af17f6a7c247fb8483b25f7ace1476a3e5c96b7937410e4a50
+seal: 0311d7d14f546016fd86d2a2b3e7e26202c152aefc26d9764b66b89a1258470b

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 23-b31c3e9827
+fence: 23-e98a2dbec0
 approved: null
 state:
-  format: 2
+  format: 3
   seq: 23
   workload:
     kind: DynamoGraphDeployment
@@ -157,4 +157,4 @@ state:
   - Service/assist-rcd8d612a14
   renderer: 1
   installation: test
-seal: 21980e660df42cde59264df7616681aef117435a03a44c57a1274fcc3c435b13
+seal: 0eea90a87ae3eff6814e63d572e7d0ee894520681342a820f0f4fb684b5c814c

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 1-a09704671d
+fence: 1-e842f1a70a
 approved: null
 state:
-  format: 2
+  format: 3
   seq: 1
   workload:
     kind: ModelServing
@@ -141,4 +141,4 @@ state:
   - ModelServing/chat
   renderer: 1
   installation: test
-seal: f084c73f3fb08282ca9d40791daa9a4ee930a9b81579cdfb19963e2dd6c9a814
+seal: 09d4a81f8eb555277a3e36a60edbc1dd7416ec3b4fb52a3a2a47a3408601124d

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 3-a227aeaee8
+fence: 3-8f498bc28c
 approved:
   attempt: 0
-  base: 1-a09704671d
+  base: 1-e842f1a70a
   revision: rf7502c6207
   digest: f7502c6207aa43e9ff8eccde48b1c560737b1edfd8673e7ab0da75a2ee006657
   step: attach
@@ -14,7 +14,7 @@ approved:
     route: chat-rollout
   effect: 16c0e3f134407de8f48c06a27da0df78
 state:
-  format: 2
+  format: 3
   seq: 3
   workload:
     kind: ModelServing
@@ -195,4 +195,4 @@ state:
   - ReferenceGrant/lab/serving-chat-d0cfe8
   renderer: 1
   installation: test
-seal: 56f684c7983cd29e693ef7edefcf01a043083ab62b2c8a77bb90005b51792a0b
+seal: c6917fed2d5ac99b98b9f3554ce65e8ac30440a7fffa78f93e44ca0d139127b3

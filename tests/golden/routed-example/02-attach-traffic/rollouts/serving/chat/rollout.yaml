@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 5-72ad51e2ca
+fence: 5-476d101b95
 approved:
   attempt: 0
-  base: 3-a227aeaee8
+  base: 3-8f498bc28c
   revision: rf7502c6207
   digest: f7502c6207aa43e9ff8eccde48b1c560737b1edfd8673e7ab0da75a2ee006657
   step: attach-traffic
@@ -14,7 +14,7 @@ approved:
     route: chat-rollout
   effect: 49c6c49fa82562fe87124e8095708b64
 state:
-  format: 2
+  format: 3
   seq: 5
   workload:
     kind: ModelServing
@@ -195,4 +195,4 @@ state:
   - ReferenceGrant/lab/serving-chat-d0cfe8
   renderer: 1
   installation: test
-seal: 5f90790e2c220a79600ba4d2d82de032ead9969e10f858b15aa7100f263726f3
+seal: 2d8764d88897fb96e65184bcf60278dd3a05a99668dac2e52e04c259a7854d60

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 6-b17196efac
+fence: 6-70662d5891
 approved: null
 state:
-  format: 2
+  format: 3
   seq: 6
   workload:
     kind: ModelServing
@@ -189,4 +189,4 @@ state:
   - ReferenceGrant/lab/serving-chat-d0cfe8
   renderer: 1
   installation: test
-seal: 8d8dc6c3b27d9a36c81a22c42368fd418d8f49f234593856bd275ca0ac36be8b
+seal: 989bafb81ede931530879307bc5591155a2e6f30051a683def4cdcacc7c1a2ba

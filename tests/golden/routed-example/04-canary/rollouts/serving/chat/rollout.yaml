@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 8-7a4c97ab9a
+fence: 8-c6e21da6ee
 approved:
   attempt: 1
-  base: 6-b17196efac
+  base: 6-70662d5891
   revision: r964c4a20c3
   digest: 964c4a20c3cd347b4ceb9632d0fb5da74d18a92ae29d7c4ab178b8e0375735b9
   step: canary
@@ -14,7 +14,7 @@ approved:
     replicas: 1
   effect: ed95000637aa320963d07dbc213ba774
 state:
-  format: 2
+  format: 3
   seq: 8
   workload:
     kind: ModelServing
@@ -210,4 +210,4 @@ state:
   - ReferenceGrant/lab/serving-chat-d0cfe8
   renderer: 1
   installation: test
-seal: 36db598e8756328e4550653657e78fe74a49eda2eccf4731f0661a2416e00093
+seal: 4375c91f1ff681d951eca6f13588e45e41fa4eee13d1bd347ec8dcee00913cf0

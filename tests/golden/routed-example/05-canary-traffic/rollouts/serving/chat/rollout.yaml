@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 10-503c3008c5
+fence: 10-e8932cf069
 approved:
   attempt: 1
-  base: 8-7a4c97ab9a
+  base: 8-c6e21da6ee
   revision: r964c4a20c3
   digest: 964c4a20c3cd347b4ceb9632d0fb5da74d18a92ae29d7c4ab178b8e0375735b9
   step: canary-traffic
@@ -15,7 +15,7 @@ approved:
     weight: 0
   effect: 53fc50e0fabb79abbb9bbb15888cfd8d
 state:
-  format: 2
+  format: 3
   seq: 10
   workload:
     kind: ModelServing
@@ -211,4 +211,4 @@ state:
   - ReferenceGrant/lab/serving-chat-d0cfe8
   renderer: 1
   installation: test
-seal: b94655f3773807f965f54a1d7bf8548bbc131c84aea65aa1dd11ffbe353a8b67
+seal: 2e94b1759e9825a4ef455e3581ec7ab27c40a88c7d11ec3432b838904a0b61a7

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 12-028572fed8
+fence: 12-58c90d1468
 approved:
   attempt: 1
-  base: 10-503c3008c5
+  base: 10-e8932cf069
   revision: r964c4a20c3
   digest: 964c4a20c3cd347b4ceb9632d0fb5da74d18a92ae29d7c4ab178b8e0375735b9
   step: tenth-traffic
@@ -15,7 +15,7 @@ approved:
     weight: 10
   effect: 977e83256788fb2b3e8ec248e17181bf
 state:
-  format: 2
+  format: 3
   seq: 12
   workload:
     kind: ModelServing
@@ -211,4 +211,4 @@ state:
   - ReferenceGrant/lab/serving-chat-d0cfe8
   renderer: 1
   installation: test
-seal: 93cc241a0db51878b0fd535543701a85a9600dddec9145b7067bcd29fa8aa53d
+seal: 18c359c2fe1a70747ee8316d44bf7197d817459961e98222ba4507950620c702

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 14-1decd3f3cc
+fence: 14-ff2d71efb7
 approved:
   attempt: 1
-  base: 12-028572fed8
+  base: 12-58c90d1468
   revision: r964c4a20c3
   digest: 964c4a20c3cd347b4ceb9632d0fb5da74d18a92ae29d7c4ab178b8e0375735b9
   step: half
@@ -14,7 +14,7 @@ approved:
     replicas: 50%
   effect: c118419d2515bb579fe2a040a93da8dc
 state:
-  format: 2
+  format: 3
   seq: 14
   workload:
     kind: ModelServing
@@ -210,4 +210,4 @@ state:
   - ReferenceGrant/lab/serving-chat-d0cfe8
   renderer: 1
   installation: test
-seal: d9ecf8f4e0d031bf1f83fbc15be13683c4b5ed607bf84f47ff92a38018c1db69
+seal: e054a68d6a3e1a713b13db712329ac03dff6c488dff13eef0a7877a8cc31b7cc

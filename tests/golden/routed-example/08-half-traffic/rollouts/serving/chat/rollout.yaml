@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 16-3716036284
+fence: 16-6bcd396526
 approved:
   attempt: 1
-  base: 14-1decd3f3cc
+  base: 14-ff2d71efb7
   revision: r964c4a20c3
   digest: 964c4a20c3cd347b4ceb9632d0fb5da74d18a92ae29d7c4ab178b8e0375735b9
   step: half-traffic
@@ -14,7 +14,7 @@ approved:
     weight: 50
   effect: 2be58958b12369efee3f75b6c061e4e0
 state:
-  format: 2
+  format: 3
   seq: 16
   workload:
     kind: ModelServing
@@ -210,4 +210,4 @@ state:
   - ReferenceGrant/lab/serving-chat-d0cfe8
   renderer: 1
   installation: test
-seal: 6488c5f77c0fd4d7692da1fd64d53540170084b989eaf0b9893d4cd6c7dc5639
+seal: 7e4bade895090b1d81f9fb410c2e6d4ec13da5c4434f4b2768838d3934683a72

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 18-01044678c0
+fence: 18-1cea6b70ae
 approved:
   attempt: 1
-  base: 16-3716036284
+  base: 16-6bcd396526
   revision: r964c4a20c3
   digest: 964c4a20c3cd347b4ceb9632d0fb5da74d18a92ae29d7c4ab178b8e0375735b9
   step: all
@@ -14,7 +14,7 @@ approved:
     replicas: 100%
   effect: d7054d4b5c29115f7d4d6c67d66fcf19
 state:
-  format: 2
+  format: 3
   seq: 18
   workload:
     kind: ModelServing
@@ -210,4 +210,4 @@ state:
   - ReferenceGrant/lab/serving-chat-d0cfe8
   renderer: 1
   installation: test
-seal: 7e9de2727c5feaf2e86ebdc63dde9e50eff0dcfc4b07f176858872209ef2c331
+seal: e38927c7b87507ed7e28d0c44e3486a4df752e5d101245e02e1b0dedb8506387

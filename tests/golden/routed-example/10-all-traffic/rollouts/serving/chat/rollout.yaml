@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 20-3531bc491e
+fence: 20-4c4b86ce31
 approved:
   attempt: 1
-  base: 18-01044678c0
+  base: 18-1cea6b70ae
   revision: r964c4a20c3
   digest: 964c4a20c3cd347b4ceb9632d0fb5da74d18a92ae29d7c4ab178b8e0375735b9
   step: all-traffic
@@ -14,7 +14,7 @@ approved:
     weight: 100
   effect: b74409e2f270c3519c857a109c11d3c1
 state:
-  format: 2
+  format: 3
   seq: 20
   workload:
     kind: ModelServing
@@ -210,4 +210,4 @@ state:
   - ReferenceGrant/lab/serving-chat-d0cfe8
   renderer: 1
   installation: test
-seal: a2ae913efd40fbc48e7f98a8e3e7104d45b108f83070846576fead338f9a34e9
+seal: 73d63d68df250c5faf0537ed308b8f62400237030bd47b17c59e3c1ce12404b0

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 22-f7a3ea6ed8
+fence: 22-a4bdfacd76
 approved:
   attempt: 1
-  base: 20-3531bc491e
+  base: 20-4c4b86ce31
   revision: r964c4a20c3
   digest: 964c4a20c3cd347b4ceb9632d0fb5da74d18a92ae29d7c4ab178b8e0375735b9
   step: drained
@@ -14,7 +14,7 @@ approved:
     replicas: 100%
   effect: a304125fa722eb04286263ed6327be6f
 state:
-  format: 2
+  format: 3
   seq: 22
   workload:
     kind: ModelServing
@@ -210,4 +210,4 @@ state:
   - ReferenceGrant/lab/serving-chat-d0cfe8
   renderer: 1
   installation: test
-seal: 22e83edca5642596d44291f11d9c2600e70381a8277377f0c3fa7e9445005f4b
+seal: fbf449fdd9a1db63635f7c31b39bbd70f6c59b8a24b615e726740929fb703042

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 24-a44da4c640
+fence: 24-99d1a8a466
 approved: null
 state:
-  format: 2
+  format: 3
   seq: 24
   workload:
     kind: ModelServing
@@ -202,4 +202,4 @@ state:
   - ReferenceGrant/lab/serving-chat-d0cfe8
   renderer: 1
   installation: test
-seal: 8ca5f63f21ccf4041dbd4b5070354c1fbaf8730056f253003cf24d05cc25686c
+seal: 5371b87774bbb1afc7f8d1dc3338c91eb1de28b7a181881e514ab17808577a7a

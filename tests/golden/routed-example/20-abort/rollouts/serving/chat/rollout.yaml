@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 17-57d0a4ba52
+fence: 17-0bd0344a67
 approved: null
 state:
-  format: 2
+  format: 3
   seq: 17
   workload:
     kind: ModelServing
@@ -207,4 +207,4 @@ state:
   - ReferenceGrant/lab/serving-chat-d0cfe8
   renderer: 1
   installation: test
-seal: bbd8697662bec0a5fa80b5fe45ffbc47003e8138d3c497c06abe634e901ceeb7
+seal: 55fcdeec14e0beaf10a609325541b5b927545fdfaa5e94101cf349a5dd2faae7

@@ -3,17 +3,17 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 19-9795b3d50b
+fence: 19-4b603b2a2f
 approved:
   attempt: 2
-  base: 17-57d0a4ba52
+  base: 17-0bd0344a67
   revision: rf7502c6207
   digest: f7502c6207aa43e9ff8eccde48b1c560737b1edfd8673e7ab0da75a2ee006657
   step: drained
   allows: {}
   effect: dc9b263d047dbe9c8698fb1fa6a10926
 state:
-  format: 2
+  format: 3
   seq: 19
   workload:
     kind: ModelServing
@@ -214,4 +214,4 @@ state:
   - ReferenceGrant/lab/serving-chat-d0cfe8
   renderer: 1
   installation: test
-seal: ac601ee5b4e12bc73122a2190f613b2e9023e62a733aae5fd1292feaa9264108
+seal: b28ac2193240bd45a6d6109cc28e8006454f2a44f1ede4b554a6fe7d8bbc0aa0

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 21-fabafb5214
+fence: 21-e7917dcc74
 approved: null
 state:
-  format: 2
+  format: 3
   seq: 21
   workload:
     kind: ModelServing
@@ -206,4 +206,4 @@ state:
   - ReferenceGrant/lab/serving-chat-d0cfe8
   renderer: 1
   installation: test
-seal: b27817e3ac66b3414fa5848b7fbca86b59e6400148b7adc39502ff25796a2c4e
+seal: ebfea12bb221a3fea3dd39c84e5ceb05db4087e2a497683bae0a064ac51ebb8d

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 2-a04494fd09
+fence: 2-b4a573b2b9
 approved: null
 state:
-  format: 2
+  format: 3
   seq: 2
   workload:
     kind: ModelServing
@@ -66,4 +66,4 @@ state:
   - ModelServing/chat
   renderer: 1
   installation: test
-seal: f993525bb26486d909afe9bfb4d9b78ae439530fb8e870af55eeef5a9d182519
+seal: 3b33b3dfc70f57025f0cb1ade63ad730cf078d264b892f3cc7131b24aab06756

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 3-aa97b9e41a
+fence: 3-12369743ea
 approved:
   attempt: 1
-  base: 2-a04494fd09
+  base: 2-b4a573b2b9
   revision: r7ed98bca66
   digest: 7ed98bca6652c8f7c4fdc90c82563e2773c6806604fb798ee8af3f62191e4ba8
   step: "1"
@@ -14,7 +14,7 @@ approved:
     replicas: 1
   effect: b1298ac86ec51841661ab1f3a79b2f20
 state:
-  format: 2
+  format: 3
   seq: 2
   workload:
     kind: ModelServing
@@ -74,4 +74,4 @@ state:
   - ModelServing/chat
   renderer: 1
   installation: test
-seal: f993525bb26486d909afe9bfb4d9b78ae439530fb8e870af55eeef5a9d182519
+seal: 3b33b3dfc70f57025f0cb1ade63ad730cf078d264b892f3cc7131b24aab06756

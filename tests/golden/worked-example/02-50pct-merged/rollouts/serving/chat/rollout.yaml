@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 5-d862195188
+fence: 5-e19f516640
 approved:
   attempt: 1
-  base: 4-cb234b8af9
+  base: 4-8783735aa1
   revision: r7ed98bca66
   digest: 7ed98bca6652c8f7c4fdc90c82563e2773c6806604fb798ee8af3f62191e4ba8
   step: 50pct
@@ -14,7 +14,7 @@ approved:
     replicas: 50%
   effect: 82c5e860d8b0a11be1f04a5c41715e7c
 state:
-  format: 2
+  format: 3
   seq: 4
   workload:
     kind: ModelServing
@@ -74,4 +74,4 @@ state:
   - ModelServing/chat
   renderer: 1
   installation: test
-seal: 529f0a3e1a0762489c89c4ccf1c675580b2ba198a6390c41cee192518e65a7dc
+seal: fa69c851ca169c17c233f9fe0f7d27dca45b86405944d66957859e8eaacacbfe

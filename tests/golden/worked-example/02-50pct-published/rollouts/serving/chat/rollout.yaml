@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 6-f978aedf24
+fence: 6-e9d27c820b
 approved:
   attempt: 1
-  base: 4-cb234b8af9
+  base: 4-8783735aa1
   revision: r7ed98bca66
   digest: 7ed98bca6652c8f7c4fdc90c82563e2773c6806604fb798ee8af3f62191e4ba8
   step: 50pct
@@ -14,7 +14,7 @@ approved:
     replicas: 50%
   effect: 82c5e860d8b0a11be1f04a5c41715e7c
 state:
-  format: 2
+  format: 3
   seq: 6
   workload:
     kind: ModelServing
@@ -74,4 +74,4 @@ state:
   - ModelServing/chat
   renderer: 1
   installation: test
-seal: 8fc7d77a543d5e3cb0205dcfd921348fe3f5e842f95adffb2f2df7b661ed65a3
+seal: 234855051af6d616d4d40a4dd802467c48d58c0324dabfd5d8d4f32d7be4c067

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 7-e2d716c199
+fence: 7-e839ae2461
 approved:
   attempt: 1
-  base: 6-f978aedf24
+  base: 6-e9d27c820b
   revision: r7ed98bca66
   digest: 7ed98bca6652c8f7c4fdc90c82563e2773c6806604fb798ee8af3f62191e4ba8
   step: 100pct
@@ -14,7 +14,7 @@ approved:
     replicas: 100%
   effect: a4d9c7c5cf5e17772d6af0ba7c880ae3
 state:
-  format: 2
+  format: 3
   seq: 6
   workload:
     kind: ModelServing
@@ -74,4 +74,4 @@ state:
   - ModelServing/chat
   renderer: 1
   installation: test
-seal: 8fc7d77a543d5e3cb0205dcfd921348fe3f5e842f95adffb2f2df7b661ed65a3
+seal: 234855051af6d616d4d40a4dd802467c48d58c0324dabfd5d8d4f32d7be4c067

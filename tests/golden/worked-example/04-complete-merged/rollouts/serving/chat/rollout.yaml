@@ -3,17 +3,17 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 9-deea05e35b
+fence: 9-1f524a7af4
 approved:
   attempt: 1
-  base: 8-78f393dab4
+  base: 8-787f28dae8
   revision: r7ed98bca66
   digest: 7ed98bca6652c8f7c4fdc90c82563e2773c6806604fb798ee8af3f62191e4ba8
   step: complete
   allows: {}
   effect: ab899f698ec6e7c463310e428b412864
 state:
-  format: 2
+  format: 3
   seq: 8
   workload:
     kind: ModelServing
@@ -73,4 +73,4 @@ state:
   - ModelServing/chat
   renderer: 1
   installation: test
-seal: cf481a3fdffd82651a17e363c203a47c89ab9fd1d77f1ff158328ffa08992eaa
+seal: c9daa7b1556a090030790d86bdbda636c5e56aea1259fe8e064a5ce0ff881a67

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 10-4eb62427a0
+fence: 10-2d503b5a10
 approved: null
 state:
-  format: 2
+  format: 3
   seq: 10
   workload:
     kind: ModelServing
@@ -66,4 +66,4 @@ state:
   - ModelServing/chat
   renderer: 1
   installation: test
-seal: 2beb4bfcdd8bcd371ad91a219c8805e5d080e0372266d1626a38792782834026
+seal: ff4df2c3cd072437d5cb97717ce2b1b9fd0341bd08387d11903d6bb1c77a3894

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 7-e9cf3e4d59
+fence: 7-6d7392c6ab
 approved: null
 state:
-  format: 2
+  format: 3
   seq: 7
   workload:
     kind: ModelServing
@@ -71,4 +71,4 @@ state:
   - ModelServing/chat
   renderer: 1
   installation: test
-seal: 26fc2984e4313a8178a9578a091d45ba777a9affd986a36b2a70d5296f8dcbb6
+seal: a610d135c40e991d6568b923c47062564a523c254b4a398a0dbfe2df23dac01b

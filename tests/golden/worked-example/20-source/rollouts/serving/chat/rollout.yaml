@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 7-d6623cef3a
+fence: 7-8a330db2bf
 approved: null
 state:
-  format: 2
+  format: 3
   seq: 7
   workload:
     kind: ModelServing
@@ -66,4 +66,4 @@ state:
   - ModelServing/chat
   renderer: 1
   installation: test
-seal: 3613040755754d9eb91b280d50cdb076177928628c501b46e3d67e9427520f56
+seal: 4b03898d00674d60f51e3f499e32b8f227f58734cb54d6470c0501cafc920c87

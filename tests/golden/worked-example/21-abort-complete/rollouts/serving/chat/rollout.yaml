@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 9-e385cb7e63
+fence: 9-bf5ddacb20
 approved: null
 state:
-  format: 2
+  format: 3
   seq: 9
   workload:
     kind: ModelServing
@@ -70,4 +70,4 @@ state:
   - ModelServing/chat
   renderer: 1
   installation: test
-seal: b8a5991fafaf36c8fcf6b698177fe17f1b3d6395fdce7408903cafa0eec5ed87
+seal: 298dcc7fa1c6d3d3b5834cfbe84314292089ff8c8ab900b616a38d4b1618cd9d

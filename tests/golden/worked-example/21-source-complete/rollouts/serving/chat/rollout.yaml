@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 9-4e50eb9992
+fence: 9-ce71cec4b5
 approved: null
 state:
-  format: 2
+  format: 3
   seq: 9
   workload:
     kind: ModelServing
@@ -65,4 +65,4 @@ state:
   - ModelServing/chat
   renderer: 1
   installation: test
-seal: 84542435e0caf48813230b7dfbd8e241579aa9ccee1a240a8a41f96739b2226e
+seal: d6ccbd9b05c3baec69962ce7d49c301834c1c00e7aebf33fce2db086ceb90fab

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 8-087c0c91ed
+fence: 8-4b187e51af
 approved: null
 state:
-  format: 2
+  format: 3
   seq: 8
   workload:
     kind: ModelServing
@@ -66,4 +66,4 @@ state:
   - ModelServing/chat
   renderer: 1
   installation: test
-seal: 63373f493d248c44b867ee4bdcfad34bba0f1f4f19d3af2fea17b288c6e30d39
+seal: 04da0495feef6f5786641a660845bb852de9674e4d70f9db172bc5ec3a709b54

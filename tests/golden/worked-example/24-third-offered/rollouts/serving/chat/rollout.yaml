@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 7-655535b13c
+fence: 7-afcfcccb62
 approved: null
 state:
-  format: 2
+  format: 3
   seq: 7
   workload:
     kind: ModelServing
@@ -67,4 +67,4 @@ state:
   - ModelServing/chat
   renderer: 1
   installation: test
-seal: 1e8b6b051dae6119a48378a8b51105344531ef137904a3580048644473435045
+seal: 56f60f38b2d2b10186ecce37ba8d0219fd325fd27c87fa9d022091f15f0546ef

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 9-bf9595d1e7
+fence: 9-f23fa23cbf
 approved:
   attempt: 2
-  base: 7-655535b13c
+  base: 7-afcfcccb62
   revision: r8420dd9873
   digest: 8420dd9873f929f9f22cd48531dfadf00c3fa048738563fb1f4dfd2670e33e53
   step: 50pct
@@ -14,7 +14,7 @@ approved:
     replicas: 50%
   effect: 82c5e860d8b0a11be1f04a5c41715e7c
 state:
-  format: 2
+  format: 3
   seq: 9
   workload:
     kind: ModelServing
@@ -75,4 +75,4 @@ state:
   - ModelServing/chat
   renderer: 1
   installation: test
-seal: 163f1b5bbf6c70a172780764baf8d9a13561d6c2c7f514949d0125fdbe3dfcd9
+seal: 2872fd13ac34c7433db8bf814c570b1e73670d7d580a01beb6ecdfbfec090d57

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 7-c164deb67c
+fence: 7-11b374ee95
 approved:
   attempt: 1
-  base: 4-cb234b8af9
+  base: 4-8783735aa1
   revision: r7ed98bca66
   digest: 7ed98bca6652c8f7c4fdc90c82563e2773c6806604fb798ee8af3f62191e4ba8
   step: 100pct
@@ -14,7 +14,7 @@ approved:
     replicas: 100%
   effect: a4d9c7c5cf5e17772d6af0ba7c880ae3
 state:
-  format: 2
+  format: 3
   seq: 7
   workload:
     kind: ModelServing
@@ -74,4 +74,4 @@ state:
   - ModelServing/chat
   renderer: 1
   installation: test
-seal: b75190bc63bdd125e9436c0d3e15825470705753424826fc3bf7a6d27ec5f426
+seal: 08529808bcfc5f08161897651cb74318960e7e188a94201d24d4f0efc737ee36

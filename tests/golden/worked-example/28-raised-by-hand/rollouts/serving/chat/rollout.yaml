@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 7-1a31ce1d9a
+fence: 7-22b92449c7
 approved: null
 state:
-  format: 2
+  format: 3
   seq: 7
   workload:
     kind: ModelServing
@@ -71,4 +71,4 @@ state:
   - ModelServing/chat
   renderer: 1
   installation: test
-seal: d2d258c2c7c8795ebd397d35950698b9ed4f46303031a4aa071fe0471e8a5d08
+seal: 30ab8189969866a8bfa0db07b632c0ad8436c93e2565d08be4db43dee30b6719
