@@ -42,9 +42,10 @@ def hold_new_output(
     if cluster is None:
         reports |= {key: _blocked(key, why) for key, why in find_earlier_outputs(snapshot, source_repository)}
     source = snapshot.source
+    # A file that parses and defines no object, such as Helm values, has no suspect.
     unread = (
         {*snapshot.workload_kinds, *source.policies.revision_rollouts}
-        if source.partly_unreadable
+        if source.repository_error or (source.partly_unreadable and source.suspects)
         else set(source.refused)
     )
     for key in sorted(unread - reports.keys()):

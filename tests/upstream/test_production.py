@@ -113,6 +113,7 @@ def production(request, tmp_path):
         yield opened
 
 
+@pytest.mark.timeout(1200)
 @follows("start/production.md", *SET_UP)
 def test_ordinary_mistakes_fail_no_request_and_start_no_unapproved_pod(production, guide, tmp_path):
     routing = {f"models/{name}": EXAMPLE[name] for name in ("route.yaml", "server.yaml")}
@@ -186,6 +187,8 @@ def delete_the_output_branch(production):
         if branch["name"] != "main":
             production.gitea.ask("root", "DELETE", f"{path}/branches/{branch['name']}")
     shutil.rmtree(production.settings.cache)
+    assert status_of(production.run(1)).reason == "Blocked"  # a sync would prune the broken file's object
+    production.push({"models/notes.yaml": NOTES + "}\n"})
     production.run_until("WaitingForGate")
     production.run(2)
     assert production.pods() == pods

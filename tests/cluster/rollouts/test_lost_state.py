@@ -98,6 +98,8 @@ def test_a_renamed_object_is_adopted_with_its_route_and_the_source_gets_a_gate(s
     stage.change("0.10.2", "0.10.3")
     stage.change("info", "debug", "config.yaml")
     stage.change("300s", "200s", "server.yaml")
+    stage.change("  steps:", "  proof: Cluster\n  gate: Automatic\n  steps:", "rollout.yaml")
+    stage.team.commit({"values.yaml": "replicaCount: 2\n"})
     assert_adopted(stage, "WaitingForGate")
     assert router.answers() == {"0.10.2": 100}
     pool = stage.live("ModelServer", f"chat-{stage.stands().state.stable}")

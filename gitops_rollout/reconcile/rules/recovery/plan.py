@@ -9,7 +9,7 @@ from dataclasses import dataclass, replace
 from itertools import permutations
 
 from gitops_rollout.api.json_values import Object, at, mapping, text, with_at
-from gitops_rollout.api.policy.policy import Policy
+from gitops_rollout.api.policy.policy import GateMode, Policy
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.workload import Spec
 from gitops_rollout.cluster.observe.adoption import inspect_running_workload
@@ -118,6 +118,9 @@ def _recover(inputs: PlanInput, spec: Spec, own: OwnObjects) -> PlanBuilder:
     )
     if not is_source:
         builder = builder.note("ADOPTED_OTHER", "the source has another revision, which gets the next gate")
+        # It may have been aborted, so its attempt must not start by itself.
+        if any(step.gate is GateMode.AUTOMATIC for step in policy.steps):
+            builder = builder.with_state(rewound=state.attempt + 1)
     return update_capacity_and_pools(inputs, builder.with_state(routed=recover_traffic(inputs, builder, own)))
 
 
