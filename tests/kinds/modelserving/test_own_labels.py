@@ -78,6 +78,7 @@ def test_abort_of_objects_that_share_the_label_waits_for_approval(begun_earlier)
 def test_stable_that_shares_the_label_is_not_stopped_automatically(begun_earlier):
     class Observed:
         policy = replace(PARALLEL, proof=Proof.CLUSTER)
+        problems = ()
 
         def __init__(self, stage):
             self.state, self.history, self.approved = stage.state, stage.head().history, None
