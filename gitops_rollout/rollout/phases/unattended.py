@@ -88,7 +88,7 @@ def decide_unattended(inputs: PlanInput, builder: PlanBuilder, gate: Gate | None
     if not is_forward or gates.targets_former_stable(state):
         return UnattendedDecision(authorities)
     # A change of the router policy cannot be merged, and moves neither pods nor traffic.
-    if state.needs_new_approval and gate.step not in gates.POLICY_CHANGES:
+    if state.needs_new_approval and promotion.is_rollout_gate(gate) and gate.step not in gates.POLICY_CHANGES:
         return UnattendedDecision(objection=_COMMITS_LOST)
     return UnattendedDecision(authorities, _find_unaccepted_input(inputs, builder) if authorities else None)
 

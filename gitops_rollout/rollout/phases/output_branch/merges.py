@@ -14,6 +14,7 @@ from gitops_rollout.api.policy.policy import MAX_FORMER_STABLES
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.rollout.phases import due_gate
 from gitops_rollout.rollout.phases.output_branch import candidate_edits, reverted_approvals
+from gitops_rollout.rollout.phases.promotion import is_rollout_gate
 from gitops_rollout.rollout.phases.source_spec import replica_ownership
 from gitops_rollout.rollout.routers.router_policy import is_router_change
 from gitops_rollout.rollout.state import gate as gates
@@ -60,7 +61,8 @@ def apply_merges(inputs: PublishedPlanInput, builder: PlanBuilder) -> PlanBuilde
         case MergeOutcome.FRESH if why_withheld:
             builder = builder.note("NOT_KEPT", why_withheld)
         case MergeOutcome.FRESH if approval is not None and due is not None:
-            builder = builder.with_state(rewound=None)
+            if is_rollout_gate(due):
+                builder = builder.with_state(rewound=None)
             if due.approves_rest:
                 builder = builder.with_state(approvedOnce=builder.state.rollout_approval)
             builder = take_gate(inputs, pool_lifecycle.delete_retired_objects(inputs, builder), due, approval)
