@@ -41,14 +41,7 @@ def hold_new_output(
     reports = {report.key: report for report in _unrecovered(decisions)}
     if cluster is None:
         reports |= {key: _blocked(key, why) for key, why in find_earlier_outputs(snapshot, source_repository)}
-    source = snapshot.source
-    # A file that parses and defines no object, such as Helm values, has no suspect.
-    unread = (
-        {*snapshot.workload_kinds, *source.policies.revision_rollouts}
-        if source.repository_error or (source.partly_unreadable and source.suspects)
-        else set(source.refused)
-    )
-    for key in sorted(unread - reports.keys()):
+    for key in sorted(set(_find_partly_read(snapshot)) - reports.keys()):
         if cluster is not None and key.kind in kinds and cluster.find_own_objects(kinds[key.kind], key):
             why = "it may run from an earlier output, and a part of the source is refused. Correct the source"
             reports[key] = _blocked(key, why)
@@ -75,6 +68,17 @@ def withheld_files(snapshot: Snapshot, decisions: PassDecisions) -> set[str]:
             owners = targets.possible_owners(target.namespace or other.namespace, target.kind, target.name)
             keys += [other for key, _ in owners if key in blocked]
     return set(map(object_path, keys)) - snapshot.passthrough.published_keys.keys()
+
+
+def _find_partly_read(snapshot: Snapshot) -> Iterator[WorkloadKey]:
+    """Yield the workloads whose namespace may have an object in a broken part of the source."""
+    source = snapshot.source
+    namespaces = {name for suspect in source.suspects for name in suspect.outline.namespaces or ("*",)}
+    namespaces |= {key.namespace for key in source.refused}
+    for key in {*snapshot.workload_kinds, *source.policies.revision_rollouts} if namespaces else ():
+        is_allowed = not source.restriction.violation("", key.kind, key.namespace, key.name)
+        if is_allowed and not namespaces.isdisjoint(("*", key.namespace)):
+            yield key
 
 
 def _unrecovered(decisions: PassDecisions) -> Iterator[WorkloadReport]:

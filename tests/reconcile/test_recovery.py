@@ -1,6 +1,5 @@
 """A new output takes over the objects of an earlier one. The cluster here holds that output's manifests."""
 
-import shutil
 from dataclasses import replace
 
 import pytest
@@ -63,9 +62,7 @@ def lose_output(stage, *, observes=True, keeps_records=True):
     cluster = AppliedOutput(stage.team.output)
     if not keeps_records:
         cluster.objects = [live for live in cluster.objects if live["kind"] != "ControllerRevision"]
-    for branch in gitrepo.branches(stage.team.output):
-        gitrepo.point(stage.team.output, branch, None)
-    shutil.rmtree(stage.settings["cache"], ignore_errors=True)
+    stage.lose_output()
     stage.cluster = cluster if observes else None
     return cluster
 
@@ -175,6 +172,23 @@ def test_a_workload_with_a_longer_name_does_not_take_the_object(renamed):
 def test_nothing_is_published_while_a_list_is_forbidden(renamed, kind):
     lose_output(renamed).forbidden = (kind,)
     assert_held(renamed, f"{kind} is forbidden")
+
+
+def test_a_broken_object_holds_the_new_output_and_a_stray_file_does_not(renamed):
+    broken = "apiVersion: v1\nkind: Service\nmetadata:\n  name: chat\n  namespace: serving\nspec: [\n"
+    renamed.team.commit({"service.yaml": broken, "values.yaml": "replicaCount: 2\n"})
+    lose_output(renamed)
+    assert_held(renamed, "Correct the source")
+    renamed.team.commit({"service.yaml": None})
+    assert "RECORD_RESTORED" in codes(renamed.once())
+
+
+def test_an_unreachable_source_writes_nothing_to_an_emptied_branch(renamed):
+    lose_output(renamed)
+    head = gitrepo.commit_files(renamed.team.output, "main", {"README.md": "Restored."})
+    gitrepo.point(renamed.team.source, "main", None)
+    assert renamed.once().source_error
+    assert gitrepo.head(renamed.team.output) == head
 
 
 def flux_sync(path, *entries):

@@ -21,7 +21,8 @@ def select(snapshots, *names):
     chosen = []
     for snapshot in snapshots:
         repeats = snapshot.release == "19c8bc9" and f"{snapshot.scenario}-default" in SCENARIOS
-        if (snapshot.name in names and not repeats) or os.environ.get("GITOPS_ROLLOUT_ALL_SNAPSHOTS"):
+        is_named = snapshot.name in names or f"{snapshot.scenario}/{snapshot.name}" in names
+        if (is_named and not repeats) or os.environ.get("GITOPS_ROLLOUT_ALL_SNAPSHOTS"):
             marks = [] if snapshot.scenario == "groups" else [pytest.mark.slow]
             marks += [pytest.mark.real] if SCENARIOS[snapshot.scenario].cluster else []
             chosen.append(pytest.param(snapshot, marks=marks, id=str(snapshot)))
@@ -112,7 +113,13 @@ def test_a_gate_of_the_old_release_has_the_approved_effect(snapshot, stage, merg
     assert gitrepo.branches(stage.team.output).get(gate) != snapshot.output[gate]
 
 
-@select(SNAPSHOTS, "update-soaking", "update-draining", "abort-ordered")
+@select(
+    SNAPSHOTS,
+    "update-soaking",
+    "cluster-once/update-gate-half",
+    "plain-init/update-draining",
+    "abort-ordered",
+)
 def test_the_rollout_reaches_its_end(snapshot, stage):
     phase = snapshot.name.partition("-")[0]
     for _ in range(80):

@@ -19,7 +19,7 @@ the counts in the source apply.
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 
-from gitops_rollout.api.json_values import Object
+from gitops_rollout.api.json_values import Json, Object
 from gitops_rollout.api.workload import WHOLE, Thresholds, WorkloadKey
 from gitops_rollout.kinds.autoscalers.counts import observed_counts
 from gitops_rollout.kinds.dynamograph.rendering.own_name import with_own_name
@@ -207,6 +207,11 @@ def render_graph(kind: Kind, namespace: str, revision: Revision, controls: Objec
 def read_replicas(kind: Kind, manifest: Object) -> Thresholds:
     """Read a graph's replica counts from its object. Other strategies have no graphs, so none."""
     return kind.parallel.replicas(manifest) if kind.parallel is not None else {}
+
+
+def restart_request(kind: Kind, controls: Object) -> Json:
+    """Return the restart request in the controls. Other strategies have no graphs to record it in."""
+    return kind.parallel.restart(controls) if kind.parallel is not None else None
 
 
 def with_components(kind: Kind, text: Object, components: Sequence[str]) -> Object:

@@ -20,6 +20,9 @@ def test_synced_rollout_hands_the_count_over_and_moves_the_autoscaler(start):
     assert (scenario.rest().sizes, scenario.autoscaler) == ({NEW: 4}, (NEW, 2))
     assert (stage.merged, scenario.published_counts()) == (["replicas", "1", "50pct", "100pct"], {3, 0})
     assert list(scenario.hpa.targets[-1]) == ["chat"]
+    stage.lose_output()
+    assert (scenario.rest().sizes, scenario.autoscaler) == ({NEW: 4}, (NEW, 2))
+    assert scenario.published_counts() == set()
     scenario.assert_safe()
 
 

@@ -30,12 +30,6 @@ def running(stage):
     }
 
 
-def lose_output(stage):
-    for branch in gitrepo.branches(stage.team.output):
-        gitrepo.point(stage.team.output, branch, None)
-    shutil.rmtree(stage.settings["cache"])
-
-
 def assert_adopted(stage, reason):
     before = running(stage)
     report = stage.once()
@@ -78,7 +72,7 @@ def start_routed(server, folder, **settings):
 def test_a_renamed_object_is_adopted_with_its_route_and_the_source_gets_a_gate(server, tmp_path):
     stage, router = start_routed(server, tmp_path)
     files = gitrepo.paths(stage.team.output)
-    lose_output(stage)
+    stage.lose_output()
     for file, old, new, cause in (
         ("route.yaml", "legal-", "medical-", "differs from the route in the source"),
         ("chat.yaml", "replicas: 4", "replicas: four", "Correct the source"),
@@ -91,7 +85,7 @@ def test_a_renamed_object_is_adopted_with_its_route_and_the_source_gets_a_gate(s
     assert gitrepo.paths(stage.team.output) == files
 
     # As after an export: the recorded revisions are gone too, and the source has moved on.
-    lose_output(stage)
+    stage.lose_output()
     server.ask(
         "DELETE", collection(stage, "controllerrevisions") + "?labelSelector=gitops-rollout.io/workload"
     )
@@ -112,7 +106,7 @@ def test_two_revisions_block_until_one_is_deleted_under_direct_apply(server, tmp
     stage, router = start_routed(server, tmp_path, apply=True)
     stage.change("0.10.2", "0.10.3")
     state = stage.until("WaitingForGate", merges=1).state
-    lose_output(stage)
+    stage.lose_output()
     before = running(stage)
     assert_held(stage, "run side by side")
     assert running(stage) == before
@@ -127,13 +121,13 @@ def test_two_revisions_block_until_one_is_deleted_under_direct_apply(server, tmp
 def test_one_object_keeps_its_labels_and_is_not_adopted_in_mid_rollout(groups):
     install_crds(groups.server, DYNAMO, *MODEL_ROUTES)
     groups.until("Stable")
-    lose_output(groups)
+    groups.lose_output()
     assert_adopted(groups, "Stable")
     groups.change("0.10.1", "0.10.2")
     groups.until("WaitingForGate", merges=0)
     groups.merge()
     groups.sync()  # the controller has not seen the partition yet
-    lose_output(groups)
+    groups.lose_output()
     assert_held(groups, "in the middle of a rollout")
     groups.unplug()
     assert groups.once().workloads[0].blocked

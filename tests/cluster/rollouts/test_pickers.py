@@ -58,6 +58,11 @@ def test_traffic_waits_for_the_picker_and_leaves_a_broken_backend(canary):
     turn(canary, 2)
     assert names(canary, "Deployment") == {"chat-picker", f"{stable}-epp"}
 
+    picker = canary.live("Deployment", f"{stable}-epp")["spec"]
+    canary.lose_output()
+    canary.until("WaitingForGate", merges=0)
+    assert (canary.live("Deployment", f"{stable}-epp")["spec"], routed_pools(canary)) == (picker, {stable})
+
 
 @pytest.mark.skipif(not LONG, reason="runs in the long suite")
 def test_an_abort_waits_for_the_picker_of_stable(canary):

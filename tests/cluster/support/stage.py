@@ -5,6 +5,7 @@ would. The clock is injected, so soaks and deadlines take no real time.
 """
 
 import json
+import shutil
 import subprocess
 import sys
 from collections import Counter
@@ -178,6 +179,12 @@ class Stage:
     def player(self) -> KthenaPlayer:
         """Return the stand-in for Kthena's controller."""
         return next(player for player in self.players if isinstance(player, KthenaPlayer))
+
+    def lose_output(self) -> None:
+        """Delete the output branch, its gates and the cache."""
+        for branch in gitrepo.branches(self.team.output):
+            gitrepo.point(self.team.output, branch, None)
+        shutil.rmtree(self.settings["cache"], ignore_errors=True)
 
     def unplug(self, port: int = 1) -> None:
         """Point the pipeline's kubeconfig at another port, so that it cannot reach the API server."""

@@ -30,6 +30,12 @@ def check_replicas_co_owned(live: Live, names: Collection[str]) -> Finding:
     return Finding(Answer.YES, ", ".join(others))
 
 
+def is_count_released(live: Object, name: str) -> bool:
+    """Return whether the GitOps tool applies the object without this component's replica count."""
+    appliers = set(appliers_of(live))
+    return bool(appliers) and appliers.isdisjoint(managers_of(live, _replicas_path(live, name)))
+
+
 def _replicas_path(live: Object, name: str) -> Path:
     """Return the path of a component's replica count. The name `WHOLE` means the workload's own count."""
     if name == WHOLE:

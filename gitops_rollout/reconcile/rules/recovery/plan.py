@@ -13,7 +13,7 @@ from gitops_rollout.api.policy.policy import GateMode, Policy
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.workload import Spec
 from gitops_rollout.cluster.observe.adoption import inspect_running_workload
-from gitops_rollout.cluster.observe.fields.replica_ownership import check_replicas_co_owned
+from gitops_rollout.cluster.observe.fields.replica_ownership import is_count_released
 from gitops_rollout.cluster.observe.own_objects import OwnObjects
 from gitops_rollout.cluster.observe.read_results import Unreadable
 from gitops_rollout.documents.emit import emit
@@ -32,10 +32,11 @@ from gitops_rollout.rollout.phases.source_spec.config_maps import bind_first_pub
 from gitops_rollout.rollout.phases.source_spec.replica_ownership import controls_with_retained_counts
 from gitops_rollout.rollout.plan import Plan
 from gitops_rollout.rollout.state.builder import PlanBuilder
-from gitops_rollout.rollout.state.facts import Answer
 from gitops_rollout.rollout.state.inputs import LiveWorkload, PlanInput
 from gitops_rollout.rollout.state.model import Accepted, Graph, Identity, Since, State
 from gitops_rollout.rollout.state.timestamps import format_timestamp
+from gitops_rollout.rollout.strategies.graphs import restart_request
+from gitops_rollout.rollout.strategies.traits import strategy_traits
 from gitops_rollout.semantics.canonical import forms_equal
 
 
@@ -96,7 +97,7 @@ def _recover(inputs: PlanInput, spec: Spec, own: OwnObjects) -> PlanBuilder:
     stable = history[graphs[-1].revision]
     is_source = forms_equal(kind.canonical(stable.text), kind.canonical(running[-1].source.text))
     is_parked = _check_partition(inputs, policy, running[0])
-    has_graphs = kind.parallel is not None or graphs[0].name != inputs.key.name
+    has_graphs = strategy_traits(inputs.kind).object_per_revision or graphs[0].name != inputs.key.name
     controls = _choose_controls(inputs, policy, running, is_source=is_source)
     state = State(
         seq=0,
@@ -165,7 +166,7 @@ def _identify(
                 holds = tuple(sorted(inputs.kind.components(running.spec.text)))
                 counts = inputs.kind.counts(order[0].spec.controls)
                 if (
-                    inputs.kind.parallel is None
+                    not strategy_traits(inputs.kind).object_per_revision
                     or not any(counts.values())
                     or any(counts.get(name, 1) for name in holds)
                 ):
@@ -196,24 +197,23 @@ def _identify(
 
 
 def _build_graph(inputs: PlanInput, running: _Running) -> Graph:
-    parallel = inputs.kind.parallel
     released = inputs.kind.adapter_components(running.spec.controls) & _counts_of_others(inputs, running)
     graph = Graph(running.spec.key.name, "", released=tuple(sorted(released)))
-    if parallel is not None and parallel.restart(running.spec.controls) is None:
+    if restart_request(inputs.kind, running.spec.controls) is None:
         # A restart request that the object lacks may be older than the object.
-        return replace(graph, restart=parallel.restart(running.source.controls))
+        return replace(graph, restart=restart_request(inputs.kind, running.source.controls))
     return graph
 
 
 def _counts_of_others(inputs: PlanInput, running: _Running) -> set[str]:
-    """Return the components whose live count has an owner besides the sync, such as an autoscaler."""
+    """Return the components whose live count is not the sync's, but for example an autoscaler's."""
     names = inputs.kind.written_counts(running.spec.controls)
-    return {name for name in names if check_replicas_co_owned(running.live, [name]).answer is Answer.YES}
+    return {name for name in names if is_count_released(running.live, name)}
 
 
 def _check_partition(inputs: PlanInput, policy: Policy, running: _Running) -> bool:
     """Return whether the object is parked. Refuse a step's partition, which the status may not show yet."""
-    kind = inputs.kind.under(None) if inputs.kind.parallel is not None else inputs.kind
+    kind = inputs.kind.under(None) if strategy_traits(inputs.kind).object_per_revision else inputs.kind
     controls = running.spec.controls
     floors = kind.floors(controls)
     if policy.parking and floors == kind.floors(kind.parked(controls)):
