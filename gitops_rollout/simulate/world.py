@@ -355,6 +355,10 @@ class World:
     def _register_routers(self, after: PublishedCommit) -> None:
         """Learn the pod templates of new router-only graphs, which use another graph's workers."""
         state, kind = after.state, self.kind_of(after)
+        # After a lost branch, the same name can be given to a graph with workers of its own.
+        for graph in state.graphs if state else ():
+            if not graph.workers:
+                self.worker_graphs.pop(graph.name, None)
         new = (
             [graph for graph in state.graphs if graph.workers and graph.name not in self.worker_graphs]
             if state
