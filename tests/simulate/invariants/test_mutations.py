@@ -18,6 +18,7 @@ from tests.simulate.support.graph_mutations import GRAPH_MUTATIONS
 from tests.simulate.support.mutations import SENTENCES, Mutation, invariants_catching, partition_falls
 from tests.simulate.support.output_mutations import OUTPUT_MUTATIONS
 from tests.simulate.support.router_mutations import ROUTER_MUTATIONS
+from tests.simulate.support.runs import first_findings
 from tests.simulate.support.unattended_mutations import UNATTENDED_MUTATIONS
 from tests.simulate.support.version_mutations import VERSION_MUTATIONS
 
@@ -234,3 +235,10 @@ def test_every_invariant_of_traffic_capacity_or_approval_has_a_mutation() -> Non
 @pytest.mark.parametrize("mutation", ALL_MUTATIONS.values(), ids=list(ALL_MUTATIONS))
 def test_mutation_is_caught_by_its_invariant(mutation: Mutation, monkeypatch: pytest.MonkeyPatch) -> None:
     assert mutation.expected <= invariants_catching(mutation, monkeypatch)
+
+
+@pytest.mark.slow
+def test_ordinary_faults_do_not_hide_traffic_to_unready_pods(monkeypatch):
+    bug = ALL_MUTATIONS["requests follow before routers answer"]
+    monkeypatch.setattr(bug.where, bug.name, bug.change(getattr(bug.where, bug.name)))
+    assert sum(bool(first_findings(bug.policy, "some", seed)) for seed in range(10)) >= 5

@@ -111,6 +111,15 @@ def sample_findings(policy: str, faults: str) -> list[Violation]:
     return [finding for seed in seeds for finding in run(policy, faults, seed, chaos).world.violations]
 
 
+def first_findings(policy: str, faults: str, seed: int) -> list[Violation]:
+    """Simulate up to the first step that violates an invariant, and return its violations."""
+    simulation = prepare_simulation(SCENARIOS[policy], Faults.parse(faults), seed)
+    for _ in simulation.snapshots():
+        if simulation.world.violations:
+            break
+    return simulation.world.violations
+
+
 def run_seeds(policy: str, faults: str, seeds: range, steps: int) -> int:
     """Simulate seed after seed until `steps` steps are done, and return their number. Fail on a violation."""
     total = 0
