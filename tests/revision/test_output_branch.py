@@ -12,7 +12,7 @@ import pytest
 from gitops_rollout.api.json_values import Object
 from gitops_rollout.rollout.state import rollout_file
 from gitops_rollout.rollout.state.inputs import Command
-from gitops_rollout.rollout.state.model import RolloutFile
+from gitops_rollout.rollout.state.model import FORMAT, RolloutFile
 from gitops_rollout.rollout.state.rollout_file import serialize_rollout_file
 from tests import gitrepo
 from tests.reconcile.support.scenarios import STEPS, merged_gate
@@ -104,7 +104,8 @@ def edit_rollout_file(world: World, old: str, new: str) -> None:
 
 
 @pytest.mark.parametrize(
-    ("old", "new"), [("  format: 2\n", "  format: 3\n"), ("  renderer: 1\n", "  renderer: 2\n")]
+    ("old", "new"),
+    [(f"  format: {FORMAT}\n", f"  format: {FORMAT + 1}\n"), ("  renderer: 1\n", "  renderer: 2\n")],
 )
 def test_rollout_file_of_a_newer_version_is_left_untouched(world: World, old: str, new: str) -> None:
     start_two_workloads(world)
@@ -117,7 +118,7 @@ def test_rollout_file_of_a_newer_version_is_left_untouched(world: World, old: st
 
 def test_rollout_file_of_a_newer_version_blocks_no_other_workload(world: World) -> None:
     start_two_workloads(world)
-    edit_rollout_file(world, "  format: 2\n", "  format: 3\n")
+    edit_rollout_file(world, f"  format: {FORMAT}\n", f"  format: {FORMAT + 1}\n")
     folder = {path: oid for path, oid in world.tree().items() if "/chat/" in path}
     commit_image(world, "engine:3", "b")
     world.settle()
@@ -129,7 +130,7 @@ def test_rollout_file_of_a_newer_version_blocks_no_other_workload(world: World) 
 
 def test_rollout_file_of_a_newer_version_survives_deletion_of_its_spec(world: World) -> None:
     start_two_workloads(world)
-    edit_rollout_file(world, "  format: 2\n", "  format: 3\n")
+    edit_rollout_file(world, f"  format: {FORMAT}\n", f"  format: {FORMAT + 1}\n")
     before = world.tree()
     world.commit({"specs/chat.yaml": None})
     world.settle()

@@ -5,6 +5,7 @@ from datetime import UTC, datetime
 
 import pytest
 
+from gitops_rollout.rollout.state.model import FORMAT
 from gitops_rollout.service.sharding import ReplicaMembership
 from tests import gitrepo
 from tests.reconcile.support.specs import serving
@@ -72,7 +73,9 @@ def test_a_refused_spec_leaves_dashboard_and_metrics_with_its_file(world, servic
 
 def test_a_blocked_workload_has_a_page_and_history_is_in_plain_words(world, service):
     path = "rollouts/serving/calm/rollout.yaml"
-    world.edit({path: gitrepo.git(world.output, "show", f"main:{path}").replace("format: 2", "format: 99")})
+    world.edit(
+        {path: gitrepo.git(world.output, "show", f"main:{path}").replace(f"format: {FORMAT}", "format: 99")}
+    )
     world.commit({"specs/chat.yaml": serving(image="engine:2")})
     assert states(service) == {"calm": "Blocked", "chat": "WaitingForGate"}
     page = service.get("/rollouts/test/serving/ms/calm")
