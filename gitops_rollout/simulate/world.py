@@ -235,8 +235,10 @@ class World:
         """Return whether the cluster runs the head and nothing else, with no older commit left to sync."""
         snapshot = self.snapshot
         head = snapshot.head
+        published = {snapshot.state.stable, snapshot.state.candidate} if snapshot.state else set()
         return (
             head is not None
+            and all(published.intersection(snapshot.revisions_served_by(pod)) for pod in snapshot.pods)
             and all(agent.commit == head.commit and not agent.stalled_until for agent in self.sync_agents)
             and snapshot.live == {**head.capacity, **head.traffic, **head.pools}
             and snapshot.is_route_applied

@@ -12,7 +12,7 @@ from gitops_rollout.simulate.source import AFTER
 from tests.drawn import LONG
 from tests.simulate.support.abort_sweep import start_abort
 from tests.simulate.support.mistake_sweep import moments, with_traffic
-from tests.simulate.support.runs import ALL_SCENARIO_NAMES, SCENARIOS
+from tests.simulate.support.runs import ALL_SCENARIO_NAMES, SCENARIOS, run_findings
 from tests.simulate.support.state_explorer import fork
 
 SERVING = (
@@ -81,3 +81,8 @@ def test_blind_rollback_is_excused_only_while_stable_loads():
     ]
     assert timedelta(minutes=4) < excused[-1].now - excused[0].now < timedelta(minutes=6)
     assert simulation.world.violations == []
+
+
+def test_forced_merge_is_excused_while_pods_of_its_revision_remain():
+    assert run_findings("roles-main", "all", 1_000_002) == []
+    assert run_findings("routed-main", "all", 1_000_003) == []
