@@ -80,7 +80,9 @@ class DesiredState:
             return Desired(Presence.UNSEEN)
         if key in source.specs:
             merged_policy = self._policy_of(key)
-            suspects = source.find_suspects(key, self.pipeline.default_policy)
+            suspects = (
+                source.find_suspects(key, self.pipeline.default_policy) if merged_policy.problems else []
+            )
             return Desired(
                 Presence.PRESENT,
                 source.specs[key],

@@ -16,7 +16,13 @@ from typing import TypeAlias, TypeVar
 from gitops_rollout.api.gateway_profiles import KTHENA_ROUTER
 from gitops_rollout.api.json_values import Object, mapping
 from gitops_rollout.api.policy.calendar import Freeze
-from gitops_rollout.api.policy.gateway import HTTP_ROUTE, MODEL_ROUTE, MODEL_ROUTE_GROUP, ROUTE_GROUPS
+from gitops_rollout.api.policy.gateway import (
+    HTTP_ROUTE,
+    MODEL_ROUTE,
+    MODEL_ROUTE_GROUP,
+    ROUTE_GROUPS,
+    Gateway,
+)
 from gitops_rollout.api.policy.merge import LAST_POLICY_STAYS, MergedPolicy, PolicySelection, merge_policy
 from gitops_rollout.api.policy.parsing import POLICY_ANNOTATION, RevisionRollout, RolloutPolicy
 from gitops_rollout.api.policy.probe_requests import RequestSet
@@ -432,7 +438,10 @@ class Source:
         replaced = self.replaced_route_key(key)
         if replaced is None or replaced.kind != MODEL_ROUTE or key not in self.specs:
             return None
-        gateway = self.policy(key).policy.gateway
+        return self.unshared_server_key(key, self.policy(key).policy.gateway)
+
+    def unshared_server_key(self, key: WorkloadKey, gateway: Gateway | None) -> ObjectKey | None:
+        """Return the ModelServer that a route configuration copies, unless other routes use it too."""
         if gateway is None or gateway.model_routing is None:
             return None
         name = gateway.model_routing.server_name

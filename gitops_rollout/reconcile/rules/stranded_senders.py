@@ -32,7 +32,6 @@ from gitops_rollout.rollout.strategies import graphs
 from gitops_rollout.rollout.strategies.traits import strategy_traits
 from gitops_rollout.rollout.traffic.routing import wanted_route
 from gitops_rollout.source.parsed_source import ObjectKey, Source, route_key
-from gitops_rollout.traffic.kthena.objects import MODEL_SERVER
 
 _LIVE_KINDS = tuple(
     dict.fromkeys(
@@ -117,11 +116,8 @@ def _replaced_objects(source: Source, key: WorkloadKey, state: State) -> frozens
     if route is None or not route.replaces:
         return declared
     replaced = route_key(key.namespace, route.route_kind, route.replaces)
-    if route.model_routing is None:
-        return declared | {replaced}
-    server = ObjectKey(key.namespace, replaced.group, MODEL_SERVER, route.model_routing.server_name)
-    is_shared = len(source.passthrough.router_objects.routes_to((key.namespace, server.name))) > 1
-    return declared | ({replaced} if is_shared else {replaced, server})
+    server = source.unshared_server_key(key, route)
+    return declared | ({replaced} if server is None else {replaced, server})
 
 
 def _find_stale_selectors(
