@@ -6,6 +6,7 @@ References are found by field name, so custom kinds that follow Kubernetes conve
 import re
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
+from enum import Enum, auto
 from typing import NamedTuple
 
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
@@ -22,6 +23,52 @@ class Ref(NamedTuple):
     kind: str
     namespace: str
     name: str
+
+
+class Relation(Enum):
+    """The purpose of a reference."""
+
+    BACKEND = auto()
+    """The object sends requests there."""
+    USE = auto()
+    TARGET = auto()
+    """The object configures it, as a policy or an autoscaler does."""
+    OTHER = auto()
+
+
+_Path = tuple[str | int, ...]
+
+
+@dataclass(frozen=True, slots=True)
+class Reference:
+    """One place in an object that names or selects another object."""
+
+    origin: ObjectKey
+    path: _Path
+    relation: Relation
+    target: Ref
+    """For a selector, the name means nothing, and an empty namespace means all."""
+    entry: Json
+    """The value at `path`."""
+    selector: Object | None = None
+    """A LabelSelector; None if the target is named."""
+
+    @property
+    def place(self) -> str:
+        """Return the path as messages show it, such as `spec.targetRefs[0]`."""
+        return "".join(f"[{step}]" if isinstance(step, int) else f".{step}" for step in self.path)[1:]
+
+    @property
+    def sections(self) -> tuple[str, ...]:
+        """Return the rules or ports that it is limited to; none if it means the whole object."""
+        names = (at(self.entry, "sectionName"), *sequence(at(self.entry, "sectionNames")))
+        return tuple(str(name) for name in names if name)
+
+    def selects(self, target: Ref, labels: Mapping[str, Json]) -> bool:
+        if self.selector is None:
+            return target == self.target
+        is_in_scope = target.kind == self.target.kind and self.target.namespace in ("", target.namespace)
+        return is_in_scope and PodLabels(labels).may_match(self.selector)
 
 
 @dataclass(frozen=True, slots=True)
@@ -61,7 +108,13 @@ _BACKENDS_BY_KIND: Mapping[str, Mapping[str, str]] = {
     "IngressRoute": {"services": "Service"},
     "Route": {"to": "Service", "alternateBackends": "Service"},
 }
-_TARGETS: Mapping[str, str] = {"targetRef": "", "targetRefs": "", "scaleTargetRef": "Deployment"}
+_TARGETS: Mapping[str, str] = {
+    "targetRef": "",
+    "targetRefs": "",
+    "targetSelector": "",
+    "targetSelectors": "",
+    "scaleTargetRef": "Deployment",
+}
 _USES: Mapping[str, str] = {
     "caCertificateRefs": "ConfigMap",
     "certificateRefs": "Secret",
@@ -99,6 +152,8 @@ _ADDRESS = re.compile(
     rf"(?<![\w.-])(?P<name>{_LABEL})(?:\.(?P<namespace>{_LABEL})(?P<svc>\.svc[\w.]*+)?)?(?P<port>:\d+)?(?![\w.-])"
 )
 """Matches `name[.namespace[.svc...]][:port]` as a whole word, such as `nats.infra.svc:4222`."""
+_ENVOY_ROUTE_NAME = re.compile(r"httproute/(?P<namespace>[a-z0-9-]+)/(?P<name>[a-z0-9.-]+)")
+"""The name of an HTTPRoute in Envoy's configuration, which an EnvoyPatchPolicy edits."""
 _HOST_VARIABLE = re.compile(r"(HOST|HOSTNAME|ADDR|ADDRESS|SERVER|SERVICE|ENDPOINT)S?$", re.IGNORECASE)
 
 
@@ -123,15 +178,14 @@ def read_links(key: ObjectKey, manifest: Object) -> Links:
     kind, namespace = key.kind, key.namespace
     body = {} if kind == "CustomResourceDefinition" else without(manifest, ("metadata",))
     spec, pods = mapping(body.get("spec")), template_labels(manifest if kind == "Pod" else body)
-    backends = {*_refs(body, {**_BACKENDS, **_BACKENDS_BY_KIND.get(kind, {})}, namespace)}
-    backends.update(_host_ref(host, namespace) for host in _backend_hosts(kind, spec))
-    uses = {*_refs(body, {**_USES, **_USES_BY_KIND.get(kind, {})}, namespace)}
+    named: dict[Relation, set[Ref]] = {relation: set() for relation in Relation}
+    for reference in read_references(key, manifest):
+        if reference.selector is None:
+            named[reference.relation].add(reference.target)
+    uses = named[Relation.USE]
     uses.update(ref(used, namespace, name) for used, name in find_references(body))
     if pods or kind == "ConfigMap":
         uses.update(called_services(body, namespace))
-    targets = {*_refs(body, _TARGETS, namespace)}
-    if kind == "DestinationRule":
-        targets.add(_host_ref(text(spec.get("host")), namespace))
     selector, pod_selector = _request_selector(kind, spec), spec.get("podSelector", spec.get("selector"))
     is_pod_policy = (
         isinstance(pod_selector, dict) and selector is None and not pods and kind not in _NO_POD_POLICY
@@ -140,12 +194,61 @@ def read_links(key: ObjectKey, manifest: Object) -> Links:
         frozenset({ref(kind, namespace, key.name), *_provided(key, manifest)}),
         _role(key, manifest),
         selector,
-        frozenset(backends),
+        frozenset(named[Relation.BACKEND]),
         frozenset(uses),
-        frozenset(targets),
+        frozenset(named[Relation.TARGET]),
         mapping(pod_selector) if is_pod_policy else None,
         pods,
     )
+
+
+def read_references(key: ObjectKey, manifest: Object) -> Iterator[Reference]:
+    """Yield the references in the known fields, and any other mapping of a kind with a name or a selector."""
+    if key.kind == "CustomResourceDefinition":
+        return
+    tables = {
+        Relation.BACKEND: {**_BACKENDS, **_BACKENDS_BY_KIND.get(key.kind, {})},
+        Relation.USE: {**_USES, **_USES_BY_KIND.get(key.kind, {})},
+        Relation.TARGET: _TARGETS,
+        Relation.OTHER: {"dependsOn": key.kind},
+    }
+    fields = {name: (relation, kind) for relation, table in tables.items() for name, kind in table.items()}
+    for path, field, entry in _walk(without(manifest, ("kind", "metadata", "status")), (), ""):
+        if field in fields or text(at(entry, "kind")):
+            relation, default_kind = fields.get(field, (Relation.OTHER, ""))
+            target = _ref_of(entry, default_kind, key.namespace)
+            selector = _read_selector(mapping(entry)) if target.name in ("", "*") else None
+            if selector is not None and at(entry, "namespaces", "from") in ("All", "Selector"):
+                target = target._replace(namespace="")
+            if target.name or selector or relation is Relation.TARGET:
+                yield Reference(key, path, relation, target, entry, selector)
+        elif key.kind == "EnvoyPatchPolicy" and (match := _ENVOY_ROUTE_NAME.search(text(entry))):
+            target = Ref("HTTPRoute", match["namespace"], match["name"])
+            yield Reference(key, path, Relation.OTHER, target, entry)
+    spec = mapping(manifest.get("spec"))
+    for host in _backend_hosts(key.kind, spec):
+        yield Reference(key, ("spec",), Relation.BACKEND, _host_ref(host, key.namespace), spec)
+    if key.kind == "DestinationRule":
+        host = text(spec.get("host"))
+        yield Reference(key, ("spec", "host"), Relation.TARGET, _host_ref(host, key.namespace), host)
+
+
+def _walk(value: Json, path: _Path, field: str) -> Iterator[tuple[_Path, str, Json]]:
+    """Yield every mapping and string with its path, and the name of the field or list that holds it."""
+    if isinstance(value, dict | str):
+        yield path, field, value
+    for index, element in enumerate(sequence(value)):
+        yield from _walk(element, (*path, index), field)
+    for name, member in mapping(value).items():
+        yield from _walk(member, (*path, name), name)
+
+
+def _read_selector(entry: Object) -> Object:
+    """Read the labels beside a kind as a LabelSelector, in the spellings that vendors use."""
+    written = mapping(entry.get("selector") or entry.get("labelSelector") or entry.get("labels"))
+    fields = {**entry, **written}
+    selector = {name: fields[name] for name in ("matchLabels", "matchExpressions") if name in fields}
+    return selector or ({"matchLabels": written} if written else {})
 
 
 def called_services(value: Json, namespace: str, field: str = "") -> Iterator[Ref]:
