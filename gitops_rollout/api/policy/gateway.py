@@ -6,9 +6,10 @@ not change during a rollout, and `Traffic` the part that each step changes. Both
 file, the workload's state on the output branch.
 """
 
-from collections.abc import Mapping
-from dataclasses import dataclass, field
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field, replace
 from enum import StrEnum
+from typing import Any
 
 from gitops_rollout.api.json_values import Json, Object, mapping, sequence, text
 from gitops_rollout.api.kind_names import names_kind
@@ -18,6 +19,7 @@ MODEL_ROUTE_GROUP = "networking.serving.volcano.sh"
 ROUTE_GROUPS: Mapping[str, str] = {HTTP_ROUTE: "gateway.networking.k8s.io", MODEL_ROUTE: MODEL_ROUTE_GROUP}
 """The API group of each kind of route. A reference without a kind tries them in this order."""
 RATE_LIMIT = "rateLimit"
+UNGATED_RULE_FIELDS = ("name", "guarded")
 
 
 def parse_route_reference(reference: str) -> tuple[str, str]:
@@ -145,6 +147,26 @@ class ModelRouting:
 
 
 @dataclass(frozen=True, slots=True)
+class _Route:
+    """The fields of `Gateway` that differ between the routes of one workload."""
+
+    name: str
+    replaces: str
+    parents: tuple[Object, ...]
+    hostnames: tuple[str, ...]
+    rules: tuple[Object, ...]
+    metadata: Object
+    last_rule_number: int
+
+
+_ROUTE_KEYS = ("name", "replaces", "parentRefs", "hostnames", "rules", "metadata", "lastRuleNumber")
+
+
+def _route_fields(route: "_Route | Gateway") -> dict[str, Any]:
+    return {name: getattr(route, name) for name in _Route.__match_args__}
+
+
+@dataclass(frozen=True, slots=True)
 class Gateway:
     """A policy's `gateway` field: the settings of a workload's route, apart from the weights.
 
@@ -154,8 +176,10 @@ class Gateway:
     parents: tuple[Object, ...]
     """The route's `parentRefs`."""
     rules: tuple[Object, ...]
-    """The production rules in order, each {name?, matches, filters?, timeouts?} as in HTTPRoute v1.
+    """The production rules in order, as in the user's HTTPRoute, but without `backendRefs`.
 
+    Three optional keys are ours: `backendFilters`; `number`, for its generated names, if its position does
+    not give that; and `guarded`, the matches that are repeated with the canary header on a shared route.
     For a ModelRoute they are the user's rules, with their targets.
     """
     component: str
@@ -177,6 +201,46 @@ class Gateway:
     """Set if the route is a ModelRoute."""
     drains_at_zero_weight: bool = False
     """Whether a pool that has lost its traffic stays in the route, with weight 0, until it has drained."""
+    metadata: Object = field(default_factory=dict)
+    """The `labels` and `annotations` that are copied from the replaced route."""
+    backends: tuple[tuple[str, str], ...] = ()
+    """The (kind, name) of the user's backends that the pools stand for, in all routes."""
+    backend_metadata: Object = field(default_factory=dict)
+    """The `labels` and `annotations` that the pools copy from those."""
+    backend_settings: Object = field(default_factory=dict)
+    """The other fields that they copy, such as `appProtocol`."""
+    last_rule_number: int = 0
+    """The highest number that a rule has had, if that rule is gone."""
+    more_routes: tuple[_Route, ...] = ()
+
+    @property
+    def routes(self) -> tuple["Gateway", ...]:
+        """Return the settings of each generated route. All share the pools and the weights."""
+        if not self.more_routes:
+            return (self,)
+        routes: tuple[_Route | Gateway, ...] = (self, *self.more_routes)
+        return tuple(replace(self, more_routes=(), **_route_fields(route)) for route in routes)
+
+    def with_routes(self, routes: Sequence["Gateway"]) -> "Gateway":
+        """Return a copy with other `routes`. The shared settings stay."""
+        more = tuple(_Route(**_route_fields(route)) for route in routes[1:])
+        return replace(self, more_routes=more, **_route_fields(routes[0]))
+
+    @property
+    def gated(self) -> "Gateway":
+        """Return the settings that only a gate changes. The others follow the source at once."""
+        ungated = UNGATED_RULE_FIELDS if self.model_routing is None else ()
+        routes = []
+        for route in self.routes:
+            rules = tuple({key: rule[key] for key in rule if key not in ungated} for rule in route.rules)
+            routes.append(replace(route, rules=rules, metadata={}, last_rule_number=0))
+        return replace(self, backends=(), backend_metadata={}, backend_settings={}).with_routes(routes)
+
+    @property
+    def rule_numbers(self) -> list[int]:
+        """Return the number in each rule's generated names; 0 for names without one."""
+        positions = enumerate(self.rules, start=0 if len(self.rules) == 1 else 1)
+        return [_int_or_none(rule.get("number", position)) or 0 for position, rule in positions]
 
     @property
     def route_kind(self) -> str:
@@ -212,7 +276,16 @@ class Gateway:
             value["modelRouting"] = self.model_routing.to_json()
         if self.drains_at_zero_weight:
             value["drainsAtZeroWeight"] = True
-        return value
+        more = (route.to_json() for route in self.routes[1:])
+        optional: Object = {
+            "metadata": self.metadata,
+            "backends": [f"{kind}/{name}" for kind, name in self.backends],
+            "backendMetadata": self.backend_metadata,
+            "backendSettings": self.backend_settings,
+            "lastRuleNumber": self.last_rule_number,
+            "moreRoutes": [{key: route[key] for key in _ROUTE_KEYS if key in route} for route in more],
+        }
+        return value | {key: member for key, member in optional.items() if member}
 
     @classmethod
     def from_json(cls, value: Json) -> "Gateway":
@@ -226,6 +299,11 @@ class Gateway:
         picker, model_routing = mapping(fields.get("endpointPicker")), mapping(fields.get("modelRouting"))
         if not text(fields.get("name")) or not sequence(fields.get("rules")):
             raise ValueError("a recorded route must have a name and rules")
+        backends = (text(item).partition("/") for item in sequence(fields.get("backends")))
+        more = (
+            cls.from_json({**mapping(route), "backend": fields.get("backend")})
+            for route in sequence(fields.get("moreRoutes"))
+        )
         return cls(
             parents=tuple(map(mapping, sequence(fields.get("parentRefs")))),
             rules=tuple(map(mapping, sequence(fields.get("rules")))),
@@ -240,6 +318,12 @@ class Gateway:
             adopt=(text(adopt.get("key")), text(adopt.get("value"))) if adopt else None,
             model_routing=ModelRouting.from_json(model_routing) if model_routing else None,
             drains_at_zero_weight=fields.get("drainsAtZeroWeight") is True,
+            metadata=mapping(fields.get("metadata")),
+            backends=tuple((kind, name) for kind, _, name in backends),
+            backend_metadata=mapping(fields.get("backendMetadata")),
+            backend_settings=mapping(fields.get("backendSettings")),
+            last_rule_number=_int_or_none(fields.get("lastRuleNumber")) or 0,
+            more_routes=tuple(_Route(**_route_fields(route)) for route in more),
         )
 
 

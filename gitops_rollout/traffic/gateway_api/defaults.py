@@ -7,6 +7,8 @@ difference, so rendered routes spell every default out.
 from gitops_rollout.api.json_values import Json, Object, mapping, sequence
 
 GATEWAY_GROUP = "gateway.networking.k8s.io"
+EXPERIMENTAL_RULE_FIELDS = ("retry", "sessionPersistence")
+"""Fields of the experimental channel. Their schema still changes, so they are copied as written."""
 MATCH_ALL: Object = {"path": {"type": "PathPrefix", "value": "/"}}
 
 

@@ -11,9 +11,9 @@ import hashlib
 from collections.abc import Iterator
 
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
-from gitops_rollout.api.policy.gateway import Backend, Gateway
+from gitops_rollout.api.policy.gateway import Backend, Gateway, Header
 from gitops_rollout.api.workload import WorkloadKey
-from gitops_rollout.traffic.gateway_api.defaults import GATEWAY_GROUP
+from gitops_rollout.traffic.gateway_api.defaults import EXPERIMENTAL_RULE_FIELDS, GATEWAY_GROUP
 from gitops_rollout.traffic.pools import INFERENCE_GROUP, Pool, owner_labels, pool_metadata
 from gitops_rollout.traffic.pools import TrafficSplit as TrafficSplit  # noqa: PLC0414  # a released name
 
@@ -22,9 +22,7 @@ def render_route(key: WorkloadKey, gateway: Gateway, split: TrafficSplit) -> Obj
     spec: Object = {"parentRefs": [*gateway.parents]}
     if gateway.hostnames:
         spec["hostnames"] = [*gateway.hostnames]
-    rules = [*_canary_rules(gateway, split), *_default_rules(gateway, split)]
-    suffix = rule_name_suffix(key, gateway)
-    spec["rules"] = [{**rule, "name": f"{rule['name']}{suffix}"} for rule in rules]
+    spec["rules"] = [*_canary_rules(key, gateway, split), *_default_rules(key, gateway, split)]
     return {
         "apiVersion": f"{GATEWAY_GROUP}/v1",
         "kind": "HTTPRoute",
@@ -41,37 +39,48 @@ def rule_name_suffix(key: WorkloadKey, gateway: Gateway) -> str:
     return f"-{gateway.name}-{hashlib.sha256(str(key).encode()).hexdigest()[:6]}"
 
 
-def _canary_rules(gateway: Gateway, split: TrafficSplit) -> Iterator[Object]:
+def rule_names(key: WorkloadKey, gateway: Gateway) -> list[tuple[str, str]]:
+    """Return the names of the default rule and the canary rule for each of `gateway.rules`."""
+    names = []
+    for rule, number in zip(gateway.rules, gateway.rule_numbers, strict=True):
+        ending = (f"-{number}" if number else "") + rule_name_suffix(key, gateway)
+        names.append((("redirect" if is_redirect(rule) else "default") + ending, f"canary{ending}"))
+    return names
+
+
+def with_header(match: Json, header: Header) -> Object:
+    """Return a match that also requires the canary header."""
+    entry: Object = {"type": "Exact", "name": header.name, "value": header.value}
+    return {**mapping(match), "headers": [*sequence(at(match, "headers")), entry]}
+
+
+def _canary_rules(key: WorkloadKey, gateway: Gateway, split: TrafficSplit) -> Iterator[Object]:
     if split.candidate is None or not split.header:
         return
-    header_match: Object = {"type": "Exact", "name": gateway.header.name, "value": gateway.header.value}
-    for index, rule in enumerate(gateway.rules):
+    for rule, (_, name) in zip(gateway.rules, rule_names(key, gateway), strict=True):
         # Redirect rules are copied too, so that a canary request is redirected like any other.
-        matches: list[Json] = [
-            {**mapping(match), "headers": [*sequence(at(match, "headers")), header_match]}
-            for match in sequence(rule.get("matches"))
-        ]
-        backends = [] if is_redirect(rule) else [(split.candidate, 1)]
-        yield _rule(rule, _rule_name("canary", gateway, index), matches, backends)
+        matches: list[Json] = [with_header(match, gateway.header) for match in sequence(rule.get("matches"))]
+        yield _rule(rule, name, matches, [(split.candidate, 1)])
 
 
-def _default_rules(gateway: Gateway, split: TrafficSplit) -> Iterator[Object]:
-    for index, rule in enumerate(gateway.rules):
-        weighted = [] if is_redirect(rule) else split.weighted_pools
-        name = _rule_name("redirect" if is_redirect(rule) else "default", gateway, index)
-        yield _rule(rule, name, sequence(rule.get("matches")), weighted)
+def _default_rules(key: WorkloadKey, gateway: Gateway, split: TrafficSplit) -> Iterator[Object]:
+    for rule, (name, _) in zip(gateway.rules, rule_names(key, gateway), strict=True):
+        matches = [*sequence(rule.get("matches"))]
+        if split.candidate is None or not split.header:  # or else the canary rule has these matches
+            matches += [with_header(match, gateway.header) for match in sequence(rule.get("guarded"))]
+        yield _rule(rule, name, matches, split.weighted_pools)
 
 
 def _rule(rule: Object, name: str, matches: list[Json], weighted: list[tuple[Pool, int]]) -> Object:
     rendered: Object = {"name": name, "matches": matches}
     rendered.update({field: rule[field] for field in ("filters", "timeouts") if rule.get(field)})
-    if weighted:
-        rendered["backendRefs"] = [{**pool.reference, "weight": weight} for pool, weight in weighted]
+    rendered.update({field: rule[field] for field in EXPERIMENTAL_RULE_FIELDS if field in rule})
+    filters = {"filters": rule["backendFilters"]} if "backendFilters" in rule else {}
+    if not is_redirect(rule):
+        rendered["backendRefs"] = [
+            {**pool.reference, "weight": weight, **filters} for pool, weight in weighted
+        ]
     return rendered
-
-
-def _rule_name(prefix: str, gateway: Gateway, index: int) -> str:
-    return prefix if len(gateway.rules) == 1 else f"{prefix}-{index + 1}"
 
 
 def is_redirect(rule: Object) -> bool:
