@@ -11,7 +11,7 @@ from urllib.parse import quote, urlsplit
 from gitops_rollout.api.settings.settings import ForgeKind, ForgeSettings, GitHubApp
 
 _HEADER = """#!/bin/sh
-# Protect the output branch: only the service pushes to it, and each gate needs an approval.
+# Protect the output branch: restrict pushes to it, and require an approval for each gate.
 #
 #   ADMIN_TOKEN=... sh protect-branch.sh
 #
@@ -56,6 +56,14 @@ api --request DELETE "$API/protected_branches/$BRANCH_IN_URL" >/dev/null 2>&1 ||
 SAVED=$(api "$API/protected_branches" --data '{
   "name": "'"$BRANCH"'", "merge_access_level": 30, "push_access_level": 40, "allow_force_push": false}')
 
+# GitLab.com accepts an approval rule on every plan. Only a plan that enforces it has this field.
+PROJECT=$(api "$API")
+if ! printf %s "$PROJECT" | grep -qF '"approvals_before_merge":'; then
+  echo "Only maintainers may push now, but gates need no approval: that takes GitLab Premium." >&2
+  echo "Set forge.independentApproval instead." >&2
+  exit 0
+fi
+
 NAME="gitops-rollout-$BRANCH_IN_URL"
 RULE='{"name": "'$NAME'", "approvals_required": '$APPROVALS',
   "protected_branch_ids": ['$(printf %s "$SAVED" | first_id)']}'
@@ -67,8 +75,8 @@ elif api "$API/approval_rules" --data "$RULE" >/dev/null; then
     "reset_approvals_on_push": true, "merge_requests_disable_committers_approval": true,
     "disable_overriding_approvers_per_merge_request": true}' >/dev/null
 else
-  echo "Only maintainers may push now, but GitLab refused the approval rule. It needs GitLab Premium," >&2
-  echo "and no other rule for all members. On GitLab Free, set forge.independentApproval instead." >&2
+  echo "Only maintainers may push now, but GitLab refused the approval rule. Remove any other" >&2
+  echo "rule for all members, or set forge.independentApproval instead." >&2
   exit 0
 fi
 """
@@ -114,9 +122,13 @@ _GITHUB = r"""
 if [ "$APPROVALS" -gt 0 ]; then REVIEWED=true; else REVIEWED=false; fi
 export NAME="gitops-rollout-$BRANCH_IN_URL"
 RULESETS="repos/$REPOSITORY/rulesets"
-RULESET=$(api --paginate "$RULESETS?includes_parents=false" --jq '.[] | select(.name == env.NAME) | .id')
-if [ -n "$RULESET" ]; then METHOD=PUT; else METHOD=POST; fi
-api --method "$METHOD" "$RULESETS${RULESET:+/$RULESET}" --input - >/dev/null <<RULES
+RULESET=$(api --paginate "$RULESETS?includes_parents=false" --jq '.[] | select(.name == env.NAME) | .id') ||
+  { echo "The rulesets cannot be read. GitHub Free has none for a private repository." >&2; exit 1; }
+# Prints the ruleset's ID if commits by no GitHub account, such as the service's, need an extra approval.
+save() {
+  if [ -n "$RULESET" ]; then METHOD=PUT; else METHOD=POST; fi
+  api --method "$METHOD" "$RULESETS${RULESET:+/$RULESET}" --input - \
+    --jq 'select(any(.rules[]; .parameters.require_extra_approval_for_unattributed_changes)) | .id' <<RULES
 {
   "name": "$NAME", "target": "branch", "enforcement": "active",
   "conditions": {"ref_name": {"include": ["refs/heads/$BRANCH"], "exclude": []}},
@@ -127,12 +139,16 @@ api --method "$METHOD" "$RULESETS${RULESET:+/$RULESET}" --input - >/dev/null <<R
     {"type": "pull_request", "parameters": {
       "required_approving_review_count": $APPROVALS, "dismiss_stale_reviews_on_push": true,
       "require_code_owner_review": $REVIEWED, "require_last_push_approval": $REVIEWED,
-      "required_review_thread_resolution": false}},
+      "required_review_thread_resolution": false$1}},
     {"type": "required_status_checks", "parameters": {
       "strict_required_status_checks_policy": false, "required_status_checks": [{$STATUS}]}}
   ]
 }
 RULES
+}
+# In two steps, because not every server knows that parameter.
+RULESET=$(save '')
+[ -z "$RULESET" ] || save ', "require_extra_approval_for_unattributed_changes": false' >/dev/null
 """
 
 _GITHUB_LABEL = r"""# The service may use a label, but not create it.

@@ -58,9 +58,15 @@ class Deployment:
 
     def commands(self) -> Iterator[str]:
         """Yield the commands that install it."""
-        kubectl = self.installation.kubectl
+        yield from self.protection_commands()
+        yield from self.cluster_commands()
+
+    def protection_commands(self) -> Iterator[str]:
         for script in self.installation.protection_scripts:
             yield f"sh {shlex.quote(str(self.folder / script))}  # needs ADMIN_TOKEN"
+
+    def cluster_commands(self) -> Iterator[str]:
+        kubectl = self.installation.kubectl
         # First, because an ApplicationSet that cannot read Git waits minutes before it tries again.
         yield f"sh {shlex.quote(str(self.folder / SECRETS_SCRIPT))}"
         yield f"{kubectl} apply -k {shlex.quote(str(self.folder))}"

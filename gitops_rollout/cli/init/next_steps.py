@@ -45,8 +45,10 @@ class NextSteps:
             folder = self.config.parent / PROPOSAL_FOLDER
             yield f"# Review the files in {_printable(str(folder))}, and commit them to the source."
         if self.deployment is not None:
+            # The forge's plan may refuse this, which must show before any sync is suspended.
+            yield from self.deployment.protection_commands()
             yield from self._hand_over_lines(applies=False)
-            yield from self.deployment.commands()
+            yield from self.deployment.cluster_commands()
             # A pipeline that applies can take only what it has published.
             yield from self._hand_over_lines(applies=True)
             return

@@ -274,7 +274,8 @@ class GitLab(ForgeClient):
         return BranchRules(
             protected=bool(protections),
             writers_may_push=any(map(_is_developer_role, push_levels)),
-            requires_review=self._approval_rule_applies(),
+            # GitLab.com stores and lists rules on every plan. Only a plan that enforces them has this field.
+            requires_review="approvals_before_merge" in project and self._approval_rule_applies(),
             requires_pipeline=project.get("only_allow_merge_if_pipeline_succeeds") is True,
         )
 

@@ -40,6 +40,8 @@ class FakeGitLab:
     protected_branches: list[dict[str, Any]] = field(default_factory=list)
     approval_rules: list[dict[str, Any]] | None = field(default_factory=list)
     """None in the Community Edition. These rules are only reported; `hosted` decides about merges."""
+    is_free_plan: bool = False
+    """As on GitLab.com, which stores approval rules that it does not enforce."""
 
     def speaker(self) -> FakeApi:
         """Build the HTTP API."""
@@ -86,6 +88,8 @@ class FakeGitLab:
 
     def project(self, _ask: ApiRequest) -> ApiResponse:
         settings = {"merge_trains_enabled": self.trains, "squash_option": self.squash_option}
+        if self.approval_rules is not None and not self.is_free_plan:
+            settings["approvals_before_merge"] = 0
         return ApiResponse(
             {"id": _HOME, "only_allow_merge_if_pipeline_succeeds": bool(self.hosted.required), **settings}
         )
