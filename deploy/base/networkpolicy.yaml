@@ -7,13 +7,12 @@ spec:
   podSelector: {}
   policyTypes: [Ingress, Egress]
   egress:
-  - to:
-    - namespaceSelector:
-        matchLabels:
-          kubernetes.io/metadata.name: kube-system
-    ports:
+  # To any address, because a node-local or cloud resolver is no pod. OpenShift's DNS pods listen on 5353.
+  - ports:
     - {protocol: UDP, port: 53}
     - {protocol: TCP, port: 53}
+    - {protocol: UDP, port: 5353}
+    - {protocol: TCP, port: 5353}
   - ports:
     - {protocol: TCP, port: 443}
     - {protocol: TCP, port: 22}

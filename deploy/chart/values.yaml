@@ -16,6 +16,9 @@ existingSecret: gitops-rollout-git
 # More than one needs `replicas: {inCluster: true}` in the settings.
 replicaCount: 1
 
+# Leave runAsUser, runAsGroup and fsGroup to the cluster, instead of setting 10001. On OpenShift this is automatic.
+assignedUser: false
+
 rbac:
   # Allow server-side dry runs to a pipeline that only observes. This needs Kubernetes 1.30.
   dryRun: true

@@ -26,6 +26,12 @@ _LISTED = {
     "DestinationRule": ("networking.istio.io/v1", "networking.istio.io/v1beta1"),
     "Service": ("v1",),
     "Deployment": ("apps/v1",),
+    "Kustomization": ("kustomize.toolkit.fluxcd.io/v1",),
+    "GitRepository": ("source.toolkit.fluxcd.io/v1",),
+    "HelmRelease": ("helm.toolkit.fluxcd.io/v2",),
+    "Alert": ("notification.toolkit.fluxcd.io/v1beta3",),
+    "Receiver": ("notification.toolkit.fluxcd.io/v1",),
+    **dict.fromkeys(("Application", "AppProject"), ("argoproj.io/v1alpha1",)),
 }
 """The kinds to list besides the workloads, each with the API versions to try."""
 _CRD = "CustomResourceDefinition"

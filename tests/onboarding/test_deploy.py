@@ -99,6 +99,18 @@ def test_one_overlay_has_forge_cluster_prometheus_and_authority(tmp_path):
     assert f"generic {secret} --namespace=flux-system" in flux
 
 
+@pytest.mark.parametrize("served", [(), ("SecurityContextConstraints",)])
+def test_the_pod_reaches_any_resolver_and_leaves_its_ids_to_openshift(tmp_path, served):
+    _, objects = install(tmp_path, [PIPELINE], cluster=cluster_with(served=served))
+    context = objects["Deployment", "gitops-rollout"]["spec"]["template"]["spec"]["securityContext"]
+    assert {context.get(name) for name in ("runAsUser", "runAsGroup", "fsGroup")} == {
+        None if served else 10001
+    }
+    assert objects["NetworkPolicy", "gitops-rollout"]["spec"]["egress"][0] == {
+        "ports": [{"protocol": protocol, "port": port} for port in (53, 5353) for protocol in ("UDP", "TCP")]
+    }
+
+
 def test_a_service_that_applies_gets_no_dry_run_policy_and_no_sync_objects(tmp_path):
     _, objects = install(tmp_path, [{**PIPELINE, "apply": True}])
     assert ("ClusterRoleBinding", "gitops-rollout-apply") in objects

@@ -111,3 +111,8 @@ def test_the_values_reach_the_pod_and_the_network_policy():
 def test_bad_values_are_refused(values, words):
     result = helm_template(**{"settings": settings_of("gitea"), **values})
     assert (result.returncode, words in result.stderr) == (1, True), result.stderr
+
+
+def test_the_user_id_can_be_left_to_the_cluster():
+    pod = render(settings=settings_of("observe"), assignedUser=True)["Deployment", NAME]["spec"]["template"]
+    assert pod["spec"]["securityContext"].keys() == {"runAsNonRoot", "seccompProfile"}

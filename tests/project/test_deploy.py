@@ -54,7 +54,7 @@ def test_every_manifest_is_part_of_a_kustomization_or_a_patch() -> None:
     optional = {"traffic.yaml", "cluster.yaml"}
     named = {"kustomization.yaml", "gitops-rollout.yaml", "argocd-cm.yaml"}
     for folder in FOLDERS:
-        listed = read_yaml_documents(folder / "kustomization.yaml")[0]["resources"]
+        listed = read_yaml_documents(folder / "kustomization.yaml")[0].get("resources", [])
         present = {p.name for p in folder.glob("*.yaml")} - named
         parts = {n for n in listed if n.endswith(".yaml")}
         assert present - parts <= (optional if folder.name == "aggregates" else set())
@@ -102,7 +102,8 @@ def test_the_pod_may_only_reach_dns_git_and_prometheus(service: dict[str, Any]) 
     policy = service["NetworkPolicy"]["spec"]
     ports = {(port["protocol"], port["port"]) for rule in policy["egress"] for port in rule["ports"]}
     of_the_cluster = set() if is_git_only(service) else {("TCP", 6443)}
-    assert ports == {("UDP", 53), ("TCP", 53), ("TCP", 443), ("TCP", 22), ("TCP", 9090)} | of_the_cluster
+    dns = {(protocol, port) for protocol in ("UDP", "TCP") for port in (53, 5353)}
+    assert ports == {*dns, ("TCP", 443), ("TCP", 22), ("TCP", 9090)} | of_the_cluster
     assert sorted(policy["policyTypes"]) == ["Egress", "Ingress"]
     assert "ingress" not in policy
 

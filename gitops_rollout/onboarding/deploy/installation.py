@@ -9,7 +9,7 @@ from urllib.parse import urlsplit
 from gitops_rollout import __version__
 from gitops_rollout.api.json_values import Object, at, mapping, sequence, text, with_at
 from gitops_rollout.api.settings.schema import read_settings
-from gitops_rollout.api.settings.settings import Pipeline
+from gitops_rollout.api.settings.settings import ForgeKind, Pipeline
 from gitops_rollout.documents.emit import emit
 from gitops_rollout.forge.protection_script import protection_script
 from gitops_rollout.onboarding.deploy import service, shipped
@@ -22,11 +22,16 @@ from gitops_rollout.onboarding.proposal.settings import Notes
 SECRETS_SCRIPT = "create-secrets.sh"
 REQUEST_SYNC_FILE = "request-sync.yaml"
 LISTED_KINDS = {
-    "GitRepository": ("source.toolkit.fluxcd.io/v1",),
-    "Application": ("argoproj.io/v1alpha1",),
-    **dict.fromkeys(("Prometheus", "PodMonitor", "PrometheusRule"), ("monitoring.coreos.com/v1",)),
+    "SecurityContextConstraints": ("security.openshift.io/v1",),
+    **dict.fromkeys(
+        ("Prometheus", "PodMonitor", "ServiceMonitor", "PrometheusRule"), ("monitoring.coreos.com/v1",)
+    ),
 }
 """The kinds that an installation is fitted to, beyond those that `init` always lists."""
+_PLAN_LIMITS = {
+    ForgeKind.GITHUB: "GitHub Free cannot protect a branch of a private repository. Check your plan first.",
+    ForgeKind.GITLAB: "GitLab Free cannot require approvals. On that plan, set forge.independentApproval.",
+}
 
 
 @dataclass(frozen=True, slots=True)
@@ -149,6 +154,7 @@ def _protection_scripts(pipelines: Sequence[Pipeline], notes: Notes) -> dict[str
                 "Gates are branches, which you merge with git. For pull requests, use --forge."
             )
         else:
+            notes.to_do += filter(None, [_PLAN_LIMITS.get(pipeline.forge.kind)])
             script = protection_script(pipeline.forge, pipeline.output.branch, None)
             names.setdefault(script, f"protect-branch-{pipeline.name}.sh" if names else "protect-branch.sh")
     return {name: script for script, name in names.items()}

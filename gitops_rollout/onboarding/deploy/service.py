@@ -38,6 +38,8 @@ def render_service(
     `pipelines` are those of the service's own cluster, and `probed` the namespaces and ports of its probes.
     """
     components = [f"deploy/components/{name}" for name in _choose_components(pipelines)]
+    if "SecurityContextConstraints" in (*cluster.served, *cluster.forbidden):  # OpenShift
+        components.append("deploy/components/assigned-user")
     name, digest = image.partition("@")[::2]
     repository, tag = name.rsplit(":", 1) if ":" in name.rpartition("/")[2] else (name, "")
     new_image = {"newName": repository, "newTag": tag or ("" if digest else "latest"), "digest": digest}

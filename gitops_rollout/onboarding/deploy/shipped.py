@@ -30,7 +30,8 @@ def read_folders(folders: Iterable[str]) -> dict[str, str]:
         found |= {path: content for path, content in _bundle().items() if posixpath.dirname(path) == folder}
         (kustomization,) = read_objects(f"{folder}/{KUSTOMIZATION}")
         entries = (
-            posixpath.normpath(f"{folder}/{text(entry)}") for entry in sequence(kustomization["resources"])
+            posixpath.normpath(f"{folder}/{text(entry)}")
+            for entry in sequence(kustomization.get("resources"))
         )
         found |= read_folders(entry for entry in entries if entry not in _bundle())
     return found
