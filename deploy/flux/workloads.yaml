@@ -18,7 +18,7 @@ spec:
   prune: true
   deletionPolicy: Orphan
   patches:
-  # Settings for all folders. The health check of the previous commit can delay an abort by up to `timeout`.
+  # Settings for all folders.
   - target:
       kind: Kustomization
       labelSelector: gitops-rollout.io/part
@@ -45,7 +45,9 @@ spec:
       spec:
         prune: true
         deletionPolicy: MirrorPrune
-        wait: true
+        # Waiting would occupy one of Flux's few workers while pods load, and so delay aborts and other teams.
+        # The health checks below take effect only if you turn it on.
+        wait: false
   # Pass-through objects stay when their folder is removed.
   - target:
       kind: Kustomization

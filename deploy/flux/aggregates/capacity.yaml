@@ -1,5 +1,4 @@
-# All workloads in one Kustomization. No rollout step waits for its health, but the health check of a broken
-# candidate can delay an abort by up to `timeout`.
+# All workloads in one Kustomization.
 apiVersion: kustomize.toolkit.fluxcd.io/v1
 kind: Kustomization
 metadata:
@@ -14,7 +13,8 @@ spec:
   timeout: 1m
   prune: true
   deletionPolicy: Orphan
-  wait: true
+  # Waiting for pods would delay an abort. The health checks take effect only if you turn it on.
+  wait: false
   healthCheckExprs:
   # Kthena reports Available whenever no group is updating, regardless of the partition. So also require that
   # all groups above the partition are updated. Under RoleRollingUpdate each role has its own partition, and

@@ -15,7 +15,7 @@ spec:
   timeout: 1m
   prune: true
   deletionPolicy: Orphan
-  wait: true
+  wait: false
   # has(status.parents) fails on an object without a status, so check managedFields for one first.
   healthCheckExprs:
   # A route is Accepted as soon as one of its rules is. PartiallyInvalid means that another was dropped.

@@ -4,6 +4,7 @@ import pytest
 
 from tests.cluster.sync_tools.environment import SYNC_KINDS
 from tests.reconcile.support.specs import config, policy, serving
+from tests.servers.api_server import wait_until
 from tests.servers.sync_tools.objects import reference
 
 pytestmark = [pytest.mark.real, pytest.mark.slow]
@@ -36,6 +37,21 @@ def test_deleting_the_sync_objects_deletes_nothing_that_runs(environment):
     )
 
     assert environment.uids() == before
+
+
+def test_a_sync_ends_although_no_pod_is_ready(environment):
+    environment.pipeline.commit({"chat.yaml": serving(replicas=1)})
+    environment.pipeline("once")
+    environment.apply(*environment.shipped())
+    capacity = environment.sync_object(f"{environment.namespace}.chat.capacity")
+
+    def has_ended():
+        status = (environment.objects.get(capacity) or {}).get("status", {})
+        return "lastAppliedRevision" in status or status.get("operationState", {}).get("phase") == "Succeeded"
+
+    environment.tool.refresh()
+    wait_until(has_ended)
+    assert "status" not in environment.pipeline.get("ModelServing", "chat").body
 
 
 def test_a_deletion_through_both_gates_removes_even_the_last_workload(environment):

@@ -6,6 +6,7 @@ Argo CD's application controller always listens on every address, so they run on
 import json
 import os
 import shutil
+import subprocess
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
@@ -72,7 +73,7 @@ def _flux_commands(folder: Path, scratch: Path, new_port: Callable[[], int]) -> 
         str(path_from("FLUX_KUSTOMIZE_CONTROLLER")),
         "--metrics-addr=0",
         f"--health-addr={_HOST}:{health}",
-        "--feature-gates=CancelHealthCheckOnNewRevision=true",  # as the guide recommends
+        "--requeue-dependency=2s",
     ]
     return {"source-controller": (storage, source), "kustomize-controller": (health, kustomize)}
 
@@ -90,11 +91,15 @@ def _argocd_commands(folder: Path, scratch: Path, new_port: Callable[[], int]) -
         f"ARGOCD_ASK_PASS_SOCK={scratch / 'ask-pass'}",
         f"ARGOCD_PLUGINSOCKFILEPATH={scratch}",
     ]
+    usage = subprocess.check_output(
+        ["env", "ARGOCD_BINARY_NAME=argocd-repo-server", folder / "argocd", "--help"], text=True
+    )
+    no_client_ca = " --client-ca-path=" if "--client-ca-path" in usage else ""  # 3.4 lacks the flag
     flags = {
         "repo-server": (
             repositories,
             f"--address={_HOST} --port={repositories} --metrics-address={_HOST} --metrics-port={new_port()} "
-            f"--redis={_HOST}:{redis} --disable-tls --client-ca-path=",
+            f"--redis={_HOST}:{redis} --disable-tls{no_client_ca}",
         ),
         "application-controller": (
             metrics,
