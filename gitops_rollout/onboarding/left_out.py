@@ -43,5 +43,5 @@ def _explain(survey: Survey, file: str) -> str:
     if is_within(file, dict.fromkeys(survey.charts)):
         return "its chart has no ChartRelease in a pipeline"
     if file in survey.discovered.covered_files:
-        return "no kustomization of a pipeline builds it"
+        return "no kustomization of a pipeline builds it; list it in one, or name its folder with --path"
     return f"no pipeline reads {posixpath.dirname(file) or '.'}; to choose the folders, use --path"

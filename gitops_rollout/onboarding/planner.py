@@ -2,6 +2,7 @@
 
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field, replace
+from functools import cache
 
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, with_at
 from gitops_rollout.api.problems import Problem
@@ -9,11 +10,12 @@ from gitops_rollout.api.settings.schema import read_settings
 from gitops_rollout.api.settings.settings import ClusterSettings, Pipeline
 from gitops_rollout.api.text.wording import first_few, plural
 from gitops_rollout.api.workload import WorkloadKey
+from gitops_rollout.diff.hand_over import review_repository
 from gitops_rollout.errors import BadSettings
 from gitops_rollout.onboarding.left_out import find_unread_workloads
 from gitops_rollout.onboarding.policies import choose_policies, place_policies
 from gitops_rollout.onboarding.proposal import canary, layout
-from gitops_rollout.onboarding.proposal.cluster_facts import ClusterFacts
+from gitops_rollout.onboarding.proposal.cluster_facts import ClusterFacts, name_of
 from gitops_rollout.onboarding.proposal.result import Evidence, LeftOut, Proposal, Request, WorkloadProposal
 from gitops_rollout.onboarding.proposal.routes import GatewayChoice, RouteFinder
 from gitops_rollout.onboarding.proposal.settings import (
@@ -25,7 +27,9 @@ from gitops_rollout.onboarding.proposal.settings import (
 )
 from gitops_rollout.onboarding.releases import ReleaseProposer
 from gitops_rollout.onboarding.survey import SourceFiles, Survey
+from gitops_rollout.passthrough.sync_review import SyncReview, list_carried
 from gitops_rollout.source.file_discovery import is_within
+from gitops_rollout.source.sync_folders import SyncFolders
 
 DEFAULT_PATHS = ("specs",)
 ReadCluster = Callable[[ClusterSettings], ClusterFacts]
@@ -33,7 +37,7 @@ ReadCluster = Callable[[ClusterSettings], ClusterFacts]
 
 def propose(request: Request, files: SourceFiles | None, read_cluster: ReadCluster) -> Proposal:
     """Return the proposal. `files` is None if the source cannot be read. Raises BadSettings."""
-    return _Planner(request, files, read_cluster).run()
+    return _Planner(request, files, cache(read_cluster)).run()
 
 
 def parse_pipeline(fields: Object) -> Pipeline:
@@ -110,6 +114,12 @@ class _Planner:
         self, environment: layout.Environment, cluster: Object | None, *, is_alone: bool
     ) -> Object:
         chosen = dict(self.request.pipeline)
+        if environment.namespace and "defaultNamespace" not in chosen:
+            chosen["defaultNamespace"] = environment.namespace
+            self.notes.found.append(
+                f"Manifests without a namespace in {first_few(environment.paths)} are synced to "
+                f"{environment.namespace}."
+            )
         if not is_alone:
             chosen["output"] = {**mapping(chosen["output"]), "root": f"rollouts/{environment.name}"}
         if cluster is not None:
@@ -126,7 +136,9 @@ class _Planner:
             raise BadSettings(f"--path: there are no files below {missing[0] or '.'} in the source")
         if not files.has_files(""):
             return []
-        survey = Survey(files, parse_pipeline(self.request.pipeline), self.request.paths)
+        pipeline = parse_pipeline(self.request.pipeline)
+        sync_folders = SyncFolders(files.base, files.commit, pipeline.source.url, self._read_live_objects())
+        survey = Survey(files, pipeline, self.request.paths, sync_folders)
         if not self.request.paths and files.has_files(DEFAULT_PATHS[0]):
             usual = replace(survey, scope=DEFAULT_PATHS)
             survey = usual if any(unit.may_hold_workloads for unit in usual.units) else survey
@@ -147,6 +159,35 @@ class _Planner:
             absent = f"No ModelServing or DynamoGraphDeployment. Put yours into {folder}/."
             self.notes.found.append("No workload can be taken as it is." if self.left_out else absent)
         return plan.environments
+
+    def _read_live_objects(self) -> tuple[Object, ...]:
+        """Return the objects of the cluster that the user named without a pipeline, if any."""
+        fields = self.request.clusters.get("")
+        cluster = parse_pipeline({**self.request.pipeline, "cluster": fields}).cluster if fields else None
+        return self.read_cluster(cluster).objects if cluster else ()
+
+    def _explain_hand_over(self, review: SyncReview, cluster: ClusterFacts) -> None:
+        for transfer in review.transfers:
+            title = f"{transfer.owner['kind']}/{name_of(transfer.owner)}"
+            self.notes.to_do += [f"Before `adopt --take`: {hold}" for hold in review.find_holds(transfer)]
+            if transfer.is_shared:
+                self.notes.found.append(
+                    f"{title} keeps its other objects. `adopt` prints the steps for that."
+                )
+            fields = ", ".join(field.path for field in list_carried(transfer.owner))
+            if not fields or review.pipeline.apply:
+                continue
+            if transfer.owner in cluster.objects:
+                self.notes.found.append(f"The sync objects of --deploy get the {fields} of {title}.")
+            else:
+                self.notes.to_do.append(
+                    f"Give the output's sync objects the {fields} of {title}, or use --deploy with --context."
+                )
+            if account := at(transfer.owner, "spec", "serviceAccountName"):
+                self.notes.to_do.append(
+                    f"Check that the service account {account} may manage Kustomizations in its own "
+                    "namespace, and ControllerRevisions and routes beside the workloads."
+                )
 
     def _explain_taken(self, survey: Survey, plan: layout.Layout, releases: Mapping[str, str]) -> None:
         read: dict[str, None] = {}
@@ -191,6 +232,8 @@ class _Planner:
             return fields
         source = files.read(pipeline)
         self.problems += source.problems
+        sync_folders = SyncFolders(files.base, files.commit, pipeline.source.url, cluster.objects)
+        self._explain_hand_over(review_repository(sync_folders, pipeline, source), cluster)
         if foreign := sorted(
             {problem.file for problem in source.problems if problem.code == "NOT_AN_OBJECT"}
         ):

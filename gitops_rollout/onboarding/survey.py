@@ -12,18 +12,24 @@ from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.cache.content_cache import Cache, MemoryCache
 from gitops_rollout.documents.single_document import load_single_or_none
 from gitops_rollout.onboarding.overlay import OverlayTree
-from gitops_rollout.onboarding.proposal.layout import Unit, environment_of
+from gitops_rollout.onboarding.proposal.layout import (
+    Unit,
+    can_separate,
+    environment_of,
+    has_other_applications,
+)
 from gitops_rollout.onboarding.proposal.relations import Contents
 from gitops_rollout.onboarding.proposal.settings import NO_NAMESPACE
 from gitops_rollout.ports import Entry, Trees
 from gitops_rollout.source.cached_parser import ContentLoader
-from gitops_rollout.source.file_discovery import DiscoveredFiles, discover_files
+from gitops_rollout.source.file_discovery import DiscoveredFiles, discover_files, is_within
 from gitops_rollout.source.helm.release import list_named_paths
 from gitops_rollout.source.helm.releases import Releases
 from gitops_rollout.source.items import ItemCategory, ParsedFile, SourceItem
 from gitops_rollout.source.kustomize.folders import Kustomizations, KustomizeFolder
 from gitops_rollout.source.parsed_source import LoadContent, ObjectKey, Source, Specs
 from gitops_rollout.source.reader import SourceReader, make_reader
+from gitops_rollout.source.sync_folders import SyncFolders
 from gitops_rollout.source.workload_mentions import declares_workload, mentions_workload, read_manifest_like
 
 WORKLOAD_CATEGORIES = (ItemCategory.SPEC, ItemCategory.REFUSED)
@@ -78,6 +84,7 @@ class Survey:
     pipeline: Pipeline
     scope: Sequence[str]
     """The folders to look at; empty for the whole repository."""
+    sync_folders: SyncFolders | None = None
 
     @cached_property
     def discovered(self) -> DiscoveredFiles:
@@ -89,6 +96,9 @@ class Survey:
     def units(self) -> list[Unit]:
         """The folders that are read on their own."""
         units = [self._read_unit(folder, parsed) for folder, parsed in sorted(self._parsed.items())]
+        if self.sync_folders is not None:
+            units += self._read_synced_folders(self.sync_folders)
+            units = [part for unit in units for part in self._separate(unit, self.sync_folders)]
         # An overlay that cannot be built, for an environment beside those with workloads, has some too.
         parents = {posixpath.dirname(unit.folder) for unit in units if unit.workloads}
         return [
@@ -172,6 +182,33 @@ class Survey:
         folders = {item.content_digest: folder for folder, built in self._builds for item in built.items}
         return ContentLoader(self._reader.parser, self._kustomizations, files, folders)
 
+    def _read_synced_folders(self, sync: SyncFolders) -> Iterator[Unit]:
+        """Yield the folders below a kustomization that only a sync object leads to."""
+        known = {*self._parsed, *self._kustomizations.selection.included}
+        for folder in sorted({folder for folder, _ in sync.entry_points}):
+            if (
+                folder not in known
+                and is_within(folder, self.discovered.kustomizations)
+                and self.files.has_files(folder)
+            ):
+                units = [unit for unit in self._read_alone(folder) if unit.folder not in known]
+                known.update(unit.folder for unit in units)
+                yield from units
+
+    def _separate(self, unit: Unit, sync: SyncFolders) -> list[Unit]:
+        """Replace a synced kustomization with its folders, if its other applications can then stay behind."""
+        if self.scope or not sync.find_appliers(unit.folder) or not has_other_applications(unit):
+            return [unit]
+        folders = sync.list_included(unit.folder)
+        others = (root for root in self._kustomizations.selection.roots if root != unit.folder)
+        shared = {path for root in others for path in sync.list_inputs(root)}
+        parts = [part for folder in folders if folder not in shared for part in self._read_alone(folder)]
+        parts = [inner for part in parts for inner in self._separate(part, sync)]
+        return parts if can_separate(unit, parts) else [unit]
+
+    def _read_alone(self, folder: str) -> list[Unit]:
+        return replace(self, scope=(folder,)).units
+
     def _read_unit(self, folder: str, declared: list[ParsedFile]) -> Unit:
         parsed_files, load_content, charts = declared, self._load_content, list(_list_release_paths(declared))
         if charts:
@@ -179,6 +216,14 @@ class Survey:
             releases.add_declared(declared)
             parsed_files, load_content = releases.expand(declared), releases.extend_loader(load_content)
         items = [item for parsed_file in parsed_files for item in parsed_file.items]
+        namespace = ""
+        if self.sync_folders is not None and any(item.namespace == NO_NAMESPACE for item in items):
+            namespace = self.sync_folders.find_namespace(folder)
+        if namespace:
+            items = [
+                replace(item, namespace=namespace) if item.namespace == NO_NAMESPACE else item
+                for item in items
+            ]
         workloads = [item for item in items if item.category in WORKLOAD_CATEGORIES]
         failures = [parsed_file.problem for parsed_file in parsed_files if parsed_file.problem]
         failures += [
@@ -210,6 +255,7 @@ class Survey:
             contents,
             str(problems[0]) if problems else "it cannot be built",
             frozenset({item.file for item in workloads} | {problem.file for problem in suspects}),
+            namespace,
         )
 
     def _read_contents(self, items: Iterable[SourceItem], load_content: LoadContent) -> Contents:

@@ -44,8 +44,8 @@ BAD = "vllm/vllm-openai:v0.12.0"
 SET_UP = (
     "1. Build the image",
     "2. Write the installation",
-    "3. Hand over the running workloads",
-    "4. Protect the output branch",
+    "3. Protect the output branch",
+    "4. Hand over the running workloads",
     "5. Install and check",
 )
 EXEC = "kubectl --context production -n gitops-rollout exec deploy/gitops-rollout --"

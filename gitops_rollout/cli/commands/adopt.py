@@ -31,7 +31,8 @@ from gitops_rollout.cluster.apply.adoption import (
 )
 from gitops_rollout.cluster.apply.messages import sanitize_cluster_text
 from gitops_rollout.cluster.sync_tools.hand_over import HandOver, Survey
-from gitops_rollout.cluster.sync_tools.messages import describe_next_step, describe_owner
+from gitops_rollout.cluster.sync_tools.holds import OwnerReviewer
+from gitops_rollout.cluster.sync_tools.messages import describe_carried, describe_next_step, describe_owner
 from gitops_rollout.cluster.sync_tools.owners import OldOwner, OwnerState
 from gitops_rollout.errors import Refused
 from gitops_rollout.kinds.protocol import Kind
@@ -71,6 +72,10 @@ def adopt(
             help="With --take: also take from this pipeline, or from these refused owners (KIND/NAME,...)",
         ),
     ] = "",
+    accept: Annotated[
+        str,
+        typer.Option("--accept", metavar="ID", help="Go on despite these holds (KIND/NAME:FIELD,...)"),
+    ] = "",
 ) -> None:
     """Show what applying the output branch would change in the running workloads.
 
@@ -83,7 +88,7 @@ def adopt(
       gitops-rollout adopt --take
 
     Exit codes: 0 no running object would change, 1 error, 2 bad settings, 3 something would change, or
-    --take was refused.
+    the hand-over is held or was refused.
     """
     if former_owner and not take:
         raise typer.BadParameter("it needs --take", param_hint="--from")
@@ -105,16 +110,18 @@ def adopt(
         output = read_output(runner.output, report.output_commit, runner.pipeline.output.root)
         resolved = replace(runner.pipeline.output, url=resolve_repository_url(runner.pipeline.output.url))
         adopter = Adopter(resolved, restriction_of(runner.pipeline), former_pipeline)
-        hand_over = HandOver(editor, runner.pipeline.output, _published_objects(output), accepted)
+        reviewer = _build_reviewer(runner, report.source_commit, accept, accepted)
+        hand_over = HandOver(editor, runner.pipeline.output, _published_objects(output), accepted, reviewer)
         survey = hand_over.survey()
+        _check_options(hand_over, survey, take=take)
+        is_held = any(owner.holds and owner.obstacle for owner in survey.owners)
+        takes_fields = takes_fields and not is_held
         by_folder = plan_adoption(output, cluster, take=takes_fields, adopter=adopter)
         would_change = any(
             adoption.effect in (AdoptionEffect.CHANGES, AdoptionEffect.REFUSED)
             for adoption in by_folder.values()
         )
-        is_refused = would_change or bool(report.refused)
-        for name in sorted(accepted - {owner.id for owner in survey.owners}):
-            console.show_warning(f"--from {name} has no effect: it holds no object of the output")
+        is_refused = would_change or is_held or bool(report.refused)
         # While the output differs from what runs, a working owner is better than none.
         if take and not (is_refused and any(owner.state is OwnerState.ACTIVE for owner in survey.owners)):
             survey = hand_over.run(survey)
@@ -128,14 +135,13 @@ def adopt(
         for problem in adoption.problems
     )
     if form is OutputFormat.JSON:
-        errors, warnings = problems_json(problems), problems_json(report.warnings)
         owners = [_owner_json(owner, survey, where.cli_options) for owner in survey.owners]
         console.show_json(
             {
                 "workloads": [dict(row) for row in rows],
                 "owners": [*owners],
-                "errors": errors,
-                "warnings": warnings,
+                "errors": problems_json(problems),
+                "warnings": problems_json(report.warnings),
             }
         )
     else:
@@ -145,10 +151,7 @@ def adopt(
         )
         console.show_problems((*report.problems, *refusals, *problems), report.warnings, fold=True)
         _show_owners(survey, where.cli_options)
-        if would_change:
-            console.out.print("Some objects would change or were refused; see above.")
-        else:
-            console.out.print("No running object would change, and nothing would be removed.")
+        console.out.print(_conclude(would_change=would_change, is_held=is_held))
     is_incomplete = take and (
         survey.is_blocked or any(owner.state is OwnerState.ACTIVE for owner in survey.owners)
     )
@@ -159,6 +162,34 @@ def adopt(
     raise typer.Exit(
         ExitCode.REFUSED if is_refused or (is_incomplete and not takes_fields) else ExitCode.FINE
     )
+
+
+def _build_reviewer(
+    runner: PipelineRunner, commit: str, accept: str, forced: frozenset[str]
+) -> OwnerReviewer | None:
+    holds = frozenset(filter(None, accept.split(",")))
+    return OwnerReviewer(runner.pipeline, runner.reader.read(commit), holds, forced) if commit else None
+
+
+def _conclude(*, would_change: bool, is_held: bool) -> str:
+    if would_change:
+        return "Some objects would change or were refused; see above."
+    if is_held:
+        return "The hand-over would change more than the objects' owner; see above."
+    return "No running object would change, and nothing would be removed."
+
+
+def _check_options(hand_over: HandOver, survey: Survey, *, take: bool) -> None:
+    if take and hand_over.reviewer is None and any(owner.syncer for owner in survey.owners):
+        raise Refused("the source cannot be read, so the old owners cannot be checked against it")
+    for name in sorted(hand_over.accepted - {owner.id for owner in survey.owners}):
+        console.show_warning(f"--from {name} has no effect: it holds no object of the output")
+    if (reviewer := hand_over.reviewer) is not None and reviewer.accepted_holds:
+        owners = replace(hand_over, reviewer=replace(reviewer, accepted_holds=())).survey().owners
+        for name in sorted(
+            {*reviewer.accepted_holds} - {hold.id for owner in owners for hold in owner.holds}
+        ):
+            console.show_warning(f"--accept {name} has no effect: there is no such hold")
 
 
 def _open_editor(runner: PipelineRunner) -> "closing[KubernetesEditor]":
@@ -194,6 +225,7 @@ def _owner_json(owner: OldOwner, survey: Survey, cli_options: str) -> Object:
         "objects": [*map(str, owner.objects)],
         "otherObjects": [*map(str, owner.others)],
         "next": _next_step(owner, survey, cli_options),
+        "holds": [{"id": hold.id, "message": str(hold)} for hold in owner.holds],
     }
 
 
@@ -202,7 +234,9 @@ def _show_owners(survey: Survey, cli_options: str) -> None:
         others = (
             f"Its objects outside the output: {first_few(owner.others, _MAX_OTHERS)}." if owner.others else ""
         )
-        details = filter(None, [others, *_next_step(owner, survey, cli_options).split("\n")])
+        details = filter(
+            None, [others, describe_carried(owner), *_next_step(owner, survey, cli_options).split("\n")]
+        )
         for line in (describe_owner(owner), *(f"  {detail}" for detail in details)):
             printable = "".join(letter if letter.isprintable() else "?" for letter in line)
             console.out.print(escape(printable), soft_wrap=True)

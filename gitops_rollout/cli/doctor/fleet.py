@@ -18,6 +18,7 @@ from gitops_rollout.output.listing import read_output
 from gitops_rollout.output.manifests import manifest_folders, read_manifests
 from gitops_rollout.pipeline.runner import PipelineRunner
 from gitops_rollout.report.pass_report import Report
+from gitops_rollout.source.parsed_source import Source
 
 
 @dataclass(frozen=True, slots=True)
@@ -28,6 +29,8 @@ class Fleet:
     objects: tuple[Object, ...]
     folders: tuple[str, ...] = ()
     """The folders below the root that hold those objects, such as `serving/chat/capacity`."""
+    source: Source | None = None
+    """None if the source could not be read."""
 
     def routed_workloads(self) -> Iterator[tuple[WorkloadKey, Policy, Gateway]]:
         """Yield the workloads whose policy configures a gateway route."""
@@ -67,4 +70,5 @@ def read_fleet(runner: PipelineRunner) -> Fleet:
             if {"apiVersion", "kind"} <= manifest.value.keys():
                 objects.append(manifest.value)
                 folders.add(f"{folder}/{manifest.subfolder}".rstrip("/"))
-    return Fleet(report, tuple(objects), tuple(sorted(folders)))
+    source = runner.reader.read(report.source_commit) if report.source_commit else None
+    return Fleet(report, tuple(objects), tuple(sorted(folders)), source)

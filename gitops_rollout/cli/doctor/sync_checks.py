@@ -2,12 +2,14 @@
 
 from collections.abc import Callable, Iterator
 
+from gitops_rollout.api.json_values import at
 from gitops_rollout.api.rbac import Permission
 from gitops_rollout.api.settings.settings import OutputSettings, Pipeline
 from gitops_rollout.api.text.wording import first_few, plural
 from gitops_rollout.cli.doctor.fleet import Fleet
 from gitops_rollout.cluster.apply.messages import sanitize_cluster_text
 from gitops_rollout.cluster.observe.observer import ClusterObserver
+from gitops_rollout.cluster.sync_tools.holds import OwnerReviewer
 from gitops_rollout.cluster.sync_tools.messages import describe_owner
 from gitops_rollout.cluster.sync_tools.owners import OldOwner, OwnerState, find_old_owners
 from gitops_rollout.cluster.sync_tools.sync_requests import find_request_targets, permission_for
@@ -36,7 +38,16 @@ def check_sync_tools(
         # The service may read workloads, but not every kind that it publishes.
         live = observer.live(manifest) if kind_of(manifest) is not None else None
         lives[name_of(manifest, "")] = live if isinstance(live, dict) else {}
-    for owner in filter(_is_in_the_way, find_old_owners(tools, pipeline.output, lives)):
+    yield from _check_waiting(tools, pipeline.output)
+    owners = tuple(find_old_owners(tools, pipeline.output, lives))
+    if fleet.source is not None:
+        owners = OwnerReviewer(pipeline, fleet.source).add_holds(observer.cluster, tools, owners)
+    for hold in dict.fromkeys(hold for owner in owners for hold in owner.holds):
+        yield (
+            f"hand-over: {sanitize_cluster_text(hold.id)}",
+            Finding(Answer.UNKNOWN, str(hold)),
+        )
+    for owner in filter(_is_in_the_way, owners):
         message = f"{sanitize_cluster_text(describe_owner(owner))} Run: gitops-rollout adopt"
         yield f"old owner: {sanitize_cluster_text(str(owner.name))}", Finding(Answer.UNKNOWN, message)
 
@@ -60,6 +71,20 @@ def check_sync_requests(
         yield "rights: request sync", Finding(Answer.UNKNOWN, message)
     elif needed:
         yield "rights: request sync", Finding(Answer.YES, "each commit is synced at once")
+
+
+def _check_waiting(tools: SyncTools, output: OutputSettings) -> Iterator[tuple[str, Finding]]:
+    waiting = [
+        name.name
+        for name, syncer in tools.syncers.items()
+        if at(syncer.live, "spec", "wait") and syncer.reads_output(output.root, output.branch, ())
+    ]
+    if waiting:
+        message = (
+            f"`wait: true` on {sanitize_cluster_text(first_few(waiting))} occupies Flux's workers while pods "
+            "load, which delays aborts and other teams' syncs. Set it to false"
+        )
+        yield "sync: wait", Finding(Answer.UNKNOWN, message)
 
 
 def _is_in_the_way(owner: OldOwner) -> bool:

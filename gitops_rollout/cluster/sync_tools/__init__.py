@@ -2,5 +2,6 @@
 
 Start at `syncers`, which reads their objects. `owners` finds those that hold objects of the output without
 syncing it, `edits` builds the patches that end this, and `messages` describes both. Those three are pure.
-`hand_over` sends the patches, for `adopt --take`. `sync_requests` asks them to sync a new commit at once.
+`holds` adds the reasons not to take from an owner, and `hand_over` sends the patches, for `adopt --take`.
+`sync_requests` asks the tools to sync a new commit at once.
 """

@@ -15,6 +15,7 @@ from gitops_rollout.api.json_values import Object, at, sequence
 from gitops_rollout.api.settings.settings import OutputSettings
 from gitops_rollout.cluster.sync_tools import edits
 from gitops_rollout.cluster.sync_tools.helm_storage import read_release_objects
+from gitops_rollout.cluster.sync_tools.holds import OwnerReviewer
 from gitops_rollout.cluster.sync_tools.owners import MANAGER, OldOwner, OwnerState, find_old_owners
 from gitops_rollout.cluster.sync_tools.syncers import (
     APPLICATION,
@@ -57,7 +58,9 @@ class Survey:
         return any(owner.obstacle for owner in self.owners)
 
     def is_safe_to_remove(self, owner: OldOwner) -> bool:
-        """Return whether deleting an owner would delete nothing."""
+        """Return whether deleting an owner would delete nothing, and break no other sync object."""
+        if owner.holds:
+            return False
         if owner.state is not OwnerState.STOPPED or owner.name.kind != APPLICATION:
             return owner.state in (OwnerState.STOPPED, OwnerState.GONE)
         return not owner.marked and not any(
@@ -73,6 +76,7 @@ class HandOver:
     """The objects of the output, with their API versions."""
     accepted: frozenset[str] = frozenset()
     """The owners that `--from` names."""
+    reviewer: OwnerReviewer | None = None
 
     def survey(self) -> Survey:
         """Read the objects and their owners, and change nothing."""
@@ -83,6 +87,8 @@ class HandOver:
                 objects = read_release_objects(self.cluster, owner.syncer.live, lives.keys())
                 tools.syncers[owner.name] = replace(owner.syncer, objects=objects)
         owners = tuple(find_old_owners(tools, self.output, lives, self.accepted))
+        if self.reviewer is not None:
+            owners = self.reviewer.add_holds(self.cluster, tools, owners)
         others = {
             owner.name: tuple(self._read_others(owner.syncer.live))
             for owner in owners

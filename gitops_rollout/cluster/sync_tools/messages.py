@@ -18,6 +18,7 @@ from gitops_rollout.cluster.sync_tools.syncers import (
     HELM_RELEASE,
     KUSTOMIZATION,
 )
+from gitops_rollout.passthrough.sync_review import list_carried
 
 _TAKE = "gitops-rollout adopt --take"
 _STATES = {
@@ -34,8 +35,8 @@ _OBSTACLES = {
     ),
     Obstacle.CONTENTS_UNKNOWN: "Its list of objects cannot be read. To stop it anyway, run: {take_from}",
     Obstacle.SHARED: (
-        "Stopping it would also stop the syncing of {unrelated}. Add their folders to `source.paths`. "
-        "{keep_it}To stop it anyway, run: {take_from}"
+        "Stopping it would also stop the syncing of {unrelated}. {keep_it}To deploy those through "
+        "gitops-rollout too, add their folders to `source.paths`. To stop it anyway, run: {take_from}"
     ),
     Obstacle.SUSPEND_DECLARED: "{parent} would resume it. Commit `suspend: true`, then run: {take}",
     Obstacle.WINDOWS_DECLARED: (
@@ -57,7 +58,20 @@ def describe_owner(owner: OldOwner) -> str:
     return f"{owner.name} {_STATES[owner.state].format(objects=first_few(owner.objects))}."
 
 
+def describe_carried(owner: OldOwner) -> str:
+    """Name the fields that the output's sync objects must take from an owner; empty if there are none."""
+    fields = ", ".join(field.path for field in list_carried(owner.syncer.live)) if owner.syncer else ""
+    return f"The output's sync objects need its {fields}, which `init --deploy` copies." if fields else ""
+
+
 def describe_next_step(owner: OldOwner, *, is_safe_to_remove: bool) -> str:
+    # Holds come first: the steps that keep a shared owner already end the effect of its fields.
+    if owner.holds:
+        ids = ",".join(dict.fromkeys(hold.id for hold in owner.holds))
+        lines = ["Do not remove it. First resolve the following:", *(f"- {hold}" for hold in owner.holds)]
+        if owner.obstacle is not None:
+            lines.append(f"To go on without that, add to `adopt --take`: --accept {ids}")
+        return "\n".join(lines)
     if owner.obstacle is not None:
         return "Do not remove it. " + _OBSTACLES[owner.obstacle].format(
             take=_TAKE,
@@ -80,9 +94,9 @@ def _describe_keeping(owner: OldOwner) -> str:
     if owner.name.kind == HELM_RELEASE:
         return ""
     if at(spec, "prune") or at(spec, "syncPolicy", "automated", "prune"):
-        return "Or keep it: set its `prune` to false, and run this command again for the next step. "
+        return "To keep it, set its `prune` to false, and run this command again for the next step. "
     return (
-        "Or keep it: its pruning is off, so take the objects of the output out of the folder that it syncs. "
+        "Keep it: its pruning is off, so take the objects of the output out of the folder that it syncs. "
         f"Turn pruning on again only after `{_TAKE}` has succeeded. "
     )
 

@@ -24,6 +24,7 @@ from gitops_rollout.cluster.sync_tools.syncers import (
     tool_object,
 )
 from gitops_rollout.output.object_names import ObjectName
+from gitops_rollout.passthrough.sync_review import SyncHold
 
 MANAGER = "gitops-rollout-adopt"
 """The field manager of a hand-over. Flux would undo the changes of one whose name starts with `kubectl`."""
@@ -55,6 +56,7 @@ class Obstacle(Enum):
     NO_PROJECT = auto()
     NAMESAKE = auto()
     LABEL_TRACKING = auto()
+    HELD = auto()
 
 
 @dataclass(frozen=True, slots=True)
@@ -72,6 +74,8 @@ class OldOwner:
     project: Object | None = None
     """An Application's AppProject."""
     obstacle: Obstacle | None = None
+    holds: tuple[SyncHold, ...] = ()
+    """The settings and references that a hand-over would break. After it, those that are still broken."""
 
     @property
     def id(self) -> str:

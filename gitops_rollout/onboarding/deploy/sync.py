@@ -3,18 +3,22 @@
 If the tool already reads the output's repository, its URL, credentials and namespace are used again.
 """
 
+import json
 import re
 from collections.abc import Sequence
 from dataclasses import dataclass
 from enum import StrEnum
 
-from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
+from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text, with_at
 from gitops_rollout.api.settings.locations import same_repository
 from gitops_rollout.api.settings.settings import OutputSettings, Pipeline
 from gitops_rollout.errors import BadSettings
 from gitops_rollout.kinds.registry import KINDS
 from gitops_rollout.onboarding.deploy import shipped
+from gitops_rollout.onboarding.deploy.carried import carry_to_argocd, carry_to_flux, find_predecessors
 from gitops_rollout.onboarding.proposal.cluster_facts import ClusterFacts, name_of, namespace_of
+from gitops_rollout.source.lint.manifests.sync_fields import FIELDS, Treatment
+from gitops_rollout.source.lint.manifests.sync_objects import find_repository
 
 
 class SyncTool(StrEnum):
@@ -33,7 +37,9 @@ _READ_SECRET = "rollouts-read"  # noqa: S105  # the name of a Secret
 _SOURCE_KINDS = {SyncTool.FLUX: "GitRepository", SyncTool.ARGOCD: "Application"}
 _DEFAULT_NAMESPACES = {SyncTool.FLUX: "flux-system", SyncTool.ARGOCD: "argocd"}
 _SCHEMES = ("http://", "https://", "ssh://", "git@")
-_FLUX_ACCESS = ("url", "secretRef", "provider", "proxySecretRef", "serviceAccountName")
+_FLUX_ACCESS = tuple(
+    name for name, rule in FIELDS["GitRepository"].items() if rule.treatment is Treatment.CARRIED
+)
 """The fields by which a GitRepository reaches its repository."""
 
 
@@ -63,20 +69,32 @@ def build_sync_setup(
     tool: SyncTool, pipeline: Pipeline, cluster: ClusterFacts, *, is_alone: bool
 ) -> SyncSetup:
     """Return the objects for a pipeline. Unless it `is_alone`, their names include its own."""
-    model = next(iter(_find_readers(tool, cluster, pipeline.output.url)), {})
-    neighbours = [model] if model else cluster.of_kind(_SOURCE_KINDS[tool])
+    owners = find_predecessors("Kustomization" if tool is SyncTool.FLUX else "Application", pipeline, cluster)
+    readers = _find_readers(tool, cluster, pipeline.output.url)
+    own_readers = [find_repository(owner, readers) or owner for owner in owners]
+    model = next((reader for reader in (*own_readers, *readers) if reader in readers), {})
+    neighbours = [model] if model else owners[:1] or cluster.of_kind(_SOURCE_KINDS[tool])
     namespaces = {namespace_of(value) for value in neighbours}
     namespace = min(namespaces) if len(namespaces) == 1 else _DEFAULT_NAMESPACES[tool]
     prefix = "" if is_alone else f"{pipeline.name}."
     if tool is SyncTool.FLUX:
-        objects = _flux_objects(pipeline.output, model, namespace, prefix)
+        # A service account and a decryption key are looked up in the Kustomization's own namespace.
+        bound = (
+            owner
+            for owner in owners
+            if at(owner, "spec", "serviceAccountName") or at(owner, "spec", "decryption")
+        )
+        home = next(map(namespace_of, bound), namespace)
+        objects = carry_to_flux(owners, *_flux_objects(pipeline.output, model, namespace, prefix, home))
     else:
-        objects = _argocd_objects(pipeline.output, model, prefix)
+        objects = [
+            carry_to_argocd(owners, value) for value in _argocd_objects(pipeline.output, model, prefix)
+        ]
     for value in objects:
         value["metadata"] = {
             **mapping(value["metadata"]),
             "name": prefix + name_of(value),
-            "namespace": namespace,
+            "namespace": namespace_of(value) or namespace,
         }
     title = f"{model['kind']} {namespace}/{name_of(model)}" if model else ""
     return SyncSetup(tool, namespace, pipeline.output, objects, title, prefix + _READ_SECRET)
@@ -116,7 +134,10 @@ def _spelling_of(url: str, reader: Object) -> str:
     return next((own for own in urls if own.startswith(_SCHEMES) and same_repository(own, url)), "")
 
 
-def _flux_objects(output: OutputSettings, model: Object, namespace: str, prefix: str) -> list[Object]:
+def _flux_objects(
+    output: OutputSettings, model: Object, namespace: str, prefix: str, home: str
+) -> list[Object]:
+    """Return the GitRepository for `namespace`, and the Kustomization for `home`."""
     (source,) = shipped.read_objects("deploy/flux/source/source.yaml")
     (parent,) = shipped.read_objects("deploy/flux/workloads.yaml")
     access: Object = {"url": output.url, "secretRef": {"name": prefix + _READ_SECRET}}
@@ -125,17 +146,20 @@ def _flux_objects(output: OutputSettings, model: Object, namespace: str, prefix:
     kept = {name: value for name, value in mapping(source["spec"]).items() if name not in _FLUX_ACCESS}
     source["spec"] = {**access, **kept, "ref": {"branch": output.branch}}
     source_ref: Object = {"kind": "GitRepository", "name": prefix + name_of(source)}
+    if home != namespace:
+        source_ref["namespace"] = namespace
     spec: Object = {
         **mapping(parent["spec"]),
         "sourceRef": source_ref,
         "path": "./" + "/".join(filter(None, (output.root, "_flux"))),
-        "targetNamespace": namespace,
+        "targetNamespace": home,
     }
     if prefix:
-        patch = f"- {{op: replace, path: /spec/sourceRef/name, value: {source_ref['name']}}}\n"
         spec["namePrefix"] = prefix
+    if prefix or home != namespace:
+        patch = f"- {{op: replace, path: /spec/sourceRef, value: {json.dumps(source_ref)}}}\n"
         spec["patches"] = [*sequence(spec["patches"]), {"target": {"kind": "Kustomization"}, "patch": patch}]
-    return [source, {**parent, "spec": spec}]
+    return [source, with_at({**parent, "spec": spec}, ("metadata", "namespace"), home)]
 
 
 def _argocd_objects(output: OutputSettings, model: Object, prefix: str) -> list[Object]:

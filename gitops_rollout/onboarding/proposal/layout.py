@@ -15,6 +15,7 @@ from gitops_rollout.api.settings.locations import folders_overlap
 from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.onboarding.proposal.relations import Contents, Relations, find_relations
+from gitops_rollout.passthrough.sync_review import APPLICATION_KINDS
 from gitops_rollout.source.file_discovery import is_within
 
 DEFAULT_PIPELINE = "default"
@@ -48,6 +49,8 @@ class Unit:
     """The first problem of its workloads."""
     files: frozenset[str] = frozenset()
     """The files that its workloads come from."""
+    namespace: str = ""
+    """The namespace that Flux or Argo CD gives its manifests; empty if they all name their own."""
 
     @property
     def may_hold_workloads(self) -> bool:
@@ -64,6 +67,8 @@ class Environment:
     after: tuple[str, ...] = ()
     evidence: Mapping[str, str] = field(default_factory=dict)
     """The reason for each folder that it reads."""
+    namespace: str = ""
+    """Its default namespace, if sync objects show it."""
 
 
 @dataclass(slots=True)
@@ -109,7 +114,9 @@ def single_environment(units: Sequence[Unit], paths: Sequence[str]) -> Environme
     """Return one pipeline for all units."""
     workloads = frozenset(key for unit in units for key in unit.workloads)
     evidence = {unit.folder: _describe_workloads(unit) for unit in units if unit.may_hold_workloads}
-    return Environment(DEFAULT_PIPELINE, tuple(paths), workloads, evidence=evidence)
+    return Environment(
+        DEFAULT_PIPELINE, tuple(paths), workloads, evidence=evidence, namespace=_namespace_of(units)
+    )
 
 
 def group_environments(units: Sequence[Unit], scope: Sequence[str]) -> list[Environment]:
@@ -120,7 +127,7 @@ def group_environments(units: Sequence[Unit], scope: Sequence[str]) -> list[Envi
 def plan_layout(units: Sequence[Unit], scope: Sequence[str]) -> Layout:
     """Choose the units with workloads, divide them among pipelines, and add the units that they need."""
     layout = Layout()
-    groups = _group_workload_units(_choose_workload_units(units, scope, layout))
+    groups = dict(_split_by_namespace(_group_workload_units(_choose_workload_units(units, scope, layout))))
     if len(groups) <= 1 and scope and not layout.skipped:
         return Layout([single_environment(units, scope)])
     environments = [_build_environment(name, group, units, scope, layout) for name, group in groups.items()]
@@ -189,6 +196,7 @@ def _build_environment(
     nested = _index_by_ancestor(units)
     own = [unit for member in members for unit in nested[member.folder]]
     taken = {unit.folder for unit in own}
+    namespace = _namespace_of(own)
     candidates = [
         unit
         for unit in units
@@ -216,11 +224,12 @@ def _build_environment(
                 )
             else:
                 evidence[unit.folder] = reason
+                namespace = namespace or unit.namespace
                 taken.update(other.folder for other in added)
     others = [unit.folder for unit in units if unit.folder not in taken]
     paths = _outermost(_widen(folder, others, scope) if scope else folder for folder in evidence)
     workloads = frozenset(key for unit in members for key in unit.workloads)
-    return Environment(name, paths, workloads, evidence=evidence)
+    return Environment(name, paths, workloads, evidence=evidence, namespace=namespace)
 
 
 def _describe_foreign(unit: Unit, relations: Relations) -> str:
@@ -267,6 +276,52 @@ def _group_workload_units(units: Sequence[Unit]) -> dict[str, list[Unit]]:
                 unit
             )
     return groups
+
+
+def _split_by_namespace(groups: Mapping[str, list[Unit]]) -> Iterator[tuple[str, list[Unit]]]:
+    """Divide the groups whose units need different default namespaces, because a pipeline has only one."""
+    for name, members in groups.items():
+        if len({unit.namespace for unit in members} - {""}) <= 1:
+            yield name, members
+            continue
+        for namespace in sorted({unit.namespace or "default" for unit in members}):
+            is_unique = len(groups) == 1 and name == DEFAULT_PIPELINE
+            units = [unit for unit in members if (unit.namespace or "default") == namespace]
+            yield dns_label(namespace if is_unique else f"{name}-{namespace}"), units
+
+
+def _namespace_of(units: Iterable[Unit]) -> str:
+    namespaces = {unit.namespace for unit in units} - {""}
+    return min(namespaces) if len(namespaces) == 1 else ""
+
+
+def has_other_applications(unit: Unit) -> bool:
+    """Return whether a unit runs something beside its workloads that they do not use."""
+    foreign = _relate([unit], ()).foreign[unit.folder] if unit.contents.specs else ()
+    return any(key.kind in APPLICATION_KINDS for key in foreign)
+
+
+def can_separate(whole: Unit, parts: Sequence[Unit]) -> bool:
+    """Return whether the folders of a kustomization yield its workloads without its other applications.
+
+    The kustomization must not change those folders, nor add an object that the workloads' rollouts need.
+    """
+    specs = {spec.key: (spec.text, spec.controls) for spec in whole.contents.specs}
+    foreign = _relate(parts, ()).foreign
+    own = [part.contents for part in parts if not foreign[part.folder]]
+    objects = {key: value for contents in own for key, value in contents.objects.items()}
+    rest = Contents(
+        objects={key: value for key, value in whole.contents.objects.items() if key not in objects}
+    )
+    relations = find_relations(whole.contents.specs, {"own": Contents(objects=objects), "rest": rest})
+    return (
+        len(specs) == len(whole.workloads)
+        and specs == {spec.key: (spec.text, spec.controls) for contents in own for spec in contents.specs}
+        and all(whole.contents.objects.get(key) == value for key, value in objects.items())
+        and [item.value for item in whole.contents.policies]
+        == [item.value for contents in own for item in contents.policies]
+        and "rest" not in relations.evidence
+    )
 
 
 def share_workloads(units: Iterable[Unit]) -> bool:

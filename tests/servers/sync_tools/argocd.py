@@ -177,7 +177,7 @@ class StandIn:
             raise SyncError(f"{source['path']}: app path does not exist")
         targets = []
         for value in self._repositories.build(
-            folder, {}, recurse=bool(source.get("directory", {}).get("recurse"))
+            folder, source.get("kustomize", {}), recurse=bool(source.get("directory", {}).get("recurse"))
         ):
             if self._objects.is_namespaced(value):
                 value["metadata"].setdefault("namespace", default)

@@ -102,6 +102,7 @@ class StandIn:
             raise SyncError(f'GitRepository.source.toolkit.fluxcd.io "{spec["sourceRef"]["name"]}" not found')
         if not revision:
             raise SyncError("Source artifact not found, retrying in 30s")
+        self._check_dependencies(kustomization, revision)
         folder = self._repositories.checkout(revision.rpartition(":")[2]) / spec.get("path", "").lstrip("/")
         if not folder.is_dir():
             raise SyncError(f"kustomization path not found: stat {folder}: no such file or directory")
@@ -122,6 +123,17 @@ class StandIn:
                 kustomization, (entry for entry in _inventory(kustomization) if entry["id"] not in kept)
             )
         return {"inventory": {"entries": entries}, "lastAppliedRevision": revision}
+
+    def _check_dependencies(self, kustomization: Any, revision: str) -> None:
+        spec = kustomization["spec"]
+        for entry in spec.get("dependsOn", ()):
+            namespace = entry.get("namespace", kustomization["metadata"]["namespace"])
+            other = self._objects.get(reference(*KUSTOMIZATION, namespace, entry["name"]))
+            if other is None:
+                raise SyncError(f"dependency '{namespace}/{entry['name']}' not found")
+            applied = other.get("status", {}).get("lastAppliedRevision")
+            if not applied or (other["spec"]["sourceRef"] == spec["sourceRef"] and applied != revision):
+                raise SyncError(f"dependency '{namespace}/{entry['name']}' is not ready")
 
     def _apply(self, values: list[Any]) -> None:
         """Apply all objects or, if the dry run of one fails, none."""

@@ -10,6 +10,7 @@ from collections.abc import Iterable, Iterator
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.semantics.paths import iter_scalars
+from gitops_rollout.source.lint.manifests.sync_fields import Scope, Treatment, classify_fields
 
 _OUTPUT_FOLDER = re.compile(
     r"(^|/)(_capacity|_traffic|_cluster|_others|(?!\./)[^/]+/[^/]+/[^/]+/(capacity|traffic))/?$"
@@ -44,27 +45,57 @@ def check_sync_object(group: str, manifest: Object) -> Iterator[Problem]:
     spec = mapping(manifest.get("spec"))
     match group, manifest["kind"]:
         case "kustomize.toolkit.fluxcd.io", "Kustomization":
-            syncs_output, fields = _flux_kustomization_fields(spec)
+            is_output, fields = _flux_kustomization_fields(spec)
         case "helm.toolkit.fluxcd.io", "HelmRelease":
-            syncs_output, fields = False, _helm_release_fields(spec)
+            is_output, fields = False, _helm_release_fields(spec)
         case "argoproj.io", "Application":
-            syncs_output, fields = _application_fields(manifest, None)
+            is_output, fields = _application_fields(manifest, None)
         case "argoproj.io", "ApplicationSet":
-            syncs_output, fields = _application_fields(mapping(spec.get("template")), spec.get("generators"))
+            is_output, fields = _application_fields(mapping(spec.get("template")), spec.get("generators"))
         case "argocd-image-updater.argoproj.io", "ImageUpdater":
             # Only these targets are files that the pipeline reads, too.
             target = text(at(spec, "writeBackConfig", "gitConfig", "writeBackTarget"))
             writes_source = target.startswith(("kustomization", "helmvalues"))
-            syncs_output, fields = False, [] if writes_source else ["the image overrides"]
+            is_output, fields = False, [] if writes_source else ["the image overrides"]
         case _:
             return
     if fields:
         code, message = (
-            ("SYNC_OPTION_UNSAFE", _EDITS_OUTPUT) if syncs_output else ("OVERRIDE_IGNORED", _NOT_APPLIED)
+            ("SYNC_OPTION_UNSAFE", _EDITS_OUTPUT) if is_output else ("OVERRIDE_IGNORED", _NOT_APPLIED)
         )
         yield Problem(
             path="spec", code=code, message=message.format(kind=manifest["kind"], fields=", ".join(fields))
         )
+
+
+def is_sync_tool_object(value: Object) -> bool:
+    """Return whether this is a named object of Flux or Argo CD."""
+    group = text(value.get("apiVersion")).partition("/")[0]
+    is_named = bool(text(value.get("kind")) and text(at(value, "metadata", "name")))
+    return is_named and (group == "argoproj.io" or group.endswith(".toolkit.fluxcd.io"))
+
+
+def syncs_output(syncer: Object) -> bool:
+    """Return whether the path of a Kustomization or an Application is one that only an output has."""
+    path = text(at(syncer, "spec", "path") or at(syncer, "spec", "source", "path")).rstrip("/")
+    return path.endswith("/_flux") or _OUTPUT_FOLDER.search(path) is not None
+
+
+def find_repository(syncer: Object, objects: Iterable[Object]) -> Object:
+    """Return the GitRepository that a Kustomization reads; empty if `objects` lack it."""
+    reference = mapping(at(syncer, "spec", "sourceRef"))
+    wanted = (reference.get("namespace") or at(syncer, "metadata", "namespace"), reference.get("name"))
+    for value in objects:
+        name = (at(value, "metadata", "namespace"), at(value, "metadata", "name"))
+        if value["kind"] == reference.get("kind") == "GitRepository" and name == wanted:
+            return value
+    return {}
+
+
+def _list_holding(manifest: Object) -> list[str]:
+    return [
+        field.path for field in classify_fields(manifest, Scope()) if field.rule.treatment is Treatment.HOLDS
+    ]
 
 
 def _flux_kustomization_fields(spec: Object) -> tuple[bool, list[str]]:
@@ -75,7 +106,7 @@ def _flux_kustomization_fields(spec: Object) -> tuple[bool, list[str]]:
     if _OUTPUT_FOLDER.search(path):
         waits = ("dependsOn",) if path.endswith("traffic") else ()  # traffic must be able to leave at once
         return True, _written(spec, (*_FLUX_EDITS, "force", *waits))
-    return False, _written(spec, (*_FLUX_EDITS, "decryption"))
+    return False, [*_list_holding({"kind": "Kustomization", "spec": spec}), *_written(spec, ("decryption",))]
 
 
 def _helm_release_fields(spec: Object) -> list[str]:
@@ -100,7 +131,9 @@ def _application_fields(application: Object, generators: Json) -> tuple[bool, li
         edits.append("Image Updater's images")
     paths = (*(at(source, "path") for source in sources), *(value for _, value in iter_scalars(generators)))
     if not any(_OUTPUT_FOLDER.search(text(path)) for path in paths):
-        return False, [*edits, *_written(spec, ("destination.namespace",))]
+        return False, _list_holding(
+            {**application, "kind": "Application", "spec": {**spec, "sources": sources}}
+        )
     options = sequence(at(spec, "syncPolicy", "syncOptions"))
     unsafe = [option for option in ("Replace=true", "Force=true") if option in options]
     retry = at(spec, "syncPolicy", "retry")

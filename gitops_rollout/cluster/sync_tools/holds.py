@@ -1,0 +1,125 @@
+"""Review the old owners of a cluster, and attach the holds to them."""
+
+from collections.abc import Collection, Iterator, Sequence
+from dataclasses import dataclass, replace
+
+from gitops_rollout.api.json_values import Object
+from gitops_rollout.api.settings.settings import Pipeline
+from gitops_rollout.cluster.sync_tools.owners import Obstacle, OldOwner, OwnerState, unrelated_objects
+from gitops_rollout.cluster.sync_tools.syncers import APPLICATION_SET, HELM_RELEASE, KUSTOMIZATION, SyncTools
+from gitops_rollout.errors import ClusterUnavailable, NotServed
+from gitops_rollout.kinds.registry import KINDS
+from gitops_rollout.output.object_names import ObjectName
+from gitops_rollout.passthrough.reference_index import key_of
+from gitops_rollout.passthrough.sync_review import SyncHold, SyncReview, Transfer
+from gitops_rollout.ports import Cluster
+from gitops_rollout.source.file_discovery import is_within
+from gitops_rollout.source.lint.manifests.sync_objects import syncs_output
+from gitops_rollout.source.parsed_source import ObjectKey, Source
+from gitops_rollout.source.sync_folders import list_synced_folders
+
+_EVENT_VERSIONS = {
+    "Alert": "notification.toolkit.fluxcd.io/v1beta3",
+    "Receiver": "notification.toolkit.fluxcd.io/v1",
+}
+_RENAMED = (
+    "it applies the pipeline's workloads under other names or namespaces, so the output would start a second "
+    "copy. Set those in the files' kustomization.yaml, or set `defaultNamespace`"
+)
+
+
+@dataclass(frozen=True, slots=True)
+class OwnerReviewer:
+    pipeline: Pipeline
+    source: Source
+    accepted_holds: Collection[str] = ()
+    """The ids that `--accept` names."""
+    forced_owners: Collection[str] = ()
+    """The owners that `--from` stops although they have other objects."""
+
+    def add_holds(
+        self, cluster: Cluster, tools: SyncTools, owners: Sequence[OldOwner]
+    ) -> tuple[OldOwner, ...]:
+        transfers = {
+            owner.name: Transfer(
+                owner.syncer.live,
+                frozenset(
+                    ObjectKey(name.namespace, name.group, name.kind, name.name) for name in owner.objects
+                ),
+                self._keeps_running(owner),
+            )
+            for owner in owners
+            if owner.syncer is not None
+        }
+        has_flux = any(name.kind in (KUSTOMIZATION, HELM_RELEASE) for name in transfers)
+        listeners, unreadable = _read_listeners(cluster) if has_flux else ([], [])
+        output = self.pipeline.output
+        successors = [
+            syncer.live
+            for name, syncer in tools.syncers.items()
+            if name.kind != APPLICATION_SET and syncer.reads_output(output.root, output.branch, ())
+        ]
+        objects = [*tools.objects.values(), *listeners]
+        review = SyncReview(self.pipeline, self.source, objects, [*transfers.values()], successors)
+        reviewed = tuple(
+            self._review(owner, transfers[owner.name], review, unreadable)
+            if owner.name in transfers
+            else owner
+            for owner in owners
+        )
+        return (*reviewed, *self._find_renaming(tools, {owner.name for owner in owners}))
+
+    def _find_renaming(self, tools: SyncTools, known: Collection[ObjectName]) -> Iterator[OldOwner]:
+        """Yield the syncers of the source that own nothing of the output, because they rename its objects."""
+        source = self.pipeline.source
+        objects = list(tools.objects.values())
+        ours = {(key.kind, key.namespace, key.name) for key in (*self.source.specs, *self.source.refused)}
+        for name, syncer in tools.syncers.items():
+            workloads = tuple(
+                found
+                for found in syncer.objects or ()
+                if (found.group, found.kind) in KINDS
+                and (found.kind, found.namespace, found.name) not in ours
+            )
+            hold = SyncHold(key_of(syncer.live), "path", _RENAMED)
+            if not workloads or name in known or hold.id in self.accepted_holds or syncs_output(syncer.live):
+                continue
+            folders = list_synced_folders(syncer.live, objects, source.url)
+            if syncer.is_local and any(
+                is_within(f"{path}/", dict.fromkeys(source.paths)) for path in folders
+            ):
+                yield OldOwner(name, OwnerState.ACTIVE, workloads, obstacle=Obstacle.HELD, holds=(hold,))
+
+    def _keeps_running(self, owner: OldOwner) -> bool:
+        if owner.state is OwnerState.ACTIVE:
+            return bool(unrelated_objects(owner)) and owner.id not in self.forced_owners
+        return owner.state is OwnerState.MOVED_ON
+
+    def _review(
+        self, owner: OldOwner, transfer: Transfer, review: SyncReview, unreadable: Sequence[str]
+    ) -> OldOwner:
+        # A HelmRelease keeps its marks until it is removed.
+        is_finished = owner.state is OwnerState.STOPPED and (
+            not owner.marked or owner.name.kind == HELM_RELEASE
+        )
+        found = list(review.find_dependants(transfer.owner)) if is_finished else review.find_holds(transfer)
+        for kind in () if is_finished or transfer.is_shared else unreadable:
+            remedy = f"the {kind}s that may name it cannot be listed. Check them, and accept this"
+            found.append(SyncHold(key_of(transfer.owner), kind, remedy))
+        holds = tuple(hold for hold in found if hold.id not in self.accepted_holds)
+        obstacle = Obstacle.HELD if holds and not is_finished else None
+        return replace(owner, holds=holds, obstacle=owner.obstacle or obstacle)
+
+
+def _read_listeners(cluster: Cluster) -> tuple[list[Object], list[str]]:
+    """Return Flux's Alerts and Receivers, and the kinds that could not be listed."""
+    objects: list[Object] = []
+    unreadable = []
+    for kind, version in _EVENT_VERSIONS.items():
+        try:
+            objects += cluster.listed(version, kind, "", {})
+        except NotServed:
+            continue
+        except ClusterUnavailable:
+            unreadable.append(kind)
+    return objects, unreadable

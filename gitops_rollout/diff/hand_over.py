@@ -1,0 +1,55 @@
+"""Review a hand-over from the sync objects that a repository declares, for `init` and `validate`."""
+
+from gitops_rollout.api.problems import Problem
+from gitops_rollout.api.settings.settings import Pipeline
+from gitops_rollout.diff.locations import Location
+from gitops_rollout.diff.read_side import SideReader
+from gitops_rollout.diff.workloads import Side
+from gitops_rollout.errors import BadSettings
+from gitops_rollout.passthrough.sync_review import SyncReview, Transfer, key_of_workload
+from gitops_rollout.source.file_discovery import is_within
+from gitops_rollout.source.parsed_source import Source
+from gitops_rollout.source.sync_folders import SyncFolders
+
+
+def review_repository(folders: SyncFolders, pipeline: Pipeline, source: Source) -> SyncReview:
+    """Return the review of the objects that apply the pipeline's folders today."""
+    paths = dict.fromkeys(pipeline.source.paths)
+    appliers = [syncer for path in paths for syncer in folders.find_appliers(path)]
+    owners = [
+        (start, syncer)
+        for start, syncer in folders.entry_points
+        if syncer in appliers or is_within(start, paths)
+    ]
+    if not owners:
+        return SyncReview(pipeline, source, (), ())
+    files = {key_of_workload(spec): spec.file for spec in source.specs.values()}
+    if source.publishes_passthrough:
+        files |= {key: source.passthrough.file(key) for key in source.passthrough}
+    transfers = []
+    for start, owner in owners:
+        inputs = dict.fromkeys(folders.list_inputs(start))
+        objects = frozenset(key for key, file in files.items() if file in inputs or is_within(file, inputs))
+        is_taken_whole = is_within(f"{start}/", paths) or all(
+            is_within(f"{entry}/", paths) for entry in folders.list_entries(start) or [start]
+        )
+        if objects:
+            transfers.append(Transfer(owner, objects, is_shared=not is_taken_whole))
+    return SyncReview(pipeline, source, folders.objects, transfers)
+
+
+def warn_of_holds(reader: SideReader, location: Location, side: Side) -> list[Problem]:
+    """Return the reasons why `adopt --take` would refuse, if a side is the whole source of a pipeline."""
+    pipeline = reader.pipeline
+    if not reader.has_settings or location.is_single_file or {*location.paths} != {*pipeline.source.paths}:
+        return []
+    try:
+        folders = SyncFolders(location.tree, location.commit, pipeline.source.url)
+        review = review_repository(folders, pipeline, side.source)
+    except BadSettings as error:  # an unreadable file outside the source
+        return [Problem(code="OVERRIDE_IGNORED", message=f"the sync objects were not checked: {error}")]
+    return [
+        Problem(code="OVERRIDE_IGNORED", message=f"before `adopt --take`: {hold}".removesuffix("."))
+        for transfer in review.transfers
+        for hold in review.find_holds(transfer)
+    ]

@@ -1,0 +1,133 @@
+"""Give the objects that sync the output the settings of those that apply the source today."""
+
+from collections.abc import Sequence
+
+from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text, with_at
+from gitops_rollout.api.settings.locations import folders_overlap
+from gitops_rollout.api.settings.settings import Pipeline
+from gitops_rollout.cluster.sync_tools.syncers import SyncTools, tool_object
+from gitops_rollout.documents.emit import emit
+from gitops_rollout.kinds.registry import KINDS
+from gitops_rollout.onboarding.proposal.cluster_facts import ClusterFacts, name_of, namespace_of
+from gitops_rollout.onboarding.proposal.layout import contains
+from gitops_rollout.output.render.flux import PART_LABEL
+from gitops_rollout.passthrough.sync_review import list_carried
+from gitops_rollout.source.lint.manifests.sync_objects import syncs_output
+from gitops_rollout.source.sync_folders import list_synced_folders
+
+_PARTS_BY_FIELD = {"decryption": "=others", "dependsOn": " in (others, cluster)"}
+"""The fields that only some folders get. An abort must not wait for a dependency."""
+_OWNERSHIP_LABELS = (
+    "kustomize.toolkit.fluxcd.io/",
+    "helm.toolkit.fluxcd.io/",
+    "argocd.argoproj.io/",
+    "app.kubernetes.io/instance",
+    "app.kubernetes.io/managed-by",
+    PART_LABEL,
+)
+_SUBSCRIPTIONS = ("notifications.argoproj.io/subscri", "event.toolkit.fluxcd.io/")
+
+
+def find_predecessors(kind: str, pipeline: Pipeline, cluster: ClusterFacts) -> list[Object]:
+    """Return the objects that apply the pipeline's source or, once those are removed, its output."""
+    tools = SyncTools(
+        {tool_object(kind, namespace_of(value), name_of(value)): value for value in cluster.of_kind(kind)}
+    )
+    paths = pipeline.source.paths
+    inside = []
+    above = []
+    successors = []
+    elsewhere = []
+    for syncer in tools.syncers.values():
+        folders = list(list_synced_folders(syncer.live, cluster.objects, pipeline.source.url))
+        has_workload = any((name.group, name.kind) in KINDS for name in syncer.objects or ())
+        if syncs_output(syncer.live):
+            if syncer.paths_below(pipeline.output.root, pipeline.output.branch):
+                successors.append(syncer.live)
+        elif any(contains(path, folder) for path in paths for folder in folders):
+            inside.append(syncer.live)
+        elif has_workload and any(folders_overlap(path, folder) for path in paths for folder in folders):
+            above.append(syncer.live)
+        elif has_workload and folders:  # its kustomization may include the pipeline's folders
+            elsewhere.append(syncer.live)
+    return [*inside, *above] or successors or elsewhere
+
+
+def carry_to_flux(owners: Sequence[Object], repository: Object, parent: Object) -> list[Object]:
+    """Return the output's GitRepository, and its Kustomization with patches for those that it creates."""
+    fields = _collect_fields(owners)
+    fields["dependsOn"] = _collect_dependencies(owners)
+    metadata = _collect_metadata(owners)
+    patches = [
+        _build_patch(_PARTS_BY_FIELD.get(name, ""), {"spec": {name: value}})
+        for name, value in sorted(fields.items())
+        if value
+    ]
+    if metadata:
+        patches.append(_build_patch("", {"metadata": {"name": "every", **metadata}}))
+    spec = dict(mapping(parent["spec"]))
+    spec |= {name: value for name, value in fields.items() if name not in _PARTS_BY_FIELD}
+    spec["patches"] = [*sequence(spec["patches"]), *patches]
+    # A sharded controller sees only the sources that have its label.
+    return [_with_metadata(repository, metadata), _with_metadata({**parent, "spec": spec}, metadata)]
+
+
+def carry_to_argocd(owners: Sequence[Object], application_set: Object) -> Object:
+    """Return an ApplicationSet of the output with the carried fields in its template."""
+    template = _with_metadata(mapping(at(application_set, "spec", "template")), _collect_metadata(owners))
+    for name, value in _collect_fields(owners).items():
+        *parents, last = ("spec", *name.split("."))
+        if parents[-1] == "syncOptions":
+            template = with_at(template, parents, [*sequence(at(template, *parents)), f"{last}={value}"])
+        else:
+            template = with_at(template, (*parents, last), value)
+    return with_at(application_set, ("spec", "template"), template)
+
+
+def _collect_fields(owners: Sequence[Object]) -> Object:
+    """The first owner's value wins. The hand-over is held if owners differ in their access."""
+    return {field.path: field.value for owner in reversed(owners) for field in list_carried(owner)}
+
+
+def _collect_dependencies(owners: Sequence[Object]) -> list[Json]:
+    """Return the owners' dependencies, except those on each other, which end with the hand-over."""
+    seen = {(namespace_of(owner), name_of(owner)) for owner in owners}
+    dependencies: list[Json] = []
+    for owner in owners:
+        for entry in map(mapping, sequence(at(owner, "spec", "dependsOn"))):
+            namespace = text(entry.get("namespace")) or namespace_of(owner)
+            if (key := (namespace, text(entry.get("name")))) not in seen:
+                seen.add(key)
+                dependencies.append({**entry, "namespace": namespace})
+    return dependencies
+
+
+def _collect_metadata(owners: Sequence[Object]) -> Object:
+    """Return the labels, by which alerts and shards select, and the annotations for notifications."""
+    metadata: Object = {}
+    for owner in reversed(owners):
+        for name, value in mapping(at(owner, "metadata", "labels")).items():
+            if not name.startswith(_OWNERSHIP_LABELS):
+                metadata = with_at(metadata, ("labels", name), value)
+        for name, value in mapping(at(owner, "metadata", "annotations")).items():
+            if name.startswith(_SUBSCRIPTIONS):
+                metadata = with_at(metadata, ("annotations", name), value)
+    return metadata
+
+
+def _with_metadata(value: Object, metadata: Object) -> Object:
+    for name, members in metadata.items():
+        value = with_at(value, ("metadata", name), mapping(members) | mapping(at(value, "metadata", name)))
+    return value
+
+
+def _build_patch(parts: str, body: Object) -> Object:
+    header: Object = {
+        "apiVersion": "kustomize.toolkit.fluxcd.io/v1",
+        "kind": "Kustomization",
+        "metadata": {"name": "every"},
+    }
+    return {
+        "target": {"kind": "Kustomization", "labelSelector": PART_LABEL + parts},
+        "patch": emit(header | body),
+    }

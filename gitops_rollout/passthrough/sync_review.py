@@ -1,0 +1,241 @@
+"""Review a hand-over from Flux or Argo CD: each old owner's fields, dependants and other applications.
+
+`init`, `validate`, `adopt` and `doctor` all show this result.
+"""
+
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from fnmatch import fnmatchcase
+from functools import cached_property
+
+from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text, with_at
+from gitops_rollout.api.settings.locations import same_repository
+from gitops_rollout.api.settings.settings import Pipeline
+from gitops_rollout.api.text.wording import first_few
+from gitops_rollout.api.workload import Spec
+from gitops_rollout.passthrough.dependencies import Dependencies
+from gitops_rollout.passthrough.reference_index import ReferenceIndex, key_of
+from gitops_rollout.passthrough.references import Ref
+from gitops_rollout.passthrough.workload_needs import summarize_needs
+from gitops_rollout.revision.record import NO_INJECTION
+from gitops_rollout.source.lint.manifests.sync_fields import Scope, SyncField, Treatment, classify_fields
+from gitops_rollout.source.lint.manifests.sync_objects import find_repository
+from gitops_rollout.source.parsed_source import ObjectKey, Source
+
+APPLICATION_KINDS = frozenset({"Deployment", "StatefulSet", "DaemonSet", "CronJob", "HelmRelease"})
+"""The kinds by which another application is recognised."""
+_ACCESS_FIELDS = ("serviceAccountName", "decryption", "project")
+"""The carried fields that grant or limit access. All sync objects of one output share their values."""
+_EVENT_KINDS = ("Alert", "Receiver")
+
+
+@dataclass(frozen=True, slots=True)
+class SyncHold:
+    """One reason not to take objects from an old owner."""
+
+    origin: ObjectKey
+    field: str
+    remedy: str
+
+    @property
+    def id(self) -> str:
+        """Its name for `adopt --accept`."""
+        return f"{self.origin.kind}/{self.origin.name}:{self.field}"
+
+    def __str__(self) -> str:
+        origin = self.origin
+        line = f"{origin.kind}/{origin.name} -n {origin.namespace}, {self.field}: {self.remedy}."
+        return "".join(letter if letter.isprintable() else "?" for letter in line)
+
+
+@dataclass(frozen=True, slots=True)
+class Transfer:
+    """The objects of the source that move from one old owner to the pipeline."""
+
+    owner: Object
+    objects: frozenset[ObjectKey]
+    is_shared: bool = False
+    """Whether the owner also applies other objects, and keeps running for them."""
+
+
+@dataclass(frozen=True)
+class SyncReview:
+    """The hand-over to one pipeline."""
+
+    pipeline: Pipeline
+    source: Source
+    tool_objects: Sequence[Object]
+    transfers: Sequence[Transfer]
+    successors: Sequence[Object] = ()
+    """The Kustomizations and Applications that already sync the output."""
+
+    def find_holds(self, transfer: Transfer) -> list[SyncHold]:
+        owner = transfer.owner
+        manifests = [self._manifests[key] for key in sorted(transfer.objects & self._manifests.keys())]
+        scope = Scope(manifests, self.pipeline.source, transfer.is_shared)
+        holds = [
+            SyncHold(key_of(value), field.path, field.rule.remedy)
+            for value in filter(None, (owner, find_repository(owner, self.tool_objects)))
+            for field in classify_fields(value, scope)
+            if field.rule.treatment is Treatment.HOLDS
+        ]
+        for field in list_carried(owner):
+            if field.path in _ACCESS_FIELDS and (remedy := self._check_access(owner, field)):
+                holds.append(SyncHold(key_of(owner), field.path, remedy))
+        holds += self._check_project(owner)
+        if not transfer.is_shared:
+            holds += self.find_dependants(owner)
+        if unrelated := sorted(f"{key.kind}/{key.name}" for key in transfer.objects & self._unrelated):
+            remedy = (
+                f"no workload uses {first_few(unrelated, 10)}, which would then be deployed only through "
+                "gitops-rollout. To prevent that, name only the workloads' own folders in `source.paths`"
+            )
+            holds.append(SyncHold(key_of(owner), "unrelated", remedy))
+        return holds
+
+    @cached_property
+    def _manifests(self) -> Mapping[ObjectKey, Object]:
+        return _read_source_manifests(self.source)
+
+    @cached_property
+    def _index(self) -> ReferenceIndex:
+        return ReferenceIndex.of(self.tool_objects)
+
+    @cached_property
+    def _unrelated(self) -> set[ObjectKey]:
+        objects = {key: value for key, value in self._manifests.items() if key in self.source.passthrough}
+        unrelated = {key for key in objects if key.kind in APPLICATION_KINDS}
+        graph = Dependencies(objects, leaving=objects)
+        for key, spec in self.source.specs.items() if unrelated else ():
+            needs = summarize_needs(key, {"": (spec.text, NO_INJECTION)}, None)
+            unrelated.difference_update(graph.needed_by(key, needs, departing=True))
+        return unrelated
+
+    def _check_access(self, owner: Object, field: SyncField) -> str:
+        """Return the remedy if a field cannot be carried over, or has not been."""
+        if self.pipeline.apply:
+            return "`apply: true` has the service's rights, and decrypts nothing. Sync with the tool instead"
+        peers = [transfer.owner for transfer in self.transfers if transfer.owner["kind"] == owner["kind"]]
+        successors = self.successors
+        if field.path == "decryption":  # it only concerns the folders with Secrets
+            peers = [peer for peer in peers if at(peer, "spec", field.path)]
+            successors = [
+                value for value in successors if text(at(value, "spec", "path")).endswith("/_others")
+            ]
+
+        def list_differing(values: Sequence[Object]) -> list[str]:
+            return [
+                key_of(value).name
+                for value in values
+                if (key_of(value).namespace, at(value, "spec", field.path))
+                != (key_of(owner).namespace, field.value)
+            ]
+
+        if names := list_differing(peers):
+            return f"it differs from that of {first_few(names)}. Give their folders separate pipelines"
+        if names := list_differing(successors):
+            return (
+                f"the output is synced without it, by {first_few(names)}. Set it there, in the same namespace"
+            )
+        return ""
+
+    def find_dependants(self, owner: Object) -> Iterator[SyncHold]:
+        """Yield a hold for each reference that breaks when the owner is stopped."""
+        key = key_of(owner)
+        stopping = {key_of(transfer.owner) for transfer in self.transfers if not transfer.is_shared}
+        for reference in self._index.to(*_identify(owner)):
+            # The target of a parent's patch only selects among the objects that still exist.
+            if reference.origin in stopping or {"patches", "ignore", "ignoreDifferences"} & {*reference.path}:
+                continue
+            if reference.selector is not None:
+                # Labels are carried over.
+                if not self.successors or any(reference.selects(*_identify(new)) for new in self.successors):
+                    continue
+                remedy = f"it selects {key.name}, but no sync object of the output. Give them those labels"
+            elif reference.origin.kind in _EVENT_KINDS:
+                remedy = (
+                    f"it would lose its effect when {key.name} stops. Name the output's sync objects instead"
+                )
+            else:
+                remedy = (
+                    f"it would wait for ever once {key.name} is stopped or removed. Remove that entry. "
+                    "After the first sync, it can name the Kustomization of an output folder instead"
+                )
+            field = ".".join(step for step in reference.path[1:] if isinstance(step, str))
+            yield SyncHold(reference.origin, field, remedy)
+
+    def _check_project(self, owner: Object) -> Iterator[SyncHold]:
+        """Check that an Application's AppProject treats the output's Applications as it treats this one."""
+        for project in self.tool_objects:
+            key = key_of(project)
+            if (key.kind, key.name) != ("AppProject", at(owner, "spec", "project")):
+                continue
+            spec = mapping(project.get("spec"))
+            if any(
+                _limits_by_name(window, key_of(owner).name) for window in sequence(spec.get("syncWindows"))
+            ):
+                remedy = (
+                    f"a window names {key_of(owner).name}, and may not cover the output. Declare a Freeze in "
+                    "the source instead, which lets aborts through"
+                )
+                yield SyncHold(key, "syncWindows", remedy)
+            if not self.pipeline.apply:
+                yield from (SyncHold(key, *found) for found in _find_refusals(spec, self.pipeline))
+
+
+def list_carried(owner: Object) -> list[SyncField]:
+    """Return the fields of an old owner that the output's sync objects need too."""
+    return [field for field in classify_fields(owner, Scope()) if field.rule.treatment is Treatment.CARRIED]
+
+
+def key_of_workload(spec: Spec) -> ObjectKey:
+    return ObjectKey(spec.key.namespace, key_of(spec.text).group, spec.key.kind, spec.key.name)
+
+
+def _read_source_manifests(source: Source) -> dict[ObjectKey, Object]:
+    """Return the values of the workloads and the other objects, each with its name and namespace."""
+    manifests = {key: found.value for key, found in source.passthrough.items()}
+    for spec in source.specs.values():
+        manifests[key_of_workload(spec)] = {
+            **spec.text,
+            "metadata": {"name": spec.key.name},
+            "controls": spec.controls,
+        }
+    return {key: with_at(value, ("metadata", "namespace"), key.namespace) for key, value in manifests.items()}
+
+
+def _identify(value: Object) -> tuple[Ref, Object]:
+    key = key_of(value)
+    return Ref(key.kind, key.namespace, key.name), mapping(at(value, "metadata", "labels"))
+
+
+def _limits_by_name(window: Json, application: str) -> bool:
+    is_hand_over = (at(window, "kind"), at(window, "schedule")) == ("deny", "* * * * *")
+    patterns = [text(pattern) for pattern in sequence(at(window, "applications"))]
+    return (
+        not is_hand_over and "*" not in patterns and any(fnmatchcase(application, name) for name in patterns)
+    )
+
+
+def _find_refusals(project: Object, pipeline: Pipeline) -> Iterator[tuple[str, str]]:
+    """Yield the fields by which an AppProject would refuse to sync the output, each with its remedy."""
+    url = pipeline.output.url
+    patterns = [text(pattern) for pattern in sequence(project.get("sourceRepos"))]
+    is_allowed = any(fnmatchcase(url, pattern) or same_repository(url, pattern) for pattern in patterns)
+    if not is_allowed and not same_repository(url, pipeline.source.url):
+        yield "sourceRepos", "it lacks the output repository. Add that"
+    if project.get("signatureKeys"):
+        yield "signatureKeys", "the output's commits need such a signature too. Arrange that, and accept it"
+
+    def lists_revisions(field: str) -> bool:
+        return any(
+            fnmatchcase("apps", text(at(entry, "group")))
+            and fnmatchcase("ControllerRevision", text(at(entry, "kind")))
+            for entry in sequence(project.get(field))
+        )
+
+    remedy = "the output has ControllerRevisions, of the group apps. Allow them"
+    if project.get("namespaceResourceWhitelist") and not lists_revisions("namespaceResourceWhitelist"):
+        yield "namespaceResourceWhitelist", remedy
+    if lists_revisions("namespaceResourceBlacklist"):
+        yield "namespaceResourceBlacklist", remedy

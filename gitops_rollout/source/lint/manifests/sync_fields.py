@@ -1,0 +1,325 @@
+"""Classify every field of a Flux or Argo CD object whose work a pipeline takes over.
+
+A field is carried over to the objects that sync the output, is irrelevant, or holds the hand-over. A field
+that its kind's table lacks holds too.
+"""
+
+import re
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from enum import Enum, auto
+
+from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
+from gitops_rollout.api.settings.settings import SourceSettings
+from gitops_rollout.documents.load import Limits, iter_strings
+from gitops_rollout.documents.single_document import load_single_or_none
+
+
+class Treatment(Enum):
+    CARRIED = auto()
+    IRRELEVANT = auto()
+    HOLDS = auto()
+
+
+@dataclass(frozen=True, slots=True)
+class Scope:
+    """The part of a sync object's work that the pipeline takes. The default stands for an unknown part."""
+
+    manifests: Sequence[Object] = ()
+    source: SourceSettings | None = None
+    is_shared: bool = False
+    """Whether the sync object also applies objects that stay with it."""
+
+
+@dataclass(frozen=True, slots=True)
+class Rule:
+    treatment: Treatment
+    remedy: str = ""
+    matters: Callable[[Json, Scope], bool] = lambda value, _: bool(value)
+    """Whether a value has an effect on the objects in scope."""
+
+
+@dataclass(frozen=True, slots=True)
+class SyncField:
+    """A field that is carried over, or that holds."""
+
+    path: str
+    """Its path below `spec`. A sync option counts as a field, such as `syncPolicy.syncOptions.Replace`."""
+    value: Json
+    rule: Rule
+
+
+def _may_select(target: Json, scope: Scope) -> bool:
+    """Compare a target's kind and name. Patterns and label selectors may match anything."""
+
+    def may_match(pattern: Json, value: Json) -> bool:
+        return pattern == value or not re.fullmatch(r"[\w-]+", text(pattern))
+
+    # kustomize also matches the name that an object had before it got a prefix, a suffix or a hash.
+    name = text(at(target, "name"))
+    return not scope.manifests or any(
+        may_match(at(target, "kind"), manifest.get("kind"))
+        and (may_match(name, "") or name in text(at(manifest, "metadata", "name")))
+        for manifest in scope.manifests
+    )
+
+
+def _has_target(entries: Json, scope: Scope) -> bool:
+    """Return whether a patch, or a rule that ignores differences, may concern an object in scope."""
+    for entry in sequence(entries):
+        target = at(entry, "target") or entry
+        if patch := text(at(target, "patch")):
+            body = load_single_or_none(patch.encode(), Limits())
+            target = {"kind": at(body, "kind"), "name": at(body, "metadata", "name")}
+        if _may_select(target, scope):
+            return True
+    return False
+
+
+def _mentions(part: str, scope: Scope) -> bool:
+    strings = (string for manifest in scope.manifests for string in iter_strings(manifest))
+    return not scope.manifests or any(part in string for string in strings)
+
+
+def _has_image(images: Json, scope: Scope) -> bool:
+    for image in sequence(images):
+        name = text(at(image, "name") or image)
+        if _mentions(re.split("[=:@]", name)[0], scope):
+            return True
+    return False
+
+
+def _list_namespaces(scope: Scope) -> set[str]:
+    return {text(at(manifest, "metadata", "namespace")) for manifest in scope.manifests} - {""}
+
+
+def _moves_objects(namespace: Json, scope: Scope) -> bool:
+    return bool(namespace) and (not scope.manifests or bool(_list_namespaces(scope) - {text(namespace)}))
+
+
+def _is_other_revision(revision: Json, scope: Scope) -> bool:
+    branch = text(revision).removeprefix("refs/heads/")
+    return scope.source is not None and branch not in ("", "HEAD", scope.source.branch)
+
+
+def _is_off(value: Json, scope: Scope) -> bool:
+    # A shared owner has its pruning turned off while objects leave it.
+    return value is False and bool(scope.manifests) and not scope.is_shared
+
+
+def _rows(rule: Rule, names: str, prefix: str = "") -> dict[str, Rule]:
+    return {prefix + name: rule for name in names.split()}
+
+
+_HOLDS = Treatment.HOLDS
+_CARRIED = Rule(Treatment.CARRIED)
+_IRRELEVANT = Rule(Treatment.IRRELEVANT)
+_UNKNOWN = Rule(
+    _HOLDS,
+    "this release does not know the field. Remove it, or set it on the output's sync objects",
+    lambda value, _: value is not None,
+)
+_EDIT = Rule(
+    _HOLDS,
+    "the pipeline reads the files without it. First copy it into their kustomization.yaml, then remove it "
+    "here. If it must not apply twice, suspend the sync before that",
+)
+_PATCHES = Rule(_HOLDS, _EDIT.remedy, _has_target)
+_IMAGES = Rule(_HOLDS, _EDIT.remedy, _has_image)
+_NAMESPACE = Rule(
+    _HOLDS,
+    "the pipeline does not move objects there. Set `namespace` in their kustomization.yaml",
+    _moves_objects,
+)
+_IGNORED = Rule(
+    _HOLDS,
+    "the output's sync would reset those fields. Take them out of the manifests, or use `replicasFrom: "
+    "Cluster` for a workload's replicas. Then remove the entry",
+    _has_target,
+)
+_RECREATES = Rule(
+    _HOLDS,
+    "it could restart every pod of a workload. Annotate only the objects that need it",
+    lambda value, scope: value in (True, "true") and bool(scope.manifests),
+)
+_NO_PRUNING = Rule(
+    _HOLDS,
+    "the output's sync deletes objects that leave the source. Protect those that must stay with the tool's "
+    "annotation, and turn pruning on",
+    _is_off,
+)
+_REMOTE = Rule(_HOLDS, "the output's sync objects apply to their own cluster. Give them this field too")
+_VALUES = Rule(
+    _HOLDS, "the pipeline renders a chart only with its ChartRelease. Copy this there, and accept it"
+)
+_GENERATED = Rule(_HOLDS, "the pipeline does not produce those files. Commit them to the source")
+_FILTER = Rule(_HOLDS, "the pipeline reads all files in `source.paths`. Move the others out, and remove it")
+_REVISION = Rule(
+    _HOLDS, "the pipeline follows `source.branch` instead. Let both name the same branch", _is_other_revision
+)
+_SYNC_OPTIONS = "syncPolicy.syncOptions."
+
+FIELDS: Mapping[str, Mapping[str, Rule]] = {
+    "Kustomization": {
+        **_rows(_CARRIED, "serviceAccountName decryption dependsOn"),
+        **_rows(_IRRELEVANT, "sourceRef path interval retryInterval timeout suspend deletionPolicy"),
+        # Only dependants act on its health, and they hold the hand-over themselves.
+        **_rows(_IRRELEVANT, "wait healthChecks healthCheckExprs"),
+        **_rows(_EDIT, "components commonMetadata namePrefix nameSuffix buildMetadata"),
+        **_rows(_PATCHES, "patches patchesStrategicMerge patchesJson6902"),
+        "ignoreMissingComponents": _IRRELEVANT,
+        "images": _IMAGES,
+        "postBuild": Rule(
+            _HOLDS,
+            "the pipeline substitutes no variables. Commit their values",
+            lambda value, scope: bool(value) and _mentions("${", scope),
+        ),
+        "targetNamespace": _NAMESPACE,
+        "ignore": _IGNORED,
+        "force": _RECREATES,
+        "prune": _NO_PRUNING,
+        "kubeConfig": _REMOTE,
+    },
+    "GitRepository": {
+        **_rows(_CARRIED, "url secretRef provider proxySecretRef serviceAccountName"),
+        **_rows(_IRRELEVANT, "interval timeout suspend sparseCheckout"),
+        **_rows(_REVISION, "branch name tag semver commit", "ref."),
+        **_rows(_GENERATED, "include recurseSubmodules"),
+        "ignore": _FILTER,
+        "verify": Rule(
+            _HOLDS,
+            "the pipeline would accept unsigned commits. Set `source.signatures`",
+            lambda value, scope: bool(value) and not (scope.source and scope.source.signatures),
+        ),
+    },
+    "HelmRelease": {
+        # These decide the objects' names, by which the release was found, or only steer Helm's own actions.
+        **_rows(_IRRELEVANT, "chartRef releaseName targetNamespace storageNamespace"),
+        **_rows(_IRRELEVANT, "install upgrade test rollback uninstall maxHistory persistentClient dependsOn"),
+        **_rows(_IRRELEVANT, "interval timeout suspend"),
+        **_rows(_VALUES, "values valuesFrom chart.spec.valuesFiles"),
+        "chart.metadata": _IRRELEVANT,
+        **_rows(
+            _IRRELEVANT,
+            "chart version sourceRef interval reconcileStrategy ignoreMissingValuesFiles verify",
+            "chart.spec.",
+        ),
+        **_rows(
+            Rule(_HOLDS, "the pipeline does not apply it. Move it into the chart"),
+            "postRenderers commonMetadata",
+        ),
+        "driftDetection.mode": _IRRELEVANT,
+        "driftDetection.ignore": _IGNORED,
+        "serviceAccountName": Rule(_HOLDS, "set it on the output's Kustomizations, and accept it"),
+        "kubeConfig": _REMOTE,
+    },
+    "Application": {
+        "project": Rule(Treatment.CARRIED, matters=lambda value, _: value != "default"),
+        **_rows(_IRRELEVANT, "info revisionHistoryLimit syncPolicy.retry"),
+        **_rows(
+            Rule(
+                _HOLDS,
+                _REMOTE.remedy,
+                lambda value, scope: (
+                    bool(scope.manifests)
+                    and value not in ("", "https://kubernetes.default.svc", "in-cluster")
+                ),
+            ),
+            "destination.server destination.name",
+        ),
+        "destination.namespace": Rule(
+            _HOLDS,
+            "the pipeline uses its `defaultNamespace`. Set that to the same namespace",
+            lambda value, scope: bool(value) and not scope.manifests,
+        ),
+        **_rows(_IRRELEVANT, "repoURL path chart name ref directory.recurse", "source."),
+        "source.targetRevision": _REVISION,
+        "source.helm": _VALUES,
+        "source.plugin": Rule(_HOLDS, _GENERATED.remedy, _UNKNOWN.matters),
+        **_rows(_GENERATED, "source.directory.jsonnet sourceHydrator"),
+        **_rows(_FILTER, "source.directory.include source.directory.exclude"),
+        "source.kustomize.patches": _PATCHES,
+        "source.kustomize.images": _IMAGES,
+        "source.kustomize.namespace": _NAMESPACE,
+        **_rows(
+            _EDIT,
+            "commonAnnotations commonLabels components namePrefix nameSuffix replicas",
+            "source.kustomize.",
+        ),
+        **_rows(
+            _IRRELEVANT,
+            "version apiVersions kubeVersion commonAnnotationsEnvsubst forceCommonAnnotations "
+            "forceCommonLabels ignoreMissingComponents labelIncludeTemplates labelWithoutSelector",
+            "source.kustomize.",
+        ),
+        "ignoreDifferences": _IGNORED,
+        "syncPolicy.automated.enabled": Rule(
+            _HOLDS,
+            "objects other than workloads would be synced without anybody's approval. Turn automated sync on",
+            lambda value, scope: value is False and bool(scope.manifests),
+        ),
+        "syncPolicy.automated.prune": _NO_PRUNING,
+        **_rows(_IRRELEVANT, "selfHeal allowEmpty", "syncPolicy.automated."),
+        "syncPolicy.managedNamespaceMetadata": Rule(_HOLDS, "commit a Namespace with that metadata instead"),
+        **_rows(
+            _CARRIED,
+            "CreateNamespace Validate SkipDryRunOnMissingResource PrunePropagationPolicy",
+            _SYNC_OPTIONS,
+        ),
+        **_rows(
+            _IRRELEVANT,
+            "ApplyOutOfSyncOnly ClientSideApplyMigration FailOnSharedResource PruneLast "
+            "RespectIgnoreDifferences ServerSideApply",
+            _SYNC_OPTIONS,
+        ),
+        **_rows(_RECREATES, "Replace Force", _SYNC_OPTIONS),
+        **_rows(
+            Rule(_HOLDS, _NO_PRUNING.remedy, lambda value, _: value != "true"), "Prune Delete", _SYNC_OPTIONS
+        ),
+    },
+}
+"""By kind and path below `spec`. Each of an Application's `sources` is read as its `source`."""
+_IMAGE_LIST = "argocd-image-updater.argoproj.io/image-list"
+_IMAGE_UPDATER = Rule(
+    _HOLDS,
+    "Image Updater's images would no longer arrive. Let it write to the source's kustomization or values",
+)
+
+
+def classify_fields(manifest: Object, scope: Scope) -> list[SyncField]:
+    """Return the fields of a sync object that are carried over or hold, and that matter in this scope."""
+    kind = text(manifest["kind"])
+    spec = mapping(manifest.get("spec"))
+    parts = _normalize_application(spec) if kind == "Application" else [spec]
+    fields = [field for part in parts for field in _look_up(FIELDS[kind], part, "")]
+    fields.append(
+        SyncField("image-list", at(manifest, "metadata", "annotations", _IMAGE_LIST), _IMAGE_UPDATER)
+    )
+    relevant = {
+        field.path: field
+        for field in fields
+        if field.rule.treatment is not Treatment.IRRELEVANT and field.rule.matters(field.value, scope)
+    }
+    return list(relevant.values())
+
+
+def _look_up(table: Mapping[str, Rule], members: Object, prefix: str) -> Iterator[SyncField]:
+    for name, value in members.items():
+        path = f"{prefix}{name}"
+        if any(known.startswith(f"{path}.") for known in table):
+            yield from _look_up(table, mapping(value), f"{path}.")
+        else:
+            yield SyncField(path, value, table.get(path, _UNKNOWN))
+
+
+def _normalize_application(spec: Object) -> Iterator[Object]:
+    """Yield each source, and then the other fields with their defaults and with sync options as a mapping."""
+    for source in map(mapping, sequence(spec.get("sources")) or [spec.get("source")]):
+        # For a chart from a registry, the revision is its version.
+        yield {"source": {**source, "targetRevision": ""} if "chart" in source else source}
+    policy = dict(mapping(spec.get("syncPolicy")))
+    automated = policy.get("automated")
+    policy["automated"] = {"enabled": False} if automated is None else {"prune": False, **mapping(automated)}
+    options = (text(option).partition("=") for option in sequence(policy.get("syncOptions")))
+    policy["syncOptions"] = {name: value for name, _, value in options}
+    yield {**spec, "source": None, "sources": None, "syncPolicy": policy}
