@@ -59,7 +59,7 @@ def withheld_files(snapshot: Snapshot, decisions: PassDecisions) -> set[str]:
     blocked = {report.key for report in _unrecovered(decisions)}
     if not blocked:
         return set()
-    keys = [route for key in blocked if (route := source.replaced_route_key(key))]
+    keys = [route for key in blocked for route in source.replaced_route_keys(key)]
     keys += [config_map_key(key.namespace, name) for key in blocked for name in source.specs.config_maps(key)]
     for other in source.passthrough:
         if object_path(other) in snapshot.passthrough.published_keys:

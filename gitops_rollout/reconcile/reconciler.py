@@ -61,7 +61,7 @@ from gitops_rollout.reconcile.objects.passthrough import (
 from gitops_rollout.reconcile.objects.plain_name_cache import PlainNameCache
 from gitops_rollout.reconcile.objects.routes_and_folders import (
     folders_after_pass,
-    replaced_routes,
+    plan_user_routes,
 )
 from gitops_rollout.reconcile.objects.still_needed import warn_of_missing_objects
 from gitops_rollout.reconcile.objects.unknown_kinds import find_unknown_workloads, hold_unknown_workloads
@@ -552,7 +552,8 @@ class Reconciler:
             subfolder: folders_after_pass(snapshot, subfolder, states, unchanged)
             for subfolder in WORKLOAD_SUBFOLDERS
         }
-        replaced = replaced_routes(snapshot, states) | withheld_files(snapshot, decisions)
+        user_routes = plan_user_routes(snapshot, states)
+        replaced = user_routes.withheld | withheld_files(snapshot, decisions)
         replaced |= {
             path
             for key, (path, _) in snapshot.passthrough.moving.items()
@@ -572,13 +573,14 @@ class Reconciler:
             holds.kept,
             self.pipeline.apply,
         )
-        passthrough = snapshot.config_maps.hold_plain_names(decisions.needs)
+        passthrough = user_routes.rewrite(snapshot.config_maps.hold_plain_names(decisions.needs))
         autoscalers = AutoscalerRewriter(snapshot, states)
         files, warnings = passthrough_files(
             autoscalers.rewrite_desired(passthrough), snapshot.output, outcome
         )
         if not self._ignores_passthrough:
             files = {**autoscalers.rewrite_retained(passthrough), **files}
+        warnings = (*warnings, *user_routes.warnings)
         changed = {staged.report.key for staged in decisions.staged if staged.change_summary}
         changed_needs = decisions.needs.only(changed)
         return files, (*warnings, *holds.warnings, *warn_of_missing_objects(snapshot, changed_needs))

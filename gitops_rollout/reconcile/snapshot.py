@@ -114,8 +114,7 @@ class Snapshot:
         """Map each generated route to the workloads that ask for a route of that name."""
         owners: dict[ObjectKey, list[WorkloadKey]] = {}
         for key in self.source.policies.revision_rollouts:
-            route_key = self.source.generated_route_key(key)
-            if route_key is not None:
+            for route_key in self.source.generated_route_keys(key):
                 owners.setdefault(route_key, []).append(key)
         return owners
 
@@ -172,19 +171,20 @@ class Snapshot:
         return self.gate_refs.get(gate_ref_prefix(key, self.workload_kinds[key].short), {})
 
     def _rollout_inputs(self, key: WorkloadKey) -> list[object]:
-        """Return a workload's RevisionRollout, those that compete for its route, and two routes' digests.
+        """Return a workload's RevisionRollout, those that compete for its route, and routes' digests.
 
-        One is the source's route that the generated route replaces; the other has the generated route's name.
+        These are the source's routes that the generated ones replace, and those that have their names.
         """
         policies, others = self.source.policies, self.source.passthrough
-        replaced, generated = self.source.replaced_route_key(key), self.source.generated_route_key(key)
-        owners = self.owned_routes.get(generated, ()) if generated is not None else ()
+        generated = self.source.generated_route_keys(key)
+        routes = (*self.source.replaced_route_keys(key), *generated)
+        owners = [owner for route in generated for owner in self.owned_routes.get(route, ())]
         return [
             policies.revision_rollouts[key],
             policies.sharing_route.get(key),
             self.source.picker_inputs(key),
             [policies.revision_rollouts[owner].file for owner in owners],
-            [others.digest(route) if route and route in others else "" for route in (replaced, generated)],
+            [others.digest(route) if route in others else "" for route in routes],
         ]
 
     @property

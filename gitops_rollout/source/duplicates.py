@@ -13,6 +13,7 @@ Problem codes:
 import json
 from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
+from itertools import permutations
 from typing import TypeVar
 
 from gitops_rollout.api.json_values import at
@@ -275,18 +276,15 @@ def _find_shared_routes(
     for key, rollout in revision_rollouts.items():
         if rollout.routing is not None:
             options = rollout.routing.gateway
-            requests = rollout.routing.route or repr(
-                (options.parent_refs, options.hostnames, options.matches)
-            )
-            by_requests.setdefault((key.namespace, requests), []).append(rollout)
-    sharing = {
-        rollout.workload: tuple(
-            other for other in group if other is not rollout and not _name_different_kinds(rollout, other)
-        )
-        for group in by_requests.values()
-        for rollout in group
-    }
-    return {key: others for key, others in sharing.items() if others}
+            inline = repr((options.parent_refs, options.hostnames, options.matches))
+            for requests in rollout.routing.routes or (inline,):
+                by_requests.setdefault((key.namespace, requests), []).append(rollout)
+    sharing: dict[WorkloadKey, tuple[RevisionRollout, ...]] = {}
+    for group in by_requests.values():
+        for rollout, other in permutations(group, 2):
+            if not _name_different_kinds(rollout, other):
+                sharing[rollout.workload] = (*sharing.get(rollout.workload, ()), other)
+    return sharing
 
 
 def _name_different_kinds(*rollouts: RevisionRollout) -> bool:

@@ -14,7 +14,7 @@ from functools import cached_property, partial
 from typing import TypeAlias, TypeVar
 
 from gitops_rollout.api.gateway_profiles import KTHENA_ROUTER
-from gitops_rollout.api.json_values import Object, mapping
+from gitops_rollout.api.json_values import Object, at, mapping
 from gitops_rollout.api.policy.calendar import Freeze
 from gitops_rollout.api.policy.gateway import (
     HTTP_ROUTE,
@@ -32,7 +32,7 @@ from gitops_rollout.api.text.wording import describe_absence
 from gitops_rollout.api.workload import Spec, WorkloadKey
 from gitops_rollout.documents.load import Limits, iter_strings, load
 from gitops_rollout.kinds.capabilities import check_capabilities
-from gitops_rollout.kinds.observation.pod_labels import PodLabels
+from gitops_rollout.kinds.observation.pod_labels import Exposure, PodLabels, template_labels
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.kinds.registry import drop_default_strategy, exposure_of
 from gitops_rollout.revision.record import NO_INJECTION
@@ -51,13 +51,14 @@ from gitops_rollout.source.lint.steps import StepForecast
 from gitops_rollout.source.policy_requirements import unmet_policy_requirements
 from gitops_rollout.source.restriction import Restriction
 from gitops_rollout.traffic.gateway_api.defaults import GATEWAY_GROUP
+from gitops_rollout.traffic.gateway_api.ownership import backends_of, list_rules
 from gitops_rollout.traffic.gateway_api.render import render_reference_grants
 from gitops_rollout.traffic.kthena.objects import MODEL_SERVER, RouterObjects
 from gitops_rollout.traffic.kthena.resolve import shared_server_warnings
 from gitops_rollout.traffic.neighbours import Neighbours
 from gitops_rollout.traffic.pickers.template import COMPANION_KINDS
 from gitops_rollout.traffic.resolve import resolve_route
-from gitops_rollout.traffic.route_input import RouteInput, route_name
+from gitops_rollout.traffic.route_input import RouteInput, further_route_name, route_name
 
 LoadContent: TypeAlias = Callable[[SourceItem], bytes]
 """Loads the content of a document."""
@@ -152,8 +153,13 @@ class Specs(_LazyDocuments[WorkloadKey, Spec]):
 
     @cached_property
     def pod_labels(self) -> Mapping[WorkloadKey, tuple[PodLabels, ...]]:
-        """The labels of every workload's pods. This loads each spec once."""
-        return {key: exposure_of(self[key].text, key, NO_INJECTION).pods for key in self}
+        """The labels of every workload's pods."""
+        return {key: exposure.pods for key, exposure in self.exposures.items()}
+
+    @cached_property
+    def exposures(self) -> Mapping[WorkloadKey, Exposure]:
+        """The pods and generated Services of every workload. This loads each spec once."""
+        return {key: exposure_of(self[key].text, key, NO_INJECTION) for key in self}
 
     def iter_warnings(self) -> Iterator[tuple[WorkloadKey, tuple[Problem, ...]]]:
         """Yield the key and the warnings of each spec that has any, without loading it."""
@@ -393,7 +399,7 @@ class Source:
         if rollout is None or rollout.routing is None:
             return
         needed: list[tuple[Sequence[str], Sequence[str]]] = []
-        if route := self.replaced_route_key(key):
+        for route in self.replaced_route_keys(key):
             if route in self.passthrough:
                 named = list(iter_strings(self.passthrough[route].value.get("spec")))
                 needed += [([route.kind], [route.name]), ([MODEL_SERVER, "Service", "InferencePool"], named)]
@@ -421,6 +427,21 @@ class Source:
             found for found in candidates if found in self.passthrough or found in self.refused_objects
         )
         return next(present, candidates[0])
+
+    def replaced_route_keys(self, key: WorkloadKey) -> list[ObjectKey]:
+        """Return the keys of all source routes that the workload names."""
+        first = self.replaced_route_key(key)
+        return [first, *(replace(first, name=name) for name in self._more_routes(key))] if first else []
+
+    def generated_route_keys(self, key: WorkloadKey) -> list[ObjectKey]:
+        """Return the keys of all routes that are generated for the workload."""
+        first = self.generated_route_key(key)
+        names = (further_route_name(key, name) for name in self._more_routes(key))
+        return [first, *(replace(first, name=name) for name in names)] if first else []
+
+    def _more_routes(self, key: WorkloadKey) -> tuple[str, ...]:
+        rollout = self.policies.revision_rollouts.get(key)
+        return rollout.routing.more_routes if rollout and rollout.routing else ()
 
     def picker_inputs(self, key: WorkloadKey) -> list[str]:
         """Return the digests of the objects that may go into the workload's endpoint picker template."""
@@ -525,21 +546,52 @@ class Source:
             kind,
             spec.text,
             routing,
-            self.passthrough[replaced].value if replaced and replaced in self.passthrough else None,
+            None,
             f"RevisionRollout {revision_rollout.name}",
             route_kind,
             self.passthrough.router_objects if uses_router else RouterObjects(),
             kind.by_component(spec.controls),
-            route_is_refused=replaced in self.refused_objects,
             unreadable_files=self.unreadable_files,
             neighbours=self.passthrough.neighbours(key.namespace),
+            other_workloads=partial(self._list_other_workloads, key),
+            refused_backends=frozenset(
+                (found.kind, found.name) for found in self.refused_objects if found.namespace == key.namespace
+            ),
         )
+        if named := [self._with_route(route_input, route) for route in self.replaced_route_keys(key)]:
+            route_input = replace(named[0], more_routes=tuple(named[1:]))
         result = resolve_route(merged, route_input)
         if (gateway := result.policy.gateway) is not None and gateway.model_routing is not None:
             shared = shared_server_warnings(route_input, gateway, self.specs.pod_labels)
             result = replace(result, warnings=(*result.warnings, *shared))
         forbidden = tuple(self._forbidden_grants(key, revision_rollout, result))
         return replace(merged, problems=(*merged.problems, *forbidden)) if forbidden else result
+
+    def _with_route(self, route_input: RouteInput, route: ObjectKey) -> RouteInput:
+        sharers = (other.routing for other in self.policies.sharing_route.get(route_input.key, ()))
+        return replace(
+            route_input,
+            routing=replace(route_input.routing, route=route.name),
+            route=self.passthrough[route].value if route in self.passthrough else None,
+            route_is_refused=route in self.refused_objects,
+            sharers=tuple(other for other in sharers if other and route.name in other.routes),
+        )
+
+    def _list_other_workloads(self, key: WorkloadKey) -> Iterator[tuple[str, Exposure]]:
+        for other, exposure in self.specs.exposures.items():
+            if other.namespace == key.namespace and other != key:
+                yield f"{other.kind} {other.name}", exposure
+        for kind in ("Deployment", "StatefulSet", "LeaderWorkerSet"):
+            for name, value in self.passthrough.neighbours(key.namespace).of_kind(kind):
+                if at(value, "spec", "replicas") != 0:
+                    yield f"{kind} {name}", Exposure(template_labels(value))
+
+    def _is_divisible(self, route: ObjectKey) -> bool:
+        """Return whether a route may have rules for several workloads. A missing one is reported later."""
+        return route.kind == HTTP_ROUTE and (
+            route not in self.passthrough
+            or len(backends_of(list_rules(self.passthrough[route].value), route.namespace)) > 1
+        )
 
     def _forbidden_grants(
         self, key: WorkloadKey, revision_rollout: RevisionRollout, result: MergedPolicy
@@ -561,7 +613,7 @@ class Source:
         # `route` names a route of the source to take over; with `gateway`, a new route is generated.
         named = revision_rollout.routing is not None and bool(revision_rollout.routing.route)
         path, sharing = "spec.route" if named else "spec.gateway", self.policies.sharing_route.get(key, ())
-        if sharing:
+        if sharing and not any(map(self._is_divisible, self.replaced_route_keys(key))):
             names = ", ".join(f"{rollout.workload.name} ({rollout.file})" for rollout in sharing)
             message = f"{names} matches the same requests; only one of the two routes would get them"
             return Problem(revision_rollout.file, revision_rollout.document, path, "ROUTE_NOT_OWNED", message)

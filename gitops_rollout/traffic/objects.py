@@ -17,11 +17,11 @@ def render_route(key: WorkloadKey, gateway: Gateway, split: TrafficSplit) -> Obj
     return gateway_api.render_route(key, gateway, split)
 
 
-def render_pool(key: WorkloadKey, pool: Pool) -> Object:
-    """Render a pool as an InferencePool, a Service or a ModelServer."""
+def render_pool(key: WorkloadKey, pool: Pool, gateway: Gateway | None = None) -> Object:
+    """Render a pool as an InferencePool, Service or ModelServer, with the copied fields of `gateway`."""
     if pool.server is not None:
-        return render_model_server(key, pool, pool.server)
-    return gateway_api.render_pool(key, pool)
+        return render_model_server(key, pool, pool.server, gateway)
+    return gateway_api.render_pool(key, pool, gateway)
 
 
 def route_backends(route: Json) -> frozenset[tuple[str, str]]:

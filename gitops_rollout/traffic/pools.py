@@ -21,6 +21,7 @@ from gitops_rollout.revision.record import LABEL_DOMAIN, Revision
 from gitops_rollout.semantics.canonical import canonical_bytes
 from gitops_rollout.traffic.kthena import selection
 from gitops_rollout.traffic.kthena.objects import match_labels
+from gitops_rollout.traffic.metadata import with_copied
 
 INFERENCE_GROUP = "inference.networking.k8s.io"
 MAX_POOL_NAME_LENGTH = 50
@@ -260,9 +261,10 @@ def pools_overlap(pool: Pool, other: Pool, other_endpoint: Endpoint | None) -> b
     )
 
 
-def pool_metadata(key: WorkloadKey, pool: Pool) -> Object:
+def pool_metadata(key: WorkloadKey, pool: Pool, gateway: Gateway | None = None) -> Object:
     labels: Object = {**owner_labels(key), f"{LABEL_DOMAIN}/revision": pool.revision}
-    return {"name": pool.name, "namespace": key.namespace, "labels": labels}
+    metadata: Object = {"name": pool.name, "namespace": key.namespace, "labels": labels}
+    return with_copied(metadata, gateway.backend_metadata) if gateway is not None else metadata
 
 
 def owner_labels(key: WorkloadKey) -> Object:

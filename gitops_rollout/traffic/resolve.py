@@ -22,7 +22,7 @@ from gitops_rollout.api.policy.merge import FieldOrigin, MergedPolicy
 from gitops_rollout.api.policy.policy import Policy
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.traffic.gateway_api import defaults
-from gitops_rollout.traffic.gateway_api.target_port import backend_port
+from gitops_rollout.traffic.gateway_api.user_routes import copy_user_routes
 from gitops_rollout.traffic.kthena.pool_support import pool_support_problems, pool_support_warnings
 from gitops_rollout.traffic.kthena.resolve import bypass_warnings, model_route_origins, resolve_model_route
 from gitops_rollout.traffic.pickers.identity import picker_digest
@@ -71,6 +71,9 @@ def _resolve_http_route(merged: MergedPolicy, route_input: RouteInput) -> Merged
         return _without_route(
             merged, (*problems, invalid_policy("gateway.endpointPicker.template", str(error)))
         )
+    if route_input.routing.route:
+        gateway, faults = copy_user_routes(route_input, gateway)
+        problems = (*problems, *(invalid_policy("route", fault) for fault in faults))
     # Routes without a picker template may come from an earlier release, and an upgrade must not change them.
     if profile.drains_at_zero_weight and gateway.picker is not None and gateway.picker.template is not None:
         gateway = replace(gateway, drains_at_zero_weight=True)
@@ -111,22 +114,18 @@ def _gateway_profile(route_input: RouteInput) -> tuple[GatewayProfile, str, tupl
 
 def _build_gateway(route_input: RouteInput) -> Gateway:
     settings = route_input.routing.gateway
-    spec = mapping(at(route_input.route, "spec"))
-    if route_input.routing.route:
-        parents, hostnames = sequence(spec.get("parentRefs")), sequence(spec.get("hostnames"))
-        rules = [_rule_without_backends(mapping(rule)) for rule in sequence(spec.get("rules")) or [{}]]
-    else:
-        parents, hostnames = [*(settings.parent_refs or [])], [*(settings.hostnames or [])]
-        rules = [{"matches": defaults.matches_with_defaults([*(settings.matches or [])])}]
+    rule: Object = {"matches": defaults.matches_with_defaults([*(settings.matches or [])])}
+    if settings.timeouts:
+        rule["timeouts"] = settings.timeouts
     return Gateway(
-        parents=tuple(defaults.parent_with_defaults(mapping(parent)) for parent in parents),
-        rules=tuple(rules),
+        parents=tuple(defaults.parent_with_defaults(parent) for parent in settings.parent_refs or ()),
+        rules=(rule,),
         component=route_input.component,
         name=route_input.generated_name,
-        hostnames=tuple(map(text, hostnames)),
+        hostnames=tuple(settings.hostnames or ()),
         header=route_input.header,
         backend=documents.parse_backend(settings.backend),
-        port=settings.target_port or backend_port(route_input),
+        port=settings.target_port,
         picker=_resolve_picker(route_input),
         replaces=route_input.routing.route,
         adopt=route_input.adopt,
@@ -146,32 +145,28 @@ def _resolve_picker(route_input: RouteInput) -> Picker | None:
     )
 
 
-def _rule_without_backends(rule: Object) -> Object:
-    """Return the matches, filters and timeouts of a user's rule, without its backends."""
-    result: Object = {"matches": defaults.matches_with_defaults(rule.get("matches"))}
-    if sequence(rule.get("filters")):
-        result["filters"] = defaults.filters_with_defaults(rule["filters"])
-    if mapping(rule.get("timeouts")):
-        result["timeouts"] = rule["timeouts"]
-    return result
-
-
 def _origins(route_input: RouteInput, gateway: Gateway, implementation: str) -> Iterator[FieldOrigin]:
     """Yield each resolved value with the place that it came from."""
     settings, settings_document = route_input.routing.gateway, route_input.document_name
-    source = f"HTTPRoute {route_input.routing.route}" if route_input.routing.route else settings_document
-    parents = ", ".join(_format_parent(mapping(parent)) for parent in gateway.parents)
+    routes = gateway.routes
+    hostnames = [hostname for route in routes for hostname in route.hostnames]
+    source = (
+        f"HTTPRoute {', '.join(route_input.routing.routes)}"
+        if route_input.routing.route
+        else settings_document
+    )
+    parents = ", ".join(_format_parent(mapping(parent)) for route in routes for parent in route.parents)
     header = f"{gateway.header.name}: {gateway.header.value}"
-    paths = ", ".join(str(at(match, "path", "value")) for match in gateway.matches)
+    paths = ", ".join(str(at(match, "path", "value")) for route in routes for match in route.matches)
     port = str(gateway.port or "each revision's own")
     filters, timeouts = [], []
-    for rule in gateway.rules:
+    for rule in (rule for route in routes for rule in route.rules):
         filters += [text(at(rule_filter, "type")) for rule_filter in sequence(rule.get("filters"))]
         timeouts += [f"{name} {value}" for name, value in mapping(rule.get("timeouts")).items()]
     # Each row: the field, its resolved value, the user's setting (false if absent), and its origin.
     rows: tuple[tuple[str, str, object, str], ...] = (
         ("gateway.parentRefs", parents, True, source),
-        ("gateway.hostnames", ", ".join(gateway.hostnames) or "any", gateway.hostnames, source),
+        ("gateway.hostnames", ", ".join(hostnames) or "any", hostnames, source),
         ("gateway.matches", paths, route_input.routing.route or settings.matches, source),
         ("gateway.canaryHeader", header, settings.canary_header, settings_document),
         ("gateway.component", gateway.component, settings.component, settings_document),
@@ -179,10 +174,15 @@ def _origins(route_input: RouteInput, gateway: Gateway, implementation: str) -> 
         ("gateway.targetPort", port, settings.target_port, settings_document),
         ("gateway.endpointPicker", format_picker(gateway), settings.endpoint_picker, settings_document),
         ("gateway.filters", ", ".join(filters) or "none", route_input.routing.route, source),
-        ("gateway.timeouts", ", ".join(timeouts) or "none", route_input.routing.route, source),
+        (
+            "gateway.timeouts",
+            ", ".join(timeouts) or "none",
+            route_input.routing.route or settings.timeouts,
+            settings_document if settings.timeouts else source,
+        ),
         ("adopt.revisionLabel", "=".join(gateway.adopt or ("none",)), gateway.adopt, settings_document),
         ("gateway.implementation", implementation, settings.implementation, settings_document),
-        ("gateway.name", gateway.name, None, settings_document),
+        ("gateway.name", ", ".join(route.name for route in routes), None, settings_document),
     )
     yield from (
         FieldOrigin(field, value, origin if configured else "derived")

@@ -1,5 +1,6 @@
 """The inputs from which a workload's route configuration is resolved."""
 
+from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
 
 from gitops_rollout.api.json_values import Object
@@ -10,6 +11,7 @@ from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.text.wording import describe_absence
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.kinds.observation.endpoint import Endpoint
+from gitops_rollout.kinds.observation.pod_labels import Exposure
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.traffic.kthena.objects import RouterObjects
 from gitops_rollout.traffic.neighbours import Neighbours
@@ -20,6 +22,16 @@ _DEFAULT_CANARY_HEADER = Header("x-canary", "true")
 def route_name(key: WorkloadKey, routing: RouteFields) -> str:
     """Return the generated route's name. It gets a suffix if it replaces a user's route, as both coexist."""
     return f"{key.name}-rollout" if routing.route else key.name
+
+
+def further_route_name(key: WorkloadKey, replaced: str) -> str:
+    """Return the name of a generated route other than the workload's first."""
+    return f"{key.name}-rollout-{replaced}"
+
+
+def canary_header(routing: RouteFields) -> Header:
+    written = routing.gateway.canary_header
+    return header_from_model(written) if written else _DEFAULT_CANARY_HEADER
 
 
 @dataclass(frozen=True, slots=True)
@@ -45,6 +57,13 @@ class RouteInput:
     unreadable_files: tuple[str, ...] = ()
     """Files of the source that cannot be read, and so may hold an object that is not found."""
     neighbours: Neighbours = field(default_factory=Neighbours)
+    other_workloads: Callable[[], Iterable[tuple[str, Exposure]]] = tuple
+    """Lists everything else that runs pods in the namespace, each with its kind and name."""
+    sharers: tuple[RouteFields, ...] = ()
+    """The settings of the other workloads that name this route."""
+    refused_backends: frozenset[tuple[str, str]] = frozenset()
+    more_routes: tuple["RouteInput", ...] = ()
+    """The input for each further route that the workload names."""
 
     @property
     def endpoint(self) -> Endpoint | None:
@@ -71,8 +90,7 @@ class RouteInput:
     @property
     def header(self) -> Header:
         """Return the canary header, as configured or by default."""
-        written = self.routing.gateway.canary_header
-        return header_from_model(written) if written else _DEFAULT_CANARY_HEADER
+        return canary_header(self.routing)
 
     @property
     def adopt(self) -> tuple[str, str] | None:

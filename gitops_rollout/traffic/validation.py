@@ -10,7 +10,6 @@ from dataclasses import replace
 from pydantic.alias_generators import to_camel
 
 from gitops_rollout.api.gateway_profiles import GatewayProfile
-from gitops_rollout.api.json_values import Object, at, mapping, sequence
 from gitops_rollout.api.policy import gateway_schema as documents
 from gitops_rollout.api.policy.gateway import Backend, Gateway
 from gitops_rollout.api.policy.policy import Step
@@ -44,10 +43,10 @@ def settings_problems(
         message = "a route needs a Gateway: write parentRefs, or name a route of the source"
         yield invalid_policy("gateway.parentRefs", message)
     yield from backend_problems(backend, profile)
-    if routing.route and route_input.route is None:
-        yield route_input.unknown_route_problem()
+    for named in (route_input, *route_input.more_routes):
+        if routing.route and named.route is None:
+            yield named.unknown_route_problem()
     yield from _component_problems(route_input)
-    yield from _unsupported_field_problems(mapping(at(route_input.route, "spec")))
     yield from adopt_problems(route_input)
     if profile is not UNKNOWN_GATEWAY:
         for path, message in (
@@ -93,36 +92,16 @@ def adopt_problems(route_input: RouteInput) -> Iterator[Problem]:
         yield invalid_policy("adopt.revisionLabel", why)
 
 
-_SUPPORTED_SPEC_FIELDS = {"parentRefs", "hostnames", "rules"}
-_SUPPORTED_RULE_FIELDS = {"name", "matches", "filters", "timeouts", "backendRefs"}
-
-
-def _unsupported_field_problems(spec: Object) -> Iterator[Problem]:
-    """Yield a problem for each field of the user's route that the generated route would lose."""
-    lost = [name for name in spec if name not in _SUPPORTED_SPEC_FIELDS]
-    for index, rule in enumerate(map(mapping, sequence(spec.get("rules")))):
-        lost += [f"rules[{index}].{name}" for name in rule if name not in _SUPPORTED_RULE_FIELDS]
-        refs = enumerate(map(mapping, sequence(rule.get("backendRefs"))))
-        lost += [
-            f"rules[{index}].backendRefs[{ref}].filters" for ref, backend in refs if backend.get("filters")
-        ]
-    for name in lost:
-        yield invalid_policy(
-            "route",
-            f"the route's spec.{name} would be lost, because the generated route has no such field; "
-            "remove it",
-        )
-
-
 def resolved_route_problems(
     route_input: RouteInput, gateway: Gateway, profile: GatewayProfile, steps: Sequence[Step]
 ) -> Iterator[Problem]:
     """Yield the problems of the rendered route. Their position in the route goes into the message."""
     path = "route" if route_input.routing.route else "gateway"
-    origin = f"{path} {route_input.routing.route}".rstrip()
-    for problem in preflight_route(route_input.key, gateway, profile, with_default_traffic(steps)):
-        place = f"{origin}: {problem.path}" if problem.path else origin
-        yield replace(problem, path=path, message=f"{place}: {problem.message}")
+    for route in gateway.routes:
+        origin = f"{path} {route.replaces}".rstrip()
+        for problem in preflight_route(route_input.key, route, profile, with_default_traffic(steps)):
+            place = f"{origin}: {problem.path}" if problem.path else origin
+            yield replace(problem, path=path, message=f"{place}: {problem.message}")
 
 
 def invalid_policy(path: str, message: str) -> Problem:

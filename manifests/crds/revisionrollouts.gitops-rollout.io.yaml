@@ -220,6 +220,9 @@ spec:
                     maximum: 65535
                     minimum: 1
                     type: integer
+                  timeouts:
+                    description: 'As in a rule of an HTTPRoute, such as {request: 1h}. A rule of `route` keeps its own.'
+                    x-kubernetes-preserve-unknown-fields: true
                 type: object
               onNewRevision:
                 description: 'What a new revision does during a rollout. Replace: it takes the candidate''s place. Wait: it waits until the rollout ends. Values: Replace, Wait.'
@@ -289,10 +292,8 @@ spec:
                 minimum: 0
                 type: integer
               route:
-                description: The HTTPRoute or ModelRoute of the source that the generated route replaces, as NAME or KIND/NAME; in this namespace.
-                maxLength: 317
-                minLength: 1
-                type: string
+                description: The HTTPRoute or ModelRoute of the source that the generated route replaces, as NAME or KIND/NAME; in this namespace. Or a list of HTTPRoutes.
+                x-kubernetes-preserve-unknown-fields: true
               routerPolicy:
                 description: How routers learn which workers to choose.
                 properties:

@@ -222,7 +222,7 @@ def test_defaults_match_those_of_the_api_server(route: Object) -> None:
 
 def kept_fields(rule: Json) -> Object:
     """Return the fields of a rule that the configuration keeps. An empty list counts as absent."""
-    return {name: at(rule, name) for name in ("matches", "filters", "timeouts") if at(rule, name)}
+    return {name: at(rule, name) for name in ("name", "matches", "filters", "timeouts") if at(rule, name)}
 
 
 @drawn(40)

@@ -267,7 +267,7 @@ def test_header_step_is_accepted_beside_a_redirect_rule() -> None:
 @pytest.mark.parametrize(
     ("rule", "lost"),
     [
-        ({"retry": {"attempts": 2}}, "rules[0].retry"),
+        ({"hedging": {"attempts": 2}}, "rules[0].hedging"),
         ({"backendRefs": [{"name": "a", "port": 80, "filters": [{}]}]}, "rules[0].backendRefs[0].filters"),
     ],
 )

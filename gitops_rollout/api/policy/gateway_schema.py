@@ -12,7 +12,14 @@ from pydantic.alias_generators import to_camel
 from gitops_rollout.api.base_model import ANY_FORM, DocumentModel
 from gitops_rollout.api.gateway_profiles import PROFILES, GatewayProfile
 from gitops_rollout.api.json_values import Json
-from gitops_rollout.api.policy.gateway import Backend, Header, Picker, Traffic, parse_route_reference
+from gitops_rollout.api.policy.gateway import (
+    MODEL_ROUTE,
+    Backend,
+    Header,
+    Picker,
+    Traffic,
+    parse_route_reference,
+)
 from gitops_rollout.api.spelling.choices import match_choice
 from gitops_rollout.api.spelling.numbers import match_percentage
 
@@ -28,6 +35,23 @@ def _check_route_reference(reference: str) -> str:
 
 
 RouteReference = Annotated[str, Field(min_length=1, max_length=317), AfterValidator(_check_route_reference)]
+
+
+def _check_route_references(value: object) -> object:
+    written = value if isinstance(value, list) else [value]
+    if not written or not all(isinstance(entry, str) and len(entry) <= 317 for entry in written):
+        raise ValueError("write the name of a route, or a list of names")
+    kinds, names = zip(*map(parse_route_reference, written), strict=True)
+    if len(set(names)) < len(names):
+        raise ValueError("a route is listed twice; remove one")
+    if len(names) > 1 and MODEL_ROUTE in kinds:
+        raise ValueError("only HTTPRoutes can be listed; name a single ModelRoute")
+    return value
+
+
+RouteReferences = Annotated[
+    str | list[str], BeforeValidator(_check_route_references), WithJsonSchema(ANY_FORM)
+]
 
 
 def _parse_weight(value: object) -> object:
@@ -137,6 +161,10 @@ class GatewayModel(DocumentModel):
     )
     implementation: Implementation | None = Field(
         None, description="The gateway's name, such as istio, or its capabilities: {weightedPools: true}."
+    )
+    timeouts: Opaque | None = Field(
+        None,
+        description="As in a rule of an HTTPRoute, such as {request: 1h}. A rule of `route` keeps its own.",
     )
 
 

@@ -16,7 +16,7 @@ from gitops_rollout.api.json_values import Json, Object, at, mapping, text
 from gitops_rollout.api.policy.calendar_schema import window_from_model
 from gitops_rollout.api.policy.checks import Check
 from gitops_rollout.api.policy.checks_schema import CheckModel, check_faults, check_from_model
-from gitops_rollout.api.policy.gateway import parse_route_reference
+from gitops_rollout.api.policy.gateway import HTTP_ROUTE, parse_route_reference
 from gitops_rollout.api.policy.gateway_schema import GatewayModel, LabelModel, traffic_from_model
 from gitops_rollout.api.policy.policy import COUNTS_NEED_REPLICAS, DOCUMENT_FIELDS, GateMode, Timeouts
 from gitops_rollout.api.policy.policy import PolicyFields as PolicyFields  # noqa: PLC0414
@@ -66,6 +66,13 @@ class RouteFields:
     """The label that selects the pods that ran before the service managed the workload."""
     route_kind: str = ""
     """The kind of `route`, if the reference names one."""
+    more_routes: tuple[str, ...] = ()
+    """The further HTTPRoutes, if `route` is written as a list."""
+
+    @property
+    def routes(self) -> tuple[str, ...]:
+        """Return the names of all routes."""
+        return (self.route, *self.more_routes) if self.route else ()
 
 
 @dataclass(frozen=True, slots=True)
@@ -157,8 +164,10 @@ def _route_fields(model: RolloutModel) -> RouteFields | None:
     if model.route is None and model.gateway is None:
         return None
     label = model.adopt.revision_label if model.adopt else None
-    kind, name = parse_route_reference(model.route) if model.route else ("", "")
-    return RouteFields(name, model.gateway or GatewayModel(), label, kind)
+    written = [model.route] if isinstance(model.route, str) else model.route or []
+    (kind, name), *others = [*map(parse_route_reference, written)] or [("", "")]
+    more = tuple(other for _, other in others)
+    return RouteFields(name, model.gateway or GatewayModel(), label, HTTP_ROUTE if more else kind, more)
 
 
 def _step_fields(step: StepModel) -> StepFields:

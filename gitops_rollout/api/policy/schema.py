@@ -17,7 +17,12 @@ from gitops_rollout.api.json_values import Json
 from gitops_rollout.api.policy.amounts import Amount
 from gitops_rollout.api.policy.calendar_schema import WindowModel
 from gitops_rollout.api.policy.checks_schema import CheckEntry
-from gitops_rollout.api.policy.gateway_schema import AdoptModel, GatewayModel, RouteReference, TrafficModel
+from gitops_rollout.api.policy.gateway_schema import (
+    AdoptModel,
+    GatewayModel,
+    RouteReferences,
+    TrafficModel,
+)
 from gitops_rollout.api.policy.router_settings import (
     ISOLATION,
     ROUTER_POLICY_PATH,
@@ -378,10 +383,10 @@ class RolloutModel(PolicyModel):
     policy_ref: Annotated[str, Field(min_length=1)] | None = Field(
         None, description="Name of the RolloutPolicy for everything that is not written here."
     )
-    route: RouteReference | None = Field(
+    route: RouteReferences | None = Field(
         None,
         description="The HTTPRoute or ModelRoute of the source that the generated route replaces, as NAME or "
-        "KIND/NAME; in this namespace.",
+        "KIND/NAME; in this namespace. Or a list of HTTPRoutes.",
     )
     gateway: GatewayModel | None = Field(
         None,

@@ -54,7 +54,10 @@ from gitops_rollout.cluster.observe.traffic.kthena_router import (
     check_model_route_uncontested,
     check_pools_served,
 )
-from gitops_rollout.cluster.observe.traffic.live_traffic import read_live_traffic
+from gitops_rollout.cluster.observe.traffic.live_traffic import (
+    combine_live_traffic,
+    last_spec_write,
+)
 from gitops_rollout.cluster.observe.traffic.route_acceptance import (
     NamespacedName,
     check_route_accepted,
@@ -180,7 +183,8 @@ class FactEvaluator:
         }
         explained = {fact: finding for fact, finding in findings.items() if finding.description}
         answers = {fact: finding.answer for fact, finding in findings.items()}
-        observed_pods, route, routed = self._observed_pods(), self._route, self.state.routed
+        observed_pods = self._observed_pods()
+        routed = self.state.routed
         return Observation(
             answers,
             known_counts,
@@ -198,7 +202,7 @@ class FactEvaluator:
             stable_recorded=self._stable_recorded.answer is Answer.YES,
             observed_pods=observed_pods,
             read_error=replicas.why if isinstance(replicas, Unreadable) else "",
-            live_traffic=read_live_traffic(*route, routed) if route and routed else None,
+            live_traffic=combine_live_traffic(self._routes, routed) if routed else None,
             unapplied=frozenset(self._unapplied),
             is_replacing=self._is_replacing(observed_pods or ()),
             unreachable=frozenset(
@@ -355,9 +359,9 @@ class FactEvaluator:
         return Finding(Answer.NO, "its CRD or its status does not support per-component partitions")
 
     @cached_property
-    def _route(self) -> tuple[Object, Live] | None:
-        """The published route with its live counterpart; None if the workload has no route."""
-        return next((pair for pair in self.objects.published if pair[0].get("kind") in ROUTE_GROUPS), None)
+    def _routes(self) -> list[tuple[Object, Live]]:
+        """The published routes with their live counterparts."""
+        return [pair for pair in self.objects.published if pair[0].get("kind") in ROUTE_GROUPS]
 
     @cached_property
     def _all_pods(self) -> list[Object]:
@@ -376,10 +380,13 @@ class FactEvaluator:
         return check_route_uncontested(wanted, self.namespace, self.objects.routes)
 
     def _check_accepted(self) -> Finding:
-        """Check that the published route is in effect; yes if the workload has none."""
-        if self._route is None:
-            return Finding(Answer.YES)
-        (published, live), objects = self._route, self.objects
+        """Check that every published route is in effect; yes if the workload has none."""
+        findings = [self._check_route(*pair) for pair in self._routes]
+        worst_first = (Answer.NO, Answer.UNKNOWN, Answer.YES)
+        return min(findings, key=lambda found: worst_first.index(found.answer), default=Finding(Answer.YES))
+
+    def _check_route(self, published: Object, live: Live) -> Finding:
+        objects = self.objects
         if published.get("kind") == MODEL_ROUTE:
             return check_model_route_accepted(published, live, objects.kthena_router, self.state)
         finding = check_route_accepted(live, objects.pools, objects.gateway_controllers)
@@ -394,7 +401,9 @@ class FactEvaluator:
         """
         if self._check_accepted().answer is not Answer.YES:
             return Finding(Answer.UNKNOWN, "its route is not in effect yet")
-        route = self._route[1] if self._route is not None else None
+        route = max(
+            (live for _, live in self._routes if isinstance(live, dict)), key=last_spec_write, default=None
+        )
         # `accepted` holds the settings that were last accepted from the source; it is unrelated to the route.
         wait = timedelta(seconds=self.state.accepted.parsed_policy.timeouts.drain)
         return check_drain_time(route, traffic_changed(self.state), wait, self.now)

@@ -37,15 +37,29 @@ def attach_gate_lines(_key: WorkloadKey, context: GateContext, gate: Gate) -> li
         *picker_facts(stable_pool),
     ]
     traffic = "its traffic for this workload" if stable_pool and stable_pool.server else "all of its traffic"
-    then = f"After the merge, the route {gate.allows.get('route')} sends {traffic} to {name}."
-    is_alone = context.state.routed is not None and context.state.routed.stage == "alone"
-    already_replaced = published_route.replaces if published_route is not None and is_alone else ""
-    if wanted_route is None or wanted_route.replaces in ("", already_replaced):
-        return [*confirmation_lines(*facts, then=then), *route_lines]
-    older_route = (
-        f"The source's route {wanted_route.replaces} is older, so it keeps the traffic until the next gate."
+    then = (
+        f"After the merge, the route {_list_generated_routes(wanted_route, gate)} sends {traffic} to {name}."
     )
+    replaced = _list_routes_to_replace(context)
+    if wanted_route is None or not replaced:
+        return [*confirmation_lines(*facts, then=then), *route_lines]
+    older_route = f"The source's route {replaced} is older, so it keeps the traffic until the next gate."
+    if wanted_route.model_routing is None:
+        older_route = f"The source's route {replaced} stays until the next gate. Either may get the traffic."
     return [*confirmation_lines(*facts, then=then), older_route, *route_lines]
+
+
+def _list_routes_to_replace(context: GateContext) -> str:
+    wanted = routing.wanted_route(context.state)
+    routed = context.state.routed
+    names = [route.replaces for route in wanted.routes] if wanted is not None else []
+    return " and ".join(name for name in names if routed is None or not routed.has_replaced(name))
+
+
+def _list_generated_routes(route: Gateway | None, gate: Gate) -> str:
+    return " and ".join(
+        [str(gate.allows.get("route")), *(more.name for more in (route.more_routes if route else ()))]
+    )
 
 
 def picker_facts(pool: Pool | None) -> list[str]:
@@ -75,7 +89,7 @@ def _route_lines(before: Gateway | None, after: Gateway | None, stable: str) -> 
 
 
 def _route_fields(route: Gateway, stable: str) -> Object:
-    stored, settings = route.to_json(), route.model_routing
+    stored, settings = route.gated.to_json(), route.model_routing
     fields = {name: stored[name] for name in _ROUTE_FIELDS if name in stored}
     if route.picker is not None:
         fields["endpointPicker"] = format_picker(route)
@@ -85,16 +99,28 @@ def _route_fields(route: Gateway, stable: str) -> Object:
     return {**settings.route_fields, **fields, "modelServer": settings.server_for(stable)}
 
 
-_ROUTE_FIELDS = ("parentRefs", "hostnames", "rules", "canaryHeader", "component", "backend", "targetPort")
+_ROUTE_FIELDS = (
+    "parentRefs",
+    "hostnames",
+    "rules",
+    "canaryHeader",
+    "component",
+    "backend",
+    "targetPort",
+    "moreRoutes",
+)
 
 
 def take_over_gate_lines(_key: WorkloadKey, context: GateContext, gate: Gate) -> list[str]:
     """Return the body of the gate that removes the source's own route in favour of the managed one."""
     wanted_route = routing.wanted_route(context.state)
-    replaced_route = wanted_route.replaces if wanted_route is not None else ""
-    fact = f"the route {gate.allows.get('route')} is applied, and {describe_acceptance(context.state)}"
+    replaced_route = _list_routes_to_replace(context)
+    names = _list_generated_routes(wanted_route, gate)
+    fact = f"the route {names} is applied, and {describe_acceptance(context.state)}"
     then = f"After the merge, the source's route {replaced_route} is removed from the output branch."
     lines = confirmation_lines(fact, then=then)
+    if wanted_route is not None and wanted_route.model_routing is None:
+        lines.append("If it has rules for other backends, it stays with only those.")
     if _has_rate_limit(context.state.accepted.parsed_policy.gateway):
         lines.append("The router drops the rate limit with that route. One more gate, `attach`, restores it.")
     return lines
@@ -128,6 +154,7 @@ def detach_gate_lines(key: WorkloadKey, context: GateContext, _gate: Gate) -> li
 
 def route_unprotected_gate_lines(key: WorkloadKey, context: GateContext, gate: Gate) -> list[str]:
     """Return the body of the second gate that removes the managed route: it deletes the route."""
-    fact = f"the route {gate.allows.get('route')} no longer has prune protection in the cluster"
+    names = _list_generated_routes(routing.published_route(context.state), gate)
+    fact = f"the route {names} no longer has prune protection in the cluster"
     then = "After the merge, its file is removed, and the next sync deletes it."
     return [*confirmation_lines(fact, then=then), *_rate_limit_advice(key, context)]

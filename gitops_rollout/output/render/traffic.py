@@ -7,6 +7,8 @@ Terms:
 - `seq` is this commit's sequence number, which is stamped on the objects that change.
 """
 
+import re
+
 from gitops_rollout.api.json_values import Json, Object, at, mapping, text
 from gitops_rollout.api.policy.gateway import HTTP_ROUTE, MODEL_ROUTE, Backend, Gateway
 from gitops_rollout.api.workload import WorkloadKey
@@ -43,10 +45,9 @@ def render_traffic(context: RenderContext, state: State, history: History, seq: 
     gateway, key = routing.published_route(state), context.key
     objects: dict[str, tuple[Object, bool]] = {}  # by path: the object, and whether it is prune-protected
     # `ours` marks the pools that the service generates. No route references a `retiring` pool any more.
-    for pool in (pool for pool in routed.pools if pool.ours):
-        objects[f"traffic/{pool.filename}"] = (render_pool(key, pool), keeps_protection)
-    for pool in (pool for pool in routed.retiring if pool.ours):
-        objects[f"traffic/{pool.filename}"] = (render_pool(key, pool), False)
+    for pool in (pool for pool in (*routed.pools, *routed.retiring) if pool.ours):
+        protect = keeps_protection and pool not in routed.retiring
+        objects[f"traffic/{pool.filename}"] = (render_pool(key, pool, _route_of(state, pool)), protect)
     for pool in routed.known_pools:
         for name, template in picker_files(pool).items():
             protect = keeps_protection and pool in routed.pools and routed.uses_picker_of(pool)
@@ -58,7 +59,13 @@ def render_traffic(context: RenderContext, state: State, history: History, seq: 
             objects[_grant_path(namespace)] = (grant, protect)
         split = _traffic_split(context, state, history)
         if split is not None:
-            objects[ROUTE_PATHS[gateway.route_kind]] = (_render_route(context, gateway, split), protect)
+            # The next `attach` removes a route that the policy no longer lists.
+            staying = {route.name for route in (routing.wanted_route(state) or gateway).routes}
+            for path, route in _route_files(gateway).items():
+                objects[path] = (
+                    _render_route(context, path, route, split),
+                    protect and route.name in staying,
+                )
         elif ROUTE_PATHS[gateway.route_kind] in context.published_files:
             # Stable's pool is unknown, so no route can be rendered. Keep the published files until it is
             # known.
@@ -69,6 +76,19 @@ def render_traffic(context: RenderContext, state: State, history: History, seq: 
     }
     resources = sorted(path.removeprefix("traffic/") for path in files)
     return {**files, KUSTOMIZATION: render_kustomization(resources)} if files else {}
+
+
+def _route_files(gateway: Gateway) -> dict[str, Gateway]:
+    first, *more = gateway.routes
+    return {ROUTE_PATHS[gateway.route_kind]: first} | {
+        f"traffic/httproute-{route.name}.yaml": route for route in more
+    }
+
+
+def _route_of(state: State, pool: Pool) -> Gateway | None:
+    """Return the settings that a pool copies its fields from: the wanted ones if only those fit it."""
+    routes = filter(None, (routing.published_route(state), routing.wanted_route(state)))
+    return next((route for route in routes if route.backend is pool.backend), None)
 
 
 def _render_file(value: Object, before: bytes | None, seq: int, *, protect: bool) -> bytes:
@@ -83,21 +103,21 @@ def _render_file(value: Object, before: bytes | None, seq: int, *, protect: bool
     return render_live_object(overwrite_prune_protection(value), before, seq, protect=False)
 
 
-def _render_route(context: RenderContext, gateway: Gateway, split: TrafficSplit) -> Object:
+def _render_route(context: RenderContext, path: str, gateway: Gateway, split: TrafficSplit) -> Object:
     """Render the route. One from an earlier release may keep its short rule names, such as `default`.
 
     With InferencePools, it keeps them until its rules change anyway, so that an upgrade outdates no gate.
     With Services they do no harm, and stay for the policies that are attached to a rule by name.
     """
     route, suffix = render_route(context.key, gateway, split), rule_name_suffix(context.key, gateway)
-    published = context.published_files.get(ROUTE)
+    published = context.published_files.get(path)
     if gateway.route_kind != HTTP_ROUTE or published is None or suffix.encode() in published:
         return route
     rules: list[Json] = [
         {**rule, "name": text(rule["name"]).removesuffix(suffix)} for rule in rules_of(route)
     ]
     before = rules_of(load_single_or_none(published))
-    has_short_names = any(text(rule.get("name")).startswith("default") for rule in before)
+    has_short_names = any(re.fullmatch(r"default(-[0-9]+)?", text(rule.get("name"))) for rule in before)
     if before == rules or (has_short_names and gateway.backend is Backend.SERVICE):
         return {**route, "spec": {**mapping(route["spec"]), "rules": rules}}
     return route
@@ -144,7 +164,7 @@ def traffic_items(key: WorkloadKey, state: State) -> list[str]:
         f"ReferenceGrant/{namespace}/{at(grant, 'metadata', 'name')}"
         for namespace, grant in render_reference_grants(key, gateway).items()
     ]
-    return [*names, f"{gateway.route_kind}/{gateway.name}", *grants]
+    return [*names, *(f"{route.route_kind}/{route.name}" for route in gateway.routes), *grants]
 
 
 def traffic_paths(state: State) -> tuple[str, ...]:
@@ -162,7 +182,7 @@ def traffic_paths(state: State) -> tuple[str, ...]:
 def _route_and_grant_paths(state: State, gateway: Gateway) -> tuple[str, ...]:
     key = WorkloadKey("", state.workload.kind, "")
     return (
-        ROUTE_PATHS[gateway.route_kind],
+        *_route_files(gateway),
         *(_grant_path(namespace) for namespace in render_reference_grants(key, gateway)),
     )
 

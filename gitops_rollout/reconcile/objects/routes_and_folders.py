@@ -9,7 +9,7 @@ Terms:
   pools). An aggregate kustomization lists one of these subfolders for all workloads.
 - The generated route is the one that the service writes to split traffic between revisions. The policy
   can name a route in the source that it `replaces`. Both are published at first (`routed.stage` is "beside").
-  The takeover is finished at the stage "alone", and the source's route is then withheld from the output.
+  The takeover is finished at the stage "alone", and the source's route then loses the workload's rules.
 - A workload is "planned" if the planner ran for it in this pass, and "unchanged" if it was skipped because
   its inputs are the same as in the last pass.
 """
@@ -23,9 +23,11 @@ from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.documents.load import load_published
 from gitops_rollout.output.published_state import Unpublished
-from gitops_rollout.output.render.root import OTHERS, PassThroughObject
+from gitops_rollout.output.render.root import OTHERS
 from gitops_rollout.output.render.traffic import ROUTE_PATHS
 from gitops_rollout.output.workload_folder import WorkloadLocation
+from gitops_rollout.reconcile.objects.passthrough import object_path
+from gitops_rollout.reconcile.objects.shared_routes import UserRoutes, divide_routes
 from gitops_rollout.reconcile.snapshot import Snapshot
 from gitops_rollout.rollout.state.inputs import PublishedState
 from gitops_rollout.rollout.state.model import State
@@ -37,7 +39,7 @@ from gitops_rollout.traffic.kthena.objects import match_labels, target_names
 _GENERATED_TRAFFIC_PATH = re.compile(
     r"traffic/((httproute|modelroute|kustomization|(pool|service|modelserver|referencegrant)-.*)\.yaml"
     r"|picker-r[0-9a-f]{10}(-[0-9a-f]{6})?-(deployment|service|destinationrule)\.yaml"
-    r"|router-policy\.json)$"
+    r"|httproute-.+-rollout(-.+)?\.yaml|router-policy\.json)$"
 )
 """Matches the paths in a workload's folder that are reserved for generated traffic files."""
 States = Mapping[WorkloadKey, State | None]
@@ -84,61 +86,23 @@ def folders_after_pass(
 
 
 def replaced_routes(snapshot: Snapshot, states: States) -> set[str]:
-    """Return the source's routes, as folder/file, that must not be published.
+    """Return the source's routes, as folder/file, that must not be published."""
+    return plan_user_routes(snapshot, states).withheld
 
-    A route is withheld if a generated route replaces it or has the same name. Only a finished takeover by a
-    workload planned in this pass removes a route that is already published. In the other cases, the route is
-    merely kept from being added.
-    """
-    source, output = snapshot.source, snapshot.output
-    replaced = set(
-        filter(None, (_replaced_route(key, state) for key, state in states.items() if state is not None))
-    )
-    # Workloads that were not planned have no state here, so the source says which route each one replaces.
-    unplanned = (source.policies.revision_rollouts.keys() & snapshot.workload_kinds.keys()) - states.keys()
-    listed = output.routed_workloads() if unplanned else frozenset()
-    unplanned_routes = [
-        source.replaced_route_key(key) for key in unplanned if (key.namespace, key.name) in listed
-    ]
-    # Also withhold a source route that has the name of an existing generated route.
-    name_clashes = [
-        route
+
+def plan_user_routes(snapshot: Snapshot, states: States) -> UserRoutes:
+    """Divide the replaced routes, and keep a route with the name of a generated one from being added."""
+    routes = divide_routes(snapshot, states)
+    name_clashes = {
+        object_path(route)
         for route, owners in snapshot.owned_routes.items()
-        if route in source.passthrough
-        and any(output.has_file(owner.namespace, owner.name, ROUTE_PATHS[route.kind]) for owner in owners)
-    ]
-    paths = {_route_path(route) for route in [*unplanned_routes, *name_clashes] if route is not None}
-    return replaced | {path for path in paths if not _is_published(snapshot, path)}
-
-
-def _is_published(snapshot: Snapshot, path: str) -> bool:
-    folder, _, file = path.rpartition("/")
-    listing = snapshot.passthrough.listings.get(folder)
-    return listing is not None and file in listing.generated_names
-
-
-def _replaced_route(key: WorkloadKey, state: State) -> str | None:
-    """Return the file of the source route that the generated route has taken over from, if any.
-
-    The takeover must be finished, and the policy must still ask for it.
-    """
-    published_route = routing.published_route(state)
-    wanted_route = routing.wanted_route(state)
-    routed = state.routed
-    # At the stage "alone", the generated route no longer runs beside the source's route.
-    if published_route is None or wanted_route is None or routed is None or routed.stage != "alone":
-        return None
-    still_replaces = bool(published_route.replaces) and wanted_route.replaces == published_route.replaces
-    return (
-        _route_path(route_key(key.namespace, published_route.route_kind, published_route.replaces))
-        if still_replaces
-        else None
-    )
-
-
-def _route_path(key: ObjectKey) -> str:
-    route = PassThroughObject(key.namespace, key.group, key.kind, key.name, b"")
-    return f"{route.folder}/{route.filename}"
+        if route in snapshot.source.passthrough
+        and any(
+            snapshot.output.has_file(owner.namespace, owner.name, ROUTE_PATHS[route.kind]) for owner in owners
+        )
+    }
+    routes.withheld |= name_clashes - snapshot.passthrough.published_keys.keys()
+    return routes
 
 
 def find_route_conflict(
@@ -157,14 +121,14 @@ def find_route_conflict(
             if isinstance(published, PublishedState)
             else None
         )
-    file = next(_conflicting_files(snapshot, location, published, gateway), None)
-    if file is None:
-        return None
-    message = (
-        f"the route {gateway.name} of {location.key} needs this path, but your file is here and stays "
-        "untouched. Move it, or name it under route"
-    )
-    return Problem(file=file, code="ROUTE_NOT_OWNED", message=message)
+    for route in gateway.routes:
+        for file in _conflicting_files(snapshot, location, published, route):
+            message = (
+                f"the route {route.name} of {location.key} needs this path, but your file is here and stays "
+                "untouched. Move it, or name it under route"
+            )
+            return Problem(file=file, code="ROUTE_NOT_OWNED", message=message)
+    return None
 
 
 def _find_detach_obstacle(

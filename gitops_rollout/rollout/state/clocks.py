@@ -141,9 +141,8 @@ def _attempt_fields(state: State) -> tuple[object, ...]:
 
 def _progress_fields(state: State) -> tuple[object, ...]:
     """Return the fields whose change means that the rollout moved, other than its replicas."""
-    # `terms` is the generated route's configuration. `stage` is whether that route exists beside the user's
-    # own, alone, or is being removed.
-    route = state.routed and (state.routed.terms, state.routed.stage)
+    # `stage` is whether the generated route exists beside the user's own, alone, or is being removed.
+    route = state.routed and (state.routed.gated_route, state.routed.stage)
     # `rejected` names a declined, aborted or failed revision. With nothing offered, the rollout is returning
     # to stable, and the field is cleared when the source changes. That is no progress.
     rejected = state.rejected if state.offered is not None else None
@@ -156,7 +155,7 @@ def _progress_fields(state: State) -> tuple[object, ...]:
 
 def _traffic_fields(state: State) -> tuple[object, ...]:
     """Return the fields whose change may move traffic."""
-    route_config = state.routed and state.routed.terms
+    route_config = state.routed and state.routed.gated_route
     return state.published.header, state.published.weight, route_config, state.bindings, state.since.drain
 
 

@@ -166,6 +166,20 @@ class Routed:
     """Pools that no route references any more. Their prune protection is off, and they are removed next."""
     removed: tuple[Pool, ...] = ()
     """Pools that are no longer published, but whose endpoint pickers still are."""
+    replaced: tuple[str, ...] = ()
+    """At the stage `beside`, the user's routes that were taken over before another was added."""
+
+    def has_replaced(self, name: str) -> bool:
+        """Return whether a generated route has taken over from the user's route of this name."""
+        routes = self.route.routes if self.route is not None else ()
+        return name in self.replaced or (
+            self.stage == "alone" and any(route.replaces == name for route in routes)
+        )
+
+    @cached_property
+    def gated_route(self) -> Gateway | None:
+        """Return the part of the route configuration whose change may move traffic."""
+        return self.route.gated if self.route is not None else None
 
     @property
     def known_pools(self) -> tuple[Pool, ...]:

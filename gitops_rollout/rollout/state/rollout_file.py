@@ -93,7 +93,7 @@ def as_json(value: State | Approval) -> Object:
             name: [_stored_pool(mapping(pool)) for pool in sequence(routed[name])]
             for name in ("pools", "retiring", "removed")
         }
-        result["routed"] = {**routed, **pools}
+        result["routed"] = _omit_empty({**routed, **pools}, ("replaced",))
     for name, optional in _OPTIONAL_NESTED_FIELDS.items():
         if member := mapping(result.get(name)):
             result[name] = _omit_empty(member, optional)

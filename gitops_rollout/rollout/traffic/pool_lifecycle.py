@@ -19,7 +19,7 @@ from gitops_rollout.rollout.state.builder import PlanBuilder
 from gitops_rollout.rollout.state.facts import LIVE, Answer, Fact, FactType
 from gitops_rollout.rollout.state.inputs import PlanInput, PublishedPlanInput
 from gitops_rollout.rollout.state.model import Routed
-from gitops_rollout.rollout.traffic import model_servers, routing
+from gitops_rollout.rollout.traffic import model_servers, route_edits, routing
 from gitops_rollout.traffic.pools import NoPool, Pool, build_pool, with_unique_name
 
 
@@ -27,7 +27,8 @@ def update_pools(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
     """Publish a pool for each revision that may get traffic, and retire all other pools."""
     if inputs.desired.route_obstructed:  # a user's file is in the place of the route
         return builder
-    builder = _accept_server_change(_accept_adopt_change(inputs, _keep_published_port(inputs, builder)))
+    builder = _accept_ungated_changes(_keep_published_port(inputs, builder))
+    builder = _accept_server_change(_accept_adopt_change(inputs, builder))
     routed = builder.state.routed or Routed()
     needed: list[Pool] = []
     for gateway, revision in _needed_pools(builder):
@@ -94,6 +95,19 @@ def _keep_published_port(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder
 def _store_routed(builder: PlanBuilder, routed: Routed) -> PlanBuilder:
     """Store the route state, or None if there is no route and no pool."""
     return builder.with_state(routed=None if routed == Routed() else routed)
+
+
+def _accept_ungated_changes(builder: PlanBuilder) -> PlanBuilder:
+    routed = builder.state.routed
+    wanted = routing.wanted_route(builder.state)
+    if routed is None or routed.route is None or wanted is None or routed.route == wanted:
+        return builder
+    followed = route_edits.follow_source(routed.route, wanted)
+    return (
+        builder
+        if followed == routed.route
+        else builder.with_state(routed=replace(routed, terms=followed.to_json()))
+    )
 
 
 def _accept_server_change(builder: PlanBuilder) -> PlanBuilder:

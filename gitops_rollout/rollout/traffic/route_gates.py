@@ -47,7 +47,7 @@ def route_gate_due(kind: Kind, history: History, state: State) -> Gate | None:
         step = UNPROTECTED if leaving else DETACH
         return _build_route_gate(history, state, step, published) if published is not None else None
     # The route is new or changed, or is wanted again in the middle of its removal.
-    if wanted != published or leaving:
+    if published is None or wanted.gated != published.gated or leaving:
         pool_exists = _has_pool(kind, history, state, wanted)
         return _build_route_gate(history, state, ATTACH, wanted) if pool_exists else None
     # In stage `beside`, the user's own route still exists next to the generated one.
@@ -67,10 +67,10 @@ def _has_pool(kind: Kind, history: History, state: State, gateway: Gateway) -> b
 
 
 def _build_route_gate(history: History, state: State, step: str, gateway: Gateway) -> Gate:
-    """Build a route gate. The approval covers the whole route configuration, through its digest."""
+    """Build a route gate. The approval covers the gated route settings, through its digest."""
     revision = history[state.stable]
     allows: Object = {"route": gateway.name}
-    digest = hashlib.sha256(canonical_bytes(gateway.to_json())).hexdigest()[:32]
+    digest = hashlib.sha256(canonical_bytes(gateway.gated.to_json())).hexdigest()[:32]
     return Gate(step, state.attempt, revision.id, revision.digest, allows, None, {}, route_digest=digest)
 
 

@@ -8,7 +8,15 @@ from gitops_rollout.api.json_values import Json, Object, mapping, sequence
 
 GATEWAY_GROUP = "gateway.networking.k8s.io"
 EXPERIMENTAL_RULE_FIELDS = ("retry", "sessionPersistence")
-"""Fields of the experimental channel. Their schema still changes, so they are copied as written."""
+"""Fields of the experimental channel. Their schema still changes, so they are copied without validation."""
+SERVICE_SETTINGS: Object = {
+    "sessionAffinity": "None",
+    "internalTrafficPolicy": "Cluster",
+    "sessionAffinityConfig": None,
+    "trafficDistribution": None,
+    "ipFamilyPolicy": None,
+}
+"""The fields that a generated Service copies from the user's, with the defaults that it spells out."""
 MATCH_ALL: Object = {"path": {"type": "PathPrefix", "value": "/"}}
 
 
@@ -30,6 +38,13 @@ def match_with_defaults(match: Object) -> Object:
 def matches_with_defaults(matches: Json) -> list[Json]:
     """Return a rule's matches with their defaults. An empty list becomes a match for every request."""
     return [match_with_defaults(mapping(entry)) for entry in sequence(matches)] or [MATCH_ALL]
+
+
+def session_with_defaults(session: Object) -> Object:
+    explicit: Object = {"type": "Cookie", **session}
+    if "cookieConfig" in session:
+        explicit["cookieConfig"] = {"lifetimeType": "Session", **mapping(session["cookieConfig"])}
+    return explicit
 
 
 def filters_with_defaults(filters: Json) -> list[Json]:

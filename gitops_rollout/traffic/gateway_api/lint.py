@@ -5,8 +5,10 @@ Each check catches a route that the API server accepts but that would then fail 
 
 from collections.abc import Iterator
 
-from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
+from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text, with_at
 from gitops_rollout.api.problems import Problem
+from gitops_rollout.kinds.values import without
+from gitops_rollout.traffic.gateway_api.defaults import EXPERIMENTAL_RULE_FIELDS
 from gitops_rollout.traffic.gateway_api.schema.httproute import route_problems
 from gitops_rollout.traffic.gateway_api.schema.inferencepool import POOL_GROUP
 from gitops_rollout.traffic.gateway_api.schema.nodes import is_integer, problem, quote_value
@@ -23,7 +25,13 @@ _WRONG_GROUP_HINTS = {
 
 def lint_route(route: Object) -> tuple[Problem, ...]:
     """Return every reason not to publish a rendered HTTPRoute, including its schema problems."""
-    return (*route_problems(route), *_lint_rules(route))
+    standard = route
+    if rules := sequence(at(route, "spec", "rules")):
+        rules = [
+            without(rule, EXPERIMENTAL_RULE_FIELDS) if isinstance(rule, dict) else rule for rule in rules
+        ]
+        standard = with_at(route, ("spec", "rules"), rules)
+    return (*route_problems(standard), *_lint_rules(route))
 
 
 def _lint_rules(route: Object) -> Iterator[Problem]:

@@ -47,7 +47,7 @@ def preflight_route(
             message = f"this gateway {profile.evidence}; match only on paths"
             problems.append(Problem(path=f"matches.{field}", code="POLICY_INVALID", message=message))
     if gateway.backend is Backend.POOL:
-        problems += pool_problems(render_pool(key, stable))
+        problems += pool_problems(render_pool(key, stable, gateway))
     for grant in render_reference_grants(key, gateway).values():
         problems += grant_problems(grant)
     if problems:

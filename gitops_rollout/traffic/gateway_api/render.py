@@ -13,7 +13,12 @@ from collections.abc import Iterator
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
 from gitops_rollout.api.policy.gateway import Backend, Gateway, Header
 from gitops_rollout.api.workload import WorkloadKey
-from gitops_rollout.traffic.gateway_api.defaults import EXPERIMENTAL_RULE_FIELDS, GATEWAY_GROUP
+from gitops_rollout.traffic.gateway_api.defaults import (
+    EXPERIMENTAL_RULE_FIELDS,
+    GATEWAY_GROUP,
+    SERVICE_SETTINGS,
+)
+from gitops_rollout.traffic.metadata import with_copied
 from gitops_rollout.traffic.pools import INFERENCE_GROUP, Pool, owner_labels, pool_metadata
 from gitops_rollout.traffic.pools import TrafficSplit as TrafficSplit  # noqa: PLC0414  # a released name
 
@@ -26,7 +31,9 @@ def render_route(key: WorkloadKey, gateway: Gateway, split: TrafficSplit) -> Obj
     return {
         "apiVersion": f"{GATEWAY_GROUP}/v1",
         "kind": "HTTPRoute",
-        "metadata": {"name": gateway.name, "namespace": key.namespace, "labels": owner_labels(key)},
+        "metadata": with_copied(
+            {"name": gateway.name, "namespace": key.namespace, "labels": owner_labels(key)}, gateway.metadata
+        ),
         "spec": spec,
     }
 
@@ -96,8 +103,8 @@ def render_reference_grants(key: WorkloadKey, gateway: Gateway) -> dict[str, Obj
     Pools are always in the route's namespace, so only a request mirror can need one.
     """
     names: dict[str, set[tuple[str, str, str]]] = {}
-    for rule in gateway.rules:
-        for rule_filter in sequence(rule.get("filters")):
+    for rule in (rule for route in gateway.routes for rule in route.rules):
+        for rule_filter in (*sequence(rule.get("filters")), *sequence(rule.get("backendFilters"))):
             backend = mapping(at(rule_filter, "requestMirror", "backendRef"))
             namespace = text(backend.get("namespace"))
             if namespace and namespace != key.namespace:
@@ -121,19 +128,25 @@ def _grant(key: WorkloadKey, namespace: str, to: list[tuple[str, str, str]]) -> 
     }
 
 
-def render_pool(key: WorkloadKey, pool: Pool) -> Object:
+def render_pool(key: WorkloadKey, pool: Pool, gateway: Gateway | None = None) -> Object:
     """Render a pool as an InferencePool or a Service, with all defaults spelled out."""
-    metadata = pool_metadata(key, pool)
+    metadata = pool_metadata(key, pool, gateway)
+    copied = gateway.backend_settings if gateway is not None else {}
     if pool.backend is Backend.SERVICE:
-        service: Object = {
-            "type": "ClusterIP",
-            "selector": dict(pool.selector),
-            "ports": [{"name": "http", "port": pool.port, "protocol": "TCP", "targetPort": pool.port}],
-            "sessionAffinity": "None",
-            "internalTrafficPolicy": "Cluster",
+        service_port: Object = {
+            "name": copied.get("portName", "http"),
+            "port": pool.port,
+            "protocol": "TCP",
+            "targetPort": pool.port,
         }
+        if "appProtocol" in copied:
+            service_port["appProtocol"] = copied["appProtocol"]
+        service: Object = {"type": "ClusterIP", "selector": dict(pool.selector), "ports": [service_port]}
+        for name, default in SERVICE_SETTINGS.items():
+            if value := copied.get(name, default):
+                service[name] = value
         return {"apiVersion": "v1", "kind": "Service", "metadata": metadata, "spec": service}
-    inherited = pool.picker_template.pool if pool.picker_template else {}
+    inherited = pool.picker_template.pool if pool.picker_template else copied
     port: Json = {"number": pool.port}
     spec: Object = {
         "selector": {"matchLabels": dict(pool.selector)},

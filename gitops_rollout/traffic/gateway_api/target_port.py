@@ -1,6 +1,6 @@
 """Find the pod port to which the user's own HTTPRoute sends a workload's requests."""
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
 from gitops_rollout.api.policy.gateway import Backend
@@ -9,27 +9,33 @@ from gitops_rollout.traffic.gateway_api.schema.httproute import backend_refs
 from gitops_rollout.traffic.route_input import RouteInput
 
 
-def backend_port(route_input: RouteInput) -> int | None:
+def backend_port(route_input: RouteInput, references: Sequence[Object] | None = None) -> int | None:
     """Return the port of the user's backends; None if it is unknown, or is the engine's only port anyway."""
     endpoint = route_input.endpoint
     if endpoint is None or endpoint.pool:
         return None
-    ports: set[int] = set()
-    for reference in backend_refs(route_input.route):
-        backend = route_input.neighbours.get(
-            text(reference.get("kind")) or "Service", text(reference.get("name"))
-        )
-        is_local = reference.get("namespace") in (None, route_input.key.namespace)
-        if not is_local or not _may_select(backend, endpoint):
-            continue
-        port = pod_port(backend, reference.get("port"))
-        if isinstance(port, str):
-            component = route_input.kind.components(route_input.source_text)[route_input.component]
-            ports.update(_ports_named(port, component))
-        elif isinstance(port, int):
-            ports.add(port)
+    references = backend_refs(route_input.route) if references is None else references
+    ports = {port for reference in references for port in pod_ports(route_input, reference)}
     engine_ports = {port for port, is_main in endpoint.ports.items() if is_main}
     return ports.pop() if len(ports) == 1 and ports != engine_ports else None
+
+
+def pod_ports(route_input: RouteInput, reference: Object) -> Iterator[int]:
+    """Yield the port of the workload's pods behind a `backendRef`, if the source defines that backend."""
+    endpoint = route_input.endpoint
+    backend = route_input.neighbours.get(
+        text(reference.get("kind")) or "Service", text(reference.get("name"))
+    )
+    is_local = reference.get("namespace") in (None, route_input.key.namespace)
+    if endpoint is None or not is_local or not _may_select(backend, endpoint):
+        return
+    port = pod_port(backend, reference.get("port"))
+    if isinstance(port, str):
+        yield from _ports_named(
+            port, route_input.kind.components(route_input.source_text)[route_input.component]
+        )
+    elif isinstance(port, int):
+        yield port
 
 
 def backend_selector(backend: Object) -> Object:

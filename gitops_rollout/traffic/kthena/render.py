@@ -24,6 +24,7 @@ from gitops_rollout.traffic.kthena.objects import (
     targets_of,
     weight_of,
 )
+from gitops_rollout.traffic.metadata import with_copied
 from gitops_rollout.traffic.pools import Pool, TrafficSplit, owner_labels, pool_metadata
 
 
@@ -33,6 +34,7 @@ def render_model_route(key: WorkloadKey, gateway: Gateway, split: TrafficSplit) 
     if gateway.parents:
         spec["parentRefs"] = [*gateway.parents]
     metadata: Object = {"name": gateway.name, "namespace": key.namespace, "labels": owner_labels(key)}
+    metadata = with_copied(metadata, gateway.metadata)
     return {"apiVersion": API_VERSION, "kind": MODEL_ROUTE, "metadata": metadata, "spec": spec}
 
 
@@ -81,8 +83,10 @@ def _fit_weights(hundredths: Sequence[int]) -> list[int]:
     return [weight and max(1, round(weight * MAX_WEIGHT / max(hundredths))) for weight in hundredths]
 
 
-def render_model_server(key: WorkloadKey, pool: Pool, template: Object) -> Object:
+def render_model_server(
+    key: WorkloadKey, pool: Pool, template: Object, gateway: Gateway | None = None
+) -> Object:
     selector: Object = {**mapping(template.get("workloadSelector")), "matchLabels": dict(pool.selector)}
     spec: Object = {**template, "workloadSelector": selector}
-    metadata = pool_metadata(key, pool)
+    metadata = pool_metadata(key, pool, gateway)
     return {"apiVersion": API_VERSION, "kind": MODEL_SERVER, "metadata": metadata, "spec": spec}

@@ -31,13 +31,22 @@ from gitops_rollout.traffic.kthena.objects import (
 )
 from gitops_rollout.traffic.kthena.precedence import rival_routes
 from gitops_rollout.traffic.kthena.schema import MAX_ENTRIES
+from gitops_rollout.traffic.metadata import copy_metadata
 from gitops_rollout.traffic.route_input import RouteInput
 from gitops_rollout.traffic.step_traffic import step_traffic_problems, with_default_traffic
 from gitops_rollout.traffic.validation import adopt_problems, invalid_policy
 
 ROUTE_BYPASSED = "ROUTE_BYPASSED"
 _PROFILE = GatewayProfile()
-_DERIVED_SETTINGS = ("parent_refs", "hostnames", "matches", "backend", "target_port", "endpoint_picker")
+_DERIVED_SETTINGS = (
+    "parent_refs",
+    "hostnames",
+    "matches",
+    "backend",
+    "target_port",
+    "endpoint_picker",
+    "timeouts",
+)
 
 
 def resolve_model_route(route_input: RouteInput, steps: Sequence[Step]) -> Gateway | tuple[Problem, ...]:
@@ -66,6 +75,11 @@ def resolve_model_route(route_input: RouteInput, steps: Sequence[Step]) -> Gatew
         replaces=route_input.routing.route,
         adopt=route_input.adopt,
         model_routing=routing,
+        metadata=copy_metadata(route),
+        backends=((Backend.MODEL_SERVER.value, own[0]),),
+        backend_metadata=copy_metadata(
+            route_input.router_objects.servers[key.namespace, own[0]], is_backend=True
+        ),
     )
     faults = [f"ModelServer {own[0]}: {why}" for why in _server_faults(route_input, server, endpoints)]
     faults += [f"ModelRoute {gateway.replaces}: {why}" for why in _split_faults(gateway, steps)]

@@ -57,17 +57,22 @@ class BackendChecker:
             return
         if gateway.route_kind != HTTP_ROUTE:
             return
-        parents = [ParentRef.read(parent, self.namespace) for parent in gateway.parents]
+        parents = [
+            ParentRef.read(parent, self.namespace) for route in gateway.routes for parent in route.parents
+        ]
         # An operator's picker is a component of its graph, whose pods are checked with the others.
         if pool.backend is Backend.POOL and pool.ours:
             yield from self._picker_faults(pool, gateway, [self._profile(parent) for parent in parents])
-        route = self._own(HTTP_ROUTE, gateway.name)
-        is_routed = isinstance(route, dict) and (pool.backend.value, pool.name) in route_backends(route)
+        routes = [
+            route
+            for route in (self._own(HTTP_ROUTE, settings.name) for settings in gateway.routes)
+            if isinstance(route, dict) and (pool.backend.value, pool.name) in route_backends(route)
+        ]
         # The status of a pool outside the route may be stale, and must not keep an abort from using stable.
         conditions = (
-            [*self._unresolved(live, parents)] if is_routed or pool.revision != self.state.stable else []
+            [*self._unresolved(live, parents)] if routes or pool.revision != self.state.stable else []
         )
-        if is_routed and isinstance(route, dict):
+        for route in routes:
             conditions += [found for found in self._unresolved(route, parents) if self._blames(found, pool)]
         for condition in conditions:
             message = (

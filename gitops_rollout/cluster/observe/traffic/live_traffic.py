@@ -1,6 +1,7 @@
 """Read from the live route where requests go now, which may differ from the published route."""
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import replace
 
 from gitops_rollout.api.json_values import Object, at, mapping, sequence, text
 from gitops_rollout.cluster.observe.read_results import Live
@@ -23,6 +24,15 @@ def read_live_traffic(published: Object, live: Live, routed: Routed) -> LiveTraf
     return LiveTraffic(
         weights, header, is_applied and not is_outdated_at_gateway(live), last_spec_write(live)
     )
+
+
+def combine_live_traffic(routes: Sequence[tuple[Object, Live]], routed: Routed) -> LiveTraffic | None:
+    """Describe the live routes by one that lags behind, if any does, with the latest write of all."""
+    known = [traffic for pair in routes if (traffic := read_live_traffic(*pair, routed))]
+    slowest = min(known, key=lambda traffic: traffic.is_current, default=None)
+    if slowest is None or (slowest.is_current and len(known) < len(routes)):
+        return None
+    return replace(slowest, changed_at=max(traffic.changed_at for traffic in known))
 
 
 def last_spec_write(live: Object) -> str:
@@ -58,5 +68,6 @@ def _backends(rule: Object) -> Iterator[tuple[str, int]]:
 
 
 def _matched_headers(rule: Object) -> set[str]:
-    headers = (header for match in sequence(rule.get("matches")) for header in sequence(at(match, "headers")))
+    # Only the first match counts: on a shared route, a default rule repeats some with the canary header.
+    headers = sequence(at(next(iter(sequence(rule.get("matches"))), None), "headers"))
     return {text(at(header, "name")) for header in headers} | set(mapping(at(rule, "modelMatch", "headers")))

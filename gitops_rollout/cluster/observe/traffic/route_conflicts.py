@@ -4,7 +4,7 @@ A sample request is built for each hostname and match of the new route, and reso
 precedence rules against the live routes on the same Gateways.
 """
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 
 from gitops_rollout.api.json_values import Object, at, text
 from gitops_rollout.api.policy.gateway import Gateway
@@ -22,6 +22,11 @@ def check_route_uncontested(route_settings: Gateway, namespace: str, routes: Lis
     """
     if isinstance(routes, Unreadable):
         return Finding(Answer.UNKNOWN, routes.why)
+    findings = (_check_route(settings, namespace, routes) for settings in route_settings.routes)
+    return next((finding for finding in findings if finding.answer is Answer.NO), Finding(Answer.YES))
+
+
+def _check_route(route_settings: Gateway, namespace: str, routes: Sequence[Object]) -> Finding:
     gateways = {ParentRef.read(reference, namespace).namespaced_name for reference in route_settings.parents}
     same_gateway = [
         route for route in routes if gateways & {parent.namespaced_name for parent in route_parents(route)}

@@ -37,6 +37,7 @@ from gitops_rollout.rollout.state.model import Accepted, Graph, Identity, Since,
 from gitops_rollout.rollout.state.timestamps import format_timestamp
 from gitops_rollout.rollout.strategies.graphs import restart_request
 from gitops_rollout.rollout.strategies.traits import strategy_traits
+from gitops_rollout.rollout.traffic.route_edits import keep_generated_names
 from gitops_rollout.semantics.canonical import forms_equal
 
 
@@ -71,10 +72,11 @@ def plan_recovery(inputs: PlanInput, spec: Spec, last_seq: int, own: OwnObjects)
     numbers = (change_number_of(live) or 0 for live in (*own.workloads, *own.traffic))
     state = replace(builder.state, seq=max(last_seq, *numbers))
     history = builder.history
+    first_route = at(state.routed.terms, "name") if state.routed else None
     files = {
         path: emit({"spec": live["spec"]}).encode()
         for live in own.traffic
-        if (path := ROUTE_PATHS.get(text(live["kind"])))
+        if at(live, "metadata", "name") == first_route and (path := ROUTE_PATHS.get(text(live["kind"])))
     }
     return RecoveredPlan(
         state, None, history, history, live_files=files, notes=builder.notes, problems=inputs.desired.problems
@@ -122,7 +124,17 @@ def _recover(inputs: PlanInput, spec: Spec, own: OwnObjects) -> PlanBuilder:
         # It may have been aborted, so its attempt must not start by itself.
         if any(step.gate is GateMode.AUTOMATIC for step in policy.steps):
             builder = builder.with_state(rewound=state.attempt + 1)
-    return update_capacity_and_pools(inputs, builder.with_state(routed=recover_traffic(inputs, builder, own)))
+    return update_capacity_and_pools(inputs, _with_traffic(inputs, builder, own))
+
+
+def _with_traffic(inputs: PlanInput, builder: PlanBuilder, own: OwnObjects) -> PlanBuilder:
+    routed = recover_traffic(inputs, builder, own)
+    policy = builder.policy
+    if routed is not None and policy.gateway is not None:
+        policy = replace(policy, gateway=keep_generated_names(inputs.key, policy.gateway, routed.route, None))
+    return builder.with_state(
+        routed=routed, accepted=replace(builder.state.accepted, policy=policy.to_json())
+    )
 
 
 def _read_running(inputs: PlanInput, source: Spec, own: OwnObjects, live: Object) -> _Running:

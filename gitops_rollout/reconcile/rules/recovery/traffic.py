@@ -1,5 +1,7 @@
 """Recover a workload's generated route and pools, provided that the policy still describes them."""
 
+import re
+from collections.abc import Mapping
 from dataclasses import replace
 
 from gitops_rollout.api.json_values import Json, Object, at, mapping, text, with_at
@@ -18,11 +20,16 @@ from gitops_rollout.rollout.state.builder import PlanBuilder
 from gitops_rollout.rollout.state.inputs import PlanInput
 from gitops_rollout.rollout.state.model import Routed
 from gitops_rollout.rollout.traffic import routing
+from gitops_rollout.rollout.traffic.route_edits import with_rule_numbers
+from gitops_rollout.traffic.gateway_api.ownership import backends_of, list_rules
+from gitops_rollout.traffic.gateway_api.render import rule_name_suffix
 from gitops_rollout.traffic.kthena.objects import match_labels, rules_of
 from gitops_rollout.traffic.objects import render_pool, render_route, route_backends
 from gitops_rollout.traffic.pickers.render import picker_files, render_picker_object
 from gitops_rollout.traffic.pools import NoPool, Pool, TrafficSplit, build_pool
+from gitops_rollout.traffic.route_input import further_route_name
 
+_DEFAULT_RULE = re.compile(r"(?:default|redirect)(?:-([0-9]+))?")
 _REMEDY = "Revert the route settings in the source to those that run, and change them after the adoption"
 
 
@@ -31,13 +38,16 @@ def recover_traffic(inputs: PlanInput, builder: PlanBuilder, own: OwnObjects) ->
     routes = [live for live in own.traffic if live["kind"] in (HTTP_ROUTE, MODEL_ROUTE)]
     if not routes:
         return None
-    gateway = builder.policy.gateway
+    by_name = {_name(live): live for live in routes}
+    gateway = builder.policy.gateway and _with_live_names(inputs.key, builder.policy.gateway, by_name)
     names = [f"{live['kind']}/{_name(live)}" for live in routes]
-    if gateway is None or names != [f"{gateway.route_kind}/{gateway.name}"]:
+    if gateway is None or sorted(names) != sorted(
+        f"{wanted.route_kind}/{wanted.name}" for wanted in gateway.routes
+    ):
         raise Refused(f"its policy does not describe the generated {' and '.join(names)}. {_REMEDY}")
     if inputs.desired.route_obstructed:
         raise Refused(f"a file of yours claims the generated {names[0]}. Remove that file")
-    (route,) = routes
+    route = by_name[gateway.name]
     if gateway.model_routing is not None and at(route, "spec", RATE_LIMIT) is None:
         fields = without(gateway.model_routing.route_fields, (RATE_LIMIT,))
         gateway = replace(gateway, model_routing=replace(gateway.model_routing, route_fields=fields))
@@ -45,20 +55,51 @@ def recover_traffic(inputs: PlanInput, builder: PlanBuilder, own: OwnObjects) ->
         gateway, pool = _find_stable_pool(inputs, builder, own, gateway, route)
     except NoPool as error:
         raise Refused(f"{names[0]} cannot be kept: {error}. {_REMEDY}") from None
-    if not _is_same_route(inputs.key, gateway, pool, route, own):
-        raise Refused(f"the generated {names[0]} differs from the route in the source. {_REMEDY}")
+    for wanted in gateway.routes:
+        if not _is_same_route(inputs.key, wanted, pool, by_name[wanted.name], own):
+            raise Refused(
+                f"the generated {wanted.route_kind}/{wanted.name} differs from the route in the source. "
+                f"{_REMEDY}"
+            )
     # Unused pools are published once more, without prune protection, so that a sync removes them later.
     retiring = tuple(
         _read_unused_pool(live, pool)
         for live in own.traffic
         if live["kind"] == pool.backend and _name(live) != pool.name
     )
-    replaced = (
-        own.get(text(route["apiVersion"]), gateway.route_kind, gateway.replaces) if gateway.replaces else None
+    replaced = tuple(
+        wanted.replaces for wanted in gateway.routes if _has_taken_over(inputs.key, wanted, route, own)
     )
-    if isinstance(replaced, Unreadable):
-        raise Refused(f"{replaced.why}. Restore that access")
-    return Routed(gateway.to_json(), "alone" if replaced is None else "beside", (pool,), retiring)
+    if len(replaced) == len(routes):
+        return Routed(gateway.to_json(), "alone", (pool,), retiring)
+    return Routed(gateway.to_json(), "beside", (pool,), retiring, replaced=replaced)
+
+
+def _with_live_names(key: WorkloadKey, gateway: Gateway, live: Mapping[str, Object]) -> Gateway:
+    """Take the names of routes and rules from the cluster, because earlier edits have decided them."""
+    if gateway.model_routing is not None:
+        return gateway
+    routes = []
+    for written in gateway.routes:
+        name = further_route_name(key, written.replaces)
+        route = replace(written, name=name if name in live else gateway.name)
+        suffix = rule_name_suffix(key, route)
+        names = (text(rule.get("name")).removesuffix(suffix) for rule in rules_of(live.get(route.name)))
+        numbers = [int(found[1] or 0) for found in map(_DEFAULT_RULE.fullmatch, names) if found]
+        routes.append(with_rule_numbers(route, numbers) if len(numbers) == len(route.rules) else route)
+    return gateway.with_routes(sorted(routes, key=lambda route: route.name != gateway.name))
+
+
+def _has_taken_over(key: WorkloadKey, gateway: Gateway, generated: Object, own: OwnObjects) -> bool:
+    """Return whether the user's live route is gone, or has only the rules of other backends."""
+    if not gateway.replaces:
+        return True
+    live = own.get(text(generated["apiVersion"]), gateway.route_kind, gateway.replaces)
+    if isinstance(live, Unreadable):
+        raise Refused(f"{live.why}. Restore that access")
+    if live is None or gateway.model_routing is not None or not gateway.backends:
+        return live is None
+    return backends_of(list_rules(live), key.namespace).isdisjoint(gateway.backends)
 
 
 def _find_stable_pool(
@@ -78,7 +119,7 @@ def _find_stable_pool(
         raise NoPool(f"no live {pool.backend} has the selector that the source gives {stable.id}")
     live = max(matching, key=lambda other: (pool.backend.value, _name(other)) in route_backends(route))
     pool = replace(pool, name=_name(live))
-    if gateway.model_routing is not None and not _is_unchanged(render_pool(key, pool), live):
+    if gateway.model_routing is not None and not _is_unchanged(render_pool(key, pool, gateway), live):
         # The source's ModelServer describes the source's revision, so stable keeps the live settings.
         labels = match_labels(gateway.model_routing.server)
         server = with_at(mapping(live["spec"]), ("workloadSelector", "matchLabels"), labels)
@@ -87,7 +128,9 @@ def _find_stable_pool(
         )
         pool = replace(build_pool(inputs.kind, key, stable, gateway, object_name), name=pool.name)
     pickers = [render_picker_object(key, pool, template) for template in picker_files(pool).values()]
-    for rendered in (render_pool(key, pool), *pickers):
+    # An earlier release copied no fields from the user's backend.
+    plain = render_pool(key, pool)
+    for rendered in (plain if _has_digest(plain, live) else render_pool(key, pool, gateway), *pickers):
         found = own.get(text(rendered["apiVersion"]), text(rendered["kind"]), _name(rendered))
         if not isinstance(found, dict) or not (
             _has_digest(rendered, found) or not any(differences(rendered["spec"], found.get("spec")))

@@ -153,15 +153,17 @@ def _apply_route_gate(builder: PlanBuilder, gate: gates.Gate) -> PlanBuilder:
         return builder
     match gate.step:
         case gates.ATTACH if wanted_route is not None:
-            before = routing.published_route(builder.state)
-            replaces_another = before is None or before.replaces != wanted_route.replaces
-            # Start beside the user's route if it is newly replaced, or was not taken over yet.
-            shadowed = bool(wanted_route.replaces) and (replaces_another or routed.stage == "beside")
-            after = replace(routed, terms=wanted_route.to_json(), stage="beside" if shadowed else "alone")
+            named = [route.replaces for route in wanted_route.routes if route.replaces]
+            before = replace(routed, stage="alone") if routed.stage == "leaving" else routed
+            replaced = tuple(filter(before.has_replaced, named))
+            after = replace(routed, terms=wanted_route.to_json(), stage="alone", replaced=())
+            # Start beside a route of the user that is newly replaced, or was not taken over yet.
+            if len(replaced) < len(named):
+                after = replace(after, stage="beside", replaced=replaced)
         case gates.TAKE_OVER:
-            after = replace(routed, stage="alone")
+            after = replace(routed, stage="alone", replaced=())
         case gates.DETACH:
-            after = replace(routed, stage="leaving")
+            after = replace(routed, stage="leaving", replaced=())
         case _:
             after = replace(routed, terms=None, stage="alone")
     return builder.with_state(routed=after)

@@ -15,7 +15,7 @@ from gitops_rollout.rollout.state import gate as gates
 from gitops_rollout.rollout.state.builder import PlanBuilder
 from gitops_rollout.rollout.state.inputs import PlanInput
 from gitops_rollout.rollout.strategies import graphs
-from gitops_rollout.rollout.traffic import model_servers, routing
+from gitops_rollout.rollout.traffic import model_servers, route_edits, routing
 from gitops_rollout.semantics.memoize import shared_copy
 from gitops_rollout.traffic.pickers.identity import keep_recorded_picker
 
@@ -28,6 +28,11 @@ def accept_policy(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
     new = replace(
         new, gateway=keep_recorded_picker(new.gateway, routing.published_route(builder.state), old.gateway)
     )
+    if new.gateway is not None:
+        published = routing.published_route(builder.state)
+        named = route_edits.keep_generated_names(inputs.key, new.gateway, published, old.gateway)
+        new = replace(new, gateway=named)
+        old = replace(old, gateway=old.gateway and route_edits.follow_source(old.gateway, named))
     if why := model_servers.why_unchangeable(routing.published_route(builder.state), new.gateway):
         new = replace(new, gateway=old.gateway, steps=_frozen_steps(old, new))
         builder = builder.note("POLICY_FROZEN", why)
@@ -44,6 +49,10 @@ def accept_policy(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
             "ends"
         )
         new, builder = _keep_frozen_fields(old, new, frozenset()), builder.note("POLICY_FROZEN", message)
+    recorded = builder.policy.gateway
+    is_unchanged = builder.state == builder.previous and replace(new, gateway=recorded) == builder.policy
+    if is_unchanged and route_edits.adds_only_names(recorded, new.gateway):
+        return builder  # no object would change, but the commit would rebuild an open gate
     accepted = replace(builder.state.accepted, policy=shared_copy(new.to_json()))
     builder = forget_outdated_failures(builder.with_state(accepted=accepted), builder.state)
     return drop_unmanaged_bindings(builder)

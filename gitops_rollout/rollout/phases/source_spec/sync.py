@@ -97,7 +97,7 @@ def _changes_traffic_and_replicas(before: State, after: State) -> bool:
 
 
 def _traffic_fields(state: State) -> tuple[object, ...]:
-    route_config = state.routed.terms if state.routed is not None else None
+    route_config = state.routed.gated_route if state.routed is not None else None
     return state.published.header, state.published.weight, route_config
 
 
