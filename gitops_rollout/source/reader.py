@@ -36,6 +36,7 @@ from gitops_rollout.source.items import ItemCategory, ParsedFile
 from gitops_rollout.source.kustomize.dangling import warn_of_dangling_names
 from gitops_rollout.source.kustomize.dropped import Layout
 from gitops_rollout.source.kustomize.folders import Kustomizations, KustomizeFolder
+from gitops_rollout.source.kustomize.missed_images import warn_of_missed_images
 from gitops_rollout.source.kustomize.runner import KustomizeRunner, find_kustomize_binary
 from gitops_rollout.source.kustomize.unlisted import find_unlisted_objects, warn_of_unlisted
 from gitops_rollout.source.lint.manifests.autoscalers import add_autoscaler_warnings
@@ -185,6 +186,7 @@ class SourceReader:
             *releases.without_used(discovered.warnings),
             *releases.without_used(warn_of_unlisted(self.parser, kustomizations, roots)),
             *warn_of_dangling_names(builds, items, load_content),
+            *warn_of_missed_images(builds, kustomizations, load_content),
             *warn_of_unreached_objects(builds, releases.located, items, load_content),
             *(warning for item in items for warning in item.warnings),
         }
