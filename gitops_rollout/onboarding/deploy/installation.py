@@ -15,9 +15,11 @@ from gitops_rollout.forge.protection_script import protection_script
 from gitops_rollout.onboarding.deploy import service, shipped
 from gitops_rollout.onboarding.deploy.pod_settings import build_pod_settings, is_same_cluster, list_urls
 from gitops_rollout.onboarding.deploy.secrets_script import render_secrets_script
+from gitops_rollout.onboarding.deploy.source_objects import with_source_objects
 from gitops_rollout.onboarding.deploy.sync import SyncSetup, SyncTool, build_request_rights, build_sync_setup
 from gitops_rollout.onboarding.proposal.cluster_facts import ClusterFacts
 from gitops_rollout.onboarding.proposal.settings import Notes
+from gitops_rollout.onboarding.survey import SourceFiles
 
 SECRETS_SCRIPT = "create-secrets.sh"
 REQUEST_SYNC_FILE = "request-sync.yaml"
@@ -51,12 +53,14 @@ def home_cluster(settings: Object) -> Object:
     return next(filter(None, clusters), {})
 
 
-def build_installation(
+def build_installation(  # noqa: PLR0913
     settings: Object,
     image: str | None,
     tool: SyncTool | None,
     cluster: ClusterFacts,
     probed_ports: Mapping[str, Set[tuple[str, int]]] | None = None,
+    *,
+    source: SourceFiles | None = None,
 ) -> Installation:
     """Return the installation that fits `cluster`. Raises BadSettings."""
     notes, home, pipelines = Notes(), home_cluster(settings), read_settings(settings).pipelines
@@ -90,7 +94,8 @@ def build_installation(
     if any(pipeline.cluster and pipeline.cluster.status for pipeline in at_home):
         notes.to_do.append("`cluster.status` needs the CRDs of manifests/crds.")
     if any(pipeline.metrics for pipeline in at_home):
-        monitoring = service.render_monitoring(cluster, notes)
+        known = with_source_objects(cluster, source, at_home) if source else cluster
+        monitoring = service.render_monitoring(known, notes)
         files |= monitoring
         resources += ["monitoring"] if monitoring else []
     setups = _plan_sync(pipelines, at_home, tool, cluster, notes)

@@ -7,6 +7,7 @@ from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence
 from gitops_rollout.api.settings.settings import Pipeline
 from gitops_rollout.documents.emit import emit
 from gitops_rollout.onboarding.deploy import shipped
+from gitops_rollout.onboarding.deploy.monitors import advise_on_labels, fit_monitor
 from gitops_rollout.onboarding.deploy.pod_settings import PodSettings, list_urls
 from gitops_rollout.onboarding.proposal.cluster_facts import ClusterFacts, name_of, namespace_of
 from gitops_rollout.onboarding.proposal.settings import Notes
@@ -75,16 +76,15 @@ def render_monitoring(cluster: ClusterFacts, notes: Notes) -> dict[str, str]:
     folders = ["deploy/monitoring"]
     if "ModelServing" in cluster.served:
         folders.append("deploy/checks/kthena")
-        notes.assumed.append("The engines of ModelServings serve /metrics on port 8000. `doctor` checks it.")
     if "DynamoGraphDeployment" in cluster.served:
         own = [value for value in cluster.of_kind("PodMonitor") if name_of(value) in _DYNAMO_MONITORS]
         folders += [] if own else ["deploy/checks/dynamo"]
-        notes.to_do += [
-            f"Add gitops-rollout.io/revision and gitops-rollout.io/role-revision to the podTargetLabels of "
-            f"PodMonitor {namespace_of(value)}/{name_of(value)}."
-            for value in own
-            if "gitops-rollout.io/revision" not in sequence(at(value, "spec", "podTargetLabels"))
-        ]
+        notes.to_do += [advice for value in own for advice in advise_on_labels(value)]
+    if "ServiceMonitor" in cluster.forbidden:
+        notes.to_do.append(
+            "You may not list ServiceMonitors. Check that none scrapes the serving pods or Kthena's router, "
+            "or their metrics will count twice: docs/operate/alerts.md."
+        )
     servers = cluster.of_kind("Prometheus")
     labels = {
         name: value
@@ -99,9 +99,25 @@ def render_monitoring(cluster: ClusterFacts, notes: Notes) -> dict[str, str]:
         patches=[
             _patch("NetworkPolicy", [{"op": "replace", "path": path, "value": namespace_of(server)}])
             for server in servers[:1]
-        ],
+        ]
+        + list(_patch_monitors(folders[1:], cluster, notes)),
     )
     return {f"monitoring/{shipped.KUSTOMIZATION}": emit(overlay, sort=False), **_copy(folders)}
+
+
+def _patch_monitors(folders: Sequence[str], cluster: ClusterFacts, notes: Notes) -> Iterator[Object]:
+    objects = (value for path in shipped.read_folders(folders) for value in shipped.read_objects(path))
+    for monitor in (value for value in objects if value["kind"] == "PodMonitor"):
+        if rules := fit_monitor(name_of(monitor), cluster, notes):
+            operations: list[Json] = [
+                {
+                    "op": "add",
+                    "path": f"/spec/podMetricsEndpoints/{index}/relabelings",
+                    "value": [*sequence(at(endpoint, "relabelings")), *rules],
+                }
+                for index, endpoint in enumerate(sequence(at(monitor, "spec", "podMetricsEndpoints")))
+            ]
+            yield _patch("PodMonitor", operations, name=name_of(monitor))
 
 
 def _choose_components(pipelines: Sequence[Pipeline]) -> Iterator[str]:
@@ -135,8 +151,8 @@ def _probe_rules(probed: Collection[tuple[str, int]]) -> Iterator[Object]:
         }
 
 
-def _patch(kind: str, operations: list[Json]) -> Object:
-    return {"target": {"kind": kind}, "patch": emit(operations, sort=False)}
+def _patch(kind: str, operations: list[Json], **target: str) -> Object:
+    return {"target": {"kind": kind, **target}, "patch": emit(operations, sort=False)}
 
 
 def _copy(folders: Sequence[str]) -> dict[str, str]:

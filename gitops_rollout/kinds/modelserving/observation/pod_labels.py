@@ -47,10 +47,15 @@ def role_endpoint(source_text: Object, name: str, role: str) -> Endpoint | None:
     )
 
 
+def find_server_container(template: Object) -> Object:
+    """Return the container of a pod template that most likely runs the model server."""
+    return mapping(max(sequence(at(template, "spec", "containers")), key=_rank_as_server, default=None))
+
+
 def _declared_ports(template: Object) -> dict[int, bool]:
     """Map each declared port to whether the model server's container declares it."""
     containers = sequence(at(template, "spec", "containers"))
-    server = max(containers, key=_rank_as_server, default=None)
+    server = find_server_container(template)
     ports: dict[int, bool] = {}
     for container in containers:
         for port in sequence(mapping(container).get("ports")):

@@ -1,0 +1,191 @@
+"""Fit the shipped PodMonitors to each engine's port, and to the monitors that the user has.
+
+A pod that is scraped twice doubles every sum over its metrics, including those that autoscalers read. Our
+monitors therefore drop the pods that another one selects, by repeating its selector as relabelings. A later
+workload or revision is then scraped by exactly one of the two.
+"""
+
+import re
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass
+
+from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
+from gitops_rollout.api.text.wording import first_few
+from gitops_rollout.kinds.observation.pod_labels import PodLabels
+from gitops_rollout.onboarding.deploy.scrape_targets import (
+    DEFAULT_PORT,
+    ENGINE_MONITOR,
+    GRAPH_MONITOR,
+    ROUTER_MONITOR,
+    ScrapeTarget,
+    list_targets,
+)
+from gitops_rollout.onboarding.proposal.cluster_facts import ClusterFacts, name_of, namespace_of
+from gitops_rollout.onboarding.proposal.settings import Notes
+
+MONITOR_KINDS = ("PodMonitor", "ServiceMonitor")
+_REVISION_LABELS = ("gitops-rollout.io/revision", "gitops-rollout.io/role-revision")
+_NAMESPACE = "__meta_kubernetes_namespace"
+_ANY = "[^;]*"
+
+
+@dataclass(frozen=True, slots=True)
+class _Scrape:
+    """The pods that a PodMonitor scrapes, or that a ServiceMonitor scrapes through one Service."""
+
+    monitor: Object
+    namespaces: Sequence[str]
+    """Empty for all."""
+    selector: Object
+    ports: Sequence[Json]
+    """Names and numbers of pod ports. None stands for any port."""
+
+    def selects(self, target: ScrapeTarget) -> bool:
+        return _reaches(self.namespaces, target.namespace) and target.pod.may_match(self.selector)
+
+    def reads_port(self, target: ScrapeTarget) -> bool:
+        return any(port is None or not target.ports or port in target.ports for port in self.ports)
+
+
+def fit_monitor(name: str, known: ClusterFacts, notes: Notes) -> list[Json]:
+    """Return the relabelings to append to each endpoint of a shipped PodMonitor."""
+    targets = [target for target in list_targets(known) if target.monitor == name]
+    rules: list[Json] = []
+    scraped: list[ScrapeTarget] = []
+    for scrape in _list_scrapes(known):
+        selected = list(filter(scrape.selects, targets))
+        if not (covered := list(filter(scrape.reads_port, selected))):
+            continue
+        scraped += covered
+        titles = first_few(sorted({target.title for target in covered}))
+        notes.found.append(f"{_title(scrape.monitor)} scrapes {titles}, so the new monitors skip those pods.")
+        notes.to_do += advise_on_labels(scrape.monitor) if name != ROUTER_MONITOR else []
+        if covered == selected:
+            rules += _drop(scrape.namespaces, scrape.selector, {}, len(rules))
+        else:
+            for target in covered:
+                rules += _drop([target.namespace], scrape.selector, target.identity, len(rules))
+    rules += [_set_port(target) for target in targets if target.engine_port not in (None, DEFAULT_PORT)]
+    unknown = {target.title for target in targets if target.engine_port is None and target not in scraped}
+    if name == ENGINE_MONITOR:
+        engines = f"{first_few(sorted(unknown))} and of " if unknown else ""
+        notes.assumed.append(
+            f"The engines of {engines}later ModelServings serve /metrics on port {DEFAULT_PORT}. "
+            "`doctor` checks it."
+        )
+    return rules
+
+
+def advise_on_labels(monitor: Object) -> list[str]:
+    """Return the edit that lets checks use the user's monitor; none if it keeps the labels already."""
+    kept = sequence(at(monitor, "spec", "podTargetLabels"))
+    missing = " and ".join(label for label in _REVISION_LABELS if label not in kept)
+    return [f"Add {missing} to the podTargetLabels of {_title(monitor)}."] if missing else []
+
+
+def _title(monitor: Object) -> str:
+    return f"{monitor['kind']} " + f"{namespace_of(monitor)}/{name_of(monitor)}".lstrip("/")
+
+
+def _list_scrapes(known: ClusterFacts) -> Iterator[_Scrape]:
+    for monitor in known.of_kind(*MONITOR_KINDS):
+        if name_of(monitor) in (ENGINE_MONITOR, ROUTER_MONITOR, GRAPH_MONITOR) or _is_unused(monitor, known):
+            continue
+        spec = mapping(monitor.get("spec"))
+        selector = mapping(spec.get("selector"))
+        names = sequence(at(spec, "namespaceSelector", "matchNames")) or [namespace_of(monitor)]
+        namespaces = [] if at(spec, "namespaceSelector", "any") else [text(name) for name in names if name]
+        # Another path, such as a mesh proxy's /stats/prometheus, has other metrics.
+        endpoints = [
+            endpoint
+            for endpoint in map(mapping, sequence(spec.get("podMetricsEndpoints") or spec.get("endpoints")))
+            if (text(endpoint.get("path")) or "/metrics").rstrip("/").endswith("/metrics")
+        ]
+        if monitor["kind"] == "PodMonitor":
+            yield _Scrape(monitor, namespaces, selector, list(_list_pod_ports(endpoints, None)))
+            continue
+        for service in known.of_kind("Service"):
+            namespace = namespace_of(service)
+            pods = mapping(at(service, "spec", "selector"))
+            if pods and _reaches(namespaces, namespace) and _labels_of(service).may_match(selector):
+                ports = list(_list_pod_ports(endpoints, service))
+                yield _Scrape(monitor, [namespace] if namespace else namespaces, {"matchLabels": pods}, ports)
+
+
+def _is_unused(monitor: Object, known: ClusterFacts) -> bool:
+    """Return whether there are Prometheus objects, and none of them selects the monitor."""
+    field = "podMonitorSelector" if monitor["kind"] == "PodMonitor" else "serviceMonitorSelector"
+    selectors = [at(server, "spec", field) for server in known.of_kind("Prometheus")]
+    return bool(selectors) and not any(
+        isinstance(selector, dict) and _labels_of(monitor).may_match(selector) for selector in selectors
+    )
+
+
+def _list_pod_ports(endpoints: Sequence[Object], service: Object | None) -> Iterator[Json]:
+    for endpoint in endpoints:
+        name = endpoint.get("port")
+        if service is None or not name:
+            yield name or endpoint.get("portNumber") or endpoint.get("targetPort")
+            continue
+        for entry in map(mapping, sequence(at(service, "spec", "ports"))):
+            if entry.get("name") == name:
+                yield entry.get("targetPort") or entry.get("port")
+
+
+def _labels_of(value: Object) -> PodLabels:
+    return PodLabels(mapping(at(value, "metadata", "labels")))
+
+
+def _reaches(namespaces: Sequence[str], namespace: str) -> bool:
+    return not namespaces or not namespace or namespace in namespaces
+
+
+def _drop(
+    namespaces: Sequence[str], selector: Object, identity: Mapping[str, str], number: int
+) -> list[Json]:
+    """Return the relabelings that drop the selected pods. `number` keeps their temporary labels unique."""
+    rules: list[Json] = []
+    conditions = [(_NAMESPACE, _one_of(namespaces) if namespaces else _ANY)]
+    conditions += [(_meta_label(label), pattern) for label, pattern in identity.items()]
+    for label, value in mapping(selector.get("matchLabels")).items():
+        conditions.append((_meta_label(label), _one_of([value])))
+    for expression in map(mapping, sequence(selector.get("matchExpressions"))):
+        label = text(expression.get("key"))
+        operator = expression.get("operator")
+        values = _one_of(sequence(expression.get("values")))
+        if operator == "In":
+            conditions.append((_meta_label(label), values))
+        elif operator == "NotIn":
+            # Prometheus's regular expressions have no negation.
+            mark = f"__tmp_excluded_{number + len(rules)}"
+            rules.append(
+                {**_matching([(_meta_label(label), values)]), "targetLabel": mark, "replacement": "x"}
+            )
+            conditions.append((mark, ""))
+        else:
+            conditions.append((_meta_label(label, "labelpresent"), "true" if operator == "Exists" else ""))
+    return [*rules, {"action": "drop", **_matching(conditions)}]
+
+
+def _set_port(target: ScrapeTarget) -> Object:
+    conditions = [
+        (_NAMESPACE, target.namespace),
+        *((_meta_label(label), pattern) for label, pattern in target.identity.items()),
+        ("__address__", "(.+):[0-9]+"),
+    ]
+    return {**_matching(conditions), "targetLabel": "__address__", "replacement": f"$1:{target.engine_port}"}
+
+
+def _matching(conditions: Sequence[tuple[str, str]]) -> Object:
+    return {
+        "sourceLabels": [label for label, _ in conditions],
+        "regex": ";".join(pattern for _, pattern in conditions),
+    }
+
+
+def _meta_label(label: str, prefix: str = "label") -> str:
+    return f"__meta_kubernetes_pod_{prefix}_{re.sub('[^a-zA-Z0-9]', '_', label)}"
+
+
+def _one_of(values: Sequence[Json]) -> str:
+    return f"(?:{'|'.join(re.escape(str(value)) for value in values)})"

@@ -1,0 +1,96 @@
+"""Describe the pods whose metrics the checks need: engines, graph components and Kthena's router."""
+
+import re
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass
+
+from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
+from gitops_rollout.api.metrics.engines import Engine, infer_engine
+from gitops_rollout.api.workload import WorkloadKey
+from gitops_rollout.kinds.modelserving.observation.pod_labels import LABEL_DOMAIN, find_server_container
+from gitops_rollout.kinds.modelserving.revision.canonical_form import roles_by_name
+from gitops_rollout.kinds.observation.pod_labels import PodLabels
+from gitops_rollout.kinds.registry import exposure_of
+from gitops_rollout.onboarding.proposal.cluster_facts import ClusterFacts, namespace_of
+from gitops_rollout.revision.record import NO_INJECTION
+
+ENGINE_MONITOR = "rollout-checks-kthena"
+ROUTER_MONITOR = "rollout-checks-kthena-router"
+GRAPH_MONITOR = "rollout-checks-dynamo"
+DEFAULT_PORT = 8000
+"""The port in deploy/checks/kthena."""
+_SGLANG_PORT = 30000
+_PORT_OPTION = re.compile(r"""(?<!\S)--port[=\s]+["']?(?:(\d{1,5})\b|\$[({]?(\w+))""")
+_ROUTER_LABELS = {"app.kubernetes.io/component": "kthena-router"}
+_COMPONENT_TYPE = "nvidia.com/dynamo-component-type"
+_GRAPH_PORTS: dict[str, tuple[Json, ...]] = {
+    "frontend": ("http", 8000),
+    **dict.fromkeys(("worker", "prefill", "decode"), ("system", 9090)),
+}
+
+
+@dataclass(frozen=True, slots=True)
+class ScrapeTarget:
+    """A group of pods that one of the shipped PodMonitors selects."""
+
+    monitor: str
+    title: str
+    namespace: str
+    pod: PodLabels
+    identity: Mapping[str, str]
+    """A regular expression for each label that tells these pods from others, in every revision."""
+    ports: tuple[Json, ...] = ()
+    """The names and numbers of the port with the metrics; empty if any port may be the one."""
+    engine_port: int | None = None
+
+
+def list_targets(known: ClusterFacts) -> Iterator[ScrapeTarget]:
+    for key, manifest in known.workloads.items():
+        for pod in exposure_of(manifest, key, NO_INJECTION).pods:
+            component_type = text(pod.fixed.get(_COMPONENT_TYPE))
+            if pod.fixed.get(f"{LABEL_DOMAIN}/entry") == "true":
+                yield _describe_engine(key, manifest, pod)
+            elif ports := _GRAPH_PORTS.get(component_type):
+                identity = {_COMPONENT_TYPE: component_type}
+                yield ScrapeTarget(GRAPH_MONITOR, key.name, key.namespace, pod, identity, ports)
+    routers = {}
+    # A Deployment shows all labels of its pods, so it comes last.
+    for value in (*known.of_kind("Service"), *known.of_kind("Deployment")):
+        labels = mapping(at(value, "spec", "template", "metadata", "labels") or at(value, "spec", "selector"))
+        if _ROUTER_LABELS.items() <= labels.items():
+            routers[namespace_of(value)] = PodLabels(labels)
+    for namespace, pod in (routers or {"": PodLabels(_ROUTER_LABELS)}).items():
+        yield ScrapeTarget(ROUTER_MONITOR, "Kthena's router", namespace, pod, {})
+
+
+def _describe_engine(key: WorkloadKey, manifest: Object, pod: PodLabels) -> ScrapeTarget:
+    role = text(pod.fixed.get(f"{LABEL_DOMAIN}/role"))
+    server = find_server_container(mapping(at(roles_by_name(manifest).get(role), "entryTemplate")))
+    port = _find_port(server)
+    number = port or DEFAULT_PORT
+    names = [
+        at(entry, "name") for entry in sequence(server.get("ports")) if at(entry, "containerPort") == number
+    ]
+    identity = {
+        f"{LABEL_DOMAIN}/name": f"(?:r[0-9a-f]{{10}}-)?{re.escape(key.name)}",
+        f"{LABEL_DOMAIN}/role": re.escape(role),
+    }
+    return ScrapeTarget(ENGINE_MONITOR, key.name, key.namespace, pod, identity, (number, *names), port)
+
+
+def _find_port(server: Object) -> int | None:
+    """Return the port of an engine's HTTP server, by the strongest sign that its container has."""
+    command = " ".join(map(str, (*sequence(server.get("command")), *sequence(server.get("args")))))
+    variables = {text(at(entry, "name")): at(entry, "value") for entry in sequence(server.get("env"))}
+    declared = sequence(server.get("ports"))
+    named = {text(at(entry, "name")): at(entry, "containerPort") for entry in declared if at(entry, "name")}
+    probed = at(server, "readinessProbe", "httpGet", "port")
+    candidates = [
+        *(number or variables.get(name) for number, name in reversed(_PORT_OPTION.findall(command))),
+        named.get("metrics"),
+        named.get(text(probed), probed),
+        named.get("http"),
+        *(at(entry, "containerPort") for entry in declared),
+        _SGLANG_PORT if infer_engine(server) is Engine.SGLANG else None,
+    ]
+    return next((int(str(port)) for port in candidates if re.fullmatch("[0-9]{1,5}", str(port))), None)

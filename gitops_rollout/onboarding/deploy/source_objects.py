@@ -1,0 +1,49 @@
+"""Add the repository's workloads, monitors and Services to those of the cluster, where they will soon be."""
+
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+
+from gitops_rollout.api.json_values import Object, mapping, text
+from gitops_rollout.api.settings.settings import Pipeline
+from gitops_rollout.documents.load import load_published
+from gitops_rollout.onboarding.deploy.monitors import MONITOR_KINDS
+from gitops_rollout.onboarding.proposal.cluster_facts import ClusterFacts, name_of, namespace_of
+from gitops_rollout.onboarding.survey import SourceFiles
+from gitops_rollout.source.workload_mentions import read_manifest_like
+
+_KINDS = (*MONITOR_KINDS, "Service")
+
+
+def with_source_objects(
+    cluster: ClusterFacts, files: SourceFiles, pipelines: Sequence[Pipeline]
+) -> ClusterFacts:
+    built = [value for pipeline in pipelines for value in _read_pipeline(files, pipeline)]
+    objects = {_key(value): value for value in (*cluster.objects, *built)}
+    # A file outside the pipelines is not built, so it may lack the namespace of the object that it became.
+    placed = {(kind, "", name) for kind, _, name in objects}
+    limit = files.reader(pipelines[0]).parser.limits.file_bytes
+    for _, raw in read_manifest_like(files.base, files.commit, "", limit):
+        if any(kind.encode() in raw for kind in _KINDS):
+            for value in map(mapping, load_published(raw)):
+                if value.get("kind") in _KINDS and _key(value) not in placed:
+                    objects.setdefault(_key(value), value)
+    return replace(cluster, objects=tuple(objects.values()))
+
+
+def _read_pipeline(files: SourceFiles, pipeline: Pipeline) -> Iterator[Object]:
+    if not all(map(files.has_files, pipeline.source.paths)):
+        return
+    source = files.read(pipeline)
+    for workload, spec in source.specs.items():
+        yield _named(spec.text, workload.namespace, workload.name)
+    for key in source.passthrough:
+        if key.kind in _KINDS:
+            yield _named(source.passthrough[key].value, key.namespace, key.name)
+
+
+def _named(value: Object, namespace: str, name: str) -> Object:
+    return {**value, "metadata": {**mapping(value.get("metadata")), "namespace": namespace, "name": name}}
+
+
+def _key(value: Object) -> tuple[str, str, str]:
+    return text(value["kind"]), namespace_of(value), name_of(value)
