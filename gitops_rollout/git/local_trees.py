@@ -30,9 +30,13 @@ class DiskTree:
     """The files below `root`. With `only_file`, the tree holds just the file of that name in `root`.
 
     Files and folders have the IDs that Git would give them, so that a cache can be shared with a commit.
+    The files in `hidden` count as absent.
     """
 
-    def __init__(self, root: Path, only_file: str | None = None) -> None:
+    def __init__(
+        self, root: Path, only_file: str | None = None, hidden: frozenset[str] = frozenset()
+    ) -> None:
+        self._hidden = hidden
         self._root = root
         self._only_file = only_file
         self._listings: dict[str, tuple[Entry, ...]] = {}
@@ -96,7 +100,11 @@ class DiskTree:
         location = self._root / path
         if path in self._submodules:
             return Entry(path, SUBMODULE, self._submodule_commit(path))
-        if not os.path.lexists(location) or not self._is_folder(posixpath.dirname(path)):
+        if (
+            path in self._hidden
+            or not os.path.lexists(location)
+            or not self._is_folder(posixpath.dirname(path))
+        ):
             return None
         status = location.lstat()
         if stat.S_ISDIR(status.st_mode):

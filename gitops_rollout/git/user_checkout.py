@@ -8,13 +8,13 @@ from gitops_rollout.errors import Refused
 
 
 def commit_new_files(root: Path, files: Sequence[str], message: str) -> None:
-    """Commit exactly these new files. Other changes stay as they are, staged or not. Raises Refused."""
+    """Commit exactly these files. Other changes stay as they are, staged or not. Raises Refused."""
     try:
         _git(root, "add", "--", *files)
         _git(root, "commit", "--quiet", "--only", "--message", message, "--", *files)
     except Refused:
         with suppress(Refused):
-            _git(root, "rm", "--quiet", "--cached", "--force", "--ignore-unmatch", "--", *files)
+            _git(root, "reset", "--quiet", "--", *files)
         raise
 
 

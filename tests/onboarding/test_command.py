@@ -143,3 +143,9 @@ def test_outside_a_checkout_the_repositories_must_be_named(user, monkeypatch):
     monkeypatch.chdir(user.folder)
     result = run("init")
     assert (result.code, "SOURCE" in result.err) == (2, True)
+
+
+def test_shared_lines_and_placeholders_are_printed_once(user):
+    user.has({f"specs/{name}.yaml": serving(name, "vllm:${VERSION}") for name in ("chat", "coder")})
+    printed = user("init").out
+    assert (printed.count("Steps:"), printed.count("${VERSION}")) == (1, 1)

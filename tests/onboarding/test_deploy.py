@@ -202,7 +202,8 @@ def test_existing_settings_are_deployed_as_they_are(user):
     user.has({"specs/chat.yaml": serving()})
     user("init", "--commit")
     before = user.pipelines
-    for arguments, remedy in ((("--forge", "gitea"), "delete it"), (("--sync", "flux"), "flux: true")):
+    user.write({"gitops-rollout.yaml": yaml.safe_dump({"pipelines": before})})
+    for arguments, remedy in ((("--namespace", "llm"), "was edited"), (("--sync", "flux"), "flux: true")):
         refused = run("init", "--deploy", "install", *arguments)
         assert (refused.code, remedy in " ".join(refused.err.split())) == (2, True)
     proposal = user.init("--deploy", "install", "--sync", "argo-cd")

@@ -1,8 +1,7 @@
 """The `init` command: inspect the specs and a cluster, then write settings and canary policies."""
 
 import os
-from collections.abc import Iterator, Mapping
-from contextlib import contextmanager
+from collections.abc import Mapping
 from dataclasses import replace
 from pathlib import Path
 
@@ -11,8 +10,17 @@ from gitops_rollout.api.settings.settings import ConfigMapMode, Settings
 from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.cli.init import options, printing
 from gitops_rollout.cli.init.deployment import Target, add_deployment, over_https, parse_target
-from gitops_rollout.cli.init.editor_support import SCHEMA_FOLDER, link_schemas, list_missing_schemas
-from gitops_rollout.cli.init.next_steps import COMMIT_MESSAGE, PROPOSAL_FOLDER, NextSteps
+from gitops_rollout.cli.init.earlier_run import EarlierRun, load_run
+from gitops_rollout.cli.init.editor_support import (
+    SCHEMA_FOLDER,
+    SCHEMAS,
+    link_schemas,
+    list_missing_schemas,
+    schema_path,
+)
+from gitops_rollout.cli.init.next_steps import PROPOSAL_FOLDER, NextSteps
+from gitops_rollout.cli.init.proposing import Proposer
+from gitops_rollout.cli.init.writing import explain_kept, write_files
 from gitops_rollout.cli.options import (
     DynamoOption,
     DynamoVersionOption,
@@ -28,10 +36,8 @@ from gitops_rollout.cli.selection import (
     parse_kthena_option,
 )
 from gitops_rollout.documents.emit import emit
-from gitops_rollout.errors import BadSettings, Refused
-from gitops_rollout.git.user_checkout import commit_new_files
-from gitops_rollout.onboarding.live_cluster import read_cluster
-from gitops_rollout.onboarding.planner import ReadCluster, propose
+from gitops_rollout.errors import BadSettings
+from gitops_rollout.git.local_trees import DiskTree
 from gitops_rollout.onboarding.proposal.result import Proposal, Request
 from gitops_rollout.onboarding.proposal.routes import GatewayChoice
 from gitops_rollout.onboarding.proposal.summary import summarize
@@ -48,8 +54,9 @@ _REMOTE_TIMEOUT = 20
 _SETTINGS_ONLY_TIMEOUT = 8
 """Seconds to wait for the source if only the settings are written, which can do without it."""
 _MAX_LISTED_FILES = 8
-_INDEPENDENT_OF_SETTINGS = frozenset({"config", "form", "commit", "dry_run", "deploy", "image", "sync"})
-"""The parameters of `init` that still have an effect once the settings exist."""
+_NOT_REMEMBERED = frozenset({"config", "form", "commit", "dry_run"})
+_DEPLOY_OPTIONS = frozenset({"deploy", "image", "sync"})
+"""The parameters that also apply to settings which `init` did not write."""
 
 
 def init(
@@ -90,10 +97,11 @@ def init(
     """Write settings and propose a canary policy.
 
     It finds the workloads in the specs, and proposes a validated canary policy for each that has none. A
-    cluster is read only if you name one. It never overwrites a file or pushes. If you name OUTPUT, it
+    cluster is read only if you name one. It never pushes. If you name OUTPUT, it
     prints the policies, and writes them only with --commit, --deploy or a policy option.
 
-    --deploy also writes a folder for `kubectl apply -k`. If the settings exist, it writes only that folder.
+    --deploy also writes a folder for `kubectl apply -k`. Run init again with more options to revise the
+    files that it wrote. It keeps those that were edited.
 
     Examples:
       gitops-rollout init --commit
@@ -101,20 +109,23 @@ def init(
       gitops-rollout init --deploy install --context production --sync flux
       gitops-rollout init specs.git rollouts.git --kthena v1.1
     """
-    chosen = {name for name, value in locals().items() if value} - _INDEPENDENT_OF_SETTINGS
-    target = parse_target(deploy, image, options.parse_sync(sync), applies=apply)
-    if target is not None and os.path.lexists(config):
-        if chosen:
-            raise BadSettings(
-                f"{config} already exists, so --deploy takes only --image, --sync and --commit. "
-                "Edit the file, or delete it to choose the other options again"
-            )
-        _deploy_existing(target, config, form, commit=commit, dry_run=dry_run)
-        return
-    if os.path.lexists(config) and not dry_run:
-        raise BadSettings(f"{config} already exists; edit it, choose another path, or add --dry-run")
+    given = {name: value for name, value in locals().items() if value and name not in _NOT_REMEMBERED}
+    given |= {} if policy is None else {"policy": policy}
     url = None if source is None else absolute_repository_url(source)
     checkout = locate_checkout(url, Path.cwd())
+    earlier = load_run(checkout, config)
+    revises = _is_revision(earlier, given)
+    if revises and (combined := earlier.combine(given)) != given:
+        init(**combined, config=config, form=form, commit=commit, dry_run=dry_run)
+        return
+    has_folder = revises and deploy == earlier.options.get("deploy")
+    target = parse_target(deploy, image, options.parse_sync(sync), applies=apply, revises=has_folder)
+    if target is not None and os.path.lexists(config) and not revises:
+        _deploy_existing(target, config, form, given, commit=commit, dry_run=dry_run)
+        return
+    if os.path.lexists(config) and not dry_run and not revises:
+        raise BadSettings(f"{config} already exists; edit it, choose another path, or add --dry-run")
+    earlier = earlier if revises else EarlierRun()
     if (url := checkout.url if checkout else url) is None:
         raise BadSettings("this is not a Git checkout; run init in one, or name SOURCE and OUTPUT")
     credentials = options.parse_credentials(password_file, github_app, key_file)
@@ -145,6 +156,7 @@ def init(
     # Scripts name both repositories and expect only the settings: a policy would change their rollouts.
     writes_files = bool(
         output is None
+        or earlier.digests.keys() - {config}
         or any((policy, commit, automatic, approve_once, frontend, target, gateway_choice != GatewayChoice()))
     )
     request = Request(
@@ -168,103 +180,108 @@ def init(
         console.spinner("Looking at the specs"),
         open_specs(settings, checkout, source_branch, prefers_main=not writes_files) as opened,
     ):
-        proposal = _propose(request, opened, target.read_cluster if target else read_cluster, config)
-    if opened.tree is None and output is None:
-        cause = opened.error or f"it has no branch {opened.branch}"
-        raise BadSettings(f"SOURCE cannot be read: {cause}. To write settings anyway, also name OUTPUT")
-    proposal, deployment = add_deployment(target, proposal, checkout) if target else (proposal, None)
+        proposal, deployment, generated = Proposer(config, checkout, target, earlier).run(request, opened)
+    if kubeconfig and not context:  # its current context may be another one next time
+        given["context"] = [f"={request.clusters['']['context']}"]
+    run = replace(earlier, options=given, settings=generated)
     steps = NextSteps(proposal, opened.branch, checkout, config, writes_files, commit, deployment)
-    _write_and_report(steps, opened, form, dry_run=dry_run)
+    _write_and_report(steps, opened, form, run, dry_run=dry_run)
+
+
+def _is_revision(earlier: EarlierRun, given: Mapping[str, object]) -> bool:
+    """Return whether the options change an earlier run's. Adding only an installation is no such change."""
+    changed = {name for name, value in earlier.combine(given).items() if value != earlier.options.get(name)}
+    if not earlier.settings or changed & {"source", "output"}:
+        return False
+    has_installation = "deploy" in earlier.options and "deploy" not in changed
+    return bool(changed) and (has_installation or bool(given.keys() - _DEPLOY_OPTIONS))
 
 
 def _deploy_existing(
-    target: Target, config: Path, form: OutputFormat, *, commit: bool, dry_run: bool
+    target: Target,
+    config: Path,
+    form: OutputFormat,
+    given: Mapping[str, object],
+    *,
+    commit: bool,
+    dry_run: bool,
 ) -> None:
-    """Write the installation for the settings in `config`, and leave that file as it is."""
+    """Write the installation for the settings in `config`, and propose nothing else."""
+    if given.keys() - _DEPLOY_OPTIONS:
+        raise BadSettings(
+            f"{config} already exists, so --deploy takes only --image, --sync and --commit. "
+            "Edit the file, or delete it to choose the other options again"
+        )
     branch = load_settings(config).pipelines[0].source.branch
     settings, checkout = mapping(read_settings_document(config)), locate_checkout(None, Path.cwd())
     options.check_combination(
         Request({}, has_checkout=checkout is not None), commits=commit, is_dry_run=dry_run
     )
-    proposal, deployment = add_deployment(target, Proposal(settings), checkout)
-    if proposal.settings != settings:
+    files = SourceFiles(DiskTree(checkout.root), "", limits=load_limits(config)) if checkout else None
+    proposal, deployment = add_deployment(target, Proposal(settings), checkout, files)
+    earlier = load_run(checkout, config)
+    run = replace(earlier, options=earlier.combine(given))
+    if run.is_unedited(config):
+        run = replace(run, settings=proposal.settings)
+    elif proposal.settings != settings:
         raise BadSettings(
             f"{config}: Flux needs `flux: true` under `output` of each pipeline. Add it, and run this again"
         )
     steps = NextSteps(proposal, branch, checkout, config, True, commit, deployment)
-    _write_and_report(steps, None, form, dry_run=dry_run)
+    _write_and_report(steps, None, form, run, dry_run=dry_run)
 
 
 def _write_and_report(
-    steps: NextSteps, opened: OpenedSource | None, form: OutputFormat, *, dry_run: bool
+    steps: NextSteps, opened: OpenedSource | None, form: OutputFormat, run: EarlierRun, *, dry_run: bool
 ) -> None:
     """Write the files and print the summary. Without `opened`, the settings exist and no source was read."""
     proposal, checkout, config = steps.proposal, steps.checkout, steps.config
     writes_files, commit = steps.writes_files, steps.is_committed
     folder = checkout.root if checkout else config.parent / PROPOSAL_FOLDER
     new_files = {Path(os.path.relpath(folder / name)): content for name, content in proposal.files.items()}
-    settings_file = {config: emit(proposal.settings, sort=False)} if opened else {}
+    has_settings = opened is not None or proposal.settings != read_settings_document(config)
+    settings_file = {config: emit(proposal.settings, sort=False)} if has_settings else {}
     files = {**(new_files if writes_files or dry_run else {}), **settings_file}
     installed = steps.deployment.files if steps.deployment else {}
     schemas: dict[Path, str] = {}
-    if opened and checkout and writes_files:
+    if has_settings and checkout and writes_files:
         files, schemas = link_schemas(files, checkout.root, config), list_missing_schemas(checkout.root)
-        steps = replace(steps, schemas=tuple(schemas))
+        own = filter(run.is_unedited, (schema_path(checkout.root, name) for name in SCHEMAS))
+        steps = replace(steps, schemas=(*schemas, *own))
+    edited = run.list_edited()
+    files = {file: content for file, content in (files | installed).items() if file not in edited}
+    kept = explain_kept(run, {*files, *steps.schemas}) if opened else {}
     if not dry_run:
-        with _creating(files | installed | schemas, config):
-            if commit and checkout and (paths := checkout.paths_of(files | installed)):
-                commit_new_files(checkout.root, paths + steps.list_schemas_to_commit(), COMMIT_MESSAGE)
+        write_files(files, schemas, steps, run)
     if opened:
         printing.warn_of_source(opened)
     console.show_problems(proposal.problems, ())
     if form is OutputFormat.JSON:
-        summary: Object = {"folder": str(folder) if writes_files else None, **proposal.to_json()}
-        details: Object = {"proposal": summary} if opened is None or opened.tree else {}
-        details |= {"deployment": steps.deployment.to_json()} if steps.deployment else {}
-        console.show_json({"file": str(config), "settings": proposal.settings, **details})
+        console.show_json(_describe(steps, opened, folder, kept))
         return
     printing.show_sections(summarize(proposal))
+    if kept:
+        printing.show_sections([("Kept", [f"{file}: {reason}." for file, reason in kept.items()])])
     if dry_run:
-        printing.show_files(files | installed)
+        printing.show_files(files)
         return
     if new_files and not writes_files:
         printing.show_files(proposal.files)
     heading = "Wrote and committed" if commit and checkout and checkout.paths_of([config]) else "Wrote"
     folders = [f"{steps.deployment.folder}/"] if steps.deployment else []
-    written = [*settings_file, *folders, *(new_files if writes_files else ())]
+    written = [*(settings_file.keys() - edited), *folders, *(new_files if writes_files else ())]
     written += [f"{os.path.relpath(folder / SCHEMA_FOLDER)}/"] if schemas else []
     printing.show_sections([(heading, [first_few(written, _MAX_LISTED_FILES)])])
     printing.show_next_steps(proposal, steps)
 
 
+def _describe(steps: NextSteps, opened: OpenedSource | None, folder: Path, kept: Mapping[str, str]) -> Object:
+    summary: Object = {"folder": str(folder) if steps.writes_files else None, **steps.proposal.to_json()}
+    details: Object = {"proposal": summary} if opened is None or opened.tree else {}
+    details |= {"deployment": steps.deployment.to_json()} if steps.deployment else {}
+    details |= {"kept": {**kept}} if kept else {}
+    return {"file": str(steps.config), "settings": steps.proposal.settings, **details}
+
+
 def _text(value: object) -> str | None:
     return None if value is None else str(value)
-
-
-def _propose(request: Request, opened: OpenedSource, read: ReadCluster, config: Path) -> Proposal:
-    source: Object = {**mapping(request.pipeline["source"]), "branch": opened.branch}
-    files = SourceFiles(opened.tree, opened.commit, limits=load_limits(config)) if opened.tree else None
-    return propose(replace(request, pipeline={**request.pipeline, "source": source}), files, read)
-
-
-@contextmanager
-def _creating(files: Mapping[Path, str], config: Path) -> Iterator[None]:
-    """Create all files, or none if a write or the block fails. Raises BadSettings or Refused."""
-    created: list[Path] = []
-    try:
-        for file, content in files.items():
-            if file != config:
-                file.parent.mkdir(parents=True, exist_ok=True)
-            with file.open("x", encoding="utf-8") as stream:
-                created.append(file)
-                stream.write(content)
-        yield
-        created.clear()
-    except OSError as error:
-        raise BadSettings(f"{error.filename}: {error.strerror}. Nothing was written") from None
-    except Refused as error:
-        error.add_note("nothing was written. Correct that, or leave out --commit")
-        raise
-    finally:
-        for file in created:
-            file.unlink(missing_ok=True)

@@ -27,6 +27,7 @@ from gitops_rollout.onboarding.proposal.cluster_facts import ClusterFacts
 from gitops_rollout.onboarding.proposal.layout import contains
 from gitops_rollout.onboarding.proposal.result import Proposal
 from gitops_rollout.onboarding.repository import Checkout
+from gitops_rollout.onboarding.survey import SourceFiles
 
 _IMAGE = re.compile(r"([\w.-]+(:\d+)?/)?[a-z0-9][a-z0-9._/-]*(:\w[\w.-]*)?(@sha256:[0-9a-f]{64})?", re.ASCII)
 
@@ -81,9 +82,9 @@ class Deployment:
 
 
 def parse_target(
-    folder: Path | None, image: str | None, tool: SyncTool | None, *, applies: bool
+    folder: Path | None, image: str | None, tool: SyncTool | None, *, applies: bool, revises: bool = False
 ) -> Target | None:
-    """Return None without `--deploy`. Raises BadSettings."""
+    """Return None without `--deploy`. With `revises`, an earlier run wrote the folder. Raises BadSettings."""
     if folder is None:
         if image is not None or tool is not None:
             raise BadSettings("--image and --sync need --deploy")
@@ -93,7 +94,7 @@ def parse_target(
     if image is not None and not _IMAGE.fullmatch(image):
         raise BadSettings("--image: write an image such as registry.example.com/gitops-rollout:0.1.0")
     folder = expand_home(folder)
-    if folder.exists() and (not folder.is_dir() or any(folder.iterdir())):
+    if not revises and folder.exists() and (not folder.is_dir() or any(folder.iterdir())):
         raise BadSettings(f"--deploy: {folder} is not an empty folder; choose another, or delete it first")
     return Target(folder, image, tool)
 
@@ -107,7 +108,7 @@ def over_https(url: str) -> str:
 
 
 def add_deployment(
-    target: Target, proposal: Proposal, checkout: Checkout | None
+    target: Target, proposal: Proposal, checkout: Checkout | None, source: SourceFiles | None = None
 ) -> tuple[Proposal, Deployment]:
     """Return the installation, and the proposal with its notes and the settings that it needs."""
     pipelines = read_settings(proposal.settings).pipelines
@@ -122,7 +123,10 @@ def add_deployment(
     if tool is None and synced and (tool := detect_sync_tool(cluster, synced[0].source.url)):
         found.append(f"The cluster has {tool.display_name}, which will apply the output.")
     settings = _listing_folders_for_flux(proposal.settings) if tool is SyncTool.FLUX else proposal.settings
-    installation = build_installation(settings, target.image, tool, cluster, proposal.probed_ports)
+    source = source.with_files(proposal.files) if source else None
+    installation = build_installation(
+        settings, target.image, tool, cluster, proposal.probed_ports, source=source
+    )
     notes = installation.notes
     extended = replace(
         proposal,

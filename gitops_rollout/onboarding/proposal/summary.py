@@ -34,12 +34,14 @@ def summarize(proposal: Proposal) -> Iterator[tuple[str, list[str]]]:
         yield "Assumed", [*proposal.assumed]
     has_pipelines = len({workload.pipeline for workload in proposal.workloads}) > 1
     is_brief = len(proposal.workloads) > _MAX_DETAILED
+    sections = []
     for workload in proposal.workloads:
         title = workload_ref(workload.key) + (f" ({workload.pipeline})" if has_pipelines else "")
         details = [] if is_brief or workload.canary is None else [*_describe(workload.canary)]
         merges = workload.canary.merges if is_brief and workload.canary else None
         count = "" if merges is None else f"; {plural(merges, 'merge')}"
-        yield f"{title}: {_verdict(workload)}{count}", [*details, *_limitations(workload)]
+        sections.append((title, f"{_verdict(workload)}{count}", [*details, *_limitations(workload)]))
+    yield from _group_repeated(sections)
     if is_brief and any(workload.canary and workload.canary.route for workload in proposal.workloads):
         yield (
             "Routes",
@@ -50,6 +52,22 @@ def summarize(proposal: Proposal) -> Iterator[tuple[str, list[str]]]:
             "Restarts",
             ["None, if the cluster runs these specs. Later changes go through gates."],
         )
+
+
+def _group_repeated(sections: list[tuple[str, str, list[str]]]) -> Iterator[tuple[str, list[str]]]:
+    """Yield each workload's title and verdict with its own lines, then the lines that several share."""
+    titles_by_line: dict[str, list[str]] = {}
+    for title, _, lines in sections:
+        for line in dict.fromkeys(lines):
+            titles_by_line.setdefault(line, []).append(title)
+    for title, verdict, lines in sections:
+        yield f"{title}: {verdict}", [line for line in lines if len(titles_by_line[line]) == 1]
+    shared: dict[str, list[str]] = {}
+    for line, titles in titles_by_line.items():
+        if len(titles) > 1:
+            names = "these workloads" if len(titles) == len(sections) else ", ".join(titles)
+            shared.setdefault(f"Each of {names}", []).append(line)
+    yield from shared.items()
 
 
 def _describe_left_out(proposal: Proposal) -> Iterator[str]:
@@ -68,7 +86,7 @@ def _verdict(workload: WorkloadProposal) -> str:
     if canary is None:
         return "keeps its policy"
     if not canary.steps:
-        return "no canary is possible; one gate updates all replicas"
+        return "no canary yet; one gate updates all replicas"
     if not canary.is_parallel:
         return "canary in place, no extra GPUs"
     scale = " at its written size" if canary.is_autoscaled else ""

@@ -1,0 +1,123 @@
+"""Remember the options and files of `init`, so that a run with more options can revise the unedited files.
+
+The record is kept in the checkout's Git folder, because the options name files of the user's machine.
+"""
+
+import hashlib
+import json
+import os
+from collections.abc import Iterator, Mapping
+from contextlib import suppress
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import Any
+
+from pydantic import TypeAdapter
+
+from gitops_rollout.api.json_values import Object
+from gitops_rollout.errors import BadSettings
+from gitops_rollout.git.local_trees import ask_checkout
+from gitops_rollout.onboarding.repository import Checkout
+from gitops_rollout.semantics.paths import format_path, iter_scalars
+
+_PATH_OPTIONS = ("password_file", "ca_file", "kubeconfig", "key_file", "deploy")
+_REPLACES = {
+    "automatic": ("approve_once",),
+    "approve_once": ("automatic",),
+    "apply": ("sync",),
+    "sync": ("apply",),
+    "github_app": ("password_file",),
+    "password_file": ("github_app", "key_file"),
+}
+"""The earlier options that an option cancels, because they exclude each other."""
+
+
+@dataclass(frozen=True, slots=True)
+class EarlierRun:
+    """The result of all runs so far. The default stands for none."""
+
+    options: dict[str, Any] = field(default_factory=dict)
+    digests: dict[Path, str] = field(default_factory=dict)
+    """The digest of each file as it was written."""
+    settings: dict[str, Any] = field(default_factory=dict)
+    """The settings that the options gave."""
+
+    def combine(self, given: Mapping[str, Any]) -> dict[str, Any]:
+        """Return the earlier options, updated with the given ones."""
+        cancelled = {other for name in given for other in _REPLACES.get(name, ())}
+        options = {name: value for name, value in self.options.items() if name not in cancelled} | dict(given)
+        if "frontend" in given:
+            options["frontend"] = [*dict.fromkeys((*self.options.get("frontend", ()), *given["frontend"]))]
+        if "context" in given:
+            named = set(map(_pipeline_of, given["context"]))
+            others = [entry for entry in self.options.get("context", ()) if _pipeline_of(entry) not in named]
+            options["context"] = [*others, *given["context"]]
+        return options
+
+    def list_edited(self) -> set[Path]:
+        return {file for file in self.digests if os.path.lexists(file) and not self.is_unedited(file)}
+
+    def is_unedited(self, file: Path) -> bool:
+        with suppress(OSError, UnicodeError):
+            return not file.is_symlink() and _digest(file.read_text(encoding="utf-8")) == self.digests.get(
+                file
+            )
+        return False
+
+    def check_edited_settings(self, config: Path, present: Object, wanted: Object) -> None:
+        """Raise BadSettings unless the edited settings have the changes that the new options need."""
+        before = dict(_flatten(self.settings))
+        now = dict(_flatten(present))
+        after = dict(_flatten(wanted))
+        edits = [
+            f"set {path} to {after[path]}" if path in after else f"remove {path}"
+            for path in before | after
+            if after.get(path) not in (before.get(path), now.get(path))
+        ]
+        if edits:
+            raise BadSettings(
+                f"{config} was edited, so it is kept, and nothing was written. For these options, "
+                f"{'; '.join(edits)}. Then run this again"
+            )
+
+    def with_files(self, files: Mapping[Path, str]) -> "EarlierRun":
+        digests = {file: _digest(content) for file, content in files.items()}
+        return EarlierRun(self.options, self.digests | digests, self.settings)
+
+
+def load_run(checkout: Checkout | None, config: Path) -> EarlierRun:
+    """Return the run that wrote `config`. Without a readable record, no file counts as written by `init`."""
+    if os.path.lexists(config) and (record := _locate_record(checkout, config)):
+        with suppress(OSError, ValueError, TypeError):
+            run = TypeAdapter(EarlierRun).validate_json(record.read_bytes())
+            run.options.update(
+                {name: Path(run.options[name]) for name in _PATH_OPTIONS if name in run.options}
+            )
+            return run
+    return EarlierRun()
+
+
+def save_run(run: EarlierRun, checkout: Checkout | None, config: Path) -> None:
+    if record := _locate_record(checkout, config):
+        with suppress(OSError):  # a later run then keeps every file
+            record.write_bytes(TypeAdapter(EarlierRun).dump_json(run))
+
+
+def _locate_record(checkout: Checkout | None, config: Path) -> Path | None:
+    if checkout is None or not (folder := ask_checkout(checkout.root, "rev-parse", "--absolute-git-dir")):
+        return None
+    # The paths in the record start from the current folder.
+    place = ascii([os.path.relpath(path, checkout.root) for path in (Path.cwd(), config)])
+    return Path(folder, f"gitops-rollout-init-{_digest(place)[:12]}.json")
+
+
+def _pipeline_of(context: str) -> str:
+    return context.partition("=")[0] if "=" in context else ""
+
+
+def _flatten(settings: Object) -> Iterator[tuple[str, str]]:
+    return ((format_path(path), json.dumps(value)) for path, value in iter_scalars(settings))
+
+
+def _digest(content: str) -> str:
+    return hashlib.sha256(content.encode()).hexdigest()

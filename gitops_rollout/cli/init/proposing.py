@@ -1,0 +1,86 @@
+"""Build the proposal and the installation, as if the unedited files of an earlier `init` were absent."""
+
+from dataclasses import dataclass, replace
+from functools import cache
+from pathlib import Path
+
+from gitops_rollout.api.json_values import Object, mapping
+from gitops_rollout.cli.init.deployment import Deployment, Target, add_deployment
+from gitops_rollout.cli.init.earlier_run import EarlierRun
+from gitops_rollout.cli.init.editor_support import (
+    SCHEMA_FOLDER,
+)
+from gitops_rollout.errors import BadSettings
+from gitops_rollout.git.local_trees import DiskTree
+from gitops_rollout.onboarding.live_cluster import read_cluster
+from gitops_rollout.onboarding.planner import propose
+from gitops_rollout.onboarding.proposal.result import Proposal, Request
+from gitops_rollout.onboarding.repository import Checkout, OpenedSource
+from gitops_rollout.onboarding.source_warnings import with_warnings
+from gitops_rollout.onboarding.survey import SourceFiles
+from gitops_rollout.pipeline.settings_file import (
+    load_limits,
+    read_settings_document,
+)
+
+
+@dataclass(frozen=True, slots=True)
+class Proposer:
+    config: Path
+    checkout: Checkout | None
+    target: Target | None
+    earlier: EarlierRun
+
+    def run(self, request: Request, opened: OpenedSource) -> tuple[Proposal, Deployment | None, Object]:
+        """Also return the settings that the options give. The proposal has the user's edits instead."""
+        if opened.tree is None and not request.names_output:
+            cause = opened.error or f"it has no branch {opened.branch}"
+            raise BadSettings(f"SOURCE cannot be read: {cause}. To write settings anyway, also name OUTPUT")
+        proposal, files = self._propose(request, opened)
+        proposal = with_warnings(proposal, files) if files else proposal
+        result, deployment = self._deploy(proposal, files)
+        generated = result.settings
+        if self.config in self.earlier.list_edited():
+            present = mapping(read_settings_document(self.config))
+            self.earlier.check_edited_settings(self.config, present, generated)
+            result, deployment = self._deploy(replace(proposal, settings=present), files)
+        return result, deployment, generated
+
+    def _deploy(self, proposal: Proposal, files: SourceFiles | None) -> tuple[Proposal, Deployment | None]:
+        return (
+            add_deployment(self.target, proposal, self.checkout, files) if self.target else (proposal, None)
+        )
+
+    def _propose(self, request: Request, opened: OpenedSource) -> tuple[Proposal, SourceFiles | None]:
+        source: Object = {**mapping(request.pipeline["source"]), "branch": opened.branch}
+        request = replace(request, pipeline={**request.pipeline, "source": source})
+        read = self.target.read_cluster if self.target else cache(read_cluster)
+        files = (
+            SourceFiles(opened.tree, opened.commit, limits=load_limits(self.config)) if opened.tree else None
+        )
+        if files is None or self.checkout is None or not self.earlier.digests:
+            return propose(request, files, read), files
+        setup = self.checkout.paths_of(filter(self._is_setup, self.earlier.digests))
+        revised = set(self.checkout.paths_of(self._list_revisable()))
+        while True:
+            files = replace(files, base=DiskTree(self.checkout.root, hidden=frozenset((*revised, *setup))))
+            proposal = propose(request, files, read)
+            if revised <= proposal.files.keys():
+                return proposal, files
+            # No file is deleted, so the proposal must allow for those that it does not replace.
+            revised &= proposal.files.keys()
+
+    def _is_setup(self, file: Path) -> bool:
+        """Return whether a file of the earlier run is no part of the source."""
+        is_installed = self.target is not None and file.is_relative_to(self.target.folder)
+        return is_installed or file == self.config or SCHEMA_FOLDER in file.parts
+
+    def _list_revisable(self) -> list[Path]:
+        written = [file for file in self.earlier.digests if not self._is_setup(file)]
+        # A kustomization of policies is revised as a whole, or its new list would lack the edited ones.
+        kept = {
+            file.parent
+            for file in self.earlier.list_edited()
+            if file.parent / "kustomization.yaml" in written
+        }
+        return [file for file in written if self.earlier.is_unedited(file) and file.parent not in kept]
