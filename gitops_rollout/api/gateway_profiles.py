@@ -44,6 +44,8 @@ class GatewayProfile:
     """Says which version dropped InferencePools, if one did."""
     drains_at_zero_weight: bool = False
     """Fails the requests that wait for a pool's endpoint picker when that pool leaves the route."""
+    timeouts: bool | None = None
+    """Obeys a rule's `timeouts`; None if that is unknown. Some gateways, such as GKE's, refuse the route."""
 
     @property
     def feature_list(self) -> str:
@@ -65,12 +67,14 @@ KTHENA_ROUTER = "kthena-router"
 PROFILES: Mapping[str, GatewayProfile] = {
     DEFAULT_PROFILE: GatewayProfile(evidence="only the core features of HTTPRoute are assumed"),
     "agentgateway": GatewayProfile(
+        timeouts=True,
         needs_picker=True,
         weighted_pools=True,
         drains_at_zero_weight=True,
         evidence="agentgateway 1.6.0 passes the Inference Extension 1.6.2 conformance tests",
     ),
     "envoy-gateway": GatewayProfile(
+        timeouts=True,
         needs_picker=True,
         honours_zero_weight=False,
         evidence=(
@@ -86,6 +90,7 @@ PROFILES: Mapping[str, GatewayProfile] = {
         ),
     ),
     "istio": GatewayProfile(
+        timeouts=True,
         needs_picker=True,
         weighted_pools=True,
         honours_zero_weight=False,
@@ -95,6 +100,7 @@ PROFILES: Mapping[str, GatewayProfile] = {
         ),
     ),
     "kgateway": GatewayProfile(
+        timeouts=True,
         needs_picker=True,
         pools_removed="kgateway 2.2 left InferencePools to agentgateway",
         evidence="two weighted pools answer 503: kgateway issue #11667",
@@ -104,10 +110,12 @@ PROFILES: Mapping[str, GatewayProfile] = {
         headers=False,
         services=False,
         paths_only=True,
+        timeouts=False,
         calls_picker=False,
         evidence="skips matches with headers, methods or queries, which a ModelRoute can match",
     ),
     "nginx-gateway-fabric": GatewayProfile(
+        timeouts=False,
         needs_picker=True,
         weighted_pools=True,
         evidence=(
@@ -115,7 +123,9 @@ PROFILES: Mapping[str, GatewayProfile] = {
             "#4439"
         ),
     ),
-    "traefik": GatewayProfile(pools=False, evidence="Traefik 3.7 reports InvalidKind for an InferencePool"),
+    "traefik": GatewayProfile(
+        pools=False, timeouts=False, evidence="Traefik 3.7 reports InvalidKind for an InferencePool"
+    ),
 }
 
 PROFILE_BY_DOMAIN: Mapping[str, str] = {

@@ -22,6 +22,7 @@ from gitops_rollout.api.policy.merge import FieldOrigin, MergedPolicy
 from gitops_rollout.api.policy.policy import Policy
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.traffic.gateway_api import defaults
+from gitops_rollout.traffic.gateway_api.other_routes import warn_of_exposed_rules
 from gitops_rollout.traffic.gateway_api.user_routes import copy_user_routes
 from gitops_rollout.traffic.kthena.pool_support import pool_support_problems, pool_support_warnings
 from gitops_rollout.traffic.kthena.resolve import bypass_warnings, model_route_origins, resolve_model_route
@@ -84,6 +85,8 @@ def _resolve_http_route(merged: MergedPolicy, route_input: RouteInput) -> Merged
     if problems:
         return _without_route(merged, problems)
     merged = replace(merged, warnings=(*merged.warnings, *lint_pools(route_input, gateway, profile)))
+    if any(step.traffic and step.traffic.header for step in steps):
+        merged = replace(merged, warnings=(*merged.warnings, *warn_of_exposed_rules(route_input, gateway)))
     return _with_route(
         merged, gateway, _origins(route_input, gateway, f"{profile_name} ({profile.feature_list})")
     )

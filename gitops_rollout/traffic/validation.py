@@ -43,6 +43,9 @@ def settings_problems(
         message = "a route needs a Gateway: write parentRefs, or name a route of the source"
         yield invalid_policy("gateway.parentRefs", message)
     yield from backend_problems(backend, profile)
+    if settings.timeouts and profile.timeouts is False:
+        message = "this gateway ignores a route's timeouts; remove them, and use the gateway's own settings"
+        yield invalid_policy("gateway.timeouts", message)
     for named in (route_input, *route_input.more_routes):
         if routing.route and named.route is None:
             yield named.unknown_route_problem()

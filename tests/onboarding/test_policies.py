@@ -4,6 +4,7 @@ import pytest
 
 from tests.onboarding.specs import AUTOSCALER, GRAPH, MODEL_ROUTE, MODEL_SERVER, http_route, serving
 from tests.reconcile.support.specs import policy, routed
+from tests.traffic import shared_specs
 
 
 def propose(user, *manifests, options=()):
@@ -97,10 +98,28 @@ def test_graph_takes_over_its_own_route(user):
     assert (written["route"], written["gateway"]["backend"]) == ("HTTPRoute/front", "Service")
 
 
-def test_route_that_also_serves_others_is_not_taken_over(user):
-    workload = propose(user, GRAPH, http_route("chat-frontend", "web"))
-    assert not workload["canary"]
-    assert "HTTPRoute front" in workload["notes"][0]
+def test_shared_route_is_proposed_with_the_other_routes(user):
+    public = http_route("chat-frontend").replace("name: front,", "name: public,")
+    written = user.policy(propose(user, GRAPH, http_route("chat-frontend", "web"), public))
+    assert written["route"] == ["HTTPRoute/front", "HTTPRoute/public"]
+
+
+def test_route_to_another_namespace_is_not_taken_over(user):
+    elsewhere = shared_specs.route(shared_specs.rule("a", "chat-frontend, namespace: other"))
+    assert "route" not in user.policy(propose(user, GRAPH, elsewhere))
+
+
+def test_port_of_a_service_in_the_source_is_not_pinned(user):
+    written = user.policy(propose(user, *shared_specs.files(policy="").values()))
+    assert (written["route"], "targetPort" in written["gateway"]) == ("HTTPRoute/models", False)
+
+
+@pytest.mark.parametrize(("gateway", "timeouts"), [("envoy-gateway", {"request": "1h"}), ("traefik", None)])
+def test_new_route_gets_a_timeout_and_the_http_port_of_the_frontend(user, gateway, timeouts):
+    graph = GRAPH.replace("PORTS", "")
+    options = ["--gateway", "edge", "--gateway-implementation", gateway]
+    written = user.policy(propose(user, graph, options=options))["gateway"]
+    assert (written.get("timeouts"), written["targetPort"]) == (timeouts, 8000)
 
 
 def test_new_route_does_not_capture_the_requests_of_another(user):

@@ -93,11 +93,12 @@ def test_a_rule_that_an_earlier_release_took_is_reported_and_returned(tmp_path, 
     with monkeypatch.context() as old_release:
         old_release.setattr(user_routes, "find_ownership", lambda _: Ownership((0, 1), frozenset(), ()))
         world = attach(tmp_path)
+        start_canary(world, "chat")
     assert set(published(world, "HTTPRoute")) == {"chat-rollout"}
     world.commit({"specs/route.yaml": route(CHAT, EMBED) + "# edited\n"})
     assert "ROUTE_NOT_OWNED" in codes(world.poll())
     assert rule_names(world) == ["embed"]
-    merge(world)
+    merge(world, ["/ms-chat/"])
     assert_models_keep_requests(world)
     assert "ROUTE_NOT_OWNED" not in codes(world.poll())
 
@@ -192,6 +193,21 @@ def test_rule_fields_reach_the_default_and_the_canary_rule(tmp_path):
         assert entry["backendRefs"][-1]["filters"] == yaml.safe_load(filters)
 
 
+def test_a_deleted_workload_leaves_the_rules_of_its_neighbour(tmp_path):
+    world = attach(tmp_path)
+    world.commit(files(chat=None, policy=None, service=None, route=route(EMBED)))
+    seen = []
+    merge(world, ["/ms-chat/"], lambda _: seen.append(rule_names(world)))
+    assert seen == [["embed"], ["embed"]]
+    assert published(world, "HTTPRoute") == {"models": yaml.safe_load(route(EMBED))}
+
+
+def test_a_rule_of_another_route_that_the_canary_rule_ties_with_is_named(tmp_path):
+    world = World(tmp_path)
+    world.commit(files(route=route(CHAT), other=route(EMBED).replace("models", "other", 1)))
+    assert "spec.rules[0] of HTTPRoute other can reach the candidate" in str(world.poll())
+
+
 REWRITE = (
     "filters: [{type: URLRewrite, urlRewrite: {path: {type: ReplacePrefixMatch, replacePrefixMatch: /a}}}]"
 )
@@ -210,6 +226,7 @@ REWRITE = (
             "different canary headers",
         ),
         ({"service": service("chat", spec="topologyKeys: [zone]")}, "spec.topologyKeys of Service chat"),
+        ({"policy": policy(gateway="implementation: traefik, timeouts: {request: 1h}")}, "ignores a route"),
         ({"policy": policy(named="[models, models]")}, "listed twice"),
         ({"policy": policy(named="[models, absent]")}, "HTTPRoute absent"),
     ],

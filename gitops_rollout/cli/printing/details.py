@@ -170,7 +170,7 @@ class Details:
         if any(row.header for row in self.view.revisions):
             yield "Header", f"{route.header.name}: {route.header.value} reaches the candidate", ""
         if state.routed and state.routed.stage == "beside":
-            yield "Route", f"Your route {route.replaces} keeps the traffic while it exists.", "yellow"
+            yield "Route", f"Your route {route.replaces} may keep the traffic while it exists.", "yellow"
 
     def show_pods(self, *, show_all: bool = False) -> None:
         """Print the pods that do not serve, each with the command that shows why."""

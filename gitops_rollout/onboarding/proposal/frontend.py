@@ -3,7 +3,7 @@
 from collections.abc import Collection
 from dataclasses import replace
 
-from gitops_rollout.api.json_values import mapping
+from gitops_rollout.api.json_values import at, mapping, sequence, text
 from gitops_rollout.api.policy.gateway import Backend
 from gitops_rollout.api.workload import Spec
 from gitops_rollout.kinds.dynamograph.manifest import GraphManifest
@@ -19,8 +19,10 @@ def with_frontend(route: Route, spec: Spec, preferred: Collection[str]) -> Route
 
     Return None if there is no single one.
     """
-    if spec.key.kind != GRAPH or "route" in route.fields:
+    if spec.key.kind != GRAPH:
         return route
+    if "route" in route.fields:
+        return _with_http_port(route, spec) if route.has_generated_backend else route
     components, gateway = GraphManifest(spec.text).by_name(), mapping(route.fields.get("gateway"))
     named = [name for name in components if name in preferred]
     frontends = named or list_entry_components(spec.text)
@@ -36,7 +38,24 @@ def with_frontend(route: Route, spec: Spec, preferred: Collection[str]) -> Route
         fields |= {"component": component.name, "backend": backend.value}
     if not component.type and not component.main_container.get("ports"):
         fields.setdefault("targetPort", FRONTEND_PORT)
-    return replace(route, fields={**route.fields, "gateway": fields})
+    return _with_http_port(replace(route, fields={**route.fields, "gateway": fields}), spec)
+
+
+def _with_http_port(route: Route, spec: Spec) -> Route:
+    """Choose the port of a frontend that has several: the one named `http`, or else Dynamo's default."""
+    gateway = mapping(route.fields.get("gateway"))
+    component = GraphManifest(spec.text).by_name()[text(gateway["component"])]
+    declared = sequence(component.main_container.get("ports"))
+    if (
+        component.type != "frontend"
+        or "targetPort" in gateway
+        or all(at(port, "containerPort") == FRONTEND_PORT for port in declared)
+    ):
+        return route
+    number = next(
+        (at(port, "containerPort") for port in declared if at(port, "name") == "http"), FRONTEND_PORT
+    )
+    return replace(route, fields={**route.fields, "gateway": {**gateway, "targetPort": number}})
 
 
 def explain_missing_frontend(spec: Spec) -> str:

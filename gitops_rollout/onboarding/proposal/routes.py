@@ -1,12 +1,14 @@
 """Find a route that can split a workload's traffic: an existing route, or a new one on a Gateway."""
 
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import cache, cached_property
 
-from gitops_rollout.api.gateway_profiles import profile_name_of
+from gitops_rollout.api.gateway_profiles import DEFAULT_PROFILE, PROFILES, profile_name_of
 from gitops_rollout.api.json_values import Json, Object, at, sequence, text
 from gitops_rollout.api.policy.gateway import HTTP_ROUTE, MODEL_ROUTE, Backend
+from gitops_rollout.api.policy.gateway_schema import GatewayModel
+from gitops_rollout.api.policy.parsing import RouteFields
 from gitops_rollout.api.policy.strategy import Strategy
 from gitops_rollout.api.workload import Spec, WorkloadKey
 from gitops_rollout.cluster.observe.traffic.route_acceptance import ParentRef
@@ -15,18 +17,22 @@ from gitops_rollout.kinds.protocol import ROUTER
 from gitops_rollout.kinds.registry import exposure_of
 from gitops_rollout.onboarding.proposal.cluster_facts import ClusterFacts, name_of, namespace_of
 from gitops_rollout.onboarding.proposal.pickers import PickerProposal, propose_picker, with_live_objects
-from gitops_rollout.passthrough.references import Ref, read_links
+from gitops_rollout.passthrough.references import Ref
 from gitops_rollout.revision.record import NO_INJECTION
 from gitops_rollout.source.parsed_source import ObjectKey, Source
 from gitops_rollout.traffic.gateway_api.defaults import GATEWAY_GROUP
-from gitops_rollout.traffic.gateway_api.target_port import backend_selector, pod_port
+from gitops_rollout.traffic.gateway_api.ownership import backends_of, list_rules, reaches_component
+from gitops_rollout.traffic.gateway_api.target_port import pod_port
 from gitops_rollout.traffic.kthena import selection
 from gitops_rollout.traffic.kthena.objects import NamespacedName
 from gitops_rollout.traffic.neighbours import Neighbours
 from gitops_rollout.traffic.objects import route_backends
+from gitops_rollout.traffic.route_input import RouteInput
 
 WORKLOAD_HEADER = "x-workload"
 """Tells the workloads apart that get new routes on one Gateway, unless each has a hostname."""
+_STREAM_TIMEOUT = "1h"
+"""Covers a whole streamed answer. Envoy's default would cut it off after 15 seconds."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -50,6 +56,8 @@ class Route:
     notes: tuple[str, ...] = ()
     objects: tuple[Object, ...] = ()
     """Objects that the fields refer to and the source lacks."""
+    has_generated_backend: bool = False
+    """Whether an existing route leads to a backend that an operator creates, so that its port is unknown."""
 
 
 @dataclass(frozen=True)
@@ -88,46 +96,62 @@ class RouteFinder:
             yield Route({"route": f"{MODEL_ROUTE}/{name}"}, f"{MODEL_ROUTE} {name}")
 
     def _http_routes(self, spec: Spec) -> Iterator[Route]:
-        for key, route in self._objects(HTTP_ROUTE).items():
-            backends = read_links(key, route).backends if key.namespace == spec.key.namespace else ()
-            targets = [self._target(spec, backend) for backend in sorted(backends)]
-            # The generated route takes over every rule, so a route that also serves others is left alone.
-            if targets and all(targets) and all(target == targets[0] for target in targets):
-                parents = sequence(at(route, "spec", "parentRefs"))
-                gateway = ParentRef.read(next(iter(parents), {}), key.namespace).namespaced_name
-                picker = self._picker(spec, min(backends))
-                fields = {**targets[0], **picker.fields, **self._implementation(gateway)}
-                yield Route(
-                    {"route": f"{HTTP_ROUTE}/{key.name}", "gateway": fields},
-                    f"{HTTP_ROUTE} {key.name}",
-                    picker.notes,
-                    picker.objects,
-                )
+        """Yield all routes to one backend together, and then each alone, in case one is refused."""
+        namespace = spec.key.namespace
+        groups: dict[tuple[str, str], dict[str, Ref]] = {}
+        for name, route in self.source.passthrough.neighbours(namespace).of_kind(HTTP_ROUTE):
+            for kind, backend_name in sorted(backends_of(list_rules(route), namespace)):
+                backend = Ref(kind, namespace, backend_name)
+                if target := self._target(spec, backend):
+                    groups.setdefault((text(target["component"]), kind), {}).setdefault(name, backend)
+        for group in groups.values():
+            yield self._existing_route(spec, group)
+            if len(group) > 1:
+                yield from (self._existing_route(spec, {name: backend}) for name, backend in group.items())
+
+    def _existing_route(self, spec: Spec, backends: Mapping[str, Ref]) -> Route:
+        """`backends` has the workload's backend in each route, by the route's name."""
+        first, backend = next(iter(backends.items()))
+        written = self.source.passthrough.neighbours(backend.namespace)
+        parents = sequence(at(written.get(HTTP_ROUTE, first), "spec", "parentRefs"))
+        gateway = ParentRef.read(next(iter(parents), {}), backend.namespace).namespaced_name
+        picker = self._picker(spec, backend)
+        fields = {**self._target(spec, backend), **picker.fields, **self._implementation(gateway)}
+        if written.get(backend.kind, backend.name):
+            fields.pop("targetPort", None)  # each pass reads it from there
+        references: list[Json] = [f"{HTTP_ROUTE}/{name}" for name in backends]
+        return Route(
+            {"route": references if len(references) > 1 else references[0], "gateway": fields},
+            f"{HTTP_ROUTE} {' and '.join(backends)}",
+            picker.notes,
+            picker.objects,
+            has_generated_backend=not self._known(backend.namespace).get(backend.kind, backend.name),
+        )
 
     def _target(self, spec: Spec, backend: Ref) -> Object:
         """Return the `gateway` fields that stand for a route's backend; empty if it is not the workload's."""
-        generated = exposure_of(spec.text, spec.key, NO_INJECTION).generated
-        endpoints = self._entry_points(spec)
-        for component, endpoint in endpoints.items():
-            if backend.kind == Backend.POOL.value and backend.name == endpoint.pool:
-                return _backend_fields(component, endpoint)
-            own_service = f"{spec.key.name}-{component}".lower()
-            if backend.name == own_service and (backend.kind, backend.name) in generated:
-                return _backend_fields(component, endpoint)
         is_pool = backend.kind == Backend.POOL.value
-        neighbours = (
-            self._known(backend.namespace)
-            if is_pool
-            else self.source.passthrough.neighbours(backend.namespace)
-        )
-        value = neighbours.get(backend.kind, backend.name)
-        selector = backend_selector(value) if backend.namespace == spec.key.namespace else {}
-        if not selector or len(selected := selection.matching_roles(selector, endpoints)) != 1:
+        neighbours = (self._known if is_pool else self.source.passthrough.neighbours)(backend.namespace)
+        kind = self.source.kinds[spec.key.kind].under(Strategy.PARALLEL)
+        reached = []
+        for component, endpoint in self._entry_points(spec).items():
+            routing = RouteFields(gateway=GatewayModel.model_construct(component=component))
+            route_input = RouteInput(spec.key, kind, spec.text, routing, neighbours=neighbours)
+            if reaches_component(route_input, (backend.kind, backend.name)):
+                reached.append((component, endpoint))
+        if len(reached) != 1:
             return {}
-        fields = _backend_fields(selected[0], endpoints[selected[0]])
+        ((component, endpoint),) = reached
+        fields = _backend_fields(component, endpoint)
         if is_pool:
             fields["backend"] = backend.kind
-        return {**fields, "targetPort": port} if isinstance(port := pod_port(value), int) else fields
+        port = pod_port(neighbours.get(backend.kind, backend.name))
+        # A port that is not written follows each revision's engine.
+        if isinstance(port, int) and [port] != [
+            number for number, is_main in endpoint.ports.items() if is_main
+        ]:
+            fields["targetPort"] = port
+        return fields
 
     def _picker(self, spec: Spec, backend: Ref | None) -> PickerProposal:
         if backend is None or backend.kind != Backend.POOL.value:
@@ -185,6 +209,14 @@ class RouteFinder:
         if pool is not None:
             fields |= self._target(spec, pool) | picker.fields
         gateway_fields = {**fields, **self._implementation((namespace, name))}
+        profile = PROFILES.get(text(gateway_fields.get("implementation")), PROFILES[DEFAULT_PROFILE])
+        if profile.timeouts:
+            gateway_fields["timeouts"] = {"request": _STREAM_TIMEOUT}
+        elif profile.timeouts is None:
+            notes.append(
+                "Some gateways end an answer after 15 seconds. If yours supports it, write gateway.timeouts: "
+                f"{{request: {_STREAM_TIMEOUT}}}."
+            )
         yield Route(
             {"gateway": gateway_fields},
             f"a new {HTTP_ROUTE} on {namespace}/{name}",

@@ -109,7 +109,7 @@ def traffic_text(state: State) -> str:
     shares = [(100 - weight, state.stable), (weight, state.candidate)]
     weighted = [f"{share} % {revision}" for share, revision in shares if share]
     by_header = [f"{route.header.name}: {route.header.value} {state.candidate}"] if published.header else []
-    shadow_note = f" (the source's route {route.replaces} keeps the traffic while it exists)"
+    shadow_note = f" (the source's route {route.replaces} may keep the traffic while it exists)"
     shadowed = state.routed is not None and state.routed.stage == "beside"
     return ", ".join([*weighted, *by_header]) + (shadow_note if shadowed else "")
 

@@ -73,13 +73,26 @@ def sharing_faults(
     for match in (*neighbours, *_find_threatened(rules, neighbours, header)):
         why = _why_unguardable(rules[match.rule], match, header)
         if len(matches) + len(threatened) > MAX_MATCHES:
-            why = "the route has no room for more matches. Move some rules to another route"
+            why = "the route has no room for more matches. Move the rules of other paths away"
         if {*other_headers} - {header}:
             why = (
                 "the route's workloads have different canary headers. Give all the same gateway.canaryHeader"
             )
         if why:
             yield f"the canary rule would take requests from spec.rules[{match.rule}], because {why}"
+
+
+def find_exposed(rules: Sequence[Object], matches: Sequence[Object], header: Header) -> list[int]:
+    """Return the rules of another route that have no guard against the canary rules for these matches."""
+    written = _list_matches(rules)
+    threatened = _find_threatened(rules, [_Match(-1, value) for value in matches], header)
+    return sorted(
+        {
+            match.rule
+            for match in threatened
+            if _Match(match.rule, with_header(match.value, header)) not in written
+        }
+    )
 
 
 def _list_matches(rules: Sequence[Object]) -> list[_Match]:

@@ -44,7 +44,8 @@ def _rules(gateway: Gateway, template: str, split: TrafficSplit) -> Iterator[Jso
             yield rule
             continue
         # The first matching rule wins, so the canary rule stays behind the user's earlier rules.
-        if split.candidate is not None and split.header:
+        has_share = any(weight_of(target) for target in targets_of(rule) if server_name(target) == template)
+        if split.candidate is not None and split.header and has_share:
             yield _canary_rule(rule, gateway.header, split.candidate)
         yield {**rule, "targetModels": _divide_targets(targets_of(rule), template, split)}
 

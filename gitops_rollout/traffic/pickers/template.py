@@ -11,6 +11,8 @@ from gitops_rollout.api.policy.gateway import Backend, Picker, PickerTemplate
 from gitops_rollout.api.policy.gateway_schema import PickerModel
 from gitops_rollout.api.text.wording import describe_absence
 from gitops_rollout.kinds.values import without
+from gitops_rollout.semantics.canonical import canonicalize
+from gitops_rollout.semantics.go_types import POD_TEMPLATE, core_types
 from gitops_rollout.traffic.neighbours import Neighbours
 from gitops_rollout.traffic.pickers.pool_argument import read_pool_name
 
@@ -20,6 +22,18 @@ COMPANION_KINDS = ("Service", "InferencePool", "DestinationRule")
 """The kinds that a template is read from, besides its Deployment."""
 _PACKAGING_LABELS = ("helm.sh/chart", "app.kubernetes.io/instance", "app.kubernetes.io/managed-by")
 """Argo CD and Helm would take a copy with these labels for an object of their own."""
+_LABEL_FIELDS = ("metadata", "selector", "matchLabels", "nodeSelector", "volumes")
+_NUMBER_FIELDS = (
+    "port",
+    "targetPort",
+    "number",
+    "replicas",
+    "maxSurge",
+    "maxUnavailable",
+    "minReadySeconds",
+    "progressDeadlineSeconds",
+    "revisionHistoryLimit",
+)
 
 
 class BadTemplate(Exception):
@@ -47,6 +61,8 @@ def read_picker(
     pool_port = at(pool, "endpointPickerRef", "port", "number")
     port = settings.port or (pool_port if isinstance(pool_port, int) else DEFAULT_PORT)
     services = find_services(deployment, neighbours)
+    for fault in _type_faults(deployment, services, pool_name, pool):
+        raise BadTemplate(f"{fault}. The API server would refuse its copy")
     service = _choose_service(name, services, port)
     host = text(at(service, "metadata", "name")) or name
     objects = (
@@ -55,6 +71,30 @@ def read_picker(
         *_destination_rule_template(host, namespace, neighbours),
     )
     return Picker(name, port, PickerTemplate(objects, _pool_settings(pool)))
+
+
+def _type_faults(
+    deployment: Object, services: dict[str, Object], pool_name: str, pool: Object
+) -> Iterator[str]:
+    title = f"Deployment {at(deployment, 'metadata', 'name')}"
+    for problem in canonicalize(at(deployment, "spec", "template"), POD_TEMPLATE, core_types()).problems:
+        yield f"{title}: spec.template.{problem.path}: {problem.message}"
+    specs = {title: deployment.get("spec"), f"InferencePool {pool_name}": pool}
+    specs |= {f"Service {name}": service.get("spec") for name, service in services.items()}
+    for owner, spec in specs.items():
+        yield from (
+            f"{owner}: {path} is a number in quotes; remove them" for path in _find_quoted(spec, "spec")
+        )
+
+
+def _find_quoted(value: Json, path: str) -> Iterator[str]:
+    """Yield the paths of quoted numbers. A quoted port would be a port's name, which needs a letter."""
+    for index, member in enumerate(sequence(value)):
+        yield from _find_quoted(member, f"{path}[{index}]")
+    for name, member in without(mapping(value), _LABEL_FIELDS).items():
+        if name in _NUMBER_FIELDS and text(member).isdigit():
+            yield f"{path}.{name}"
+        yield from _find_quoted(member, f"{path}.{name}")
 
 
 def pod_labels(deployment: Json) -> Object:

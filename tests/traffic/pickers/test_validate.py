@@ -86,3 +86,10 @@ def test_an_object_that_misses_the_copies_is_named(tmp_path, group, kind, spec, 
     )
     code, text = validate(tmp_path, other=other)
     assert (code, "PICKER_NOT_COVERED" in text) == (0, is_named), text
+
+
+@pytest.mark.parametrize(("field", "number"), [("targetPort", 9002), ("port", 9102)])
+def test_a_quoted_number_in_the_template_is_refused(tmp_path, field, number):
+    code, text = validate(tmp_path, picker=PICKER.replace(f"{field}: {number}", f"{field}: '{number}'"))
+    assert code != 0
+    assert f"Service chat-epp: spec.ports[0].{field} is a number in quotes" in text

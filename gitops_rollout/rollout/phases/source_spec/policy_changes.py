@@ -28,6 +28,9 @@ def accept_policy(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
     new = replace(
         new, gateway=keep_recorded_picker(new.gateway, routing.published_route(builder.state), old.gateway)
     )
+    is_unchanged = builder.state == builder.previous and replace(new, gateway=old.gateway) == old
+    if is_unchanged and route_edits.adds_only_names(old.gateway, new.gateway):
+        return builder  # no object would change, but the commit would rebuild an open gate
     if new.gateway is not None:
         published = routing.published_route(builder.state)
         named = route_edits.keep_generated_names(inputs.key, new.gateway, published, old.gateway)
@@ -49,10 +52,6 @@ def accept_policy(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
             "ends"
         )
         new, builder = _keep_frozen_fields(old, new, frozenset()), builder.note("POLICY_FROZEN", message)
-    recorded = builder.policy.gateway
-    is_unchanged = builder.state == builder.previous and replace(new, gateway=recorded) == builder.policy
-    if is_unchanged and route_edits.adds_only_names(recorded, new.gateway):
-        return builder  # no object would change, but the commit would rebuild an open gate
     accepted = replace(builder.state.accepted, policy=shared_copy(new.to_json()))
     builder = forget_outdated_failures(builder.with_state(accepted=accepted), builder.state)
     return drop_unmanaged_bindings(builder)
