@@ -55,7 +55,7 @@ from gitops_rollout.traffic.gateway_api.ownership import backends_of, list_rules
 from gitops_rollout.traffic.gateway_api.render import render_reference_grants
 from gitops_rollout.traffic.kthena.objects import MODEL_SERVER, RouterObjects
 from gitops_rollout.traffic.kthena.resolve import shared_server_warnings
-from gitops_rollout.traffic.neighbours import Neighbours
+from gitops_rollout.traffic.neighbours import Neighbours, PodOwners
 from gitops_rollout.traffic.pickers.template import COMPANION_KINDS
 from gitops_rollout.traffic.resolve import resolve_route
 from gitops_rollout.traffic.route_input import RouteInput, further_route_name, route_name
@@ -153,13 +153,8 @@ class Specs(_LazyDocuments[WorkloadKey, Spec]):
 
     @cached_property
     def pod_labels(self) -> Mapping[WorkloadKey, tuple[PodLabels, ...]]:
-        """The labels of every workload's pods."""
-        return {key: exposure.pods for key, exposure in self.exposures.items()}
-
-    @cached_property
-    def exposures(self) -> Mapping[WorkloadKey, Exposure]:
-        """The pods and generated Services of every workload. This loads each spec once."""
-        return {key: exposure_of(self[key].text, key, NO_INJECTION) for key in self}
+        """The labels of every workload's pods. This loads each spec once."""
+        return {key: exposure_of(self[key].text, key, NO_INJECTION).pods for key in self}
 
     def iter_warnings(self) -> Iterator[tuple[WorkloadKey, tuple[Problem, ...]]]:
         """Yield the key and the warnings of each spec that has any, without loading it."""
@@ -185,6 +180,24 @@ class SourceObjects(_LazyDocuments[ObjectKey, SourceObject]):
 
     def neighbours(self, namespace: str) -> Neighbours:
         return self._neighbours.get(namespace) or Neighbours()
+
+    def pod_owners(self, namespace: str, specs: Specs) -> PodOwners:
+        """Return everything that runs pods in a namespace. `specs` are those of the same source."""
+        return self._pod_owners.setdefault(
+            namespace, PodOwners(partial(self._list_pod_owners, namespace, specs))
+        )
+
+    @cached_property
+    def _pod_owners(self) -> dict[str, PodOwners]:
+        return {}
+
+    def _list_pod_owners(self, namespace: str, specs: Specs) -> Iterator[tuple[str, Exposure]]:
+        for key in (key for key in specs if key.namespace == namespace):
+            yield f"{key.kind} {key.name}", exposure_of(specs[key].text, key, NO_INJECTION)
+        for kind in ("Deployment", "StatefulSet", "LeaderWorkerSet"):
+            for name, value in self.neighbours(namespace).of_kind(kind):
+                if at(value, "spec", "replicas") != 0:
+                    yield f"{kind} {name}", Exposure(template_labels(value))
 
     @cached_property
     def _neighbours(self) -> Mapping[str, Neighbours]:
@@ -553,7 +566,7 @@ class Source:
             kind.by_component(spec.controls),
             unreadable_files=self.unreadable_files,
             neighbours=self.passthrough.neighbours(key.namespace),
-            other_workloads=partial(self._list_other_workloads, key),
+            pod_owners=self.passthrough.pod_owners(key.namespace, self.specs),
             refused_backends=frozenset(
                 (found.kind, found.name) for found in self.refused_objects if found.namespace == key.namespace
             ),
@@ -576,15 +589,6 @@ class Source:
             route_is_refused=route in self.refused_objects,
             sharers=tuple(other for other in sharers if other and route.name in other.routes),
         )
-
-    def _list_other_workloads(self, key: WorkloadKey) -> Iterator[tuple[str, Exposure]]:
-        for other, exposure in self.specs.exposures.items():
-            if other.namespace == key.namespace and other != key:
-                yield f"{other.kind} {other.name}", exposure
-        for kind in ("Deployment", "StatefulSet", "LeaderWorkerSet"):
-            for name, value in self.passthrough.neighbours(key.namespace).of_kind(kind):
-                if at(value, "spec", "replicas") != 0:
-                    yield f"{kind} {name}", Exposure(template_labels(value))
 
     def _is_divisible(self, route: ObjectKey) -> bool:
         """Return whether a route may have rules for several workloads. A missing one is reported later."""

@@ -1,6 +1,5 @@
 """The inputs from which a workload's route configuration is resolved."""
 
-from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
 
 from gitops_rollout.api.json_values import Object
@@ -11,10 +10,9 @@ from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.text.wording import describe_absence
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.kinds.observation.endpoint import Endpoint
-from gitops_rollout.kinds.observation.pod_labels import Exposure
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.traffic.kthena.objects import RouterObjects
-from gitops_rollout.traffic.neighbours import Neighbours
+from gitops_rollout.traffic.neighbours import Neighbours, PodOwners
 
 _DEFAULT_CANARY_HEADER = Header("x-canary", "true")
 
@@ -57,8 +55,7 @@ class RouteInput:
     unreadable_files: tuple[str, ...] = ()
     """Files of the source that cannot be read, and so may hold an object that is not found."""
     neighbours: Neighbours = field(default_factory=Neighbours)
-    other_workloads: Callable[[], Iterable[tuple[str, Exposure]]] = tuple
-    """Lists everything else that runs pods in the namespace, each with its kind and name."""
+    pod_owners: PodOwners = field(default_factory=PodOwners)
     sharers: tuple[RouteFields, ...] = ()
     """The settings of the other workloads that name this route."""
     refused_backends: frozenset[tuple[str, str]] = frozenset()

@@ -1,5 +1,7 @@
 """Test that the proposed policy fits the controller, the route, the engine and the size of a workload."""
 
+import re
+
 import pytest
 
 from tests.onboarding.specs import AUTOSCALER, GRAPH, MODEL_ROUTE, MODEL_SERVER, http_route, serving
@@ -116,7 +118,7 @@ def test_port_of_a_service_in_the_source_is_not_pinned(user):
 
 @pytest.mark.parametrize(("gateway", "timeouts"), [("envoy-gateway", {"request": "1h"}), ("traefik", None)])
 def test_new_route_gets_a_timeout_and_the_http_port_of_the_frontend(user, gateway, timeouts):
-    graph = GRAPH.replace("PORTS", "")
+    graph = re.sub(r"(name: main)(,|\n *)", r"\1\2ports: [{containerPort: 9090}]\2", GRAPH, count=1)
     options = ["--gateway", "edge", "--gateway-implementation", gateway]
     written = user.policy(propose(user, graph, options=options))["gateway"]
     assert (written.get("timeouts"), written["targetPort"]) == (timeouts, 8000)

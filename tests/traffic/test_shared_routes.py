@@ -114,7 +114,9 @@ def test_metadata_and_backend_fields_follow_in_mid_rollout(tmp_path):
     gates = world.gates()
     names = published(world, "Service").keys()
     metadata = "labels: {auth: key, helm.sh/chart: a}, annotations: {team: ml, prometheus.io/scrape: 'true'}"
-    edited = service("chat", metadata, "sessionAffinity: ClientIP", "name: web, appProtocol: https")
+    edited = service(
+        "chat", metadata, "sessionAffinity: ClientIP, ipFamilies: [IPv6]", "name: web, appProtocol: https"
+    )
     world.commit({"specs/service.yaml": edited, "specs/route.yaml": route(CHAT, EMBED, metadata=metadata)})
     assert "POLICY_FROZEN" not in codes(world.poll())
     services = published(world, "Service")
@@ -128,6 +130,7 @@ def test_metadata_and_backend_fields_follow_in_mid_rollout(tmp_path):
         assert "helm.sh" not in str(value)
     assert "prometheus.io" not in str(stable)
     assert stable["spec"]["sessionAffinity"] == "ClientIP"
+    assert "ipFamilies" not in stable["spec"]  # it cannot change
     assert stable["spec"]["ports"][0].items() >= {"name": "web", "appProtocol": "https"}.items()
     assert published(world, "ServiceMonitor")["all"]["spec"]["selector"]["matchExpressions"] == [
         {"key": "gitops-rollout.io/revision", "operator": "DoesNotExist"}
@@ -178,17 +181,20 @@ def test_all_routes_have_the_same_weights(tmp_path):
 
 def test_rule_fields_reach_the_default_and_the_canary_rule(tmp_path):
     filters = "[{type: RequestHeaderModifier, requestHeaderModifier: {remove: [cookie]}}]"
-    own = rule("chat", f"chat, filters: {filters}", more="retry: {attempts: 2}, sessionPersistence: {}")
+    own = rule(
+        "chat", f"chat, filters: {filters}", more="retry: {attempts: 2}, sessionPersistence: {sessionName: a}"
+    )
     denied = "{name: denied, matches: [{path: {value: /admin}}]}"
     world = attach(tmp_path, route=route(own, denied), policy=policy(gateway="timeouts: {request: 1h}"))
     start_canary(world, "chat")
     assert rule_names(world) == ["denied"]
     expected = {
         "retry": {"attempts": 2},
-        "sessionPersistence": {"type": "Cookie"},
         "timeouts": {"request": "1h"},
     }
-    for entry in published(world, "HTTPRoute")["chat-rollout"]["spec"]["rules"]:
+    rules = published(world, "HTTPRoute")["chat-rollout"]["spec"]["rules"]
+    for entry, cookie in zip(rules, ("a-canary", "a"), strict=True):
+        assert entry["sessionPersistence"] == {"type": "Cookie", "sessionName": cookie}
         assert entry.items() >= expected.items()
         assert entry["backendRefs"][-1]["filters"] == yaml.safe_load(filters)
 

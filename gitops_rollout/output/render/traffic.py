@@ -14,6 +14,7 @@ from gitops_rollout.api.policy.gateway import HTTP_ROUTE, MODEL_ROUTE, Backend, 
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.documents.single_document import load_single_or_none
 from gitops_rollout.kinds.rendering.prune_protection import overwrite_prune_protection
+from gitops_rollout.kinds.values import without
 from gitops_rollout.output.render.context import RenderContext
 from gitops_rollout.output.render.kustomization import render_kustomization
 from gitops_rollout.output.render.object_files import render_live_object
@@ -29,6 +30,7 @@ from gitops_rollout.traffic.pools import Pool, TrafficSplit
 ROUTE = "traffic/httproute.yaml"
 ROUTE_PATHS = {HTTP_ROUTE: ROUTE, MODEL_ROUTE: "traffic/modelroute.yaml"}
 """The file of the generated route, by its kind."""
+_IP_FIELDS = ("ipFamilyPolicy", "ipFamilies")
 KUSTOMIZATION = "traffic/kustomization.yaml"
 
 
@@ -47,7 +49,7 @@ def render_traffic(context: RenderContext, state: State, history: History, seq: 
     # `ours` marks the pools that the service generates. No route references a `retiring` pool any more.
     for pool in (pool for pool in (*routed.pools, *routed.retiring) if pool.ours):
         protect = keeps_protection and pool not in routed.retiring
-        objects[f"traffic/{pool.filename}"] = (render_pool(key, pool, _route_of(state, pool)), protect)
+        objects[f"traffic/{pool.filename}"] = (_render_pool(context, state, pool), protect)
     for pool in routed.known_pools:
         for name, template in picker_files(pool).items():
             protect = keeps_protection and pool in routed.pools and routed.uses_picker_of(pool)
@@ -85,10 +87,22 @@ def _route_files(gateway: Gateway) -> dict[str, Gateway]:
     }
 
 
-def _route_of(state: State, pool: Pool) -> Gateway | None:
-    """Return the settings that a pool copies its fields from: the wanted ones if only those fit it."""
+def _render_pool(context: RenderContext, state: State, pool: Pool) -> Object:
+    """Render a pool with the copied fields of the published route, or of the wanted one if only that fits."""
     routes = filter(None, (routing.published_route(state), routing.wanted_route(state)))
-    return next((route for route in routes if route.backend is pool.backend), None)
+    value = render_pool(
+        context.key, pool, next((route for route in routes if route.backend is pool.backend), None)
+    )
+    spec = mapping(value["spec"])
+    published = context.published_files.get(f"traffic/{pool.filename}")
+    if published is None or not any(name in spec for name in _IP_FIELDS):
+        return value
+    # The API server refuses to change a Service's primary IP family.
+    before = mapping(at(load_single_or_none(published), "spec"))
+    return {
+        **value,
+        "spec": without(spec, _IP_FIELDS) | {name: before[name] for name in _IP_FIELDS if name in before},
+    }
 
 
 def _render_file(value: Object, before: bytes | None, seq: int, *, protect: bool) -> bytes:

@@ -21,13 +21,12 @@ _ADDRESS_FIELDS = (
     "externalName",
     "externalTrafficPolicy",
     "healthCheckNodePort",
-    "ipFamilies",
     "loadBalancerClass",
     "loadBalancerIP",
     "loadBalancerSourceRanges",
     "type",
 )
-"""They say how other clients reach the user's Service, which stays."""
+"""They say how other clients reach the user's Service, which stays. A gateway needs only its endpoints."""
 _KNOWN_FIELDS: dict[str, set[str]] = {
     # A pool never publishes addresses that are not ready: a candidate may load for a long time.
     Backend.SERVICE: {"selector", "ports", "publishNotReadyAddresses", *SERVICE_SETTINGS, *_ADDRESS_FIELDS},
@@ -71,9 +70,12 @@ def read_backend_fields(route_input: RouteInput, references: Sequence[Object]) -
         compared = {key: value for key, value in settings.items() if key != "portName"}
         if port := next(pod_ports(route_input, reference), None) if backend else reference.get("port"):
             compared["the pods' port"] = port
-        for section, entries in copy_metadata(backend, is_backend=True).items():
+        metadata = copy_metadata(backend, is_backend=True)
+        for section, entries in metadata.items():
             result.metadata[section] = mapping(entries) | mapping(result.metadata.get(section))
-            compared |= {f"metadata.{section}[{key}]": value for key, value in mapping(entries).items()}
+        compared |= {
+            f"the annotation {key}": value for key, value in mapping(metadata.get("annotations")).items()
+        }
         for key, value in compared.items():
             first_title, first_value = first_seen.setdefault(key, (title, value))
             if value != first_value:

@@ -15,6 +15,7 @@ SERVICE_SETTINGS: Object = {
     "sessionAffinityConfig": None,
     "trafficDistribution": None,
     "ipFamilyPolicy": None,
+    "ipFamilies": None,
 }
 """The fields that a generated Service copies from the user's, with the defaults that it spells out."""
 MATCH_ALL: Object = {"path": {"type": "PathPrefix", "value": "/"}}

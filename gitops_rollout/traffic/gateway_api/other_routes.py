@@ -10,14 +10,18 @@ from gitops_rollout.api.policy.gateway import HTTP_ROUTE, Gateway
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.traffic.gateway_api.ownership import list_rules
 from gitops_rollout.traffic.gateway_api.sharing import find_exposed
+from gitops_rollout.traffic.neighbours import count_conditions
 from gitops_rollout.traffic.route_input import RouteInput
 
 
 def warn_of_exposed_rules(route_input: RouteInput, gateway: Gateway) -> Iterator[Problem]:
     namespace = route_input.key.namespace
+    neighbours = route_input.neighbours
     for route in gateway.routes:
         own = _list_hosts(route.parents, route.hostnames, namespace)
-        for name, other in route_input.neighbours.of_kind(HTTP_ROUTE):
+        lowest = min(map(count_conditions, route.matches))
+        for name in (name for name, counts in neighbours.condition_counts.items() if counts > lowest):
+            other = neighbours.get(HTTP_ROUTE, name)
             parents, hostnames = (sequence(at(other, "spec", field)) for field in ("parentRefs", "hostnames"))
             if name == route.replaces or own.isdisjoint(_list_hosts(parents, hostnames, namespace)):
                 continue

@@ -89,19 +89,18 @@ def _faults(route_input: RouteInput, rules: Sequence[Object], own: frozenset[Bac
             f"none of its backends ({_format(backends)}) is known to reach {route_input.component} of "
             f"{key.name}. Commit the Service or InferencePool that selects those pods, or name another route"
         )
-    for other, exposure in route_input.other_workloads():
-        # A label that cannot be predicted is a reason for doubt only if there are backends to tell apart.
-        if shared := [
-            backend
-            for backend in own
-            if _reaches(route_input, backend, exposure)
-            and (len(backends) > 1 or _reaches(route_input, backend, _certain(exposure)))
-        ]:
-            yield (
-                f"{_format(shared)} reaches {other}, whose requests would go to {key.name}. Use a backend "
-                f"that selects only the pods of {key.name}"
-            )
-            break
+    for backend in sorted(own):
+        selector = backend_selector(route_input.neighbours.get(*backend))
+        for other, exposure in route_input.pod_owners.find(backend, selector):
+            if other == f"{key.kind} {key.name}":
+                continue
+            # A label that cannot be predicted is a reason for doubt only if there are backends to tell apart.
+            if _reaches(route_input, backend, exposure if len(backends) > 1 else _certain(exposure)):
+                yield (
+                    f"{_format([backend])} reaches {other}, whose requests would go to {key.name}. Use a "
+                    f"backend that selects only the pods of {key.name}"
+                )
+                break
     for index, rule in enumerate(rules):
         used = backends_of([rule], key.namespace)
         if used & own and used - own:

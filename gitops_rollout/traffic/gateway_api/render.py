@@ -67,7 +67,15 @@ def _canary_rules(key: WorkloadKey, gateway: Gateway, split: TrafficSplit) -> It
     for rule, (_, name) in zip(gateway.rules, rule_names(key, gateway), strict=True):
         # Redirect rules are copied too, so that a canary request is redirected like any other.
         matches: list[Json] = [with_header(match, gateway.header) for match in sequence(rule.get("matches"))]
-        yield _rule(rule, name, matches, [(split.candidate, 1)])
+        yield _rule(_with_canary_cookie(rule), name, matches, [(split.candidate, 1)])
+
+
+def _with_canary_cookie(rule: Object) -> Object:
+    """Rename a session cookie, so that a marked request does not bind the client's other requests."""
+    session = mapping(rule.get("sessionPersistence"))
+    if session.get("type") != "Cookie" or not (name := text(session.get("sessionName"))):
+        return rule
+    return {**rule, "sessionPersistence": {**session, "sessionName": f"{name[:121]}-canary"}}  # at most 128
 
 
 def _default_rules(key: WorkloadKey, gateway: Gateway, split: TrafficSplit) -> Iterator[Object]:
@@ -75,7 +83,13 @@ def _default_rules(key: WorkloadKey, gateway: Gateway, split: TrafficSplit) -> I
         matches = [*sequence(rule.get("matches"))]
         if split.candidate is None or not split.header:  # or else the canary rule has these matches
             matches += [with_header(match, gateway.header) for match in sequence(rule.get("guarded"))]
-        yield _rule(rule, name, matches, split.weighted_pools)
+        # A session would stay with a backend of weight 0, which could then never drain.
+        weighted = [
+            (pool, weight)
+            for pool, weight in split.weighted_pools
+            if weight or "sessionPersistence" not in rule
+        ]
+        yield _rule(rule, name, matches, weighted)
 
 
 def _rule(rule: Object, name: str, matches: list[Json], weighted: list[tuple[Pool, int]]) -> Object:

@@ -17,6 +17,7 @@ from gitops_rollout.api.policy.gateway import Header
 from gitops_rollout.traffic.gateway_api.defaults import matches_with_defaults
 from gitops_rollout.traffic.gateway_api.render import with_header
 from gitops_rollout.traffic.gateway_api.schema.httproute import MAX_MATCHES
+from gitops_rollout.traffic.neighbours import count_conditions
 
 _REGEX = "RegularExpression"
 _MAX_RULE_MATCHES = 64
@@ -30,8 +31,7 @@ class _Match:
 
     @property
     def rank(self) -> tuple[int, int]:
-        """The precedence among matches of one path and method. The highest wins."""
-        return len(sequence(self.value.get("headers"))), len(sequence(self.value.get("queryParams")))
+        return count_conditions(self.value)
 
 
 def find_guarded(rules: Sequence[Object], own: Collection[int], header: Header) -> dict[int, list[Json]]:

@@ -17,7 +17,7 @@ from gitops_rollout.simulate.repository import MemoryRepository
 from gitops_rollout.source.cached_parser import CachedParser
 from gitops_rollout.source.classify.classification import ParseOptions
 from gitops_rollout.source.reader import SourceReader
-from gitops_rollout.traffic.objects import render_route
+from gitops_rollout.traffic.objects import render_pool, render_route
 from gitops_rollout.traffic.pools import Pool, TrafficSplit
 from tests import gitrepo
 from tests.cli.shell import create_team, run
@@ -85,6 +85,26 @@ def test_other_rules_and_targets_keep_their_requests():
         ({**uri, "headers": {"x-canary": {"exact": "true"}}}, [("candidate", 100)]),
         (uri, [("stable", 21), ("candidate", 7), ("small", 12)]),
     ]
+
+
+def test_a_rule_that_gives_the_workload_no_share_gets_no_canary_rule():
+    targets = [{**CHAT, "weight": 0}, {"modelServerName": "small", "weight": 100}]
+    gateway = resolve(
+        with_rules({"modelMatch": PREMIUM, "targetModels": targets}, {"targetModels": [CHAT]})
+    ).policy.gateway
+    rules = render_route(KEY, gateway, TrafficSplit(STABLE, CANDIDATE, header=True))["spec"]["rules"]
+    assert [rule["targetModels"][-1]["modelServerName"] for rule in rules] == ["small", "candidate", "stable"]
+
+
+def test_the_labels_of_the_route_and_the_server_are_copied():
+    labelled = {
+        name: EXAMPLE[name].replace("metadata:\n", f"metadata:\n  labels: {{file: {name}}}\n")
+        for name in ("route.yaml", "server.yaml")
+    }
+    gateway = resolve(EXAMPLE | labelled).policy.gateway
+    pool = Pool("stable", "stable", {}, 8000, Backend.MODEL_SERVER, server={})
+    rendered = (render_route(KEY, gateway, TrafficSplit(pool)), render_pool(KEY, pool, gateway))
+    assert [value["metadata"]["labels"]["file"] for value in rendered] == [*labelled]
 
 
 @pytest.fixture(scope="module")

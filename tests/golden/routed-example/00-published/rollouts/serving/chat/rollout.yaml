@@ -3,7 +3,7 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 1-e842f1a70a
+fence: 1-95d38c93f9
 approved: null
 state:
   format: 3
@@ -25,6 +25,8 @@ state:
           key: modelserving.volcano.sh/revision
           value: 6d8f9b7c5
         backend: InferencePool
+        backends:
+        - Service/chat
         canaryHeader:
           name: x-chat-canary
           value: "true"
@@ -141,4 +143,4 @@ state:
   - ModelServing/chat
   renderer: 1
   installation: test
-seal: 09d4a81f8eb555277a3e36a60edbc1dd7416ec3b4fb52a3a2a47a3408601124d
+seal: de897701e62f56fd8b8f55fa26e10b5c54dc9eb61f7afb3b988cb5f81fc02757

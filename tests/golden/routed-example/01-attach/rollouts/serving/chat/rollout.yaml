@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 3-8f498bc28c
+fence: 3-916c3c66f9
 approved:
   attempt: 0
-  base: 1-e842f1a70a
+  base: 1-95d38c93f9
   revision: rf7502c6207
   digest: f7502c6207aa43e9ff8eccde48b1c560737b1edfd8673e7ab0da75a2ee006657
   step: attach
@@ -33,6 +33,8 @@ state:
           key: modelserving.volcano.sh/revision
           value: 6d8f9b7c5
         backend: InferencePool
+        backends:
+        - Service/chat
         canaryHeader:
           name: x-chat-canary
           value: "true"
@@ -139,6 +141,8 @@ state:
         key: modelserving.volcano.sh/revision
         value: 6d8f9b7c5
       backend: InferencePool
+      backends:
+      - Service/chat
       canaryHeader:
         name: x-chat-canary
         value: "true"
@@ -195,4 +199,4 @@ state:
   - ReferenceGrant/lab/serving-chat-d0cfe8
   renderer: 1
   installation: test
-seal: c6917fed2d5ac99b98b9f3554ce65e8ac30440a7fffa78f93e44ca0d139127b3
+seal: f7b13b8c426e4d220930d7ca20556a34b32b5e56e570c5fa92680b0cd2cfe705

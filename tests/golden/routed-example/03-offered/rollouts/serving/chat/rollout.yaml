@@ -3,7 +3,7 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 6-70662d5891
+fence: 6-44f3ce594e
 approved: null
 state:
   format: 3
@@ -25,6 +25,8 @@ state:
           key: modelserving.volcano.sh/revision
           value: 6d8f9b7c5
         backend: InferencePool
+        backends:
+        - Service/chat
         canaryHeader:
           name: x-chat-canary
           value: "true"
@@ -131,6 +133,8 @@ state:
         key: modelserving.volcano.sh/revision
         value: 6d8f9b7c5
       backend: InferencePool
+      backends:
+      - Service/chat
       canaryHeader:
         name: x-chat-canary
         value: "true"
@@ -189,4 +193,4 @@ state:
   - ReferenceGrant/lab/serving-chat-d0cfe8
   renderer: 1
   installation: test
-seal: 989bafb81ede931530879307bc5591155a2e6f30051a683def4cdcacc7c1a2ba
+seal: 4fab2ecea7f9909a8d31426c5fa43c5696188bef1560eb4c23e4e2cd3e9da021

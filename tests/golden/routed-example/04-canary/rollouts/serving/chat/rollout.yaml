@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 8-c6e21da6ee
+fence: 8-cd37380948
 approved:
   attempt: 1
-  base: 6-70662d5891
+  base: 6-44f3ce594e
   revision: r964c4a20c3
   digest: 964c4a20c3cd347b4ceb9632d0fb5da74d18a92ae29d7c4ab178b8e0375735b9
   step: canary
@@ -33,6 +33,8 @@ state:
           key: modelserving.volcano.sh/revision
           value: 6d8f9b7c5
         backend: InferencePool
+        backends:
+        - Service/chat
         canaryHeader:
           name: x-chat-canary
           value: "true"
@@ -151,6 +153,8 @@ state:
         key: modelserving.volcano.sh/revision
         value: 6d8f9b7c5
       backend: InferencePool
+      backends:
+      - Service/chat
       canaryHeader:
         name: x-chat-canary
         value: "true"
@@ -210,4 +214,4 @@ state:
   - ReferenceGrant/lab/serving-chat-d0cfe8
   renderer: 1
   installation: test
-seal: 4375c91f1ff681d951eca6f13588e45e41fa4eee13d1bd347ec8dcee00913cf0
+seal: 9686cbaefc0f9c8b37f024c886d1db8b3c089da72cbe30f6a3e6c7c39054397f

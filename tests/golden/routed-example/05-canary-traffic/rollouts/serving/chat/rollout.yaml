@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 10-e8932cf069
+fence: 10-83d26c96c6
 approved:
   attempt: 1
-  base: 8-c6e21da6ee
+  base: 8-cd37380948
   revision: r964c4a20c3
   digest: 964c4a20c3cd347b4ceb9632d0fb5da74d18a92ae29d7c4ab178b8e0375735b9
   step: canary-traffic
@@ -34,6 +34,8 @@ state:
           key: modelserving.volcano.sh/revision
           value: 6d8f9b7c5
         backend: InferencePool
+        backends:
+        - Service/chat
         canaryHeader:
           name: x-chat-canary
           value: "true"
@@ -152,6 +154,8 @@ state:
         key: modelserving.volcano.sh/revision
         value: 6d8f9b7c5
       backend: InferencePool
+      backends:
+      - Service/chat
       canaryHeader:
         name: x-chat-canary
         value: "true"
@@ -211,4 +215,4 @@ state:
   - ReferenceGrant/lab/serving-chat-d0cfe8
   renderer: 1
   installation: test
-seal: 2e94b1759e9825a4ef455e3581ec7ab27c40a88c7d11ec3432b838904a0b61a7
+seal: 2afef8dd12772e5b6533160bd4dc7de7d1b88c62da318db6d71eb2e3d95319d6

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 16-6bcd396526
+fence: 16-ea76c03065
 approved:
   attempt: 1
-  base: 14-ff2d71efb7
+  base: 14-3919db8684
   revision: r964c4a20c3
   digest: 964c4a20c3cd347b4ceb9632d0fb5da74d18a92ae29d7c4ab178b8e0375735b9
   step: half-traffic
@@ -33,6 +33,8 @@ state:
           key: modelserving.volcano.sh/revision
           value: 6d8f9b7c5
         backend: InferencePool
+        backends:
+        - Service/chat
         canaryHeader:
           name: x-chat-canary
           value: "true"
@@ -151,6 +153,8 @@ state:
         key: modelserving.volcano.sh/revision
         value: 6d8f9b7c5
       backend: InferencePool
+      backends:
+      - Service/chat
       canaryHeader:
         name: x-chat-canary
         value: "true"
@@ -210,4 +214,4 @@ state:
   - ReferenceGrant/lab/serving-chat-d0cfe8
   renderer: 1
   installation: test
-seal: 7e4bade895090b1d81f9fb410c2e6d4ec13da5c4434f4b2768838d3934683a72
+seal: 93cdcfffc3df0d514941f6c46d57df1b1ef923a639d995b53d83b10a438a663f

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 18-1cea6b70ae
+fence: 18-4682db30ec
 approved:
   attempt: 1
-  base: 16-6bcd396526
+  base: 16-ea76c03065
   revision: r964c4a20c3
   digest: 964c4a20c3cd347b4ceb9632d0fb5da74d18a92ae29d7c4ab178b8e0375735b9
   step: all
@@ -33,6 +33,8 @@ state:
           key: modelserving.volcano.sh/revision
           value: 6d8f9b7c5
         backend: InferencePool
+        backends:
+        - Service/chat
         canaryHeader:
           name: x-chat-canary
           value: "true"
@@ -151,6 +153,8 @@ state:
         key: modelserving.volcano.sh/revision
         value: 6d8f9b7c5
       backend: InferencePool
+      backends:
+      - Service/chat
       canaryHeader:
         name: x-chat-canary
         value: "true"
@@ -210,4 +214,4 @@ state:
   - ReferenceGrant/lab/serving-chat-d0cfe8
   renderer: 1
   installation: test
-seal: e38927c7b87507ed7e28d0c44e3486a4df752e5d101245e02e1b0dedb8506387
+seal: c3e5f3caf542c2a27039e296b6e7494a067675000e8e89ab6a6f76b4bae1de8a

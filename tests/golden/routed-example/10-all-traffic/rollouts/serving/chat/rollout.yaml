@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 20-4c4b86ce31
+fence: 20-b756700c12
 approved:
   attempt: 1
-  base: 18-1cea6b70ae
+  base: 18-4682db30ec
   revision: r964c4a20c3
   digest: 964c4a20c3cd347b4ceb9632d0fb5da74d18a92ae29d7c4ab178b8e0375735b9
   step: all-traffic
@@ -33,6 +33,8 @@ state:
           key: modelserving.volcano.sh/revision
           value: 6d8f9b7c5
         backend: InferencePool
+        backends:
+        - Service/chat
         canaryHeader:
           name: x-chat-canary
           value: "true"
@@ -151,6 +153,8 @@ state:
         key: modelserving.volcano.sh/revision
         value: 6d8f9b7c5
       backend: InferencePool
+      backends:
+      - Service/chat
       canaryHeader:
         name: x-chat-canary
         value: "true"
@@ -210,4 +214,4 @@ state:
   - ReferenceGrant/lab/serving-chat-d0cfe8
   renderer: 1
   installation: test
-seal: 73d63d68df250c5faf0537ed308b8f62400237030bd47b17c59e3c1ce12404b0
+seal: 578b5f2468e1f509a8dc88e5868a12ad730552e514077de98091b2ebe667cbcd

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 22-a4bdfacd76
+fence: 22-b9af8b0a0b
 approved:
   attempt: 1
-  base: 20-4c4b86ce31
+  base: 20-b756700c12
   revision: r964c4a20c3
   digest: 964c4a20c3cd347b4ceb9632d0fb5da74d18a92ae29d7c4ab178b8e0375735b9
   step: drained
@@ -33,6 +33,8 @@ state:
           key: modelserving.volcano.sh/revision
           value: 6d8f9b7c5
         backend: InferencePool
+        backends:
+        - Service/chat
         canaryHeader:
           name: x-chat-canary
           value: "true"
@@ -151,6 +153,8 @@ state:
         key: modelserving.volcano.sh/revision
         value: 6d8f9b7c5
       backend: InferencePool
+      backends:
+      - Service/chat
       canaryHeader:
         name: x-chat-canary
         value: "true"
@@ -210,4 +214,4 @@ state:
   - ReferenceGrant/lab/serving-chat-d0cfe8
   renderer: 1
   installation: test
-seal: fbf449fdd9a1db63635f7c31b39bbd70f6c59b8a24b615e726740929fb703042
+seal: 730be0d79c1d5280897b1e4dcb9ba3c09ea36f79bd4a8acf3f1c6a850b950bac

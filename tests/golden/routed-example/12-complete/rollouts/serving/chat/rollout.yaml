@@ -3,7 +3,7 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 24-99d1a8a466
+fence: 24-766356be1f
 approved: null
 state:
   format: 3
@@ -25,6 +25,8 @@ state:
           key: modelserving.volcano.sh/revision
           value: 6d8f9b7c5
         backend: InferencePool
+        backends:
+        - Service/chat
         canaryHeader:
           name: x-chat-canary
           value: "true"
@@ -143,6 +145,8 @@ state:
         key: modelserving.volcano.sh/revision
         value: 6d8f9b7c5
       backend: InferencePool
+      backends:
+      - Service/chat
       canaryHeader:
         name: x-chat-canary
         value: "true"
@@ -202,4 +206,4 @@ state:
   - ReferenceGrant/lab/serving-chat-d0cfe8
   renderer: 1
   installation: test
-seal: 5371b87774bbb1afc7f8d1dc3338c91eb1de28b7a181881e514ab17808577a7a
+seal: a5be0d47e3d971a2e85aef14c9e326fd891f2e44ab511975e3378717a1a6d45b

@@ -3,7 +3,7 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 17-0bd0344a67
+fence: 17-84e0951be8
 approved: null
 state:
   format: 3
@@ -25,6 +25,8 @@ state:
           key: modelserving.volcano.sh/revision
           value: 6d8f9b7c5
         backend: InferencePool
+        backends:
+        - Service/chat
         canaryHeader:
           name: x-chat-canary
           value: "true"
@@ -148,6 +150,8 @@ state:
         key: modelserving.volcano.sh/revision
         value: 6d8f9b7c5
       backend: InferencePool
+      backends:
+      - Service/chat
       canaryHeader:
         name: x-chat-canary
         value: "true"
@@ -207,4 +211,4 @@ state:
   - ReferenceGrant/lab/serving-chat-d0cfe8
   renderer: 1
   installation: test
-seal: 55fcdeec14e0beaf10a609325541b5b927545fdfaa5e94101cf349a5dd2faae7
+seal: 1a6682be0f6dc689f64cdc46a1b5494ed4663d35b7597a566b84ce33d8059116

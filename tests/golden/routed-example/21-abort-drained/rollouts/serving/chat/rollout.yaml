@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 19-4b603b2a2f
+fence: 19-e4c97b35fa
 approved:
   attempt: 2
-  base: 17-0bd0344a67
+  base: 17-84e0951be8
   revision: rf7502c6207
   digest: f7502c6207aa43e9ff8eccde48b1c560737b1edfd8673e7ab0da75a2ee006657
   step: drained
@@ -32,6 +32,8 @@ state:
           key: modelserving.volcano.sh/revision
           value: 6d8f9b7c5
         backend: InferencePool
+        backends:
+        - Service/chat
         canaryHeader:
           name: x-chat-canary
           value: "true"
@@ -155,6 +157,8 @@ state:
         key: modelserving.volcano.sh/revision
         value: 6d8f9b7c5
       backend: InferencePool
+      backends:
+      - Service/chat
       canaryHeader:
         name: x-chat-canary
         value: "true"
@@ -214,4 +218,4 @@ state:
   - ReferenceGrant/lab/serving-chat-d0cfe8
   renderer: 1
   installation: test
-seal: b28ac2193240bd45a6d6109cc28e8006454f2a44f1ede4b554a6fe7d8bbc0aa0
+seal: 8d157f3745576249f5c6ea4726279cf78ecf64c464b25bd8c33ecb21372bcb0d

@@ -3,7 +3,7 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 21-e7917dcc74
+fence: 21-c7db00f222
 approved: null
 state:
   format: 3
@@ -25,6 +25,8 @@ state:
           key: modelserving.volcano.sh/revision
           value: 6d8f9b7c5
         backend: InferencePool
+        backends:
+        - Service/chat
         canaryHeader:
           name: x-chat-canary
           value: "true"
@@ -148,6 +150,8 @@ state:
         key: modelserving.volcano.sh/revision
         value: 6d8f9b7c5
       backend: InferencePool
+      backends:
+      - Service/chat
       canaryHeader:
         name: x-chat-canary
         value: "true"
@@ -206,4 +210,4 @@ state:
   - ReferenceGrant/lab/serving-chat-d0cfe8
   renderer: 1
   installation: test
-seal: ebfea12bb221a3fea3dd39c84e5ceb05db4087e2a497683bae0a064ac51ebb8d
+seal: eff44e144f955a1944716ea72cf1525cde9b707a707260df3111fb704feb8f32
