@@ -145,7 +145,11 @@ def check_gateways(observer: ClusterObserver, fleet: Fleet, kthena: Kthena | Non
     for key, policy, gateway in fleet.routed_workloads():
         if gateway.model_routing is not None:
             yield f"route: {workload_ref(key)}", _check_model_route(observer, key, gateway)
-        parents = (ParentRef.read(reference, key.namespace) for reference in gateway.parents)
+        parents = (
+            ParentRef.read(reference, key.namespace)
+            for route in gateway.routes
+            for reference in route.parents
+        )
         for gateway_name in {parent.namespaced_name for parent in parents if parent.is_gateway}:
             by_gateway.setdefault(gateway_name, []).append((key, policy, gateway))
     for gateway_name in sorted(by_gateway):
@@ -171,7 +175,8 @@ def _check_pools(observer: ClusterObserver, key: WorkloadKey, gateway: Gateway) 
     except ClusterUnavailable as error:
         return Finding(Answer.UNKNOWN, str(error))
     own = [pod for pod in pods if is_object_of(key.name, text(at(pod, "metadata", "labels", NAME_LABEL)))]
-    finding = check_pods_served(own, gateway.parents, key.namespace, observer.router_objects(key.namespace))
+    parents = [parent for route in gateway.routes for parent in route.parents]
+    finding = check_pods_served(own, parents, key.namespace, observer.router_objects(key.namespace))
     if finding.answer is Answer.YES:
         return Finding(Answer.YES, "a ModelServer selects each running pod, and no ModelRoute overrides it")
     return finding

@@ -105,7 +105,7 @@ def _route_permissions(fleet: Fleet, resource_name_of: ResourceLookup) -> Iterat
             )
         yield from _permissions("list", GATEWAY_GROUP, "httproutes", "")
         yield from _permissions("get", GATEWAY_GROUP, "gatewayclasses", "")
-        for parent in gateway.parents:
+        for parent in (parent for route in gateway.routes for parent in route.parents):
             yield from _permissions(
                 "get", GATEWAY_GROUP, "gateways", ParentRef.read(parent, key.namespace).namespace
             )

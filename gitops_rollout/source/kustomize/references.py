@@ -71,15 +71,21 @@ def rollout_references(manifest: Object) -> Iterator[Reference]:
     word, _, name = text(at(manifest, "spec", "workload")).partition("/")
     if (kind := kind_named(word)) is not None:
         yield Reference(("spec", "workload"), kind.kind, name)
-    spelling, _, name = text(at(manifest, "spec", "route")).rpartition("/")
-    for route_kind, group in ROUTE_GROUPS.items():
-        if name and (not spelling or names_kind(spelling, group, route_kind)):
-            yield Reference(("spec", "route"), route_kind, name)
+    yield from _route_references(at(manifest, "spec", "route"), ("spec", "route"))
     for location, referred_kind in _ROLLOUT_FIELDS.items():
         if name := text(at(manifest, *location)):
             yield Reference(location, referred_kind, name)
     yield from (reference for reference in _typed_references(manifest) if reference.kind == "Gateway")
     yield from policy_references(manifest)
+
+
+def _route_references(written: Json, location: Location) -> Iterator[Reference]:
+    for index, entry in enumerate(sequence(written)):
+        yield from _route_references(entry, (*location, index))
+    spelling, _, name = text(written).rpartition("/")
+    for route_kind, group in ROUTE_GROUPS.items():
+        if name and (not spelling or names_kind(spelling, group, route_kind)):
+            yield Reference(location, route_kind, name)
 
 
 def policy_references(manifest: Object) -> Iterator[Reference]:

@@ -95,10 +95,11 @@ def test_the_claims_of_an_old_graph_follow_unless_its_operator_creates_them(repo
     assert decode["envFromSecret"].startswith("prod-token-eu-")
 
 
-def test_policy_documents_follow(repo):
+@pytest.mark.parametrize("route", ["edge", ["HTTPRoute/edge"]])
+def test_policy_documents_follow(repo, route):
     annotated = model_serving(pod_spec("external"), "coder")
     annotated["metadata"]["annotations"] = {"gitops-rollout.io/policy": "slow"}
-    rollout = {"workload": "ms/chat", "policyRef": "slow", "route": "edge"}
+    rollout = {"workload": "ms/chat", "policyRef": "slow", "route": route}
     objects = [
         model_serving(pod_spec("external")),
         annotated,
