@@ -1,10 +1,15 @@
 """Find everything that refers to an object, in any namespace, before that object is replaced or removed."""
 
 from collections.abc import Iterable, Mapping
+from functools import lru_cache
 
-from gitops_rollout.api.json_values import Json, Object, at, text
+from gitops_rollout.api.json_values import Json, Object, at, mapping, text
+from gitops_rollout.documents.load import load_published
 from gitops_rollout.passthrough.references import Ref, Reference, read_references
-from gitops_rollout.source.parsed_source import ObjectKey
+from gitops_rollout.source.parsed_source import ObjectKey, Source
+
+DATA_KINDS = ("ConfigMap", "Secret", "CustomResourceDefinition")
+"""Kinds that can be large, and refer to nothing."""
 
 
 class ReferenceIndex:
@@ -31,6 +36,18 @@ class ReferenceIndex:
         selectors = self._selectors_by_kind.get(target.kind, ())
         selecting = (reference for reference in selectors if reference.selects(target, labels or {}))
         return [*self._by_name.get(target, ()), *selecting]
+
+
+def read_source_objects(source: Source) -> dict[ObjectKey, Object]:
+    """Parse the pass-through objects that can refer to others."""
+    objects = source.passthrough
+    return {key: parse_object(objects[key].raw) for key in objects if key.kind not in DATA_KINDS}
+
+
+@lru_cache(4_000)
+def parse_object(raw: bytes) -> Object:
+    """Parse a manifest that every pass meets again. Callers share the result, and must not change it."""
+    return next(map(mapping, load_published(raw)), {})
 
 
 def key_of(value: Object, default_namespace: str = "") -> ObjectKey:

@@ -247,7 +247,7 @@ def _read_selector(entry: Object) -> Object:
     """Read the labels beside a kind as a LabelSelector, in the spellings that vendors use."""
     written = mapping(entry.get("selector") or entry.get("labelSelector") or entry.get("labels"))
     fields = {**entry, **written}
-    selector = {name: fields[name] for name in ("matchLabels", "matchExpressions") if name in fields}
+    selector: Object = {name: fields[name] for name in ("matchLabels", "matchExpressions") if name in fields}
     return selector or ({"matchLabels": written} if written else {})
 
 

@@ -1,0 +1,6 @@
+"""Keep a gateway's policies, such as authentication, in force on the generated routes and pools.
+
+`successors` pairs each object that is replaced with the generated one. `gaps` finds the references that reach
+the first but not the second, and `extension` closes a gap by adding a target to the published policy.
+`findings` reports the gaps that remain, and `live_kinds` tells which kinds of a cluster can have one.
+"""
