@@ -56,7 +56,7 @@ spec:
       labels: {severity: warning}
       annotations:
         summary: "{{ $labels.namespace }}/{{ $labels.workload }}: {{ $labels.reason }}"
-        description: Its spec or policy is refused, its record is unusable, or its rollout needs an unplanned merge. Its pods keep running. Run `gitops-rollout explain {{ $labels.reason }}`.
+        description: Its spec or policy is refused, its record is unusable, a gateway policy does not cover its route, or its rollout needs an unplanned merge. Its pods keep running. Run `gitops-rollout explain {{ $labels.reason }}`.
     - alert: RolloutStuck
       expr: rollout_state{state="ProgressDeadlineExceeded"} == 1
       for: 5m

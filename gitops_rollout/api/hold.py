@@ -13,6 +13,8 @@ class HoldKind(StrEnum):
     WINDOW = "Window"
     STABLE_NEEDED = "StableNeeded"
     """A user must make a change before stable's pods may go."""
+    POLICY_NOT_ATTACHED = "PolicyNotAttached"
+    """A gateway's policy, such as authentication, does not apply to a generated object yet."""
     POLICY_UNREADABLE = "PolicyUnreadable"
     SPEC_REFUSED = "SpecRefused"
     """The spec is invalid, unreadable or missing, so no step is taken without a merge."""

@@ -24,7 +24,9 @@ from gitops_rollout.kinds.config_map_diff import compare_specs
 from gitops_rollout.kinds.protocol import Kind, RouterOnlyUpdate, TextWithContracts
 from gitops_rollout.kinds.registry import workload_ref
 from gitops_rollout.kinds.revision.references import find_config_maps, find_references
+from gitops_rollout.passthrough.attachments.findings import forecast_attachments
 from gitops_rollout.passthrough.pod_selectors import PodSelector, read_source_selectors
+from gitops_rollout.passthrough.reference_index import ReferenceIndex, read_source_objects
 from gitops_rollout.passthrough.selectors import SelectorForecast, sender_keys_by_namespace
 from gitops_rollout.passthrough.stale_selectors import forecast_stale, warn_of_early_edits
 from gitops_rollout.reconcile.desired_state import MOVED_FROM
@@ -112,6 +114,10 @@ class Side:
         return SelectorForecast(self.source, sender_keys_by_namespace(self.source))
 
     @cached_property
+    def references(self) -> ReferenceIndex:
+        return ReferenceIndex(read_source_objects(self.source))
+
+    @cached_property
     def pod_selectors(self) -> Sequence[PodSelector]:
         return tuple(read_source_selectors(self.source))
 
@@ -154,6 +160,9 @@ class Side:
             kind, spec = self.source.kinds[key.kind], self.source.specs[key]
             yield from self.with_prefix(warn_of_abrupt_stop(kind, merged_policy.policy, spec))
             yield from self.with_prefix(warn_of_second_graph(self.source, key, merged_policy.policy))
+            if gateway := merged_policy.policy.gateway:
+                unattached, _ = forecast_attachments(self.source, key, gateway, self.references)
+                yield from self.with_prefix(unattached)
         yield from self.with_prefix(warn_of_missing_probe(self.source.specs[key]))
 
     def policy(self, key: WorkloadKey) -> MergedPolicy:

@@ -7,6 +7,7 @@ from tempfile import TemporaryDirectory
 
 from gitops_rollout.api.json_values import Object
 from gitops_rollout.api.settings.settings import ClusterSettings
+from gitops_rollout.cluster.observe.observer import ClusterObserver
 from gitops_rollout.errors import BadSettings, ClusterUnavailable, NotReadable, NotServed
 from gitops_rollout.kinds.autoscalers.targets import API_VERSIONS
 from gitops_rollout.kinds.registry import KINDS, known_kinds
@@ -87,7 +88,8 @@ def _read(cluster: Cluster, kinds: Mapping[str, Sequence[str]]) -> ClusterFacts:
         # A partial answer could hide Grove.
         crds, forbidden = {}, [*forbidden, _CRD]
     objects = tuple(value for found in listed.values() for value in found)
-    return ClusterFacts(objects, crds, tuple(forbidden), frozenset(listed))
+    policies = ClusterObserver(lambda: cluster).policies.read("") if listed.get("HTTPRoute") else None
+    return ClusterFacts(objects, crds, tuple(forbidden), frozenset(listed), policies=policies)
 
 
 def _list(cluster: Cluster, kind: str, *versions: str) -> tuple[Object, ...] | None:

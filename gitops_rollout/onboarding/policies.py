@@ -17,7 +17,9 @@ from gitops_rollout.onboarding.proposal.cluster_facts import ClusterFacts
 from gitops_rollout.onboarding.proposal.layout import contains
 from gitops_rollout.onboarding.proposal.policy_file import render_policy
 from gitops_rollout.onboarding.survey import SourceFiles, Survey
+from gitops_rollout.passthrough.attachments.findings import forecast_attachments, name_policy
 from gitops_rollout.passthrough.pod_selectors import read_live_selectors, read_source_selectors
+from gitops_rollout.passthrough.reference_index import ReferenceIndex, read_source_objects
 from gitops_rollout.passthrough.stale_selectors import forecast_stale
 from gitops_rollout.source.parsed_source import Source
 
@@ -84,7 +86,7 @@ def choose_policies(
         source = files.with_files(placement.render(tried)).read(extended)
         found = {canary.key: next(find_objections(source, cluster, canary), "") for canary in tried}
         if not any(found.values()):
-            for canary in _with_selector_advice(source, cluster, tried):
+            for canary in _with_selector_advice(source, cluster, _with_policy_advice(source, cluster, tried)):
                 remaining[canary.key][0] = with_probed_ports(source, with_stop_advice(source, canary))
             break
         for key in filter(found.get, found):
@@ -102,6 +104,19 @@ def _with_folder(pipeline: Pipeline, placement: Placement) -> Pipeline:
             pipeline, source=replace(source, inner_paths=(*source.inner_paths, placement.new_folder))
         )
     return replace(pipeline, source=replace(source, paths=(*source.paths, placement.new_folder)))
+
+
+def _with_policy_advice(source: Source, cluster: ClusterFacts, canaries: Sequence[Canary]) -> list[Canary]:
+    """Add notes on the gateway policies of the routes and backends that will be replaced."""
+    written = ReferenceIndex(read_source_objects(source))
+    advised = []
+    for canary in canaries:
+        gateway = source.policy(canary.key).policy.gateway
+        problems, extended = forecast_attachments(source, canary.key, gateway, written, cluster.policies)
+        notes = [f"{name_policy(key)} will also cover the generated objects." for key in extended]
+        notes += [f"{problem.message}." for problem in problems]
+        advised.append(replace(canary, notes=(*canary.notes, *notes)))
+    return advised
 
 
 def _with_selector_advice(

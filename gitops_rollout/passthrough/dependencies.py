@@ -11,17 +11,21 @@ while a workload needs it and no object in the source replaces it. The search ha
 from collections import Counter, defaultdict, deque
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
+from functools import cached_property
 from itertools import chain
 
 from gitops_rollout.api.json_values import Object, mapping
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.kinds.observation.pod_labels import PodLabels
 from gitops_rollout.kinds.registry import workload_ref
+from gitops_rollout.passthrough.attachments.successors import SuccessorFinder, has_rule
 from gitops_rollout.passthrough.display_names import object_name
+from gitops_rollout.passthrough.reference_index import ReferenceIndex
 from gitops_rollout.passthrough.references import Ref, grants_for, read_links, ref
 from gitops_rollout.passthrough.replacement import accepted_requests
 from gitops_rollout.passthrough.workload_needs import WorkloadNeeds
 from gitops_rollout.source.parsed_source import ObjectKey
+from gitops_rollout.traffic.neighbours import Neighbours
 
 
 class _SelectorIndex:
@@ -78,6 +82,10 @@ class Dependencies:
             if key in self.leaving and (links.targets or links.target_selector is not None)
         ]
 
+    @cached_property
+    def leaving_references(self) -> ReferenceIndex:
+        return ReferenceIndex({key: self.objects[key] for key in self.leaving})
+
     def request_path(
         self, workload: WorkloadKey, needs: WorkloadNeeds, ignored: Collection[ObjectKey] = ()
     ) -> dict[ObjectKey, frozenset[int]]:
@@ -110,6 +118,7 @@ class Dependencies:
         search.add_request_path(replaceable=not departing)
         search.add_pod_references()
         search.add_policies(departing=departing)
+        search.add_policies_of_generated_routes()
         return {key: reason for key, reason in search.reasons.items() if key in self.leaving}
 
 
@@ -170,6 +179,19 @@ class _Search:
                 targets += [name for pods in self.needs.pods if pods.may_match(links.target_selector)]
             if targets and key not in self.ignored:
                 self._add([(key, f"it applies to {targets[0]}, which is still published")])
+
+    def add_policies_of_generated_routes(self) -> None:
+        """Add the policies that left together with their route or rule. Its successor leaves by a gate."""
+        index = self.index
+        for successor in SuccessorFinder(self.workload, Neighbours()).of_routes(self.needs.route):
+            remaining = (key for key in index.providers[successor.old] if key not in index.leaving)
+            original = next((index.objects[key] for key in remaining), {})
+            reason = f"it applies to HTTPRoute {successor.new.name}, which is still published"
+            for reference in index.leaving_references.to(successor.old, successor.old_labels):
+                served = [name for name in reference.sections or ("",) if name in ("", *successor.sections)]
+                is_orphaned = not all(has_rule(original, name) for name in served)
+                if is_orphaned and reference.origin not in self.ignored:
+                    self._add([(reference.origin, reason)])
 
     def _add(self, needed: Iterable[tuple[ObjectKey, str]]) -> None:
         """Add objects, and everything that they use in turn."""

@@ -41,6 +41,8 @@ class WorkloadNeeds:
     """Its deletion gates have begun."""
     plain_names: PlainNames = field(default_factory=dict)
     """The ConfigMaps that any recorded revision uses under their plain names."""
+    route: Gateway | None = None
+    """The published route."""
 
 
 def summarize_needs(
@@ -73,4 +75,4 @@ def summarize_needs(
             names = (route.picker.name.replace("{revision}", revision) for revision in revisions)
             uses.update(ref("Service", namespace, name) for name in names)
     pods = tuple(labels for exposure in exposures for labels in exposure.pods)
-    return WorkloadNeeds(references, None, pods, frozenset(addresses), frozenset(uses))
+    return WorkloadNeeds(references, None, pods, frozenset(addresses), frozenset(uses), route=route)

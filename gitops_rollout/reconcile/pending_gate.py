@@ -17,6 +17,7 @@ from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.output.attempts import read_attempts
 from gitops_rollout.output.commit_message import command_trailers, read_trailers
 from gitops_rollout.output.lineage import Lineage
+from gitops_rollout.passthrough.attachments.findings import POLICY_NOT_ATTACHED
 from gitops_rollout.passthrough.selectors import LAST_PODS_SELECTED
 from gitops_rollout.passthrough.stale_selectors import GRAPH_RENAMED
 from gitops_rollout.ports import Repository
@@ -43,6 +44,7 @@ _REVIEWER_CODES = (
     GRAPH_RENAMED,
     LAST_PODS_SELECTED,
     NO_NEW_GROUPS,
+    POLICY_NOT_ATTACHED,
     SELECTORS_UNCHECKED,
 )
 """The warnings of a pass that a gate repeats."""
@@ -100,6 +102,7 @@ class PendingGate:
         authorship = self._describe_authorship(history[gate.revision].commit)
         revision = describe_revision_by_id(history, gate.revision)
         target = command_target(rendered.key, self.pipeline_label)
+        warnings = (note.message for note in rendered.plan.notes if note.code in _REVIEWER_CODES)
         context = GateContext(
             rendered.state,
             self.impact,
@@ -109,7 +112,7 @@ class PendingGate:
             history,
             authorship,
             pipeline=self.pipeline_label,
-            warnings=tuple(note.message for note in rendered.plan.notes if note.code in _REVIEWER_CODES),
+            warnings=(*warnings, *rendered.plan.checklist),
         )
         if self.lineage is not None and is_rollback(rendered.state):
             context = replace(context, rollback_cause=self._rollback_cause(self.lineage, rendered.state))

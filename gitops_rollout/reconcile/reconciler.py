@@ -50,6 +50,7 @@ from gitops_rollout.reconcile.dropped_folders import without_dropped_folders
 from gitops_rollout.reconcile.environments import EarlierEnvironments
 from gitops_rollout.reconcile.lost_branch import refuse_if_branch_lost
 from gitops_rollout.reconcile.lost_state import OUTPUT_HELD, hold_new_output, withheld_files
+from gitops_rollout.reconcile.objects.attached_policies import PolicyExtender, with_policy_folders
 from gitops_rollout.reconcile.objects.autoscalers import AutoscalerRewriter
 from gitops_rollout.reconcile.objects.new_kinds import protect_new_workloads
 from gitops_rollout.reconcile.objects.passthrough import (
@@ -563,6 +564,12 @@ class Reconciler:
         # Routes that generated ones replace, and confirmed deletions, are removed in any case. An unreadable
         # source file holds all other removals, because the missing objects may be in it.
         files_to_remove, unreadable = replaced | holds.confirmed, snapshot.source.partly_unreadable
+        passthrough = user_routes.rewrite(snapshot.config_maps.hold_plain_names(decisions.needs))
+        if snapshot.source.repository_error and not self._ignores_passthrough:
+            passthrough = with_policy_folders(snapshot, states)
+        leaving = files_to_remove.union(() if unreadable else passthrough.removed.keys() - holds.kept)
+        passthrough, unneeded_copies = PolicyExtender(snapshot, states).extend(passthrough, leaving)
+        files_to_remove |= unneeded_copies
         workloads_changed = any(staged.has_changes for staged in decisions.staged)
         outcome = PassOutcome(
             workload_folders,
@@ -573,7 +580,6 @@ class Reconciler:
             holds.kept,
             self.pipeline.apply,
         )
-        passthrough = user_routes.rewrite(snapshot.config_maps.hold_plain_names(decisions.needs))
         autoscalers = AutoscalerRewriter(snapshot, states)
         files, warnings = passthrough_files(
             autoscalers.rewrite_desired(passthrough), snapshot.output, outcome

@@ -29,14 +29,17 @@ from gitops_rollout.output.published_state import (
 from gitops_rollout.output.render.root import path_taken_problem
 from gitops_rollout.output.workload_folder import WorkloadLocation
 from gitops_rollout.passthrough.pod_selectors import PodSelector, may_select_pods, read_source_selectors
+from gitops_rollout.passthrough.reference_index import ReferenceIndex
 from gitops_rollout.passthrough.selectors import sender_keys_by_namespace
 from gitops_rollout.reconcile.desired_state import DesiredState
 from gitops_rollout.reconcile.objects.config_maps import PassConfigMaps
 from gitops_rollout.reconcile.objects.passthrough import PassThrough
 from gitops_rollout.reconcile.objects.plain_name_cache import PlainNameCache
+from gitops_rollout.reconcile.objects.written_references import index_written_objects
 from gitops_rollout.reconcile.pass_cache import fingerprint
 from gitops_rollout.rollout.state.gate import gate_ref_prefix
 from gitops_rollout.rollout.state.inputs import PublishedState
+from gitops_rollout.rollout.state.model import FORMAT
 from gitops_rollout.rollout.state.rollout_file import NAME
 from gitops_rollout.source.ineffective import lint_source
 from gitops_rollout.source.parsed_source import ObjectKey, Source
@@ -64,8 +67,8 @@ class RemoteRefs:
 
     @property
     def fingerprint(self) -> str:
-        """Return a fingerprint that changes when any of the refs moves."""
-        return fingerprint(self.source_commit, sorted(self.output_refs.items()))
+        """Return a fingerprint that changes when any of the refs moves, and with an upgrade."""
+        return fingerprint(FORMAT, self.source_commit, sorted(self.output_refs.items()))
 
 
 @dataclass(frozen=True)
@@ -135,6 +138,11 @@ class Snapshot:
         return {namespace: fingerprint([*map(digest, keys)]) for namespace, keys in self.sender_keys.items()}
 
     @cached_property
+    def references(self) -> ReferenceIndex:
+        """The references of the source's other objects, in all namespaces."""
+        return index_written_objects(self.source, self.passthrough)
+
+    @cached_property
     def pod_selectors(self) -> Sequence[PodSelector]:
         """The selectors of the source's network policies, budgets and monitors, in all namespaces."""
         return tuple(read_source_selectors(self.source))
@@ -183,6 +191,7 @@ class Snapshot:
             policies.revision_rollouts[key],
             policies.sharing_route.get(key),
             self.source.picker_inputs(key),
+            generated and self._pod_selectors_digest,  # it covers the policies of gateways too
             [policies.revision_rollouts[owner].file for owner in owners],
             [others.digest(route) if route in others else "" for route in routes],
         ]

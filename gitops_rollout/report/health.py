@@ -125,6 +125,8 @@ def _rollout_faults(evidence: Evidence) -> Iterator[Diagnosis]:
 def _cluster_faults(evidence: Evidence) -> Iterator[Diagnosis]:
     report, sync = evidence.report, evidence.report.sync_status
     live = report.seen.findings.get(LIVE)
+    if report.unattached_policies:
+        yield Diagnosis(Health.WARNING, "a gateway policy does not cover the generated route")
     if sync is not None and sync.tool_error:
         yield Diagnosis(Health.WARNING, f"not synced: {sync.tool_error}")
     if report.seen.read_error and sync is not None and sync.answer is not Answer.UNKNOWN:

@@ -81,6 +81,11 @@ class WorkloadReport(Progress):
         return tuple(note for note in self.notes if note.code in codes)
 
     @property
+    def unattached_policies(self) -> tuple[Problem, ...]:
+        """Return the warnings that a gateway's policy does not apply to a generated object."""
+        return tuple(note for note in self.notes if note.code == "POLICY_NOT_ATTACHED")
+
+    @property
     def checks(self) -> Mapping[str, Finding]:
         """Return the results of the current step's metric checks and of the external checks, by name."""
         results = dict(self.metric_checks)

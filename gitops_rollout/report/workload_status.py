@@ -33,6 +33,7 @@ _HOLD_OWNERS = {
     HoldKind.QUEUE: "the reviewers of their gates",
     HoldKind.DRY_RUN_REFUSED: SPEC_OWNER,
     HoldKind.SPEC_REFUSED: SPEC_OWNER,
+    HoldKind.POLICY_NOT_ATTACHED: "the owner of that policy",
     HoldKind.DRY_RUN_PENDING: SERVICE,
 }
 """The person or system that can end each kind of hold."""

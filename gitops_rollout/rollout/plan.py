@@ -134,6 +134,8 @@ class Plan(Progress):
     """Whether `state` results from a gate that was taken without a merge, because the cluster proves it."""
     timers: tuple[datetime, ...] | None = None
     """The times, besides `gate_from` and `look_again`, at which this plan may change. None for any time."""
+    checklist: tuple[str, ...] = ()
+    """The things that the gate's reviewer must check, because the pipeline has no cluster."""
 
     @property
     def valid_until(self) -> datetime | None:

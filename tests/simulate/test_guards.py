@@ -20,6 +20,7 @@ from tests.reconcile.support.specs import serving
 from tests.reconcile.support.world import World
 from tests.simulate.support.policies import PARALLEL
 from tests.simulate.support.runs import SCENARIOS, run, serving_source, workload
+from tests.takeover import team
 
 NAME_SELECTOR = b"""\
 apiVersion: v1
@@ -120,3 +121,20 @@ def test_a_rollout_in_steps_stops_under_faults_when_the_controller_loses_them() 
     list(simulation._calm())
     assert world.services[0].report.hold.kind is HoldKind.CONTROLLER
     assert world.snapshot.state.published.step == first_step
+
+
+@pytest.mark.parametrize("proof", ["Manual", "Cluster"])
+def test_no_route_is_attached_under_faults_while_a_reference_cannot_follow(proof: str) -> None:
+    gateway = {"backend": "Service", "targetPort": 8000}
+    objects = (
+        team.rollout("chat", proof=proof, gateway=gateway),
+        team.route(team.rule("chat")),
+        team.guard(protects=team.target()),
+    )
+    files = {path: text.encode() for path, text in team.files(*objects, folder="").items()}
+    manifests = {BEFORE: workload("a"), AFTER: workload("b")}
+    source = SimulatedSource(manifests, {BEFORE: "a.yaml", AFTER: "b.yaml"}, files, Kthena.MAIN)
+    simulation = prepare_simulation(source, Faults.parse("lag,reorder,crash,two-services,careless"), 1)
+    simulation.chaos_steps = 60
+    assert not any(live.kind == "HTTPRoute" for seen in simulation.snapshots() for live in seen.live.values())
+    assert simulation.world.services[0].report.hold.kind is HoldKind.POLICY_NOT_ATTACHED

@@ -21,6 +21,7 @@ from gitops_rollout.cli.doctor.fleet import Fleet, read_fleet
 from gitops_rollout.cli.doctor.forge_checks import check_branch_rules, check_forge_permissions
 from gitops_rollout.cli.doctor.metric_checks import try_metric_checks
 from gitops_rollout.cli.doctor.permissions import check_permissions, required_permissions
+from gitops_rollout.cli.doctor.policy_checks import check_attached_policies
 from gitops_rollout.cli.doctor.program_checks import check_programs
 from gitops_rollout.cli.doctor.schema_checks import check_dry_run_permissions, check_schemas
 from gitops_rollout.cli.doctor.sync_checks import check_sync_requests
@@ -58,6 +59,7 @@ def run_doctor_checks(runner: PipelineRunner) -> dict[str, Finding]:
         has_repositories = all(findings[name].answer is Answer.YES for name in ("source", "output"))
         report = fleet().report if has_repositories else None
         findings.update(check_programs(report) if report else ())
+        findings.update(check_attached_policies(runner, report) if report and report.source_commit else ())
         findings.update(
             check_effects(runner, report, datetime.now(UTC))
             if report and report.source_commit

@@ -9,17 +9,20 @@ import json
 from collections.abc import Mapping
 from copy import copy
 from pathlib import Path
+from typing import Any
 from urllib.parse import quote
 
 from kubernetes.dynamic.exceptions import NotFoundError, ServiceUnavailableError
 
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
 from gitops_rollout.api.settings.settings import ClusterSettings
+from gitops_rollout.cache.files import CacheFile
 from gitops_rollout.cluster.client.connection import Connection, api_errors, path_segment
 from gitops_rollout.cluster.client.dry_run import KubernetesDryRun
 from gitops_rollout.cluster.client.object_versions import ACCEPT_METADATA, parse_versions
 from gitops_rollout.errors import ClusterUnavailable, NotReadable
 from gitops_rollout.kinds.values import without
+from gitops_rollout.passthrough.attachments.live_kinds import CRD, outline_crd
 
 PAGE_SIZE = 500
 """The page size of list requests."""
@@ -34,6 +37,7 @@ class KubernetesCluster:
         """Load the connection settings without sending a request. `folder` holds the discovery cache."""
         self._server = Connection(settings, folder / "discovery.json", timeout_seconds)
         self._versions_only = False
+        self._crd_outlines = CacheFile(folder / "crd-outlines.json", dict[str, dict[str, Any]])
 
     def versions_only(self) -> "KubernetesCluster":
         """Return a view on the same connection whose objects have no more than their metadata."""
@@ -64,6 +68,8 @@ class KubernetesCluster:
     def listed(
         self, api_version: str, kind: str, namespace: str, labels: Mapping[str, str]
     ) -> tuple[Object, ...]:
+        if (api_version, kind) == CRD and not self._versions_only:
+            return self._list_crd_outlines(labels)
         selector = ",".join(f"{name}={value}" if value else name for name, value in sorted(labels.items()))
         items: list[Object] = []
         continue_token: str | None = ""
@@ -86,6 +92,18 @@ class KubernetesCluster:
                 ]
                 continue_token = text(at(page, "metadata", "continue")) or None
         return tuple(items)
+
+    def _list_crd_outlines(self, labels: Mapping[str, str]) -> tuple[Object, ...]:
+        """List the CRDs without their schemas' details. Each is downloaded only when it has changed."""
+        known = self._crd_outlines.load() or {}
+        current = {}
+        for crd in self.versions_only().listed(*CRD, "", labels):
+            version = f"{at(crd, 'metadata', 'uid')}/{at(crd, 'metadata', 'resourceVersion')}"
+            name = text(at(crd, "metadata", "name"))
+            current[version] = known.get(version) or outline_crd(self.live(*CRD, "", name) or {})
+        if current != known:
+            self._crd_outlines.save(current)
+        return tuple({"apiVersion": CRD[0], "kind": CRD[1], **outline} for outline in current.values())
 
     def said(self, pod: Object, port: int, path: str) -> Json:
         """GET a path from a pod through `pods/proxy`, which also works from outside the cluster."""

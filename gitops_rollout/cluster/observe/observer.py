@@ -12,6 +12,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
 from datetime import datetime
+from functools import cached_property
 
 from gitops_rollout.api.failures import Component, Failure
 from gitops_rollout.api.json_values import Json, Object, at, mapping, text
@@ -20,6 +21,7 @@ from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.cluster.client.batching import BatchedCluster
 from gitops_rollout.cluster.observe.adoption import inspect_running_workload
+from gitops_rollout.cluster.observe.attached_policies import PolicyReader
 from gitops_rollout.cluster.observe.autoscalers import add_autoscaling
 from gitops_rollout.cluster.observe.facts import POOL, ROUTE, FactEvaluator, LiveObjects
 from gitops_rollout.cluster.observe.own_objects import OwnObjectFinder, OwnObjects
@@ -120,7 +122,7 @@ class ClusterObserver:
     def _current_version(self, read: Read) -> str | None:
         if read.verb == "get":
             return version_of(self._get(read.api_version, read.kind, read.namespace, read.name))
-        if read.verb == "list" and read.namespace and not read.labels:
+        if read.verb == "list" and not read.labels:
             return version_of(self.list_if_allowed(read.api_version, read.kind, read.namespace))
         if read.verb == "list":
             return version_of(self._list(read.api_version, read.kind, read.namespace, dict(read.labels)))
@@ -321,6 +323,11 @@ class ClusterObserver:
     def is_unreachable(self) -> bool:
         """Return whether the cluster has failed to respond in this pass."""
         return bool(self._outage)
+
+    @cached_property
+    def policies(self) -> PolicyReader:
+        """Reads the policies that are attached to routes and backends."""
+        return PolicyReader(self.list_if_allowed)
 
     def list_if_allowed(self, api_version: str, kind: str, namespace: str) -> Listed:
         """List a kind in a namespace, once per pass. A missing permission is not a failure of the pass."""

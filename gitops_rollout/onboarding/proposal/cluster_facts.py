@@ -7,6 +7,7 @@ from dataclasses import dataclass, field
 from gitops_rollout.api.json_values import Object, at, mapping, sequence, text
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.kinds.registry import kind_of, known_kinds
+from gitops_rollout.passthrough.attachments.findings import LivePolicies
 
 _QUERY_SERVICE = re.compile(r"(^|-)(prometheus(-k8s|-server|-operated)?|thanos-query)$")
 _QUERY_PORTS = ("web", "http-web", "http")
@@ -31,6 +32,7 @@ class ClusterFacts:
     """The kinds that the user may not read."""
     served: frozenset[str] = frozenset()
     """The kinds that were listed, even if there is no object of them."""
+    policies: LivePolicies | None = None
 
     def of_kind(self, *kinds: str) -> list[Object]:
         """Return the objects of these kinds."""

@@ -11,7 +11,6 @@ from gitops_rollout.onboarding.proposal.cluster_facts import ClusterFacts, name_
 from gitops_rollout.revision.record import LABEL_DOMAIN
 from gitops_rollout.traffic.neighbours import Neighbours
 from gitops_rollout.traffic.pickers.identity import without_defaults
-from gitops_rollout.traffic.pickers.lint import describe_lost_references
 from gitops_rollout.traffic.pickers.render import picker_files, render_picker_object
 from gitops_rollout.traffic.pickers.template import (
     COMPANION_KINDS,
@@ -48,9 +47,8 @@ def propose_picker(key: WorkloadKey, pool: Object, written: Neighbours, known: N
     if not (name := find_picker_deployment(pool, known)):
         return PickerProposal()
     copied = f"Each revision gets a copy of the endpoint picker {name}."
-    lost = [f"{note}." for note in describe_lost_references(known.get("Deployment", name), known)]
     by_name = PickerProposal(
-        {"endpointPicker": {"template": name}}, (f"{copied} Keep its Deployment in the source.", *lost)
+        {"endpointPicker": {"template": name}}, (f"{copied} Keep its Deployment in the source.",)
     )
     if written.get("Deployment", name):
         return by_name
@@ -65,7 +63,7 @@ def propose_picker(key: WorkloadKey, pool: Object, written: Neighbours, known: N
         "keep the picker's ServiceAccount, roles and ConfigMap installed."
     )
     return PickerProposal(
-        {"endpointPicker": {"template": name_of(objects[0]), "replicas": replicas}}, (origin, *lost), objects
+        {"endpointPicker": {"template": name_of(objects[0]), "replicas": replicas}}, (origin,), objects
     )
 
 

@@ -32,6 +32,7 @@ from gitops_rollout.output.render.root import (
     render_aggregates,
     render_passthrough_folder,
 )
+from gitops_rollout.passthrough.attachments.gaps import COPY_OF
 from gitops_rollout.rollout.phases.source_spec.deletion_guard import NamespacedName
 from gitops_rollout.semantics.sops import is_encrypted
 from gitops_rollout.source.parsed_source import ObjectKey, Source
@@ -68,6 +69,8 @@ class PassThrough:
     """The source folders to record as dropped; None leaves the record alone."""
     moving: Mapping[WorkloadKey, tuple[str, Object]] = field(default_factory=dict)
     """The file and the published content of each object whose kind has become a workload kind."""
+    policy_copies: frozenset[str] = frozenset()
+    """The files of the generated copies of policies, which are not in the source."""
 
     def stays_by_item(self) -> dict[NamespacedName, bool]:
         """Map every published object to whether it stays: it is still in the source, or it holds data.
@@ -132,6 +135,8 @@ def read_passthrough(source: Source, output: Output) -> PassThrough:
     }
     # The source's objects by file. The reverse order again lets the first object win a shared file name.
     present = {object_path(key): key for key in sorted({*source.passthrough, *refused_keys}, reverse=True)}
+    copies = frozenset(path for path, raw in published.items() if path not in present and is_policy_copy(raw))
+    published = {path: raw for path, raw in published.items() if path not in copies}
     removed = {path: _read_removed(path, raw) for path, raw in published.items() if path not in present}
     return PassThrough(
         listings,
@@ -141,7 +146,12 @@ def read_passthrough(source: Source, output: Output) -> PassThrough:
         tuple(path_taken_problem(path) for path in sorted(conflicts)),
         {path: present.get(path) or removed[path].key for path in published},
         removed,
+        policy_copies=copies,
     )
+
+
+def is_policy_copy(raw: bytes) -> bool:
+    return COPY_OF.encode() in raw and bool(at(read_object(raw), "metadata", "annotations", COPY_OF))
 
 
 def read_object(raw: bytes) -> Object:

@@ -13,6 +13,7 @@ from gitops_rollout.reconcile.rules.config_warning import note_unversioned_confi
 from gitops_rollout.reconcile.rules.controller_hold import hold_for_profile
 from gitops_rollout.reconcile.rules.dry_run import hold_refused_step
 from gitops_rollout.reconcile.rules.former_names import keep_former_names
+from gitops_rollout.reconcile.rules.policy_guard import guard_policies
 from gitops_rollout.reconcile.rules.running_revisions import keep_running_revisions
 from gitops_rollout.reconcile.rules.stable_guard import guard_stable
 from gitops_rollout.reconcile.rules.surroundings import Surroundings
@@ -48,8 +49,12 @@ def decide(inputs: PlanInput, published: PublishedState, surroundings: Surroundi
         return surroundings.earlier_environments.plan_workload(inputs, published, precomputed, source)
 
     # These rules judge a plan.
+    plan_with_policies = partial(guard_policies, surroundings, published, run_planner)
+
     def plan_and_render(inputs: PlanInput, precomputed: Plan | None = None) -> RenderedPlan:
-        planned = guard_stable(git, inputs, run_planner(inputs, precomputed), cluster, run_planner)
+        planned = guard_stable(
+            git, inputs, plan_with_policies(inputs, precomputed), cluster, plan_with_policies
+        )
         unknown_policy = find_unknown_policy(inputs.desired, planned.state)
         if unread := SOURCE_UNREADABLE if source.repository_error else unknown_policy:
             planned = hold_gate_without_source(kind, planned, open_gates(), unread)

@@ -68,7 +68,9 @@ def guard_stable(
         planned = replan(inputs.with_holds(*holds))
     if not notes and not reads_cluster:
         return planned
-    return replace(planned, notes=(*planned.notes, *notes), watches_cluster=reads_cluster)
+    return replace(
+        planned, notes=(*planned.notes, *notes), watches_cluster=planned.watches_cluster or reads_cluster
+    )
 
 
 def _await_change(name: str, obstacle: Stranded | StaleSelector) -> Hold:

@@ -11,10 +11,12 @@ from typing import Protocol
 from gitops_rollout.api.json_values import Object
 from gitops_rollout.api.settings.settings import Pipeline
 from gitops_rollout.api.workload import WorkloadKey
+from gitops_rollout.cluster.observe.attached_policies import PolicyReader
 from gitops_rollout.cluster.observe.read_results import Listed, Live
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.output.listing import Output
 from gitops_rollout.passthrough.pod_selectors import PodSelector
+from gitops_rollout.passthrough.reference_index import ReferenceIndex
 from gitops_rollout.reconcile.environments import EarlierEnvironments
 from gitops_rollout.reconcile.objects.passthrough import PassThrough
 from gitops_rollout.reconcile.rules.dry_run import JudgeStep
@@ -31,6 +33,9 @@ class ClusterReader(Protocol):
 
     @property
     def check_version_mismatch(self) -> Callable[[Kind, Object], str]: ...
+
+    @property
+    def policies(self) -> PolicyReader: ...
 
     def read_crd(self, name: str) -> Live: ...
 
@@ -62,6 +67,9 @@ class GitView(Protocol):
 
     @property
     def pod_selectors(self) -> Sequence[PodSelector]: ...
+
+    @property
+    def references(self) -> ReferenceIndex: ...
 
     def gates_of(self, key: WorkloadKey) -> Mapping[str, str]: ...
 

@@ -87,9 +87,11 @@ def decide_unattended(inputs: PlanInput, builder: PlanBuilder, gate: Gate | None
         return UnattendedDecision(observed, objection=None if observed else _TARGET_UNCONFIRMED)
     if not is_forward or gates.targets_former_stable(state):
         return UnattendedDecision(authorities)
+    has_lost_approval = state.needs_new_approval and promotion.is_rollout_gate(gate)
+    objection = _COMMITS_LOST if has_lost_approval else inputs.desired.objection
     # A change of the router policy cannot be merged, and moves neither pods nor traffic.
-    if state.needs_new_approval and promotion.is_rollout_gate(gate) and gate.step not in gates.POLICY_CHANGES:
-        return UnattendedDecision(objection=_COMMITS_LOST)
+    if objection is not None and gate.step not in gates.POLICY_CHANGES:
+        return UnattendedDecision(objection=objection)
     return UnattendedDecision(authorities, _find_unaccepted_input(inputs, builder) if authorities else None)
 
 

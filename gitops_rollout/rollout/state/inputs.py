@@ -131,6 +131,8 @@ class Desired:
     """Whether a readable policy says `suspend: true`. It counts even if `spec` or `policy` is unknown."""
     broken_files: tuple[str, ...] = ()
     """The files that may hold a part of the policy, but were unreadable or refused."""
+    objection: Problem | None = None
+    """A doubt that the planner cannot see by itself, and that only a person's merge settles."""
 
     @property
     def all_holds(self) -> tuple[Hold, ...]:

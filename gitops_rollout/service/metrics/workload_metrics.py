@@ -102,7 +102,8 @@ def workload_metrics_of(pipeline: str, report: WorkloadReport) -> WorkloadMetric
     view = view_of(report, datetime.now(UTC))
     key, state, status = view.key, view.state, view.status
     labels = (pipeline, key.namespace, key.kind, key.name)
-    blocked = tuple(dict.fromkeys(problem.code for problem in (*view.problems, *report.doubts)))
+    obstacles = (*view.problems, *report.doubts, *report.unattached_policies)
+    blocked = tuple(dict.fromkeys(problem.code for problem in obstacles))
     if state is None:
         return WorkloadMetrics(labels, reason=status.reason, blocked=blocked)
     return WorkloadMetrics(

@@ -15,9 +15,11 @@ from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.cluster.observe.observer import ClusterObserver
 from gitops_rollout.output.listing import Output
 from gitops_rollout.passthrough.pod_selectors import PodSelector, read_source_selectors
+from gitops_rollout.passthrough.reference_index import ReferenceIndex
 from gitops_rollout.passthrough.selectors import sender_keys_by_namespace
 from gitops_rollout.reconcile.environments import EarlierEnvironments
 from gitops_rollout.reconcile.objects.passthrough import PassThrough
+from gitops_rollout.reconcile.objects.written_references import index_written_objects
 from gitops_rollout.reconcile.rules.dry_run import DryRunVerdict, JudgeStep, NextStep
 from gitops_rollout.reconcile.rules.surroundings import ClusterReader
 from gitops_rollout.source.parsed_source import ObjectKey, Source
@@ -39,6 +41,10 @@ class SimulatedGit:
     @cached_property
     def sender_keys(self) -> Mapping[str, Sequence[ObjectKey]]:
         return sender_keys_by_namespace(self.source)
+
+    @cached_property
+    def references(self) -> ReferenceIndex:
+        return index_written_objects(self.source, self.passthrough)
 
     @cached_property
     def pod_selectors(self) -> Sequence[PodSelector]:

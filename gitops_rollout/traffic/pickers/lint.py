@@ -45,10 +45,7 @@ def lint_pools(route_input: RouteInput, gateway: Gateway, profile: GatewayProfil
         message = "this gateway chooses pods itself, and never calls the published pickers; remove template"
         yield Problem(path=_PATH, code="FIELD_INEFFECTIVE", message=message)
     original = route_input.neighbours.get("Deployment", gateway.picker.name)
-    for message in (
-        *_lost_selectors(original, gateway.picker.template.objects[0], route_input.neighbours),
-        *describe_lost_references(original, route_input.neighbours),
-    ):
+    for message in _lost_selectors(original, gateway.picker.template.objects[0], route_input.neighbours):
         yield Problem(path=_PATH, code=NOT_COPIED, message=message)
 
 
@@ -80,7 +77,10 @@ def _peer_selectors(policy: Object) -> Iterator[Object]:
 
 
 def describe_lost_references(deployment: Object, neighbours: Neighbours) -> Iterator[str]:
-    """Describe each object that configures the user's pool or its picker's Service by name."""
+    """Describe each object that configures the user's pool or its picker's Service by name.
+
+    Only programs written for earlier releases call this. `passthrough/attachments` covers those objects.
+    """
     originals = {("Service", name) for name in find_services(deployment, neighbours)}
     originals.add((Backend.POOL.value, read_pool_name(deployment)))
     kinds = [kind for kind in neighbours.loaders if kind.startswith("Inference") or kind.endswith("Policy")]

@@ -48,7 +48,7 @@ def test_settings_that_cannot_work_are_refused(tmp_path, gateway, cause):
 )
 def test_settings_that_can_work_pass(tmp_path, gateway):
     code, text = validate(tmp_path, rollout=rollout(gateway))
-    assert (code, "PICKER_NOT_COVERED" in text) == (0, False), text
+    assert (code, "PICKER_NOT_COVERED" in text or "POLICY_NOT_ATTACHED" in text) == (0, False), text
 
 
 def test_a_deployment_that_is_no_picker_is_refused(tmp_path):
@@ -77,7 +77,7 @@ def test_a_pass_warns_of_a_policy_that_earlier_releases_accepted(tmp_path):
         ),
         ("inference.networking.x-k8s.io", "InferenceObjective", "poolRef: {name: chat}", True),
         ("inference.networking.x-k8s.io", "InferenceObjective", "poolRef: {name: other}", False),
-        ("networking.gke.io", "HealthCheckPolicy", "targetRef: {kind: Service, name: chat-epp}", True),
+        ("networking.gke.io", "HealthCheckPolicy", "targetRef: {kind: Service, name: chat-epp}", False),
     ],
 )
 def test_an_object_that_misses_the_copies_is_named(tmp_path, group, kind, spec, is_named):
@@ -93,3 +93,21 @@ def test_a_quoted_number_in_the_template_is_refused(tmp_path, field, number):
     code, text = validate(tmp_path, picker=PICKER.replace(f"{field}: {number}", f"{field}: '{number}'"))
     assert code != 0
     assert f"Service chat-epp: spec.ports[0].{field} is a number in quotes" in text
+
+
+@pytest.mark.parametrize(
+    ("kind", "spec", "expected"),
+    [
+        ("HealthCheckPolicy", "targetRef: {kind: Service, name: chat-epp}", "name: {pool}-epp\n"),
+        ("InferenceModelRewrite", "poolRef: {name: chat}", "name: {pool}\n"),
+    ],
+)
+def test_a_policy_of_the_pool_or_the_picker_is_copied(tmp_path, kind, spec, expected):
+    other = (
+        f"apiVersion: a.io/v1\nkind: {kind}\nmetadata: {{name: x, namespace: serving}}\nspec: {{{spec}}}\n"
+    )
+    world = World(tmp_path)
+    world.commit(files(other=other))
+    (pool,) = world.poll().workloads[0].state.routed.pools
+    (copy,) = (path for path in world.tree() if "x-rollout-" in path)
+    assert expected.format(pool=pool.name) in world.read(copy)

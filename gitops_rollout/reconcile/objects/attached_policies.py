@@ -1,0 +1,154 @@
+"""Publish the users' gateway policies so that they also apply to the generated routes and pools.
+
+Policies and routes are in different folders, which sync in any order. So a target is added as soon as its
+name is known, long before it gets a request, and is taken out only when its route must be gone.
+"""
+
+from collections.abc import Collection, Iterator, Mapping
+from dataclasses import dataclass, field, replace
+from functools import lru_cache
+
+from gitops_rollout.api.json_values import Object, at, text
+from gitops_rollout.api.policy.gateway import HTTP_ROUTE
+from gitops_rollout.api.workload import WorkloadKey
+from gitops_rollout.documents.emit import emit
+from gitops_rollout.output.render.root import OTHERS, PassThroughObject
+from gitops_rollout.output.render.traffic import ROUTE
+from gitops_rollout.passthrough.attachments.extension import (
+    AddedTarget,
+    close_gap,
+    extend_policy,
+    read_added_targets,
+)
+from gitops_rollout.passthrough.attachments.gaps import find_gaps, is_attachment
+from gitops_rollout.passthrough.attachments.successors import (
+    REPLACED_KINDS,
+    Successor,
+    SuccessorFinder,
+    has_rule,
+)
+from gitops_rollout.passthrough.reference_index import ReferenceIndex
+from gitops_rollout.passthrough.references import read_references
+from gitops_rollout.reconcile.objects.passthrough import PassThrough, object_path, read_object
+from gitops_rollout.reconcile.objects.written_references import read_written_policies
+from gitops_rollout.reconcile.snapshot import Snapshot
+from gitops_rollout.rollout.state.model import State
+from gitops_rollout.rollout.state.rollout_file import NAME, BadRolloutFile, parse_rollout_file
+from gitops_rollout.source.parsed_source import ObjectKey
+
+
+@dataclass(frozen=True)
+class PolicyExtender:
+    """Extends the policies for the state that the workloads have after one pass."""
+
+    snapshot: Snapshot
+    planned: Mapping[WorkloadKey, State | None]
+    """The state of each workload that this pass planned; None if it is removed."""
+    _owners: dict[tuple[str, str], tuple[SuccessorFinder, State]] = field(default_factory=dict)
+    """The workloads whose state is known, by namespace and name."""
+
+    def extend(self, passthrough: PassThrough, leaving: Collection[str]) -> tuple[PassThrough, set[str]]:
+        """Return the objects to publish, and the files of the copies that are no longer needed.
+
+        `leaving` holds the files of the objects that this pass deletes.
+        """
+        policies = read_written_policies(passthrough, leaving)
+        index = ReferenceIndex(policies)
+        recorded = {key: read_added_targets(_read_published(passthrough, key)) for key in policies}
+        namespaces = {target.old.namespace for targets in recorded.values() for target in targets}
+        for key, policy in policies.items():
+            attached = (found.target for found in read_references(key, policy) if is_attachment(found))
+            namespaces.update(target.namespace for target in attached if target.kind in REPLACED_KINDS)
+        targets: dict[ObjectKey, list[AddedTarget]] = {key: [] for key in policies}
+        for gap in find_gaps(index, self._list_successors(namespaces)):
+            if not gap.obstacle:
+                targets[gap.reference.origin].append(close_gap(gap))
+        desired = {
+            folder: {each.filename: each for each in listed} for folder, listed in passthrough.desired.items()
+        }
+        unneeded = set(passthrough.policy_copies)
+        for key, policy in policies.items():
+            targets[key] += [target for target in recorded[key] if self._must_stay(index, key, target)]
+            for value in extend_policy(policy, targets[key]) if targets[key] else ():
+                name = text(at(value, "metadata", "name"))
+                rendered = PassThroughObject(key.namespace, key.group, key.kind, name, emit(value).encode())
+                desired.setdefault(rendered.folder, {})[rendered.filename] = rendered
+                unneeded.discard(f"{rendered.folder}/{rendered.filename}")
+        objects = {folder: tuple(files.values()) for folder, files in desired.items()}
+        return replace(passthrough, desired=objects), unneeded
+
+    def _list_successors(self, namespaces: Collection[str]) -> Iterator[Successor]:
+        source = self.snapshot.source
+        for key in self.snapshot.workload_kinds:
+            if key.namespace not in namespaces and "" not in namespaces:
+                continue
+            files = dict(self.snapshot.output.files(key.namespace, key.name, (NAME, ROUTE)))
+            finder = SuccessorFinder(key, source.passthrough.neighbours(key.namespace), files.get(ROUTE, b""))
+            state = self.planned[key] if key in self.planned else _parse_state(key, files.get(NAME, b""))
+            if state is not None:
+                self._owners[key.namespace, key.name] = (finder, state)
+                yield from finder.of_state(state)
+            elif key in source.specs:
+                # Its record is lost or damaged, but its route may well be in the cluster.
+                yield from finder.of_routes(source.policy(key).policy.gateway)
+
+    def _must_stay(self, index: ReferenceIndex, policy: ObjectKey, target: AddedTarget) -> bool:
+        """Return whether a target that an earlier pass added may still get the requests that it was for."""
+        source = self.snapshot.source
+        old = target.old
+        original = source.passthrough.neighbours(old.namespace).get(old.kind, old.name)
+        labels = at(original, "metadata", "labels")
+        is_wanted = any(
+            reference.origin == policy and target.old_section in (reference.sections or ("",))
+            for reference in index.to(old, labels if isinstance(labels, dict) else {})
+        )
+        owner = self._owners.get((old.namespace, target.workload))
+        if owner is None or source.repository_error:
+            return is_wanted or bool(source.repository_error)
+        finder, state = owner
+        if state.routed is None:
+            return False
+        if old.kind != HTTP_ROUTE or old.name == target.new:
+            names = (name for pool in state.routed.known_pools for name in (pool.name, pool.picker_name))
+            return is_wanted and target.new in names
+        if not is_wanted and has_rule(original, target.old_section):
+            return False  # the user has taken the policy off that route
+        successors = finder.of_routes(state.routed.route) if state.routed.stage == "alone" else ()
+        return not any(_has_other_use(target, successor) for successor in successors)
+
+
+def with_policy_folders(snapshot: Snapshot, planned: Mapping[WorkloadKey, State | None]) -> PassThrough:
+    """Read the folders that a pass without the source would skip. A rollback may need a policy's target."""
+    passthrough = snapshot.passthrough
+    folders = {f"{key.namespace}/{OTHERS}" for key, state in planned.items() if state and state.routed}
+    listings = {folder: snapshot.output.listing(folder) for folder in folders & passthrough.skipped_folders}
+    listings = {
+        folder: listing
+        for folder, listing in listings.items()
+        if read_written_policies(PassThrough({folder: listing}))
+    }
+    return replace(
+        passthrough, listings=listings, skipped_folders=passthrough.skipped_folders - set(listings)
+    )
+
+
+def _has_other_use(target: AddedTarget, successor: Successor) -> bool:
+    """Return whether the name of a generated route or rule now stands for another one of the user's."""
+    if successor.new.name != target.new:
+        return False
+    other_rules = (names for section, names in successor.sections.items() if section != target.old_section)
+    return successor.old != target.old or any(target.new_section in names for names in other_rules)
+
+
+def _read_published(passthrough: PassThrough, key: ObjectKey) -> Object:
+    folder, _, name = object_path(key).rpartition("/")
+    listing = passthrough.listings.get(folder)
+    return read_object(listing.files.get(name, b"")) if listing is not None else {}
+
+
+@lru_cache(2_000)
+def _parse_state(key: WorkloadKey, raw: bytes) -> State | None:
+    try:
+        return parse_rollout_file(key, {NAME: raw}).state if raw else None
+    except BadRolloutFile:
+        return None

@@ -1,0 +1,190 @@
+"""Keep requests away from a generated route, rule or pool until the user's policies apply to it.
+
+A policy that is known not to apply holds the gate. If the service cannot tell, the gate needs a merge and
+says what to check. A policy that is already lost is reported in every pass, but holds no rollout: that would
+not bring it back.
+"""
+
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass, replace
+from functools import cached_property
+
+from gitops_rollout.api.hold import Hold, HoldKind
+from gitops_rollout.api.policy.gateway import HTTP_ROUTE
+from gitops_rollout.api.problems import Problem
+from gitops_rollout.api.text.wording import first_few
+from gitops_rollout.output.render.traffic import ROUTE
+from gitops_rollout.passthrough.attachments.findings import (
+    Attachments,
+    LivePolicies,
+    Unattached,
+    check_attachments,
+    name_policy,
+)
+from gitops_rollout.passthrough.attachments.gaps import find_gaps, is_attachment
+from gitops_rollout.passthrough.attachments.successors import Successor, SuccessorFinder
+from gitops_rollout.passthrough.reference_index import ReferenceIndex
+from gitops_rollout.reconcile.rules.stable_guard import SELECTORS_UNCHECKED
+from gitops_rollout.reconcile.rules.surroundings import ClusterReader, Surroundings
+from gitops_rollout.rollout.plan import Plan
+from gitops_rollout.rollout.state.inputs import PlanInput, PublishedState
+from gitops_rollout.rollout.state.model import State
+from gitops_rollout.rollout.traffic import routing
+
+IS_LOST = "Requests can be served without it now"
+
+
+@dataclass(frozen=True)
+class PolicyCheck:
+    """Checks the generated objects of one workload against the source and the cluster."""
+
+    finder: SuccessorFinder
+    state: State
+    written: ReferenceIndex
+    cluster: ClusterReader | None
+
+    @cached_property
+    def live(self) -> LivePolicies | None:
+        if self.cluster is None:
+            return None
+        policies = (
+            self.written.objects[reference.origin]
+            for successor in self.finder.of_state(self.state)
+            for reference in filter(is_attachment, self.written.to(successor.old, successor.old_labels))
+        )
+        return self.cluster.policies.read(self.finder.key.namespace, policies)
+
+    def list_serving(self, state: State) -> list[Successor]:
+        """Return the published routes and stable's pool, which is the first."""
+        gateway = routing.published_route(state)
+        pools = [pool for pool in state.routed.pools if pool.revision == state.stable] if state.routed else []
+        return [*self.finder.of_routes(gateway), *self.finder.of_backends(gateway, pools[:1])]
+
+    def check_wanted(self) -> Attachments:
+        """Check the route that is about to be attached, or to take over. Its pool is the last one."""
+        gateway = routing.wanted_route(self.state)
+        pools = self.state.routed.pools[-1:] if self.state.routed else ()
+        return self.check([*self.finder.of_routes(gateway), *self.finder.of_backends(gateway, pools)])
+
+    def check_candidate(self) -> Attachments:
+        """Check that the candidate's pool and rules have the policies that stable's have."""
+        state = self.state
+        gateway = routing.published_route(state)
+        pools = {pool.revision: pool for pool in reversed(state.routed.pools)} if state.routed else {}
+        if gateway is None or state.candidate not in pools or state.stable not in pools:
+            return Attachments()
+        candidate = pools[state.candidate]
+        successors = list(self.finder.of_backends(gateway, [candidate]))
+        if any(step.traffic and step.traffic.header for step in state.accepted.parsed_policy.steps):
+            successors += self.finder.of_canary_rules(gateway)
+        result = self.check(successors)
+        # A policy that names stable's pool by hand would be lost with that pool.
+        renamed = [self.finder.of_stable_pool(gateway, pools[state.stable], candidate)]
+        unattached = dict(result.unattached)
+        for gap in find_gaps(self.live.index if self.live else self.written, renamed):
+            remedy = f"Add {candidate.name} to its targets, or attach it to the route"
+            if not unattached and gap.reference.origin not in result.unconfirmed:
+                unattached[gap.reference.origin] = Unattached(gap.reference, gap.successor, remedy)
+        return replace(result, unattached=unattached)
+
+    def check(self, successors: Sequence[Successor]) -> Attachments:
+        return check_attachments(successors, self.written, self.live) if successors else Attachments()
+
+
+def guard_policies(
+    surroundings: Surroundings,
+    published: PublishedState,
+    run_planner: Callable[[PlanInput, Plan | None], Plan],
+    inputs: PlanInput,
+    precomputed: Plan | None = None,
+) -> Plan:
+    """Plan, if need be under a hold or with a gate to merge, and add a note for each policy."""
+    planned = run_planner(inputs, precomputed)
+    git = surroundings.git
+    cluster = surroundings.cluster
+    before = published.file.state
+    state = planned.state
+    gateways = [routing.published_route(state), routing.wanted_route(state)]
+    is_rolling_out = state.candidate is not None and state.candidate == state.offered
+    is_affected = any(
+        gateway.route_kind == HTTP_ROUTE and (gateway.replaces or gateway.picker or is_rolling_out)
+        for gateway in filter(None, gateways)
+    )
+    # Without the source, only aborts and rollbacks go on, and they wait for nothing.
+    if not is_affected or planned.blocked or state.withdraw is not None or git.source.repository_error:
+        return planned
+    neighbours = git.source.passthrough.neighbours(inputs.key.namespace)
+    finder = SuccessorFinder(inputs.key, neighbours, published.file.files.get(ROUTE, b""))
+    written = git.references if git.source.publishes_passthrough else ReferenceIndex({})
+    check = PolicyCheck(finder, state, written, cluster)
+
+    # A gate that this plan has taken without a merge can still be stopped.
+    current = before if planned.takes_proven_gate else state
+    lost = check.check(check.list_serving(current)).unattached
+    takes_over = _is_taking_over(current)
+    coming = Attachments()
+    if is_rolling_out:
+        coming = check.check_candidate()
+    elif current.candidate is None and (takes_over or routing.published_route(current) != gateways[1]):
+        coming = check.check_wanted()
+    blocking = {key: found for key, found in coming.unattached.items() if takes_over or key not in lost}
+    doubt = "" if current.published.has_traffic else _describe_doubt(check, coming, takes_over=takes_over)
+
+    guarded = inputs.with_holds(*map(_await_policy, blocking.values()))
+    if doubt and cluster is not None:
+        if cluster.is_unreachable:
+            message = "the cluster, to check the policies of the route"
+            guarded = guarded.with_holds(Hold(HoldKind.CLUSTER_UNREACHABLE, message))
+        else:
+            objection = Problem(code=SELECTORS_UNCHECKED, message=doubt)
+            guarded = replace(guarded, desired=replace(guarded.desired, objection=objection))
+    # The commit that starts the candidate also publishes its policies, so it must not wait for them.
+    starts_candidate = is_rolling_out and current.candidate != state.candidate
+    if guarded != inputs and not starts_candidate:
+        planned = run_planner(guarded, None)
+    notes = [found.problem(git.source, IS_LOST) for found in lost.values()]
+    for key, found in blocking.items():
+        if key not in lost and not found.awaits_sync:
+            notes.append(found.problem(git.source, "The next step is held"))
+    is_pending = lost or blocking or takes_over
+    return replace(
+        planned,
+        notes=(*planned.notes, *notes),
+        checklist=(doubt,) if doubt and cluster is None else (),
+        watches_cluster=planned.watches_cluster or bool(cluster and (is_pending or cluster.is_unreachable)),
+    )
+
+
+def _is_taking_over(state: State) -> bool:
+    """Return whether a route of the user's is still to be replaced."""
+    wanted = routing.wanted_route(state)
+    if wanted is None or not wanted.replaces or state.candidate is not None:
+        return False
+    return not all(state.routed and state.routed.has_replaced(route.replaces) for route in wanted.routes)
+
+
+def _describe_doubt(check: PolicyCheck, coming: Attachments, *, takes_over: bool) -> str:
+    """Say what a reviewer must check because the service cannot see it; empty if it sees everything."""
+    tasks = []
+    if coming.unconfirmed:
+        names = first_few([name_policy(key) for key in coming.unconfirmed])
+        tasks.append(f"that the cluster has the output branch's version of {names}")
+    wanted = routing.wanted_route(check.state)
+    if wanted is not None and takes_over and (check.live is None or check.live.unreadable):
+        replaced = [f"{HTTP_ROUTE} {route.replaces}" for route in wanted.routes]
+        replaced += [f"{kind} {name}" for kind, name in wanted.backends]
+        tasks.append(
+            f"that no policy outside the source, such as authentication, targets {' or '.join(replaced)}"
+        )
+    if not tasks:
+        return ""
+    cause = "the service reads no cluster"
+    if check.live is not None:
+        cause = f"the service cannot list {first_few(check.live.unreadable) or 'that kind of policy'}"
+    return f"{cause}. Before you merge, check {', and '.join(tasks)}"
+
+
+def _await_policy(found: Unattached) -> Hold:
+    name = name_policy(found.reference.origin)
+    message = f"the sync of {name}" if found.awaits_sync else f"a fix: {found.cause}. {found.remedy}"
+    return Hold(HoldKind.POLICY_NOT_ATTACHED, message, (name,), remedy=found.remedy)

@@ -1,0 +1,119 @@
+"""A real API server has a policy kind of an unknown vendor, and nobody merges the take-over."""
+
+import pytest
+
+from gitops_rollout.api.hold import HoldKind
+from tests import gitrepo
+from tests.cluster.conftest import stage_example
+from tests.servers.api_server import wait_until
+from tests.servers.crds import PLURALS
+from tests.servers.gateways import CONTROLLER, GatewayPlayer, create_gateway
+from tests.takeover.team import files, guard, target
+
+ANYTHING = {"x-kubernetes-preserve-unknown-fields": True}
+SPEC = {"type": "object", "properties": {"effect": ANYTHING, "targetRefs": ANYTHING}}
+SCHEMA = {"openAPIV3Schema": {"type": "object", "properties": {"spec": SPEC}}}
+CRD = {
+    "apiVersion": "apiextensions.k8s.io/v1",
+    "kind": "CustomResourceDefinition",
+    "metadata": {"name": "guards.example.com"},
+    "spec": {
+        "group": "example.com",
+        "scope": "Namespaced",
+        "names": {"kind": "Guard", "plural": "guards"},
+        "versions": [{"name": "v1", "served": True, "storage": True, "schema": SCHEMA}],
+    },
+}
+
+
+@pytest.fixture
+def stage(server, tmp_path, monkeypatch):
+    monkeypatch.setitem(PLURALS, "Guard", "guards")
+    stage = stage_example(server, tmp_path, "05-canary-by-requests")
+    create_gateway(server, CONTROLLER, stage.namespace, "inference-gateway")
+    stage.players.append(GatewayPlayer(server, stage.namespace))
+    stage.ran_before("route.yaml")
+    server.define(CRD)
+    yield stage
+    path = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions/guards.example.com"
+    server.ask("DELETE", path)
+    wait_until(lambda: server.ask("GET", path).status == 404)
+
+
+def apply_guard(stage, *targets, namespace=""):
+    policy = guard(targetRefs=list(targets))
+    policy["metadata"]["namespace"] = namespace or stage.namespace
+    assert stage.server.apply(policy, "guards").status in (200, 201)
+    return policy
+
+
+def run_passes(stage):
+    for _ in range(6):
+        stage.turn()
+    return stage.stands()
+
+
+def test_a_policy_of_another_team_holds_until_it_names_the_generated_route(stage):
+    old, new = (target(name, namespace=stage.namespace) for name in ("chat", "chat-rollout"))
+    apply_guard(stage, old, namespace="default")
+    report = run_passes(stage)
+    assert (stage.routes(), stage.gates()) == (["chat"], [])
+    assert (report.hold.kind, report.hold.subject) == (HoldKind.POLICY_NOT_ATTACHED, ("Guard default/keys",))
+    assert "add chat-rollout to its targets" in report.hold.remedy
+    apply_guard(stage, old, new, namespace="default")
+    run_passes(stage)
+    assert stage.routes() == ["chat-rollout"]
+
+
+def test_the_route_waits_until_the_extended_policy_is_applied(stage):
+    stage.team.commit(files(apply_guard(stage, target("chat")), folder=""))
+    stage.once()
+    stage.sync()
+    apply_guard(stage, target("chat"))
+    report = run_passes(stage)
+    assert (stage.routes(), report.unattached_policies) == (["chat"], ())
+    assert report.hold.kind is HoldKind.POLICY_NOT_ATTACHED
+    stage.sync_all()
+    run_passes(stage)
+    assert stage.routes() == ["chat-rollout"]
+
+
+def test_a_kind_that_cannot_be_listed_needs_a_merge(stage):
+    stage.as_shipped("gitops-rollout-observe")
+    run_passes(stage)
+    assert stage.routes() == ["chat"]
+    (gate,) = stage.gates()
+    assert "guards.example.com" in gitrepo.git(stage.team.output, "log", "-1", "--format=%B", gate)
+    stage.until("Stable")
+    assert stage.routes() == ["chat-rollout"]
+
+
+def test_a_lost_policy_fails_doctor_and_is_reported_in_every_pass(stage):
+    stage.until("Stable", merges=0)
+    apply_guard(stage, target("chat"))
+    doctor = stage.typed("doctor")
+    assert doctor.code != 0
+    assert "Guard" in doctor.out
+    stage.settings["cache"] += "-after-upgrade"
+    for _ in range(3):
+        (warning,) = stage.turn().unattached_policies
+        assert "can be served without it now" in warning.message
+    apply_guard(stage, target("chat-rollout"))
+    assert stage.turn().unattached_policies == ()
+
+
+def test_the_canary_header_is_no_way_around_a_policy_on_a_generated_rule(stage):
+    stage.until("Stable", merges=0)
+    (default,) = (rule["name"] for rule in stage.live("HTTPRoute", "chat-rollout")["spec"]["rules"])
+    rules = [
+        target("chat-rollout", sectionName=name) for name in (default, default.replace("default", "canary"))
+    ]
+    apply_guard(stage, rules[0])
+    stage.change("image: ", "image: next.")
+    run_passes(stage)
+    stage.merge()
+    assert run_passes(stage).hold.kind is HoldKind.POLICY_NOT_ATTACHED
+    assert len(stage.live("HTTPRoute", "chat-rollout")["spec"]["rules"]) == 1
+    apply_guard(stage, *rules)
+    run_passes(stage)
+    assert len(stage.live("HTTPRoute", "chat-rollout")["spec"]["rules"]) == 2
