@@ -117,3 +117,17 @@ def test_the_canary_header_is_no_way_around_a_policy_on_a_generated_rule(stage):
     apply_guard(stage, *rules)
     run_passes(stage)
     assert len(stage.live("HTTPRoute", "chat-rollout")["spec"]["rules"]) == 2
+
+
+@pytest.mark.parametrize(("effect", "code"), [("keys", 0), ("edited in the cluster", 3)])
+def test_adopt_accepts_a_policy_that_differs_only_by_the_added_targets(stage, effect, code):
+    policy = apply_guard(stage, target("chat"))
+    stage.team.commit(files(policy, folder=""))
+    stage.server.apply({**policy, "spec": {**policy["spec"], "effect": effect}}, "guards")
+    stage.settings["pipelines"][0]["apply"] = True
+    stage.settings["pipelines"][0]["cluster"]["namespace"] = stage.namespace
+    stage.once()
+    result = stage.typed("adopt", "--take")
+    assert result.code == code, result.out + result.err
+    run_passes(stage)
+    assert stage.routes() == ["chat" if code else "chat-rollout"]

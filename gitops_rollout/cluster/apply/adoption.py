@@ -184,7 +184,7 @@ def _effect_of(result: PreparedApply | Problem) -> AdoptionEffect:
         return AdoptionEffect.NEW if result.has_changes else AdoptionEffect.SAME
     return (
         AdoptionEffect.SAME
-        if is_equivalent(content_of(result.live), content_of(result.after))
+        if result.adopted or is_equivalent(content_of(result.live), content_of(result.after))
         else AdoptionEffect.CHANGES
     )
 

@@ -34,9 +34,11 @@ from gitops_rollout.cluster.observe.fields.drift import differences, is_equivale
 from gitops_rollout.cluster.observe.fields.managers import format_path
 from gitops_rollout.cluster.observe.fields.scaled_counts import with_counts, with_live_counts
 from gitops_rollout.errors import NotReadable
+from gitops_rollout.kinds.autoscalers.targets import restore_source_spec
 from gitops_rollout.kinds.rendering.prune_protection import remove_prune_protection, with_annotations
 from gitops_rollout.output.manifests import PublishedManifest
 from gitops_rollout.output.object_names import change_number_of
+from gitops_rollout.passthrough.attachments.extension import restore_policy
 
 MAX_APPLY_ATTEMPTS = 4
 """How often to try a write whose object changed after it was read, which controllers often cause."""
@@ -170,10 +172,22 @@ def _refuse_unowned(
     after = cluster.tried_over(prepared.request_body)
     if isinstance(after, Refusal):
         return messages.apply_refused(subject, after, prepared.manifest.value)
-    if not is_equivalent(content_of(after), content_of(live)):
+    if not _matches_source(cluster, prepared.request_body, after, live):
         path = next(differences(content_of(after), content_of(live)), ())
         return messages.live_differs(subject, format_path(path) or "spec")
     return None if ownership is Ownership.LIKELY else messages.not_adopted(subject)
+
+
+def _matches_source(cluster: Applier, body: Object, after: Object, live: Object) -> bool:
+    """Return whether a live object equals a manifest, or the manifest as its author wrote it.
+
+    The output adds to some objects, such as a policy's targets. `after` is the dry run of `body`.
+    """
+    if is_equivalent(content_of(after), content_of(live)):
+        return True
+    written = restore_source_spec(restore_policy(body))
+    expected = cluster.tried_over(written) if written != body else after
+    return not isinstance(expected, Refusal) and is_equivalent(content_of(expected), content_of(live))
 
 
 def _needs_no_adoption(prepared: PreparedApply, ownership: Ownership) -> bool:
@@ -304,9 +318,9 @@ def adopt_object(
         # It has our id already, and no other manager is left to remove.
         return result
     value = _request_body(manifest, manifest.value, live, context)
-    # Take it only if a forced dry run shows that its content would not change.
+    # Take it only if a forced dry run shows that its content would not change, beyond our own additions.
     forced = cluster.tried_over(value)
-    if isinstance(forced, Refusal) or not is_equivalent(content_of(forced), content_of(live)):
+    if isinstance(forced, Refusal) or not _matches_source(cluster, value, forced, live):
         return result
     after = cluster.take(value)
     if isinstance(after, Refusal):

@@ -119,7 +119,7 @@ def with_minimum(autoscaler: Object, target: Target, replicas: int) -> Object:
 
 
 def with_source_spec(rewritten: Object, original: Object) -> Object:
-    """Record the user's spec in an autoscaler that a rollout controls."""
+    """Record the user's spec in an object that the output rewrites, such as an autoscaler."""
     spec = json.dumps(original.get("spec"), sort_keys=True, separators=(",", ":"))
     return with_annotations(rewritten, {SOURCE_SPEC: spec})
 

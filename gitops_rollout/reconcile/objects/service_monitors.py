@@ -7,6 +7,7 @@ from collections.abc import Collection, Iterator
 
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, with_at
 from gitops_rollout.documents.emit import emit
+from gitops_rollout.kinds.autoscalers.targets import with_source_spec
 from gitops_rollout.kinds.observation.pod_labels import PodLabels
 from gitops_rollout.revision.history import REVISION_LABEL
 from gitops_rollout.semantics.sops import is_encrypted
@@ -35,7 +36,8 @@ def exclude_pools(source: Source, routes: Collection[ObjectKey]) -> Iterator[tup
             and not is_encrypted(monitor)
             and any(labels.may_match(selector) for labels in watched)
         ):
-            yield key, emit(with_at(monitor, _EXPRESSIONS, [*expressions, _NO_POOL])).encode()
+            narrowed = with_at(monitor, _EXPRESSIONS, [*expressions, _NO_POOL])
+            yield key, emit(with_source_spec(narrowed, monitor)).encode()
 
 
 def _list_copied_labels(source: Source, routes: Collection[ObjectKey]) -> Iterator[tuple[str, PodLabels]]:

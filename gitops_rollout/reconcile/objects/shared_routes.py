@@ -12,6 +12,7 @@ from gitops_rollout.api.policy.gateway import HTTP_ROUTE, ROUTE_GROUPS, Gateway
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.documents.emit import emit
+from gitops_rollout.kinds.autoscalers.targets import with_source_spec
 from gitops_rollout.kinds.registry import workload_ref
 from gitops_rollout.output.render.root import PassThroughObject
 from gitops_rollout.reconcile.objects.passthrough import PassThrough, object_path, read_object
@@ -152,7 +153,9 @@ def _divide_route(snapshot: Snapshot, key: ObjectKey, claims: Sequence[_Claim], 
     if not remaining:
         result.withheld.add(object_path(key))
     elif remaining != [*rules] and stays:
-        result.rewritten[key] = emit(with_at(route, ("spec", "rules"), remaining)).encode()
+        rewritten = with_at(route, ("spec", "rules"), remaining)
+        # Guards alone change no request, so `adopt` must recognise the live route as this one.
+        result.rewritten[key] = emit(rewritten if taken else with_source_spec(rewritten, route)).encode()
     for claim in owners if key in source.passthrough else ():
         result.warnings += _warn_of_foreign_rules(claim, rules, source.passthrough.file(key))
 

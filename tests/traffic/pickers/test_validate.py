@@ -85,7 +85,7 @@ def test_an_object_that_misses_the_copies_is_named(tmp_path, group, kind, spec, 
         f"apiVersion: {group}/v1\nkind: {kind}\nmetadata: {{name: x, namespace: serving}}\nspec: {{{spec}}}\n"
     )
     code, text = validate(tmp_path, other=other)
-    assert (code, "PICKER_NOT_COVERED" in text) == (0, is_named), text
+    assert (code, "PICKER_NOT_COVERED" in text or "POLICY_NOT_ATTACHED" in text) == (0, is_named), text
 
 
 @pytest.mark.parametrize(("field", "number"), [("targetPort", 9002), ("port", 9102)])
