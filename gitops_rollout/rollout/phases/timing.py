@@ -207,9 +207,9 @@ def immediate_rollback_deadline(
     ):
         return None
     seconds = timeouts.rollback  # for the pods to start
-    if state.routed is not None and gate.step == gates.DRAINED:
+    if state.has_route and gate.step == gates.DRAINED:
         seconds = timeouts.drain
-    elif state.routed is not None and gate.partition is not None:
+    elif state.has_route and gate.partition is not None:
         seconds = 0  # more pods, for which `capacity` had no room before
     return parse_timestamp(clocks.last_progress(state)) + timedelta(seconds=seconds)
 

@@ -167,7 +167,7 @@ def _is_target_unconfirmed(inputs: PlanInput, builder: PlanBuilder, gate: Gate) 
     """Return whether a `rollback --now` would stop pods although its own are not known to serve."""
     state = builder.state
     # Without a route, each step of a Parallel rollout also shrinks stable.
-    stops_pods = gate.step == gates.DRAINED or (gate.partition is not None and state.routed is None)
+    stops_pods = gate.step == gates.DRAINED or (gate.partition is not None and not state.has_route)
     if state.immediate != state.attempt or not stops_pods:
         return False
     # A gate that passed at its deadline has no base.

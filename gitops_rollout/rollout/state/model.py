@@ -487,6 +487,11 @@ class State:
         return self.candidate is None and self.accepted.parsed_policy.parking and not self.unparked
 
     @property
+    def has_route(self) -> bool:
+        """Return whether a generated route is published. `routed` outlasts it, until its pools are gone."""
+        return self.routed is not None and self.routed.terms is not None
+
+    @property
     def has_deadlines(self) -> bool:
         """Return whether the next gate may pass at a deadline, without a merge or a proof."""
         is_immediate = self.immediate == self.attempt and self.published.traffic_percent < 100

@@ -90,7 +90,7 @@ def publish_now(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
 def _mark_immediate(builder: PlanBuilder) -> PlanBuilder:
     """Record `--now` if the target is published, but more gates stand between it and the traffic."""
     state = builder.state
-    has_traffic_gates = state.routed is not None or state.graph(state.candidate) is not None
+    has_traffic_gates = state.has_route or state.graph(state.candidate) is not None
     is_due = builder.rolling_out and has_traffic_gates and gates.targets_former_stable(state)
     return builder.with_state(immediate=state.attempt) if is_due else builder
 

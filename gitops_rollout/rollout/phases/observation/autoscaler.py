@@ -130,7 +130,7 @@ def _estimate(
 def _count_needed(state: State, component: str, total: int, stable_count: int) -> int:
     """Return the replicas that stable's load needs. Without a route, its floor lags a step behind that."""
     floor = graphs.replicas_of(state, state.stable).get(component, 0)
-    if state.routed is None and 0 < stable_count <= floor < total:
+    if not state.has_route and 0 < stable_count <= floor < total:
         return max(1, total - graphs.replicas_of(state, state.candidate).get(component, 0))
     return stable_count
 
@@ -150,7 +150,7 @@ def _extrapolate(state: State, component: str, demand: Demand, stable_count: int
     # Without a route, every replica of either revision carries the same load.
     candidate_count = graphs.replicas_of(state, state.candidate).get(component, 0)
     by_share = (
-        stable_count + candidate_count if state.routed is None else stable_count * 100 // (share or 100)
+        stable_count + candidate_count if not state.has_route else stable_count * 100 // (share or 100)
     )
     return min(demand.total * stable_count // demand.lowest, by_share)
 
@@ -165,7 +165,7 @@ def _advance_stage(inputs: PublishedPlanInput, builder: PlanBuilder, *, observed
     state, record = builder.state, builder.state.autoscaling
     if record is None:
         return builder
-    has_all_traffic = state.routed is None or state.published.weight == 100
+    has_all_traffic = not state.has_route or state.published.weight == 100
     if not autoscaling.is_advancing(state) or any((state.partition or {}).values()) or not has_all_traffic:
         return builder.with_state(autoscaling=replace(record, stage="pinned"))
     missing = inputs.observation.missing((LIVE, Fact(FactType.ROUTABLE, state.candidate or "")))

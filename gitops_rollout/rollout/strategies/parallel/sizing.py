@@ -106,7 +106,7 @@ def is_unrouted(kind: Kind, state: State) -> bool:
     Services and ModelServers then select the pods of both revisions, and every pod gets the same share.
     """
     gateway = state.accepted.parsed_policy.gateway
-    return kind.parallel is not None and state.routed is None and gateway is None
+    return kind.parallel is not None and not state.has_route and gateway is None
 
 
 def with_confirmed_split(kind: Kind, history: History, state: State) -> State:
