@@ -12,6 +12,7 @@ from gitops_rollout.api.text.wording import first_few, plural
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.diff.hand_over import review_repository
 from gitops_rollout.errors import BadSettings
+from gitops_rollout.onboarding.deploy.carried import find_predecessors
 from gitops_rollout.onboarding.left_out import find_unread_workloads
 from gitops_rollout.onboarding.policies import choose_policies, place_policies
 from gitops_rollout.onboarding.proposal import canary, layout
@@ -29,6 +30,7 @@ from gitops_rollout.onboarding.releases import ReleaseProposer
 from gitops_rollout.onboarding.survey import SourceFiles, Survey
 from gitops_rollout.passthrough.sync_review import SyncReview, list_carried
 from gitops_rollout.source.file_discovery import is_within
+from gitops_rollout.source.lint.manifests.sync_objects import syncs_output
 from gitops_rollout.source.sync_folders import SyncFolders
 
 DEFAULT_PATHS = ("specs",)
@@ -174,16 +176,23 @@ class _Planner:
                 self.notes.found.append(
                     f"{title} keeps its other objects. `adopt` prints the steps for that."
                 )
-            fields = ", ".join(field.path for field in list_carried(transfer.owner))
-            if not fields or review.pipeline.apply:
+        if not review.pipeline.apply:
+            self._explain_carried(review, cluster)
+
+    def _explain_carried(self, review: SyncReview, cluster: ClusterFacts) -> None:
+        kinds = ("Kustomization", "Application")
+        copied = [owner for kind in kinds for owner in find_predecessors(kind, review.pipeline, cluster)]
+        for owner in (*copied, *(transfer.owner for transfer in review.transfers)):
+            fields = ", ".join(field.path for field in list_carried(owner))
+            if not fields or syncs_output(owner):
                 continue
-            if transfer.owner in cluster.objects:
-                self.notes.found.append(f"The sync objects of --deploy get the {fields} of {title}.")
+            subject = f"the {fields} of {owner['kind']}/{name_of(owner)}"
+            if owner in copied:
+                self.notes.found.append(f"The sync objects of --deploy get {subject}.")
             else:
-                self.notes.to_do.append(
-                    f"Give the output's sync objects the {fields} of {title}, or use --deploy with --context."
-                )
-            if account := at(transfer.owner, "spec", "serviceAccountName"):
+                option = "" if cluster.served else ", or use --deploy with --context"
+                self.notes.to_do.append(f"Give the output's sync objects {subject}{option}.")
+            if account := at(owner, "spec", "serviceAccountName"):
                 self.notes.to_do.append(
                     f"Check that the service account {account} may manage Kustomizations in its own "
                     "namespace, and ControllerRevisions and routes beside the workloads."

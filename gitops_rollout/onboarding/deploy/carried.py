@@ -50,7 +50,7 @@ def find_predecessors(kind: str, pipeline: Pipeline, cluster: ClusterFacts) -> l
             above.append(syncer.live)
         elif has_workload and folders:  # its kustomization may include the pipeline's folders
             elsewhere.append(syncer.live)
-    return [*inside, *above] or successors or elsewhere
+    return [*inside, *above] or successors or (elsewhere if len(elsewhere) == 1 else [])
 
 
 def carry_to_flux(owners: Sequence[Object], repository: Object, parent: Object) -> list[Object]:

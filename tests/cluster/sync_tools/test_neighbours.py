@@ -218,3 +218,16 @@ def test_an_owner_that_renames_the_workload_holds_the_hand_over(environment):
     assert (refused.code, "second copy" in refused.out) == (3, True)
     assert (accepted.code, "no effect" in accepted.err) == (0, False)
     assert not environment.objects.get(old)["spec"].get("suspend")
+
+
+def test_installed_sync_objects_without_the_account_or_project_hold_the_hand_over(environment):
+    repository = Repository(environment)
+    repository.start()
+    pipeline = environment.pipeline
+    pipeline.overrides["source"] = {"url": str(pipeline.team.source), "paths": ["apps/chat"]}
+    environment.apply(environment.syncing("new", "rollouts/_capacity"))
+
+    refused = pipeline("adopt", "--take")
+
+    access = "serviceAccountName" if repository.is_flux else "project"
+    assert (refused.code, f"{access}: the output is synced without it, by new" in refused.out) == (3, True)
