@@ -35,7 +35,7 @@ ALWAYS_USED = {
     "WindowModel": "cron duration tz",
     "StepModel": "name",
     "CapacityModel": "maxSurge",
-    "GatewayModel": "targetPort implementation",
+    "GatewayModel": "targetPort implementation timeouts",
     "HeaderModel": "name value",
     "PickerModel": "name port template replicas",
     "ProfileModel": "pools weightedPools headers services",

@@ -87,7 +87,6 @@ def test_policies_apply_through_an_abort_a_rollout_and_a_detach(world):
     assert files(*(v for v in published(world).values() if v["kind"] == "Guard")) == files(*POLICIES)
 
 
-@pytest.mark.xfail(strict=True, reason="stable's new pool and the route to it are published in one commit")
 def test_a_change_of_strategy_keeps_the_backends_policy(world):
     world.commit(files(model("chat", 2)))
     merge_all(world)

@@ -167,6 +167,22 @@ def test_routes_join_and_leave_a_list(tmp_path):
     assert rule_names(world) == ["chat", "embed"]
 
 
+def test_another_strategy_moves_the_route_to_its_pool_through_a_gate(tmp_path):
+    world = attach(tmp_path)
+    start_canary(world, "chat")
+    merge(world, ["/ms-chat/"])
+    for written in (policy().replace("  strategy: Parallel\n  renames: Accepted\n", ""), policy()):
+        before = published(world, "HTTPRoute")
+        world.commit({"specs/policy.yaml": written})
+        world.settle()
+        assert published(world, "HTTPRoute") == before
+        assert "-attach-" in world.gate()
+        world.merge()
+        world.settle()
+        assert published(world, "HTTPRoute") != before
+        assert not world.gates()
+
+
 def test_all_routes_have_the_same_weights(tmp_path):
     world = attach(tmp_path, public=route(CHAT, name="public"), policy=policy(named="[models, public]"))
     start_canary(world, "chat")

@@ -176,6 +176,11 @@ class Routed:
             self.stage == "alone" and any(route.replaces == name for route in routes)
         )
 
+    @property
+    def awaits_pool_switch(self) -> bool:
+        """Return whether the route still uses stable's pool of another strategy."""
+        return bool(self.pools) and self.pools[0].differs_by_strategy(self.pools[-1])
+
     @cached_property
     def gated_route(self) -> Gateway | None:
         """Return the part of the route configuration whose change may move traffic."""

@@ -38,6 +38,8 @@ def update_pools(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
         except NoPool as error:
             builder = builder.note("TRAFFIC_REFUSED", str(error))
             continue
+        if routed.route is not None and not needed:  # stable's pool in the published route
+            pool = routing.keep_serving_pool(builder.state, pool)
         pool = with_unique_name(pool, (*needed, *routed.known_pools))
         if pool not in needed:
             needed.append(pool)

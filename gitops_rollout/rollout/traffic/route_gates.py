@@ -47,7 +47,7 @@ def route_gate_due(kind: Kind, history: History, state: State) -> Gate | None:
         step = UNPROTECTED if leaving else DETACH
         return _build_route_gate(history, state, step, published) if published is not None else None
     # The route is new or changed, or is wanted again in the middle of its removal.
-    if published is None or wanted.gated != published.gated or leaving:
+    if published is None or wanted.gated != published.gated or leaving or routed.awaits_pool_switch:
         pool_exists = _has_pool(kind, history, state, wanted)
         return _build_route_gate(history, state, ATTACH, wanted) if pool_exists else None
     # In stage `beside`, the user's own route still exists next to the generated one.

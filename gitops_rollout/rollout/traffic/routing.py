@@ -218,7 +218,17 @@ def published_pool(
         needed = build_pool(kind, key, recorded, gateway, object_name(state, revision))
     except NoPool:
         return None
+    needed = keep_serving_pool(state, needed)
     return next((pool for pool in state.routed.pools if pool.same(needed)), None)
+
+
+def keep_serving_pool(state: State, needed: Pool) -> Pool:
+    """Return the pool of the previous strategy if it still serves at rest, or else `needed`.
+
+    The route moves to the new pool only through `attach`, when its picker and its policies are live.
+    """
+    first = next(iter(state.routed.pools), needed) if state.routed and state.candidate is None else needed
+    return first if first.differs_by_strategy(needed) else needed
 
 
 def why_traffic_refused(kind: Kind, history: History, state: State) -> str:

@@ -157,6 +157,8 @@ def _apply_route_gate(builder: PlanBuilder, gate: gates.Gate) -> PlanBuilder:
             before = replace(routed, stage="alone") if routed.stage == "leaving" else routed
             replaced = tuple(filter(before.has_replaced, named))
             after = replace(routed, terms=wanted_route.to_json(), stage="alone", replaced=())
+            if routed.awaits_pool_switch:
+                after = replace(after, pools=routed.pools[1:], retiring=(routed.pools[0], *routed.retiring))
             # Start beside a route of the user that is newly replaced, or was not taken over yet.
             if len(replaced) < len(named):
                 after = replace(after, stage="beside", replaced=replaced)
