@@ -2,9 +2,11 @@
 
 import hashlib
 import json
+import re
 import subprocess
 import sys
 from pathlib import Path
+from urllib.request import ProxyHandler, build_opener
 
 from tests.programs import cached
 
@@ -70,6 +72,14 @@ def environment(folder: Path, address: str) -> dict[str, str]:
         "DYN_EVENT_PLANE_HOST": address,
         "DYN_TCP_RESPONSE_STREAM_HOST": "lo",
     }
+
+
+def count_requests(address: str) -> int:
+    """Return how many requests the worker at `address` has received, by its own counter."""
+    with build_opener(ProxyHandler({})).open(f"http://{address}:9090/metrics", timeout=30) as response:
+        metrics = response.read().decode()
+    counter = r'^dynamo_component_requests_total\{.*dynamo_endpoint="generate".*\} (\d+)'
+    return sum(map(int, re.findall(counter, metrics, re.MULTILINE)))
 
 
 if __name__ == "__main__":

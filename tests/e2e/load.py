@@ -42,6 +42,11 @@ class Load:
         async with self._session() as session:
             return not (await _chat(session)).error
 
+    async def send_with_canary_header(self, count: int) -> list[Result]:
+        async with self._session() as session:
+            session.headers["x-canary"] = "true"
+            return await asyncio.gather(*(_chat(session) for _ in range(count)))
+
     def _session(self) -> aiohttp.ClientSession:
         return aiohttp.ClientSession(
             f"http://127.0.0.1:{self.port}",

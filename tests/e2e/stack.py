@@ -115,7 +115,7 @@ class Stack:
 
     def _observe(self) -> None:
         for route in list_objects(self.server, HTTP_ROUTES):
-            backends = route["spec"]["rules"][-1]["backendRefs"]
+            backends = [ref for ref in route["spec"]["rules"][-1]["backendRefs"] if ref["weight"]]
             total = sum(backend["weight"] for backend in backends)
             weights = {backend["name"]: 100 * backend["weight"] // total for backend in backends}
             if not self.splits or weights != self.splits[-1].weights:

@@ -3,6 +3,7 @@
 `make canary` runs it in a network namespace. The file name keeps it out of the other test targets.
 """
 
+import asyncio
 import json
 import re
 import time
@@ -35,7 +36,8 @@ def test_good_revision_finishes_and_slow_revision_rolls_back(
     for model in MODELS:
         dynamo.write_model(folder / "models" / model)
     with start_stack(folder) as stack:
-        stack.forge.push_specs({"chat.yaml": graph(FIRST), "rollout.yaml": shortened(SPECS / "rollout.yaml")})
+        policy = with_header_step(shortened(SPECS / "rollout.yaml"))
+        stack.forge.push_specs({"chat.yaml": graph(FIRST), "rollout.yaml": policy})
         with stack.service_running():
             stack.wait_for(f"{FIRST} is stable", lambda: stack.splits and is_at_rest(stack, "Stable", FIRST))
             with stack.under_load():
@@ -94,6 +96,7 @@ def roll_out_good_revision(stack: Stack) -> None:
     commits_before, former = len(stack.forge.output_commits()), stack.status["stable"]
     stack.forge.push_specs({"chat.yaml": graph(GOOD)})
     report(f"pushed {GOOD}")
+    assert_only_the_header_reaches_candidate_workers(stack)
     stack.wait_for(
         "the rollout has ended",
         lambda: stack.status["stable"] != former or stack.status["phase"] == "Failed",
@@ -110,7 +113,32 @@ def roll_out_good_revision(stack: Stack) -> None:
     assert len(stack.kubelet.containers) == 12, "each revision starts its six pods once"
     commits = stack.forge.output_commits()[commits_before:]
     report(f"  {len(commits)} commits")
-    assert len(commits) <= 20, commits
+    assert len(commits) <= 25, commits
+
+
+def assert_only_the_header_reaches_candidate_workers(stack: Stack) -> None:
+    def send(count: int) -> set[str]:
+        return {result.model for result in asyncio.run(stack.load.send_with_canary_header(count))}
+
+    stack.wait_for(f"the header reaches {GOOD}", lambda: send(1) == {GOOD})
+    # The next step needs another pod, and none starts outside `wait_for`. So the weight stays 0.
+    before = {model: count_worker_requests(stack, model) for model in (FIRST, GOOD)}
+    began = time.time()
+    assert send(30) == {GOOD}
+    while len(others := [result for result in stack.load.results if result.sent > began]) < 60:
+        time.sleep(0.2)
+    assert {result.model for result in others} == {FIRST}
+    assert count_worker_requests(stack, GOOD) - before[GOOD] == 30
+    assert count_worker_requests(stack, FIRST) - before[FIRST] >= len(others)
+    report(f"  the workers of {GOOD} got the 30 requests with the header, and none of {len(others)} others")
+
+
+def count_worker_requests(stack: Stack, model: str) -> int:
+    return sum(
+        dynamo.count_requests(container.address)
+        for container in stack.kubelet.containers.values()
+        if container.ready and f"/models/{model}" in json.dumps(container.spec)
+    )
 
 
 def roll_back_slow_revision(stack: Stack) -> None:
@@ -153,8 +181,8 @@ def assert_requests_followed_weights(stack: Stack) -> None:
 def assert_service_merged_every_gate(stack: Stack) -> None:
     gates = stack.forge.pull_requests()
     assert [gate["title"] for gate in gates if gate["state"] == "open"] == []
-    # Three steps of the good revision, and one of the slow revision.
-    assert [gate["merged_by"]["login"] for gate in gates if gate["merged"]] == [SERVICE_ACCOUNT] * 4
+    # Four steps of the good revision, and one of the slow revision.
+    assert [gate["merged_by"]["login"] for gate in gates if gate["merged"]] == [SERVICE_ACCOUNT] * 5
 
 
 def graph(model: str, slowdown: int = 1) -> str:
@@ -169,6 +197,11 @@ def shortened(policy: Path) -> str:
     for name, seconds in SECONDS.items():
         text = re.sub(rf"\b{name}: \d\w+", f"{name}: {seconds}s", text)
     return text
+
+
+def with_header_step(policy: str) -> str:
+    step = "{name: header, replicas: 25%, traffic: {header: true, weight: 0}, soak: 10s, checks: []}"
+    return policy.replace("{name: tenth, replicas: 25%", f"{step}\n  - {{name: tenth, replicas: 50%")
 
 
 def without_probe(policy: str) -> str:
