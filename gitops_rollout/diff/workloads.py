@@ -25,10 +25,12 @@ from gitops_rollout.kinds.protocol import Kind, RouterOnlyUpdate, TextWithContra
 from gitops_rollout.kinds.registry import workload_ref
 from gitops_rollout.kinds.revision.references import find_config_maps, find_references
 from gitops_rollout.passthrough.attachments.findings import forecast_attachments
+from gitops_rollout.passthrough.bypasses import forecast_bypasses
 from gitops_rollout.passthrough.pod_selectors import PodSelector, read_source_selectors
 from gitops_rollout.passthrough.reference_index import ReferenceIndex, read_source_objects
 from gitops_rollout.passthrough.selectors import SelectorForecast, sender_keys_by_namespace
 from gitops_rollout.passthrough.stale_selectors import forecast_stale, warn_of_early_edits
+from gitops_rollout.passthrough.ways_in import SenderIndex
 from gitops_rollout.reconcile.desired_state import MOVED_FROM
 from gitops_rollout.reconcile.objects.ungated_config import ungated_config_warning
 from gitops_rollout.rollout.phases.source_spec import image_updates, replica_ownership
@@ -111,7 +113,9 @@ class Side:
 
     @cached_property
     def selector_forecast(self) -> SelectorForecast:
-        return SelectorForecast(self.source, sender_keys_by_namespace(self.source))
+        return SelectorForecast(
+            self.source, sender_keys_by_namespace(self.source), [SenderIndex(self.references, self.source)]
+        )
 
     @cached_property
     def references(self) -> ReferenceIndex:
@@ -122,9 +126,13 @@ class Side:
         return tuple(read_source_selectors(self.source))
 
     def stranded_warnings(self, key: WorkloadKey, earlier: "Side") -> Iterator[Problem]:
-        """Warn of the objects that a rollout from `earlier` to this side would leave without pods."""
-        renames = is_parallel(self.strategy(key))
-        yield from self.selector_forecast.warnings(key, earlier.source, renames=renames)
+        """Warn of the objects that a rollout from `earlier` to this side would strand, or that bypass it."""
+        policy = self.policy(key).policy
+        renames = is_parallel(policy.strategy)
+        yield from self.selector_forecast.warnings(
+            key, earlier.source, renames=renames, gateway=policy.gateway
+        )
+        yield from forecast_bypasses(self.source, key, policy, *self.selector_forecast.indexes)
         for stale in forecast_stale(self.pod_selectors, key, earlier.source, self.source, renames=renames):
             yield stale.problem
         if earlier is not self:

@@ -21,10 +21,12 @@ from gitops_rollout.traffic.pools import INFERENCE_GROUP
 
 _LISTED = {
     **{kind: (version,) for kind, version in (*API_VERSIONS.items(), *LIVE_KINDS.items())},
-    **dict.fromkeys(("Gateway", "GatewayClass", "HTTPRoute"), (f"{GATEWAY_GROUP}/v1",)),
+    **dict.fromkeys(("Gateway", "GatewayClass", "HTTPRoute", "GRPCRoute"), (f"{GATEWAY_GROUP}/v1",)),
     **dict.fromkeys(("ModelRoute", "ModelServer"), (router.API_VERSION,)),
     "InferencePool": (f"{INFERENCE_GROUP}/v1",),
     "DestinationRule": ("networking.istio.io/v1", "networking.istio.io/v1beta1"),
+    "VirtualService": ("networking.istio.io/v1beta1",),
+    "Ingress": ("networking.k8s.io/v1",),
     "Service": ("v1",),
     "Deployment": ("apps/v1",),
     "Kustomization": ("kustomize.toolkit.fluxcd.io/v1",),

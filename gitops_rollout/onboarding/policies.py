@@ -18,9 +18,11 @@ from gitops_rollout.onboarding.proposal.layout import contains
 from gitops_rollout.onboarding.proposal.policy_file import render_policy
 from gitops_rollout.onboarding.survey import SourceFiles, Survey
 from gitops_rollout.passthrough.attachments.findings import forecast_attachments, name_policy
+from gitops_rollout.passthrough.bypasses import forecast_bypasses
 from gitops_rollout.passthrough.pod_selectors import read_live_selectors, read_source_selectors
 from gitops_rollout.passthrough.reference_index import ReferenceIndex, read_source_objects
 from gitops_rollout.passthrough.stale_selectors import forecast_stale
+from gitops_rollout.passthrough.ways_in import SenderIndex
 from gitops_rollout.source.parsed_source import Source
 
 POLICY_FOLDER = "rollout-policies"
@@ -107,14 +109,17 @@ def _with_folder(pipeline: Pipeline, placement: Placement) -> Pipeline:
 
 
 def _with_policy_advice(source: Source, cluster: ClusterFacts, canaries: Sequence[Canary]) -> list[Canary]:
-    """Add notes on the gateway policies of the routes and backends that will be replaced."""
+    """Add notes on the gateway policies of the routes and backends that will be replaced, and on bypasses."""
     written = ReferenceIndex(read_source_objects(source))
+    senders = (SenderIndex(written, source), SenderIndex.of_cluster(cluster.objects))
     advised = []
     for canary in canaries:
         gateway = source.policy(canary.key).policy.gateway
         problems, extended = forecast_attachments(source, canary.key, gateway, written, cluster.policies)
         notes = [f"{name_policy(key)} will also cover the generated objects." for key in extended]
         notes += [f"{problem.message}." for problem in problems]
+        bypasses = forecast_bypasses(source, canary.key, source.policy(canary.key).policy, *senders)
+        notes += [f"{bypass.message}." for bypass in bypasses]
         advised.append(replace(canary, notes=(*canary.notes, *notes)))
     return advised
 

@@ -226,8 +226,8 @@ def read_references(key: ObjectKey, manifest: Object) -> Iterator[Reference]:
             target = Ref("HTTPRoute", match["namespace"], match["name"])
             yield Reference(key, path, Relation.OTHER, target, entry)
     spec = mapping(manifest.get("spec"))
-    for host in _backend_hosts(key.kind, spec):
-        yield Reference(key, ("spec",), Relation.BACKEND, _host_ref(host, key.namespace), spec)
+    for path, host, entry in _backend_hosts(key.kind, spec):
+        yield Reference(key, path, Relation.BACKEND, _host_ref(host, key.namespace), entry)
     if key.kind == "DestinationRule":
         host = text(spec.get("host"))
         yield Reference(key, ("spec", "host"), Relation.TARGET, _host_ref(host, key.namespace), host)
@@ -295,12 +295,15 @@ def _ref_of(entry: Json, kind: str, namespace: str) -> Ref:
     )
 
 
-def _backend_hosts(kind: str, spec: Object) -> list[str]:
-    """Return the hosts that an ExternalName Service or an Istio VirtualService sends requests to."""
-    if kind == "Service":
-        return [text(spec["externalName"])] if "externalName" in spec else []
-    rules = [rule for protocol in ("http", "tcp", "tls") for rule in sequence(spec.get(protocol))]
-    return [text(at(route, "destination", "host")) for rule in rules for route in sequence(at(rule, "route"))]
+def _backend_hosts(kind: str, spec: Object) -> Iterator[tuple[_Path, str, Json]]:
+    """Yield the hosts that an ExternalName Service or an Istio VirtualService sends requests to."""
+    if kind == "Service" and "externalName" in spec:
+        yield ("spec",), text(spec["externalName"]), spec
+    for protocol in ("http", "tcp", "tls"):
+        for path, field, entry in _walk(spec.get(protocol), ("spec", protocol), protocol):
+            destination = entry if field == "mirror" else at(entry, "destination")
+            if host := text(at(destination, "host")):
+                yield path, host, entry
 
 
 def _host_ref(host: str, namespace: str) -> Ref:

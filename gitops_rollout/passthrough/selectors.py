@@ -11,19 +11,27 @@ from dataclasses import dataclass, replace
 from functools import cache, partial
 
 from gitops_rollout.api.json_values import Object, at, mapping, text
+from gitops_rollout.api.policy.gateway import Gateway
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.kinds.observation.pod_labels import Exposure, PodLabels, template_labels
 from gitops_rollout.kinds.registry import exposure_of, renamed_exposure
 from gitops_rollout.kinds.rendering.injection import Injection
+from gitops_rollout.passthrough.reference_index import ReferenceIndex, parse_object
 from gitops_rollout.passthrough.references import read_links
+from gitops_rollout.passthrough.ways_in import (
+    ROUTING_KINDS,
+    Means,
+    SenderIndex,
+    WayFinder,
+    selects,
+)
 from gitops_rollout.source.parsed_source import ObjectKey, Source
 
 LAST_PODS_SELECTED = "LAST_PODS_SELECTED"
 SELECTS_NEW_PODS_ONLY = "SELECTS_NEW_PODS_ONLY"
 _SELECTING_KINDS = ("Service", "InferencePool", "ModelServer", "ServiceEntry")
-_ROUTING_KINDS = ("HTTPRoute", "GRPCRoute", "TCPRoute", "TLSRoute", "Ingress", "IngressRoute", "Route")
-SENDING_KINDS = frozenset({*_SELECTING_KINDS, *_ROUTING_KINDS, "VirtualService"})
+SENDING_KINDS = frozenset({*_SELECTING_KINDS, *ROUTING_KINDS})
 """The kinds that send requests to pods: by a selector, or through a Service that a controller generates."""
 _POD_OWNING_KINDS = ("Deployment", "StatefulSet", "DaemonSet", "LeaderWorkerSet", "Pod")
 _NO_LABELS = Injection({})
@@ -37,13 +45,16 @@ class Sender:
     selectors: tuple[Mapping[str, str], ...]
     """Sets of labels, each of which must match a pod. A ModelServer has one for prefill, one for decode."""
     backends: frozenset[tuple[str, str]]
-    """The objects in its namespace that it forwards to, as (kind, name)."""
+    """The objects in the workload's namespace that it forwards to, as (kind, name)."""
     file: str = ""
     """Its file in the source; empty if it was read from the cluster."""
     document: int = 0
+    is_elsewhere: bool = False
+    """Whether it is in another namespace than the workload."""
 
     def __str__(self) -> str:
-        return f"{self.key.kind} {self.key.name}"
+        prefix = f"{self.key.namespace}/" if self.is_elsewhere else ""
+        return f"{self.key.kind} {prefix}{self.key.name}"
 
 
 @dataclass(frozen=True, slots=True)
@@ -81,6 +92,25 @@ def read_sender(key: ObjectKey, manifest: Object, file: str = "", document: int 
     )
 
 
+def list_senders(finder: WayFinder, exposure: Exposure) -> Iterator[Sender]:
+    """Yield the selecting objects beside a workload, and all routes to the backends that come with it."""
+    for index in finder.indexes:
+        for key, value in index.of_kind(_SELECTING_KINDS, finder.namespace):
+            if key not in finder.replaced:
+                sender = read_sender(key, value)
+                # Most select another workload's pods, and their files need not be loaded.
+                if any(selects(labels, exposure.pods) for labels in sender.selectors) or names_hash(
+                    sender, exposure
+                ):
+                    yield Sender(key, sender.selectors, frozenset(), *index.locate(key))
+    for way in finder.to(exposure.generated):
+        if way.origin.kind in SENDING_KINDS and way.means is not Means.EXPOSED:
+            backends = frozenset({(way.backend.kind, way.backend.name)})
+            yield Sender(
+                way.origin, (), backends, way.file, way.document, way.origin.namespace != finder.namespace
+            )
+
+
 def sender_keys_by_namespace(source: Source) -> dict[str, list[ObjectKey]]:
     """Index the source's senders, without loading them."""
     keys: dict[str, list[ObjectKey]] = {}
@@ -95,9 +125,15 @@ def read_source_senders(source: Source, keys: Iterable[ObjectKey]) -> Iterator[S
         yield read_sender(key, source_object.value, source_object.file, source_object.document)
 
 
+def index_source(source: Source) -> SenderIndex:
+    objects = source.passthrough
+    senders = {key: parse_object(objects[key].raw) for key in objects if key.kind in SENDING_KINDS}
+    return SenderIndex(ReferenceIndex(senders), source)
+
+
 def replaced_objects(source: Source, key: WorkloadKey) -> frozenset[ObjectKey]:
     """Return the user's objects that a workload's generated ones replace. They get no requests afterwards."""
-    routes = (source.replaced_route_key(key), source.generated_route_key(key))
+    routes = (*source.replaced_route_keys(key), *source.generated_route_keys(key))
     return frozenset(filter(None, (*routes, source.template_server_key(key))))
 
 
@@ -155,25 +191,20 @@ def find_stranded(
         lost = (
             labels
             for labels in sender.selectors
-            if _selects(labels, before.pods)
-            and not _selects(labels, after.pods)
-            and not _selects(labels, remaining())
+            if selects(labels, before.pods)
+            and not selects(labels, after.pods)
+            and not selects(labels, remaining())
         )
         if labels := next(lost, None):
             cause = f"selects {_missing_labels(labels, after.pods)}, which no pod of the new revision has"
             yield Stranded(sender, cause, _selector_remedy(labels, before, after))
         elif gone := sorted(sender.backends & before.generated - after.generated):
             cause = f"sends requests to {' '.join(gone[0])}, which is deleted with the old revision"
-            remedy = (
-                "Name it under `route` in the RevisionRollout, or point it at a Service of your own that "
-                "selects labels of both revisions"
+            start = (
+                "Point" if sender.is_elsewhere else "Name it under `route` in the RevisionRollout, or point"
             )
+            remedy = f"{start} it at a Service of your own that selects labels of both revisions"
             yield Stranded(sender, cause, remedy)
-
-
-def _selects(labels: Mapping[str, str], pods: Iterable[PodLabels]) -> bool:
-    # A hash alone says nothing about whose pods are meant.
-    return any(labels.keys() - pod.hashes and pod.may_match({"matchLabels": {**labels}}) for pod in pods)
 
 
 def _missing_labels(labels: Mapping[str, str], pods: Sequence[PodLabels]) -> str:
@@ -188,13 +219,13 @@ def _missing_labels(labels: Mapping[str, str], pods: Sequence[PodLabels]) -> str
 
 def _selector_remedy(labels: Mapping[str, str], before: Exposure, after: Exposure) -> str:
     """Suggest the template labels that the selected pods keep in the new revision."""
-    selected = [pod for pod in before.pods if _selects(labels, [pod])]
+    selected = [pod for pod in before.pods if selects(labels, [pod])]
     kept = {
         name: text(value)
         for name, value in selected[0].fixed.items()
         if is_user_label(name)
         and all(pod.fixed.get(name) == value for pod in selected)
-        and _selects({name: text(value)}, after.pods)
+        and selects({name: text(value)}, after.pods)
     }
     example = f", such as {_format_labels(kept)}" if kept else ""
     return f"Let it select labels that the pods of both revisions have{example}, or remove it"
@@ -215,25 +246,39 @@ class SelectorForecast:
 
     source: Source
     sender_keys: Mapping[str, Sequence[ObjectKey]]
+    indexes: Sequence[SenderIndex] = ()
+    """The places to look in; by default the source."""
 
-    def warnings(self, key: WorkloadKey, earlier: Source, *, renames: bool) -> Iterator[Problem]:
+    def warnings(
+        self, key: WorkloadKey, earlier: Source, *, renames: bool, gateway: Gateway | None = None
+    ) -> Iterator[Problem]:
         """Warn of the senders that a rollout from the spec in `earlier` to the source's would strand.
 
         `renames` says whether the new revision gets an object with another name.
         """
-        keys = set(self.sender_keys.get(key.namespace, ())) - replaced_objects(self.source, key)
-        if not keys:
+        if not renames and key.namespace not in self.sender_keys and earlier is self.source:
             return
+        indexes = self.indexes or [index_source(self.source)]
+        finder = WayFinder(indexes, key.namespace, replaced_objects(self.source, key), gateway)
         before = exposure_of(earlier.specs[key].text, key, _NO_LABELS)
         new_text = self.source.specs[key].text
         unrenamed = exposure_of(new_text, key, _NO_LABELS)
         new = renamed_exposure(new_text, key, f"new-{key.name}") if renames else unrenamed
         after = without_new_hashes(before, new)
-        senders = list(read_source_senders(self.source, sorted(keys)))
+        senders = list(list_senders(finder, before))
+        if renames and before.generated and not self.source.generated_route_keys(key):
+            # The user moves their own routes, which may name the object of any revision.
+            senders = [sender for sender in senders if sender.selectors]
+            if not finder.reaches(before) and not any(any(index.of_kind(ROUTING_KINDS)) for index in indexes):
+                message = (
+                    f"Parallel deletes the Services of {key.name} with each revision, so it is held without "
+                    "a route. Write `route` or `gateway` in the RevisionRollout, or commit your own route"
+                )
+                yield Problem(file=self.source.specs.file(key), code=LAST_PODS_SELECTED, message=message)
         others = partial(other_pods, self.source, key)
         yield from (stranded.problem for stranded in find_stranded(senders, before, after, others))
         # The obvious remedy for new labels is no better: the selector changes at once, and the pods do not.
-        existing = (sender for sender in senders if sender.key in earlier.passthrough)
+        existing = (sender for sender in list_senders(finder, unrenamed) if sender.key in earlier.passthrough)
         for early in find_stranded(existing, unrenamed, before, others):
             message = (
                 f"{early.sender} reaches only pods of the new revision. It changes without a gate, so its "

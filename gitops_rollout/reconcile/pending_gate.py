@@ -8,6 +8,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass, replace
 
 from gitops_rollout.api.impact import Impact
+from gitops_rollout.api.targets import describe_targets
 from gitops_rollout.api.text.markdown import break_autolinks, code_span
 from gitops_rollout.api.text.masking import mask_text
 from gitops_rollout.gates.text.context import GateContext
@@ -34,6 +35,7 @@ from gitops_rollout.rollout.state.inputs import Command, CommandKind
 from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.state.timestamps import format_timestamp
 from gitops_rollout.source.unversioned_config import CONFIG_UNVERSIONED
+from gitops_rollout.traffic.kthena.resolve import ROUTE_BYPASSED
 
 _REVIEWER_CODES = (
     "APPROVAL_OUTDATED",
@@ -45,6 +47,7 @@ _REVIEWER_CODES = (
     LAST_PODS_SELECTED,
     NO_NEW_GROUPS,
     POLICY_NOT_ATTACHED,
+    ROUTE_BYPASSED,
     SELECTORS_UNCHECKED,
 )
 """The warnings of a pass that a gate repeats."""
@@ -113,6 +116,7 @@ class PendingGate:
             authorship,
             pipeline=self.pipeline_label,
             warnings=(*warnings, *rendered.plan.checklist),
+            targets=() if rendered.state.routed else tuple(describe_targets(rendered.plan.targets)),
         )
         if self.lineage is not None and is_rollback(rendered.state):
             context = replace(context, rollback_cause=self._rollback_cause(self.lineage, rendered.state))

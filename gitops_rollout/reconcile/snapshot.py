@@ -31,10 +31,12 @@ from gitops_rollout.output.workload_folder import WorkloadLocation
 from gitops_rollout.passthrough.pod_selectors import PodSelector, may_select_pods, read_source_selectors
 from gitops_rollout.passthrough.reference_index import ReferenceIndex
 from gitops_rollout.passthrough.selectors import sender_keys_by_namespace
+from gitops_rollout.passthrough.ways_in import SenderIndex
 from gitops_rollout.reconcile.desired_state import DesiredState
 from gitops_rollout.reconcile.objects.config_maps import PassConfigMaps
 from gitops_rollout.reconcile.objects.passthrough import PassThrough
 from gitops_rollout.reconcile.objects.plain_name_cache import PlainNameCache
+from gitops_rollout.reconcile.objects.published_senders import index_senders
 from gitops_rollout.reconcile.objects.written_references import index_written_objects
 from gitops_rollout.reconcile.pass_cache import fingerprint
 from gitops_rollout.rollout.state.gate import gate_ref_prefix
@@ -143,6 +145,10 @@ class Snapshot:
         return index_written_objects(self.source, self.passthrough)
 
     @cached_property
+    def senders(self) -> SenderIndex:
+        return index_senders(self.source, self.output, self.passthrough, self.references)
+
+    @cached_property
     def pod_selectors(self) -> Sequence[PodSelector]:
         """The selectors of the source's network policies, budgets and monitors, in all namespaces."""
         return tuple(read_source_selectors(self.source))
@@ -150,7 +156,8 @@ class Snapshot:
     @cached_property
     def _pod_selectors_digest(self) -> str:
         objects = self.source.passthrough
-        return fingerprint(sorted(objects.digest(key) for key in objects if may_select_pods(key.kind)))
+        selecting = sorted(objects.digest(key) for key in objects if may_select_pods(key.kind))
+        return fingerprint(selecting, sorted(self._sender_digests.items()))  # routes cross namespaces
 
     def fingerprint_of(self, key: WorkloadKey) -> str:
         """Return a hash of the inputs to a workload's plan that come from Git.

@@ -106,7 +106,9 @@ def _rollout_faults(evidence: Evidence) -> Iterator[Diagnosis]:
         elif check.result is CheckResult.NO_DATA and not has_no_pod:
             yield Diagnosis(Health.WARNING, f"check {check.name} has no data")
     if report.stuck or any(note.code == "ROLLBACK_STUCK" for note in report.notes):
-        yield Diagnosis(Health.FAILED, f"stuck {_describe_awaited(evidence)}")
+        is_kept = report.stuck and not report.unproven  # a user's route keeps the aborted candidate
+        awaited = f"waiting for {report.stuck}" if is_kept else _describe_awaited(evidence)
+        yield Diagnosis(Health.FAILED, f"stuck {awaited}")
     if state is not None and state.rejected is not None and state.rejected.why == "failed":
         outcome = (
             "rolling back" if any(row.role == "candidate" for row in evidence.revisions) else "rolled back"

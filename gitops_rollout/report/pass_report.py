@@ -128,7 +128,7 @@ class WorkloadReport(Progress):
         needs_attention = (
             self.depends_on_cluster
             or self.metric_checks
-            or self.notes
+            or any(note.code != "ROUTE_BYPASSED" for note in self.notes)  # it can stay for good
             or self.problems
             or self.blocked
             or self.change_summary

@@ -252,7 +252,7 @@ def _describe_wait(report: WorkloadReport, reason: Reason, options: str) -> Wait
             "resume": f"gitops-rollout resume {target}",
         }
         wait = Wait(*(text.format(**values) for text in wait))
-    elif wait == "hold":
+    elif wait == "hold" or (report.gate is None and report.hold is not None):
         wait = _waiting_for_hold(report, until)
     elif wait == "check":
         wait = _waiting_for_check(report, target)

@@ -12,6 +12,7 @@ from enum import StrEnum
 from gitops_rollout.api.failures import Failure
 from gitops_rollout.api.json_values import Json, Object
 from gitops_rollout.api.problems import Problem
+from gitops_rollout.api.targets import Target
 from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.kinds.registry import kind_named
@@ -98,6 +99,7 @@ class WorkloadView:
     """The step of the gate that can be merged now; empty if there is none."""
     problems: tuple[Problem, ...] = ()
     """The problems that block the workload or refuse its spec."""
+    targets: tuple[Target, ...] = ()
 
     @property
     def extent(self) -> str:
@@ -143,6 +145,7 @@ class WorkloadView:
             "cause": self.cause,
             "position": {"number": position.number, "steps": steps} if position else None,
             "update": asdict(change) if change else None,
+            "targets": [target.to_json() for target in self.targets],
             "capacity": [
                 {
                     "role": row.role,
@@ -186,6 +189,7 @@ def view_of(
         state=state,
         open_gate=report.gate.step if report.gate is not None and report.gate_branch else "",
         problems=(*report.blocked, *report.problems),
+        targets=report.targets,
     )
 
 

@@ -20,6 +20,7 @@ from datetime import UTC, datetime
 from gitops_rollout.api.hold import Hold, HoldKind
 from gitops_rollout.api.policy.policy import BUILT_IN_POLICY, Proof
 from gitops_rollout.api.problems import Problem
+from gitops_rollout.api.targets import Target
 from gitops_rollout.api.workload import Spec
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.revision.history import History
@@ -109,6 +110,8 @@ class Progress:
     """Set if the source reformats a recorded revision in a way that would have restarted pods."""
     cleanup_held: bool = False
     """Whether the gate needs a merge although a deadline would otherwise pass it."""
+    targets: tuple[Target, ...] = ()
+    """The backends of stable and the candidate, for a route of the user's."""
 
 
 @dataclass(frozen=True, slots=True)

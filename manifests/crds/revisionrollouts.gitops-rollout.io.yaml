@@ -428,6 +428,9 @@ spec:
           status:
             description: Written by the service; never part of a source.
             properties:
+              acknowledgedPolicyVersion:
+                description: The last version that every router was seen to accept.
+                type: integer
               candidate:
                 description: The revision that is being rolled out or rolled back.
                 type: string
@@ -463,6 +466,9 @@ spec:
               phase:
                 description: State of the rollout, such as Stable or WaitingForGate.
                 type: string
+              policyVersion:
+                description: The version of the published router policy.
+                type: integer
               published:
                 description: The candidate's replicas, as published on the output branch.
                 type: string
@@ -498,6 +504,33 @@ spec:
               step:
                 description: The current step.
                 type: string
+              targets:
+                description: The backends that reach only one revision, for a route of your own.
+                items:
+                  properties:
+                    backendRefs:
+                      items:
+                        properties:
+                          group:
+                            type: string
+                          kind:
+                            type: string
+                          name:
+                            type: string
+                          port:
+                            type: integer
+                        type: object
+                      type: array
+                    revision:
+                      type: string
+                    role:
+                      type: string
+                    selector:
+                      additionalProperties:
+                        type: string
+                      type: object
+                  type: object
+                type: array
               weight:
                 description: The candidate's percentage of the traffic.
                 type: integer

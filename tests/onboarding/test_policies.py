@@ -100,7 +100,6 @@ def test_graph_takes_over_its_own_route(user):
     assert (written["route"], written["gateway"]["backend"]) == ("HTTPRoute/front", "Service")
 
 
-@pytest.mark.xfail(strict=True, reason="the second route of a graph still counts as stranded")
 def test_shared_route_is_proposed_with_the_other_routes(user):
     public = http_route("chat-frontend").replace("name: front,", "name: public,")
     written = user.policy(propose(user, GRAPH, http_route("chat-frontend", "web"), public))
@@ -110,6 +109,14 @@ def test_shared_route_is_proposed_with_the_other_routes(user):
 def test_route_to_another_namespace_is_not_taken_over(user):
     elsewhere = shared_specs.route(shared_specs.rule("a", "chat-frontend, namespace: other"))
     assert "route" not in user.policy(propose(user, GRAPH, elsewhere))
+
+
+def test_way_past_the_proposed_route_is_named(user):
+    exposed = (
+        "apiVersion: v1\nkind: Service\nmetadata: {name: direct, namespace: serving}\n"
+        "spec: {type: NodePort, ports: [{port: 8000}], selector: {nvidia.com/dynamo-component: Frontend}}\n"
+    )
+    assert "Service direct takes requests" in str(propose(user, GRAPH, http_route("chat-frontend"), exposed))
 
 
 def test_port_of_a_service_in_the_source_is_not_pinned(user):

@@ -104,6 +104,15 @@ def _status_schema() -> Object:
     }
     fields["weight"] = {"type": "integer", "description": "The candidate's percentage of the traffic."}
     fields["revisions"] = _revisions_schema()
+    fields["targets"] = _targets_schema()
+    fields["policyVersion"] = {
+        "type": "integer",
+        "description": "The version of the published router policy.",
+    }
+    fields["acknowledgedPolicyVersion"] = {
+        "type": "integer",
+        "description": "The last version that every router was seen to accept.",
+    }
     fields["observedGeneration"] = {"type": "integer"}
     fields["conditions"] = {"type": "array", "items": {"type": "object", "properties": condition}}
     return {
@@ -122,6 +131,19 @@ def _revisions_schema() -> Object:
         "type": "array",
         "description": "The replicas of each revision and component, while a rollout is observed.",
         "items": {"type": "object", "properties": revision},
+    }
+
+
+def _targets_schema() -> Object:
+    reference: Object = {name: {"type": "string"} for name in ("group", "kind", "name")}
+    reference["port"] = {"type": "integer"}
+    target: Object = {name: {"type": "string"} for name in ("revision", "role")}
+    target["backendRefs"] = {"type": "array", "items": {"type": "object", "properties": reference}}
+    target["selector"] = {"type": "object", "additionalProperties": {"type": "string"}}
+    return {
+        "type": "array",
+        "description": "The backends that reach only one revision, for a route of your own.",
+        "items": {"type": "object", "properties": target},
     }
 
 

@@ -9,6 +9,9 @@ from datetime import datetime
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.text.wording import plural
 from gitops_rollout.kinds.registry import workload_ref
+from gitops_rollout.passthrough.bypasses import forecast_bypasses
+from gitops_rollout.passthrough.reference_index import ReferenceIndex, read_source_objects
+from gitops_rollout.passthrough.ways_in import SenderIndex
 from gitops_rollout.pipeline.runner import PipelineRunner
 from gitops_rollout.report.pass_report import Report
 from gitops_rollout.rollout.state.facts import Answer, Finding
@@ -26,6 +29,7 @@ _CODES = {
     "NOT_IN_PLACE",
     "POLICY_IGNORED",
     "POLICY_UNKNOWN",
+    "ROUTE_BYPASSED",
     "STEPS_NOT_KEPT",
 }
 """The warnings of a pass that report a field, step or check without effect."""
@@ -42,10 +46,26 @@ def check_effects(runner: PipelineRunner, report: Report, now: datetime) -> Iter
     )
     from_pass = (problem for problem in (*report.warnings, *of_workloads) if problem.code in _CODES)
     yield from describe_warnings(
-        (*audit_source(source, runner.pipeline), *from_pass, *lint_ended_freezes(source, now))
+        (
+            *audit_source(source, runner.pipeline),
+            *from_pass,
+            *_find_live_bypasses(runner, source),
+            *lint_ended_freezes(source, now),
+        )
     )
     for name in runner.pipeline.after:
         yield from _check_counterparts(runner, source, name, now)
+
+
+def _find_live_bypasses(runner: PipelineRunner, source: Source) -> Iterator[Problem]:
+    """Look in the cluster too, which a pass does not do for a workload at rest."""
+    routed = [key for key in sorted(source.specs) if source.generated_route_keys(key)]
+    if runner.cluster_observer is None or not routed:
+        return
+    written = SenderIndex(ReferenceIndex(read_source_objects(source)), source)
+    for key in routed:
+        live = runner.cluster_observer.senders.read(key.namespace)
+        yield from forecast_bypasses(source, key, source.policy(key).policy, written, *live.indexes)
 
 
 def describe_warnings(warnings: Iterable[Problem]) -> Iterator[tuple[str, Finding]]:

@@ -6,6 +6,7 @@ from datetime import timedelta
 
 from gitops_rollout.api.hold import HoldKind
 from gitops_rollout.api.impact import Verdict
+from gitops_rollout.api.targets import describe_targets
 from gitops_rollout.api.text.wording import plural
 from gitops_rollout.cli.printing.console import show_impact
 from gitops_rollout.cli.printing.layout import (
@@ -166,6 +167,10 @@ class Details:
             yield "Cluster", sync.message, "" if sync.answer is Answer.YES else "yellow"
         state = report.state
         if state is None or (route := routing.published_route(state)) is None:
+            for index, line in enumerate(
+                describe_targets(self.view.targets) if state and not state.routed else ()
+            ):
+                yield "" if index else "Targets", line, ""
             return
         if any(row.header for row in self.view.revisions):
             yield "Header", f"{route.header.name}: {route.header.value} reaches the candidate", ""

@@ -30,6 +30,7 @@ from gitops_rollout.cluster.observe.read_log import Read, ReadLog, probe_version
 from gitops_rollout.cluster.observe.read_results import Listed, Live, Unreadable
 from gitops_rollout.cluster.observe.replicas.stable_history import CONTROLLER_REVISION, revision_needed_next
 from gitops_rollout.cluster.observe.replicas.startup_time import shortest_startup_seconds
+from gitops_rollout.cluster.observe.senders import SenderReader
 from gitops_rollout.cluster.observe.traffic import kthena_router
 from gitops_rollout.cluster.observe.traffic.backends import BackendChecker
 from gitops_rollout.cluster.observe.traffic.route_acceptance import (
@@ -328,6 +329,11 @@ class ClusterObserver:
     def policies(self) -> PolicyReader:
         """Reads the policies that are attached to routes and backends."""
         return PolicyReader(self.list_if_allowed)
+
+    @cached_property
+    def senders(self) -> SenderReader:
+        """Reads the routes, backends and callers that users keep."""
+        return SenderReader(self.list_if_allowed)
 
     def list_if_allowed(self, api_version: str, kind: str, namespace: str) -> Listed:
         """List a kind in a namespace, once per pass. A missing permission is not a failure of the pass."""

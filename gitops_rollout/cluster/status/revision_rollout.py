@@ -12,10 +12,12 @@ from gitops_rollout.report.pass_report import WorkloadReport
 from gitops_rollout.report.reasons import Trait, reasons_with
 from gitops_rollout.report.replica_counts import count_revision_replicas
 from gitops_rollout.report.workload_view import view_of
+from gitops_rollout.rollout.state.facts import Answer, FactType
 from gitops_rollout.rollout.state.timestamps import format_timestamp
 
 _TRANSITION_FIELDS = ("phase", "stable", "candidate", "step", "gate")
 """The status fields whose change causes an Event."""
+_ACKNOWLEDGED = "acknowledgedPolicyVersion"
 _WARNING_PHASES = reasons_with(Trait.WARNING_EVENT)
 _MAX_MESSAGE_BYTES = 1024
 """The size limit in bytes for an Event's message."""
@@ -32,6 +34,7 @@ def build_rollout_status(report: WorkloadReport) -> Object:
         "pullRequest": view.pull_request,
         "next": current.waiting.with_abort_hint if current.waiting is not None else "",
         "conditions": [asdict(condition) for condition in current.conditions],
+        "targets": [target.to_json() for target in view.targets],
     }
     # A workload at rest is not observed by later passes, so its counts would go stale.
     if report.depends_on_cluster:
@@ -44,6 +47,11 @@ def build_rollout_status(report: WorkloadReport) -> Object:
             "published": view.extent,
             "weight": state.published.weight,
         }
+    if state is not None and state.routerPolicy is not None:
+        fields["policyVersion"] = state.routerPolicy.version
+        for fact, finding in report.seen.findings.items():
+            if fact.type is FactType.ACKNOWLEDGED and finding.answer is Answer.YES:
+                fields[_ACKNOWLEDGED] = int(fact.subject)
     return {name: value for name, value in fields.items() if value}
 
 
@@ -62,6 +70,9 @@ def stamp_status(wanted: Object, live: Object, now: datetime) -> Object:
         }
         for condition in sequence(wanted.get("conditions"))
     ]
+    # Routers are asked only while a gate needs their answer, so the last one stays.
+    if "policyVersion" in wanted and (acknowledged := at(live, "status", _ACKNOWLEDGED)):
+        wanted = {_ACKNOWLEDGED: acknowledged, **wanted}
     return {**wanted, "observedGeneration": generation, "conditions": conditions}
 
 

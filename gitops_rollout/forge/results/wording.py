@@ -33,7 +33,9 @@ def describe_obstacle(report: WorkloadReport) -> str:
         return report.doubts[0].message if report.doubts else "its next gate is not merged yet"
     if report.blocked:
         return report.blocked[0].code
-    return "its progress deadline has passed" if report.stuck else report.closed
+    if report.stuck and report.unproven:
+        return "its progress deadline has passed"
+    return report.stuck or report.closed
 
 
 def describe_progress(kind: Kind, state: State, subject: str, obstacle: str) -> str:

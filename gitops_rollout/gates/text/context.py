@@ -80,6 +80,8 @@ class GateContext:
     """The warnings of the pass that a reviewer has to see."""
     may_be_grouped: bool = False
     """Whether the message needs the summary from which a group gate is built."""
+    targets: tuple[str, ...] = ()
+    """The backends of each revision, if the user keeps their own route."""
     setbacks: tuple[AttemptRecord, ...] = ()
     """The earlier attempts with this revision that failed or were aborted, newest first."""
 

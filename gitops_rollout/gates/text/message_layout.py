@@ -170,6 +170,7 @@ def _notices(context: GateContext, gate: Gate, wait_reason: str) -> Iterator[str
         version = version_names(context, state.offered or state.candidate or "")[0]
         yield f"{ROLLBACK_PREFIX}{rollback_line(state, context.rollback_cause, version)}"
     yield from (f"{WARNING_PREFIX}{warning}" for warning in context.warnings)
+    yield from (f"- Target of {target}" for target in context.targets)
     # Warn if the step depends on stable serving and the cluster shows that it does not.
     stable_serves = Fact(FactType.ROUTABLE, state.stable)
     if wait_reason:

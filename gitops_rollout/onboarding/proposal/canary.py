@@ -16,18 +16,20 @@ from gitops_rollout.api.policy.strategy import Strategy
 from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.api.workload import Spec, WorkloadKey
 from gitops_rollout.kinds.autoscalers import targets
-from gitops_rollout.kinds.registry import deletion_labels, exposure_of, renamed_exposure
+from gitops_rollout.kinds.registry import deletion_labels
 from gitops_rollout.onboarding.proposal import frontend, probe, steps
 from gitops_rollout.onboarding.proposal.checks import Checks, choose_checks
 from gitops_rollout.onboarding.proposal.cluster_facts import ClusterFacts, name_of, namespace_of
 from gitops_rollout.onboarding.proposal.routes import Route, RouteFinder
 from gitops_rollout.onboarding.proposal.steps import ProposedStep, Size
 from gitops_rollout.passthrough import selectors
+from gitops_rollout.passthrough.reference_index import key_of
+from gitops_rollout.passthrough.ways_in import SenderIndex
 from gitops_rollout.revision.record import NO_INJECTION, Revision
 from gitops_rollout.source.lint.graceful_stop import describe_abrupt_stop
 from gitops_rollout.source.lint.readiness import describe_missing_probe
 from gitops_rollout.source.lint.second_graph import describe_conflicts, describe_dependent_planners
-from gitops_rollout.source.parsed_source import ObjectKey, Source
+from gitops_rollout.source.parsed_source import Source
 from gitops_rollout.traffic.pools import NoPool, build_pool
 
 _BLOCKING_WARNINGS = ("STEPS_NOT_KEPT", "CHECK_INEFFECTIVE", "POOL_UNSERVABLE")
@@ -237,25 +239,18 @@ def list_probed_ports(source: Source, key: WorkloadKey, default_policy: str | No
 
 def _rename_objections(source: Source, cluster: ClusterFacts, key: WorkloadKey) -> Iterator[str]:
     """Yield the objects that would hold a rollout in which the workload gets another name."""
-    forecast = selectors.SelectorForecast(source, selectors.sender_keys_by_namespace(source))
-    yield from (warning.message for warning in forecast.warnings(key, source, renames=True))
+    live = (
+        value
+        for value in cluster.of_kind(*selectors.SENDING_KINDS)
+        if key_of(value) not in source.passthrough and not _is_generated(value)
+    )
+    indexes = (selectors.index_source(source), SenderIndex.of_cluster(live))
+    forecast = selectors.SelectorForecast(source, selectors.sender_keys_by_namespace(source), indexes)
+    gateway = source.policy(key).policy.gateway
+    yield from (warning.message for warning in forecast.warnings(key, source, renames=True, gateway=gateway))
     written = {(found.kind, found.name) for found in source.passthrough if found.namespace == key.namespace}
     for kind, name in set(_autoscalers(source, cluster, key)) - written:
         yield f"{kind} {name} exists only in the cluster, so it cannot follow a new name. Commit it"
-    senders = [
-        selectors.read_sender(ObjectKey(key.namespace, "", text(live["kind"]), name_of(live)), live)
-        for live in cluster.of_kind(*selectors.SENDING_KINDS)
-        if namespace_of(live) == key.namespace
-        and (live["kind"], name_of(live)) not in written
-        and not _is_generated(live)
-    ]
-    spec_text = source.specs[key].text
-    before = exposure_of(spec_text, key, NO_INJECTION)
-    after = renamed_exposure(spec_text, key, f"new-{key.name}")
-    for stranded in selectors.find_stranded(
-        senders, before, after, lambda: selectors.other_pods(source, key)
-    ):
-        yield stranded.problem.message
 
 
 def _is_generated(live: Object) -> bool:

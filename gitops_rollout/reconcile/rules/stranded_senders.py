@@ -5,25 +5,24 @@ the same for policies and monitors. This module collects them, and predicts the 
 the rollout's state.
 """
 
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, replace
 
-from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
+from gitops_rollout.api.json_values import Json, Object, at, mapping, text
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.workload import WorkloadKey
-from gitops_rollout.cluster.observe.observer import TRAFFIC_KINDS
 from gitops_rollout.cluster.observe.read_results import Unreadable
+from gitops_rollout.cluster.observe.senders import LiveSenders
 from gitops_rollout.errors import ClusterUnavailable
 from gitops_rollout.kinds.observation.pod_labels import Exposure, PodLabels
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.kinds.registry import exposure_of
 from gitops_rollout.kinds.rendering.injection import Injection
-from gitops_rollout.output.object_names import name_of
-from gitops_rollout.output.render.root import OTHERS
 from gitops_rollout.passthrough import pod_selectors, selectors
-from gitops_rollout.passthrough.selectors import Sender, Stranded
+from gitops_rollout.passthrough.selectors import Stranded
 from gitops_rollout.passthrough.stale_selectors import StaleSelector, find_stale, read_own_selectors
-from gitops_rollout.reconcile.objects.passthrough import read_object
+from gitops_rollout.passthrough.ways_in import WayFinder, is_kept_by_user
+from gitops_rollout.reconcile.objects.published_senders import read_kept_objects
 from gitops_rollout.reconcile.rules.surroundings import ClusterReader, GitView
 from gitops_rollout.revision.record import LABEL_DOMAIN, Revision
 from gitops_rollout.rollout.plan import Plan
@@ -32,26 +31,6 @@ from gitops_rollout.rollout.strategies import graphs
 from gitops_rollout.rollout.strategies.traits import strategy_traits
 from gitops_rollout.rollout.traffic.routing import wanted_route
 from gitops_rollout.source.parsed_source import ObjectKey, Source, route_key
-
-_LIVE_KINDS = tuple(
-    dict.fromkeys(
-        (
-            *TRAFFIC_KINDS,
-            ("inference.networking.x-k8s.io/v1alpha2", "InferencePool"),
-            ("networking.serving.volcano.sh/v1alpha1", "ModelServer"),
-            *((version, kind) for kind, version in pod_selectors.LIVE_KINDS.items()),
-        )
-    )
-)
-_GENERATING_GROUPS = (
-    "workload.serving.volcano.sh",
-    "nvidia.com",
-    "grove.io",
-    "leaderworkerset.x-k8s.io",
-    "inference.networking.k8s.io",
-    "inference.networking.x-k8s.io",
-)
-"""The API groups of owners whose Services and pools come and go with them."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -71,12 +50,11 @@ def check_senders(
     """Check the rollout from stable to the offered revision, if there is one."""
     state, source = plan.state, snapshot.source
     stable, offered = plan.history.get(state.stable), plan.history.get(state.offered)
-    senders = list(_read_published_senders(snapshot, key.namespace)) if offered is not None else []
     if stable is None or offered is None:
         return SenderCheck()
     if strategy_traits(kind).object_per_revision and state.graph(offered.id) is None:
         return SenderCheck()  # its object has no name yet, and no gate opens without one
-    before, after = (_predict_pods(kind, key, state, revision) for revision in (stable, offered))
+    before, after = (predict_pods(kind, key, state, revision) for revision in (stable, offered))
     # Most rollouts change neither a name nor a label, and are spared the requests.
     plain_before, plain_after = (
         _predict_pods(kind, key, state, replace(revision, injection=Injection({})))
@@ -84,14 +62,17 @@ def check_senders(
     )
     changes_labels = plain_before != plain_after
     reads_cluster = observer is not None and changes_labels
-    live, unreadable = _read_live_objects(observer, key.namespace) if observer and reads_cluster else ({}, [])
+    live, unreadable = (
+        _read_live_selecting(observer, key.namespace) if observer and reads_cluster else ([], [])
+    )
     # An object that left the source stays published only for as long as stable needs it.
     leaving = () if source.partly_unreadable else snapshot.passthrough.removed.values()
-    ignored = _replaced_objects(source, key, state) | {removal.key for removal in leaving}
-    senders += [
-        selectors.read_sender(found, live[found]) for found in live if found.kind in selectors.SENDING_KINDS
-    ]
-    relevant = [sender for sender in senders if sender.key not in ignored]
+    removed = {removal.key for removal in leaving}
+    ignored = _replaced_objects(source, key, state) | removed
+    live_senders = observer.senders.read(key.namespace) if observer and reads_cluster else LiveSenders()
+    unreadable += live_senders.unreadable
+    senders = selectors.list_senders(build_finder(snapshot, key, state, live_senders), before)
+    relevant = [sender for sender in senders if sender.key not in removed]
     all_stale = _find_stale_selectors(snapshot, key, live, before, after) if changes_labels else ()
     stale = tuple(found for found in all_stale if found.selector.key not in ignored)
     running = None
@@ -109,25 +90,32 @@ def check_senders(
     return SenderCheck(tuple(by_key.values()), reads_cluster, tuple(unreadable), stale)
 
 
+def build_finder(snapshot: GitView, key: WorkloadKey, state: State, live: LiveSenders) -> WayFinder:
+    replaced = _replaced_objects(snapshot.source, key, state)
+    return WayFinder((snapshot.senders, *live.indexes), key.namespace, replaced, wanted_route(state))
+
+
 def _replaced_objects(source: Source, key: WorkloadKey, state: State) -> frozenset[ObjectKey]:
     """Return the objects that the generated ones replace. The accepted policy stands in for a refused one."""
     route = wanted_route(state)
     declared = selectors.replaced_objects(source, key)
     if route is None or not route.replaces:
         return declared
-    replaced = route_key(key.namespace, route.route_kind, route.replaces)
+    replaced = {route_key(key.namespace, each.route_kind, each.replaces) for each in route.routes}
     server = source.unshared_server_key(key, route)
-    return declared | ({replaced} if server is None else {replaced, server})
+    return declared | (replaced if server is None else {*replaced, server})
 
 
 def _find_stale_selectors(
-    snapshot: GitView, key: WorkloadKey, live: Mapping[ObjectKey, Object], before: Exposure, after: Exposure
+    snapshot: GitView, key: WorkloadKey, live: Iterable[Object], before: Exposure, after: Exposure
 ) -> Iterable[StaleSelector]:
     """Judge the source and the cluster separately, because a fix counts only once it is applied."""
     written = [*snapshot.pod_selectors, *read_own_selectors(snapshot.source, key)]
-    for kept in _read_kept_objects(snapshot, lambda found: pod_selectors.may_select_pods(found.kind)):
+    for kept in read_kept_objects(
+        snapshot.passthrough, lambda found: pod_selectors.may_select_pods(found.kind)
+    ):
         written += pod_selectors.read_selectors(*kept)
-    applied = [*pod_selectors.read_live_selectors(live.values())]
+    applied = [*pod_selectors.read_live_selectors(live)]
     by_place: dict[tuple[ObjectKey, str], StaleSelector] = {}
     for candidates in (written, applied):
         for stale in find_stale(candidates, key, before, after, snapshot.source):
@@ -143,10 +131,8 @@ def warn_of_abandoned_senders(
     stable, candidate = plan.history.get(state.stable), plan.history.get(state.candidate)
     if stable is None or candidate is None or candidate.id == state.offered:
         return
-    ignored = _replaced_objects(snapshot.source, key, state)
-    read = _read_output_senders if snapshot.source.repository_error else _read_published_senders
-    senders = (sender for sender in read(snapshot, key.namespace) if sender.key not in ignored)
-    before, after = (_predict_pods(kind, key, state, revision) for revision in (candidate, stable))
+    before, after = (predict_pods(kind, key, state, revision) for revision in (candidate, stable))
+    senders = selectors.list_senders(build_finder(snapshot, key, state, LiveSenders()), before)
     for stranded in selectors.find_stranded(
         senders, before, after, lambda: selectors.other_pods(snapshot.source, key)
     ):
@@ -188,6 +174,14 @@ def _own_labels(labels: Mapping[str, Json]) -> Object:
     return {name: value for name, value in labels.items() if name.startswith(f"{LABEL_DOMAIN}/")}
 
 
+def predict_pods(kind: Kind, key: WorkloadKey, state: State, revision: Revision) -> Exposure:
+    """Describe a revision's pods, and all backends that are deleted with it."""
+    exposure = _predict_pods(kind, key, state, revision)
+    pools = state.routed.pools if state.routed else ()
+    own = {(pool.backend.value, pool.name) for pool in pools if pool.revision == revision.id}
+    return replace(exposure, generated=exposure.generated | own)
+
+
 def _predict_pods(kind: Kind, key: WorkloadKey, state: State, revision: Revision) -> Exposure:
     """Describe the pods and generated objects that serve a revision, in all objects that hold them."""
     own_graphs = graphs.graphs_of(state, revision.id)
@@ -210,56 +204,14 @@ def _predict_pods(kind: Kind, key: WorkloadKey, state: State, revision: Revision
     )
 
 
-def _read_published_senders(snapshot: GitView, namespace: str) -> Iterator[Sender]:
-    """Yield the source's senders. One that is refused or unreadable there counts as it was last published."""
-    yield from selectors.read_source_senders(snapshot.source, snapshot.sender_keys.get(namespace, ()))
-    for kept in _read_kept_objects(
-        snapshot, lambda key: key.namespace == namespace and key.kind in selectors.SENDING_KINDS
-    ):
-        yield selectors.read_sender(*kept)
-
-
-def _read_kept_objects(
-    snapshot: GitView, is_wanted: Callable[[ObjectKey], bool]
-) -> Iterator[tuple[ObjectKey, Object, str]]:
-    """Yield the key, value and path of published objects that are refused or missing in the source."""
-    passthrough = snapshot.passthrough
-    for path in sorted({*passthrough.refused_files, *passthrough.removed}):
-        key = passthrough.published_keys.get(path)
-        if key is not None and is_wanted(key):
-            folder, _, name = path.rpartition("/")
-            yield key, read_object(passthrough.listings[folder].files[name]), path
-
-
-def _read_output_senders(snapshot: GitView, namespace: str) -> Iterator[Sender]:
-    """Yield the senders on the output branch, for a pass without the source."""
-    prefixes = tuple(f"{kind.lower()}{mark}" for kind in selectors.SENDING_KINDS for mark in ".-")
-    for name, raw in snapshot.output.listing(f"{namespace}/{OTHERS}").files.items():
-        if name.startswith(prefixes) and (value := read_object(raw)):
-            found = name_of(value, namespace)
-            key = ObjectKey(namespace, found.group, found.kind, found.name)
-            yield selectors.read_sender(key, value, snapshot.output.path(namespace, OTHERS, name))
-
-
-def _read_live_objects(observer: ClusterReader, namespace: str) -> tuple[dict[ObjectKey, Object], list[str]]:
-    """Return the selecting objects that users keep in a namespace, and the kinds that could not be listed."""
-    objects, unreadable = {}, []
-    for api_version, kind in _LIVE_KINDS:
+def _read_live_selecting(observer: ClusterReader, namespace: str) -> tuple[list[Object], list[str]]:
+    """Return the user's policies and monitors in a namespace, and the kinds that could not be listed."""
+    objects: list[Object] = []
+    unreadable = []
+    for kind, api_version in pod_selectors.LIVE_KINDS.items():
         listed = observer.list_if_allowed(api_version, kind, namespace)
         if isinstance(listed, Unreadable):
             unreadable.append(kind)
-            continue
-        for live in listed:
-            if not _is_generated(live) and at(live, "metadata", "deletionTimestamp") is None:
-                name = text(at(live, "metadata", "name"))
-                key = ObjectKey(namespace, api_version.rpartition("/")[0], kind, name)
-                objects[key] = live
-    return objects, list(dict.fromkeys(unreadable))
-
-
-def _is_generated(live: Object) -> bool:
-    """Return whether this service or a workload's controller created an object."""
-    owners = sequence(at(live, "metadata", "ownerReferences"))
-    return at(live, "metadata", "labels", f"{LABEL_DOMAIN}/workload") is not None or any(
-        text(at(owner, "apiVersion")).partition("/")[0] in _GENERATING_GROUPS for owner in owners
-    )
+        else:
+            objects += filter(is_kept_by_user, listed)
+    return objects, unreadable

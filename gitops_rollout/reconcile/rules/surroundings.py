@@ -13,10 +13,12 @@ from gitops_rollout.api.settings.settings import Pipeline
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.cluster.observe.attached_policies import PolicyReader
 from gitops_rollout.cluster.observe.read_results import Listed, Live
+from gitops_rollout.cluster.observe.senders import SenderReader
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.output.listing import Output
 from gitops_rollout.passthrough.pod_selectors import PodSelector
 from gitops_rollout.passthrough.reference_index import ReferenceIndex
+from gitops_rollout.passthrough.ways_in import SenderIndex
 from gitops_rollout.reconcile.environments import EarlierEnvironments
 from gitops_rollout.reconcile.objects.passthrough import PassThrough
 from gitops_rollout.reconcile.rules.dry_run import JudgeStep
@@ -36,6 +38,9 @@ class ClusterReader(Protocol):
 
     @property
     def policies(self) -> PolicyReader: ...
+
+    @property
+    def senders(self) -> SenderReader: ...
 
     def read_crd(self, name: str) -> Live: ...
 
@@ -70,6 +75,9 @@ class GitView(Protocol):
 
     @property
     def references(self) -> ReferenceIndex: ...
+
+    @property
+    def senders(self) -> SenderIndex: ...
 
     def gates_of(self, key: WorkloadKey) -> Mapping[str, str]: ...
 

@@ -37,6 +37,7 @@ from gitops_rollout.rollout.state.timestamps import parse_timestamp, soak_ends_a
 from gitops_rollout.rollout.strategies import graphs
 from gitops_rollout.rollout.strategies.registry import strategy_of
 from gitops_rollout.rollout.traffic import draining
+from gitops_rollout.rollout.traffic.own_routes import find_route_hold
 
 SOURCE_UNREADABLE = unattended.SOURCE_UNREADABLE
 
@@ -138,9 +139,11 @@ def _without_overridden(
 def find_awaited_fix(inputs: PlanInput, builder: PlanBuilder, gate: Gate | None) -> Hold | None:
     """Return the fix that a gate waits for, because the rollout would end in an outage without it.
 
-    An abort never waits. A former stable revision with an object of its own may start and get traffic, and
-    only the removal of the current one waits.
+    An abort waits only to stop pods that a user's route needs. A former stable revision with an object of its
+    own may start and get traffic, and only the removal of the current one waits.
     """
+    if hold := find_route_hold(inputs, builder, gate):
+        return hold
     state = builder.state
     if gate is None or state.offered is None or gate.route_digest or not waits_for_freezes(gate):
         return None

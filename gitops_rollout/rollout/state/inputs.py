@@ -17,6 +17,7 @@ from gitops_rollout.api.json_values import Json, Object
 from gitops_rollout.api.policy.calendar import Freeze
 from gitops_rollout.api.policy.policy import Policy
 from gitops_rollout.api.problems import Problem
+from gitops_rollout.api.targets import TargetUse
 from gitops_rollout.api.workload import Spec, WorkloadKey
 from gitops_rollout.compat.kinds import adapt_kinds
 from gitops_rollout.kinds.protocol import Kind
@@ -133,6 +134,8 @@ class Desired:
     """The files that may hold a part of the policy, but were unreadable or refused."""
     objection: Problem | None = None
     """A doubt that the planner cannot see by itself, and that only a person's merge settles."""
+    target_uses: tuple[TargetUse, ...] = ()
+    """The requests that the user's own routes send to the outgoing revision."""
 
     @property
     def all_holds(self) -> tuple[Hold, ...]:

@@ -17,8 +17,10 @@ from gitops_rollout.output.listing import Output
 from gitops_rollout.passthrough.pod_selectors import PodSelector, read_source_selectors
 from gitops_rollout.passthrough.reference_index import ReferenceIndex
 from gitops_rollout.passthrough.selectors import sender_keys_by_namespace
+from gitops_rollout.passthrough.ways_in import SenderIndex
 from gitops_rollout.reconcile.environments import EarlierEnvironments
 from gitops_rollout.reconcile.objects.passthrough import PassThrough
+from gitops_rollout.reconcile.objects.published_senders import index_senders
 from gitops_rollout.reconcile.objects.written_references import index_written_objects
 from gitops_rollout.reconcile.rules.dry_run import DryRunVerdict, JudgeStep, NextStep
 from gitops_rollout.reconcile.rules.surroundings import ClusterReader
@@ -45,6 +47,10 @@ class SimulatedGit:
     @cached_property
     def references(self) -> ReferenceIndex:
         return index_written_objects(self.source, self.passthrough)
+
+    @cached_property
+    def senders(self) -> SenderIndex:
+        return index_senders(self.source, self.output, self.passthrough, self.references)
 
     @cached_property
     def pod_selectors(self) -> Sequence[PodSelector]:

@@ -49,6 +49,10 @@ rules:
 - apiGroups: [networking.k8s.io, policy, monitoring.coreos.com]
   resources: [networkpolicies, poddisruptionbudgets, podmonitors]
   verbs: [list]
+# Optional: find the other ways in that a rollout would strand, or that bypass its steps.
+- apiGroups: [gateway.networking.k8s.io, networking.k8s.io, networking.istio.io, monitoring.coreos.com]
+  resources: [grpcroutes, ingresses, virtualservices, servicemonitors]
+  verbs: [list]
 # With `configMaps: Versioned`, adoption compares a running workload's ConfigMaps with the source's.
 - apiGroups: [""]
   resources: [configmaps]

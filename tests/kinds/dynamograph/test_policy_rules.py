@@ -76,7 +76,6 @@ NEEDS = [
         "routerPolicy",
         "decode is not a router",
     ),
-    (replace(NEW_GRAPH, gateway=None), "strategy", "Parallel needs a route"),
     (replace(NEW_GRAPH, renames_graph=False), "strategy", "write renames: Accepted"),
     (replace(NEW_GRAPH, strategy=None, steps=(STEP_ALL,)), "gateway", "write strategy: Parallel"),
     (replace(WHOLE, gateway=replace(ROUTE, replaces="chat")), "route", "write strategy: Parallel"),

@@ -4,16 +4,18 @@ traffic.
 
 import json
 from dataclasses import replace
+from datetime import UTC, datetime
 
 import pytest
 
 from gitops_rollout.api.json_values import at, sequence
 from gitops_rollout.api.policy.strategy import ReleaseGroup
+from gitops_rollout.cluster.status.revision_rollout import build_rollout_status, stamp_status
 from gitops_rollout.documents.emit import emit
 from gitops_rollout.report.conditions import detailed_conditions
 from gitops_rollout.report.pass_report import WorkloadReport
 from gitops_rollout.report.workload_status import status_of
-from gitops_rollout.rollout.state.facts import FactType
+from gitops_rollout.rollout.state.facts import Answer, Fact, FactType, Finding, Observation
 from gitops_rollout.rollout.transitions import NEEDS_APPROVAL, REQUIRED_FACTS, Transition
 from tests.rollout.support.graphs import SIZES, graph
 from tests.rollout.support.managed_routers import (
@@ -212,6 +214,17 @@ def test_forged_approval_cannot_change_the_policy() -> None:
     stage.run(times=2)
     assert stage.bound == (OLD, [])
     assert "GATE_STALE" in stage.all_codes
+
+
+def test_cluster_status_keeps_the_last_acknowledged_version() -> None:
+    stage = attached().source(graph(NEW)).settle().through("canary").run(times=1)
+    state = stage.run_pass().plan.state
+    status = {"acknowledgedPolicyVersion": 1}
+    for answer, expected in ((Answer.NO, 1), (Answer.YES, 2), (Answer.UNKNOWN, 2)):
+        seen = Observation({}, findings={Fact(FactType.ACKNOWLEDGED, "2"): Finding(answer, "")})
+        wanted = build_rollout_status(WorkloadReport(stage.key, state=state, seen=seen))
+        status = stamp_status(wanted, {"status": status}, datetime.now(UTC))
+        assert (status["policyVersion"], status["acknowledgedPolicyVersion"]) == (2, expected)
 
 
 def test_a_condition_says_whether_routers_have_acknowledged() -> None:

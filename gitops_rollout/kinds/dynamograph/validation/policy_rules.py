@@ -3,7 +3,7 @@
 Each strategy has its own requirements:
 
 - Whole: the operator updates the graph in one step, so neither replicas nor traffic can be split.
-- Parallel (also spelt NewGraph): each revision is a separate graph, which needs a route and a new name.
+- Parallel (also spelt NewGraph): each revision is a separate graph, which needs a new name.
 - InPlace: one graph runs both revisions, which needs operator support for `spec.rollout`.
 
 Problem paths are relative to the RevisionRollout's `spec`, and each message suggests a fix.
@@ -180,9 +180,6 @@ def _check_router_policy(spec: Spec, policy: Policy) -> Iterator[Problem]:
 
 
 def _check_parallel_settings(spec: Spec, policy: Policy) -> Iterator[Problem]:
-    if policy.gateway is None:
-        message = "Parallel needs a route to split traffic between two graphs; write route or gateway"
-        yield _invalid("strategy", f"{message}, or strategy: Whole")
     if not policy.renames_graph:
         name = spec.key.name
         message = (

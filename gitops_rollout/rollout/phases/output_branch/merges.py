@@ -27,6 +27,7 @@ from gitops_rollout.rollout.state.timestamps import format_timestamp
 from gitops_rollout.rollout.strategies.bounds import replica_bounds, step_reached
 from gitops_rollout.rollout.strategies.registry import strategy_of
 from gitops_rollout.rollout.traffic import draining, pool_lifecycle, routing
+from gitops_rollout.rollout.traffic.own_routes import find_route_hold
 
 
 class MergeOutcome(StrEnum):
@@ -54,7 +55,7 @@ def apply_merges(inputs: PublishedPlanInput, builder: PlanBuilder) -> PlanBuilde
     strategy = strategy_of(inputs.kind)
     why_withheld = strategy.withheld(inputs.observation, builder.state, due)
     # The service scales stable down only now, so it can still refrain if a fix has become due meanwhile.
-    fix = inputs.desired.find_hold(HoldKind.STABLE_NEEDED)
+    fix = inputs.desired.find_hold(HoldKind.STABLE_NEEDED) or find_route_hold(inputs, builder, due)
     if due is not None and due.stable_replicas is not None and fix is not None:
         why_withheld = f"gate {due.step} was merged, but has no effect: it waits for {fix}"
     match merge:

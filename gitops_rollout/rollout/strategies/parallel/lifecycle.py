@@ -27,7 +27,7 @@ from gitops_rollout.rollout.strategies import graphs
 from gitops_rollout.rollout.strategies.autoscaling import forget_autoscaling
 from gitops_rollout.rollout.strategies.bounds import replica_bounds
 from gitops_rollout.rollout.strategies.parallel import creation, sizing
-from gitops_rollout.rollout.traffic import draining
+from gitops_rollout.rollout.traffic import draining, own_routes
 
 
 def update_graphs(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
@@ -110,11 +110,19 @@ def _roll_back(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
     nearly_stopped = _graphs_in_final_shutdown(inputs, builder, candidate)
     if not nearly_stopped:
         # Phase 2: stop all but the components that stop last.
-        return _begin_shutdown(inputs, builder, candidate)
+        return _stop_unused_candidate(inputs, builder)
     # Phase 3: stop those too. A partition at the full size means a candidate without replicas.
     builder = _mark_leaving(builder, nearly_stopped)
     full_size = sizing.full_replicas(kind, builder.history, builder.state, candidate)
     return builder.with_partition(full_size, builder.state.lowest_partition or full_size)
+
+
+def _stop_unused_candidate(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
+    if own_routes.keeps_candidate(inputs, builder):
+        return builder
+    if own_routes.was_candidate_kept(builder):  # the user's route has only just moved
+        return draining.start_wait(inputs, builder)
+    return _begin_shutdown(inputs, builder, builder.state.candidate)
 
 
 def _awaits_approval_to_stop(builder: PlanBuilder) -> bool:

@@ -1,0 +1,100 @@
+"""Warn of the requests that reach a workload's pods without passing through its generated route."""
+
+from collections.abc import Iterator
+
+from gitops_rollout.api.json_values import Object, at, mapping, sequence
+from gitops_rollout.api.policy.gateway import HTTP_ROUTE, Backend, Gateway
+from gitops_rollout.api.policy.policy import Policy
+from gitops_rollout.api.problems import Problem
+from gitops_rollout.api.workload import WorkloadKey
+from gitops_rollout.kinds.observation.pod_labels import Exposure, PodLabels
+from gitops_rollout.kinds.protocol import Kind
+from gitops_rollout.passthrough.selectors import replaced_objects
+from gitops_rollout.passthrough.ways_in import Means, SenderIndex, WayFinder, WayIn
+from gitops_rollout.revision.history import REVISION_LABEL
+from gitops_rollout.revision.record import NO_INJECTION
+from gitops_rollout.source.parsed_source import ObjectKey, Source
+from gitops_rollout.traffic.kthena.resolve import ROUTE_BYPASSED
+
+_REMEDIES = {
+    Means.ROUTE: "Move its clients to a route that is named under `route` in the RevisionRollout",
+    Means.MIRROR: "Remove the mirror, unless every revision may get those requests",
+    Means.DNS: "Let it call the gateway",
+    Means.EXPOSED: "Move its clients to the gateway, and make it a plain ClusterIP Service",
+}
+
+
+def serving_part(kind: Kind, key: WorkloadKey, spec: Object, component: str) -> Exposure:
+    """Describe the pods of the object `key` that take requests, and the controller's backends for them."""
+    endpoint = kind.endpoint(spec, key.name, component)
+    if endpoint is None:
+        return Exposure()
+    exposure = kind.exposure(spec, key, NO_INJECTION)
+    service = f"{key.name}-{component}".lower().replace(".", "-")
+    backend = (Backend.POOL.value, endpoint.pool) if endpoint.pool else (Backend.SERVICE.value, service)
+    pods = tuple(pod for pod in exposure.pods if pod.may_match({"matchLabels": {**endpoint.labels}}))
+    return Exposure(pods, exposure.generated & {backend})
+
+
+def warn_of_bypasses(finder: WayFinder, key: WorkloadKey, serving: Exposure) -> Iterator[Problem]:
+    """Yield a warning for each other way to the `serving` pods, and each monitor that scrapes them twice."""
+    gateway = finder.gateway
+    if gateway is None:
+        return
+    ways: dict[tuple[ObjectKey, Means], WayIn] = {}
+    for way in finder.to({*finder.selecting(serving.pods), *serving.generated}):
+        if way.percent:
+            ways.setdefault((way.origin, way.means), way)
+    for way in ways.values():
+        message = (
+            f"{way.name} {way.action}, past the generated route of {key.name}. Those requests follow neither "
+            f"the steps nor an abort, and are not drained. {_suggest_remedy(way, finder, gateway)}"
+        )
+        yield way.problem(ROUTE_BYPASSED, message)
+    yield from _warn_of_double_scrapes(finder, key, gateway)
+
+
+def forecast_bypasses(
+    source: Source, key: WorkloadKey, policy: Policy, *indexes: SenderIndex
+) -> Iterator[Problem]:
+    """Warn from the source's spec, for `init`, `validate` and `diff`."""
+    if gateway := policy.gateway:
+        kind = source.kinds[key.kind].under(policy.strategy)
+        finder = WayFinder(indexes, key.namespace, replaced_objects(source, key), gateway)
+        yield from warn_of_bypasses(
+            finder, key, serving_part(kind, key, source.specs[key].text, gateway.component)
+        )
+
+
+def _suggest_remedy(way: WayIn, finder: WayFinder, gateway: Gateway) -> str:
+    origin = way.origin
+    can_be_named = origin.kind == gateway.route_kind == HTTP_ROUTE and origin.namespace == finder.namespace
+    if way.means is Means.ROUTE and can_be_named and origin not in finder.replaced:
+        return (
+            f"{'Add' if way.file else 'Commit it, and add'} {origin.name} to `route` in the RevisionRollout"
+        )
+    return _REMEDIES[way.means]
+
+
+def _warn_of_double_scrapes(finder: WayFinder, key: WorkloadKey, gateway: Gateway) -> Iterator[Problem]:
+    """Warn of the monitors in the cluster. Those of the source are published with a narrower selector."""
+    labels = mapping(gateway.backend_metadata.get("labels"))
+    if gateway.backend is not Backend.SERVICE or not gateway.backends:
+        return
+    services = (PodLabels(labels), PodLabels({**labels, REVISION_LABEL: ""}))
+    written = [index.references.objects for index in finder.indexes if index.source is not None]
+    for index in finder.indexes:
+        for found, monitor in index.of_kind(["ServiceMonitor"]):
+            scope = mapping(at(monitor, "spec", "namespaceSelector"))
+            namespaces = sequence(scope.get("matchNames")) or [found.namespace]
+            if (
+                (scope.get("any") or key.namespace in namespaces)
+                and not any(found in objects for objects in written)
+                and all(service.may_match(mapping(at(monitor, "spec", "selector"))) for service in services)
+            ):
+                message = (
+                    f"ServiceMonitor {found.namespace}/{found.name} in the cluster selects both your "
+                    f"Service and the generated ones of {key.name}, so it can scrape each pod twice. Add "
+                    f"{{key: {REVISION_LABEL}, operator: DoesNotExist}} to its selector's matchExpressions"
+                )
+                yield Problem(code=ROUTE_BYPASSED, message=message)

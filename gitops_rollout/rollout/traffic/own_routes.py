@@ -1,0 +1,37 @@
+"""Keep the pods that a user's own route needs. The service never edits that route, so it waits."""
+
+from gitops_rollout.api.hold import Hold, HoldKind
+from gitops_rollout.rollout.state.builder import PlanBuilder
+from gitops_rollout.rollout.state.gate import Gate
+from gitops_rollout.rollout.state.inputs import PlanInput
+from gitops_rollout.rollout.strategies.parallel import sizing
+
+
+def find_route_hold(inputs: PlanInput, builder: PlanBuilder, gate: Gate | None) -> Hold | None:
+    """Return the edit that must come before a gate shrinks stable, or before an aborted candidate stops."""
+    state = builder.state
+    uses = inputs.desired.target_uses
+    if builder.rolling_back and gate is None:
+        return next((use.hold for use in uses if use.revision == state.candidate and use.percent), None)
+    if not uses or gate is None or (gate.partition is None and gate.stable_replicas is None):
+        return None
+    replaced = sizing.with_confirmed_split(inputs.kind, builder.history, state).published.traffic_percent
+    return next(
+        (use.hold for use in uses if use.revision == state.stable and use.percent > 100 - replaced), None
+    )
+
+
+def keeps_candidate(inputs: PlanInput, builder: PlanBuilder) -> bool:
+    """Return whether an aborted candidate must keep its pods. A cluster outage does not release it."""
+    is_unknown = inputs.desired.find_hold(HoldKind.CLUSTER_UNREACHABLE) is not None
+    return find_route_hold(inputs, builder, None) is not None or (is_unknown and was_candidate_kept(builder))
+
+
+def was_candidate_kept(builder: PlanBuilder) -> bool:
+    """Return whether the last pass left an aborted candidate running with no wait of the service's own."""
+    before = builder.previous
+    if before is None or before.offered is not None or before.candidate != builder.state.candidate:
+        return False
+    graph = before.graph(before.candidate)
+    is_running = graph is not None and graph.stage == "serving"
+    return is_running and not before.published.has_traffic and before.since.drain is None
