@@ -20,7 +20,6 @@ spec:
       # rollouts.cluster
       name: '{{.path.path | replace "/" "." | replace "_" ""}}'
       annotations:
-        argocd.argoproj.io/manifest-generate-paths: .
         argocd.argoproj.io/compare-options: ServerSideDiff=true
     spec:
       project: default

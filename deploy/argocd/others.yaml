@@ -19,7 +19,6 @@ spec:
       # rollouts.serving.others
       name: '{{.path.path | replace "/" "." | replace "_" ""}}'
       annotations:
-        argocd.argoproj.io/manifest-generate-paths: .
         argocd.argoproj.io/compare-options: ServerSideDiff=true
     spec:
       project: default

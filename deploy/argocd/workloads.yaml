@@ -18,7 +18,6 @@ spec:
     metadata:
       name: '{{index .path.segments 1}}.{{index .path.segments 2}}.{{.path.basename}}'
       annotations:
-        argocd.argoproj.io/manifest-generate-paths: .
         # Only a server-side diff knows the defaults inside lists, such as roles and containers.
         argocd.argoproj.io/compare-options: ServerSideDiff=true
       finalizers:

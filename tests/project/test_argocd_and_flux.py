@@ -103,6 +103,11 @@ def test_argo_cd_retries_with_the_newest_commit_and_not_for_ever() -> None:
         assert retry["limit"] > 0
 
 
+def test_argocd_cannot_take_a_new_commit_for_drift() -> None:
+    for spec in (WORKLOADS, OTHERS, CLUSTER):
+        assert "argocd.argoproj.io/manifest-generate-paths" not in spec["template"]["metadata"]["annotations"]
+
+
 def health_checked_kinds(spec: Any) -> set[str]:
     return {check["kind"] for check in spec.get("healthCheckExprs", [])}
 
