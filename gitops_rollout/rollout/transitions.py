@@ -29,6 +29,8 @@ def required_facts(state: State, gate: Gate) -> tuple[Fact, ...]:
     if transition is Transition.STABLE_SHARE and state.published.traffic_percent < 100:
         # Stable still gets traffic, so it would never be idle. The pods that leave drain as they terminate.
         return tuple(fact for fact in facts if fact.type is not FactType.DRAINED)
+    if transition is Transition.ATTACH and routing.activates_idle_route(state):
+        return (*facts, ACCEPTED)
     return facts
 
 

@@ -9,7 +9,7 @@ from gitops_rollout.rollout.state.facts import Answer
 from gitops_rollout.rollout.state.inputs import Command, CommandKind
 from tests import gitrepo
 from tests.cli.shell import run
-from tests.reconcile.support.routes import copy_world
+from tests.reconcile.support.routes import ROUTE, copy_world, merge_steps
 from tests.reconcile.support.world import World, codes
 from tests.takeover.gateway_model import treatments
 from tests.takeover.team import (
@@ -201,3 +201,18 @@ def test_without_a_cluster_the_gate_says_what_to_check(tmp_path):
     body = " ".join(gitrepo.git(world.output, "log", "-1", "--format=%B", world.gate()).split())
     assert "the output branch's version of Guard serving/keys" in body
     assert "no policy outside the source" in body
+
+
+@pytest.mark.parametrize("breaks_source", [False, True])
+def test_a_route_starts_idle_on_a_gateway_that_loads_its_policies_late(tmp_path, breaks_source):
+    world = World(tmp_path)
+    world.commit(files(*BASE, {**KEYS, "apiVersion": "agentgateway.dev/v1alpha1"}))
+    world.settle()
+    world.merge()
+    if breaks_source:
+        world.commit(dict.fromkeys(files(rollout("chat")), "kind: RevisionRollout\nspec: ["))
+    world.settle()
+    assert treatments([published(world)[ROUTE]], "/v1") == set()
+    merge_steps(world, "attach", "attach-traffic")
+    assert policies_of(published(world).values()) == {frozenset({"keys"})}
+    assert world.gates() == []

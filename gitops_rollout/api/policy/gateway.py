@@ -6,7 +6,7 @@ not change during a rollout, and `Traffic` the part that each step changes. Both
 file, the workload's state on the output branch.
 """
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from enum import StrEnum
 from typing import Any
@@ -157,9 +157,10 @@ class _Route:
     rules: tuple[Object, ...]
     metadata: Object
     last_rule_number: int
+    is_idle: bool
 
 
-_ROUTE_KEYS = ("name", "replaces", "parentRefs", "hostnames", "rules", "metadata", "lastRuleNumber")
+_ROUTE_KEYS = ("name", "replaces", "parentRefs", "hostnames", "rules", "metadata", "lastRuleNumber", "idle")
 
 
 def _route_fields(route: "_Route | Gateway") -> dict[str, Any]:
@@ -212,6 +213,8 @@ class Gateway:
     last_rule_number: int = 0
     """The highest number that a rule has had, if that rule is gone."""
     more_routes: tuple[_Route, ...] = ()
+    is_idle: bool = False
+    """Whether the route matches no real request yet, so that the gateway can load its policies first."""
 
     @property
     def routes(self) -> tuple["Gateway", ...]:
@@ -225,6 +228,14 @@ class Gateway:
         """Return a copy with other `routes`. The shared settings stay."""
         more = tuple(_Route(**_route_fields(route)) for route in routes[1:])
         return replace(self, more_routes=more, **_route_fields(routes[0]))
+
+    @property
+    def idle_names(self) -> set[str]:
+        return {route.name for route in self.routes if route.is_idle}
+
+    def with_idle(self, names: Collection[str]) -> "Gateway":
+        """Return a copy in which exactly these routes are idle."""
+        return self.with_routes([replace(route, is_idle=route.name in names) for route in self.routes])
 
     @property
     def gated(self) -> "Gateway":
@@ -283,6 +294,7 @@ class Gateway:
             "backendMetadata": self.backend_metadata,
             "backendSettings": self.backend_settings,
             "lastRuleNumber": self.last_rule_number,
+            "idle": self.is_idle,
             "moreRoutes": [{key: route[key] for key in _ROUTE_KEYS if key in route} for route in more],
         }
         return value | {key: member for key, member in optional.items() if member}
@@ -323,6 +335,7 @@ class Gateway:
             backend_metadata=mapping(fields.get("backendMetadata")),
             backend_settings=mapping(fields.get("backendSettings")),
             last_rule_number=_int_or_none(fields.get("lastRuleNumber")) or 0,
+            is_idle=fields.get("idle") is True,
             more_routes=tuple(_Route(**_route_fields(route)) for route in more),
         )
 

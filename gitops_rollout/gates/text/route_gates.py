@@ -40,6 +40,16 @@ def attach_gate_lines(_key: WorkloadKey, context: GateContext, gate: Gate) -> li
     then = (
         f"After the merge, the route {_list_generated_routes(wanted_route, gate)} sends {traffic} to {name}."
     )
+    if published_route is not None and published_route.idle_names:
+        facts.append(
+            "the gateway has accepted the idle route, and its policies report that they are attached"
+        )
+    if wanted_route is not None and (idle := " and ".join(sorted(wanted_route.idle_names))):
+        then = (
+            f"After the merge, the route {idle} is idle: it matches no request, so that the gateway can load "
+            "its policies first. One more `attach` activates it."
+        )
+        return [*confirmation_lines(*facts, then=then), *route_lines]
     replaced = _list_routes_to_replace(context)
     if wanted_route is None or not replaced:
         return [*confirmation_lines(*facts, then=then), *route_lines]
@@ -108,6 +118,7 @@ _ROUTE_FIELDS = (
     "backend",
     "targetPort",
     "moreRoutes",
+    "idle",
 )
 
 

@@ -142,11 +142,12 @@ def _follows_observation(inputs: PlanInput, builder: PlanBuilder, gate: Gate) ->
 def _is_uncontested_route(inputs: PlanInput, state: State) -> bool:
     """Return whether a first route would take traffic only from the route that it replaces.
 
-    Moving that route's rate limit to the generated one counts too.
+    Moving that route's rate limit to the generated one counts too, and so does activating an idle route.
     """
     published = routing.published_route(state)
     first = published is None and inputs.observation.answer_to(UNCONTESTED) is Answer.YES
-    return first or model_servers.adds_only_rate_limit(published, routing.wanted_route(state))
+    moves_limit = model_servers.adds_only_rate_limit(published, routing.wanted_route(state))
+    return first or moves_limit or routing.activates_idle_route(state)
 
 
 def _moves_forward(state: State, gate: Gate) -> bool:

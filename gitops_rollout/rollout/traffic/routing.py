@@ -41,12 +41,23 @@ It is not a valid name for a policy's step.
 def wanted_route(state: State) -> Gateway | None:
     """Return the route configuration of the accepted policy."""
     gateway = state.accepted.parsed_policy.gateway
+    if gateway is not None and gateway.idle_names and (published := published_route(state)):
+        gateway = gateway.with_idle(gateway.idle_names - {route.name for route in published.routes})
     return adjust_wanted_route(state, gateway) if gateway is not None else None
 
 
 def published_route(state: State) -> Gateway | None:
     """Return the configuration of the published route, or None if there is none."""
     return state.routed.route if state.routed is not None else None
+
+
+def activates_idle_route(state: State) -> bool:
+    """Return whether the next `attach` only gives an idle route the matches that were approved with it."""
+    published = published_route(state)
+    if published is None or not published.idle_names:
+        return False
+    wanted = wanted_route(state)
+    return wanted is not None and published.with_idle(()).gated == wanted.gated
 
 
 def effective_route(state: State) -> Gateway | None:

@@ -9,6 +9,7 @@ because some gateways still send requests to a backend with weight 0. The except
 
 import hashlib
 from collections.abc import Iterator
+from dataclasses import replace
 
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
 from gitops_rollout.api.policy.gateway import Backend, Gateway, Header
@@ -22,8 +23,15 @@ from gitops_rollout.traffic.metadata import with_copied
 from gitops_rollout.traffic.pools import INFERENCE_GROUP, Pool, owner_labels, pool_metadata
 from gitops_rollout.traffic.pools import TrafficSplit as TrafficSplit  # noqa: PLC0414  # a released name
 
+IDLE_PATH = "/gitops-rollout-idle"
+"""The start of an idle route's only path, which no engine serves."""
+
 
 def render_route(key: WorkloadKey, gateway: Gateway, split: TrafficSplit) -> Object:
+    if gateway.is_idle:
+        match: Json = {"path": {"type": "Exact", "value": f"{IDLE_PATH}/{gateway.name}"}}
+        rule: Object = {"matches": [match], "number": gateway.rule_numbers[0]}
+        gateway = replace(gateway, rules=(rule,))
     spec: Object = {"parentRefs": [*gateway.parents]}
     if gateway.hostnames:
         spec["hostnames"] = [*gateway.hostnames]

@@ -22,7 +22,7 @@ from gitops_rollout.rollout.state.model import Routed
 from gitops_rollout.rollout.traffic import routing
 from gitops_rollout.rollout.traffic.route_edits import with_rule_numbers
 from gitops_rollout.traffic.gateway_api.ownership import backends_of, list_rules
-from gitops_rollout.traffic.gateway_api.render import rule_name_suffix
+from gitops_rollout.traffic.gateway_api.render import IDLE_PATH, rule_name_suffix
 from gitops_rollout.traffic.kthena.objects import match_labels, rules_of
 from gitops_rollout.traffic.objects import render_pool, render_route, route_backends
 from gitops_rollout.traffic.pickers.render import picker_files, render_picker_object
@@ -83,6 +83,7 @@ def _with_live_names(key: WorkloadKey, gateway: Gateway, live: Mapping[str, Obje
     for written in gateway.routes:
         name = further_route_name(key, written.replaces)
         route = replace(written, name=name if name in live else gateway.name)
+        route = replace(route, is_idle=IDLE_PATH in str(rules_of(live.get(route.name))))
         suffix = rule_name_suffix(key, route)
         names = (text(rule.get("name")).removesuffix(suffix) for rule in rules_of(live.get(route.name)))
         numbers = [int(found[1] or 0) for found in map(_DEFAULT_RULE.fullmatch, names) if found]

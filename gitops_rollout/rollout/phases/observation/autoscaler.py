@@ -149,9 +149,7 @@ def _extrapolate(state: State, component: str, demand: Demand, stable_count: int
     share = 100 - (state.published.weight or 0)
     # Without a route, every replica of either revision carries the same load.
     candidate_count = graphs.replicas_of(state, state.candidate).get(component, 0)
-    by_share = (
-        stable_count + candidate_count if not state.has_route else stable_count * 100 // (share or 100)
-    )
+    by_share = stable_count + candidate_count if not state.has_route else stable_count * 100 // (share or 100)
     return min(demand.total * stable_count // demand.lowest, by_share)
 
 
