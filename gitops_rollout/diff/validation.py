@@ -14,6 +14,7 @@ from pathlib import Path, PurePosixPath
 
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.workload import WorkloadKey
+from gitops_rollout.diff.hand_over import warn_of_holds
 from gitops_rollout.diff.locations import Location, display_name
 from gitops_rollout.diff.read_side import SideReader
 from gitops_rollout.diff.workloads import Side, share_policies
@@ -69,9 +70,12 @@ def validate_locations(
     arguments = [_Argument(found, found.root) for found in locations if found.root and found.chart is None]
     apart = [location for location in locations if location.root is None or location.chart]
     groups = _group_arguments(reader, arguments, environment_of) if len(arguments) > 1 else [arguments]
-    sides = share_policies(map(reader.read, [*(_combine(group) for group in groups if group), *apart]))
+    combined = [*(_combine(group) for group in groups if group), *apart]
+    sides = share_policies(map(reader.read, combined))
     problems = [problem for side in sides for problem in (*side.problems, *side.policy_problems)]
     warnings = [warning for side in sides for warning in reader.audit(side, alone=len(sides) == 1)]
+    for location, side in zip(combined, sides, strict=True):
+        warnings += warn_of_holds(reader, location, side)
     problems += [warning for warning in warnings if warning.code == POOL_UNSERVABLE]
     warnings = [warning for warning in warnings if warning.code != POOL_UNSERVABLE]
     # An argument that several groups share has its workloads, and its RevisionRollouts, in each of them.

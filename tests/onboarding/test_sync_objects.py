@@ -33,7 +33,7 @@ def argo(name, path, **spec):
 
 
 def holds(proposal):
-    found = re.findall(r"Before `adopt --take`: \w+/(\S+) -n \S+, (\S+):", "\n".join(proposal["toDo"]))
+    found = re.findall(r"`adopt --take`: \w+/(\S+) -n \S+, (\S+):", "\n".join(proposal["toDo"]))
     return {":".join(parts) for parts in found}
 
 
@@ -160,3 +160,5 @@ def test_whatever_would_be_lost_is_named(user, case):
     declared, expected = CASES[case]
     user.has({"specs/chat.yaml": serving(), "clusters/sync.yaml": declared})
     assert holds(user.init("--no-policy")) == set(expected.split())
+    warnings = user("validate", "specs", "-o", "json").json["warnings"]
+    assert holds({"toDo": [warning["message"] for warning in warnings]}) == set(expected.split())
