@@ -23,6 +23,7 @@ from gitops_rollout.reconcile.objects.routes_and_folders import find_route_confl
 from gitops_rollout.reconcile.planning import add_observations, plan_new_workload
 from gitops_rollout.reconcile.rendered_plan import RenderedPlan, render_plan
 from gitops_rollout.reconcile.rules.decide import decide
+from gitops_rollout.reconcile.rules.idle_routes import start_routes_idle
 from gitops_rollout.reconcile.rules.surroundings import Surroundings
 from gitops_rollout.reconcile.snapshot import Snapshot
 from gitops_rollout.reconcile.upstream.server_dry_run import ServerDryRun
@@ -90,6 +91,7 @@ class WorkloadPlanner:
             # Without a cluster, the published file is the best evidence of the running spec.
             if running := location.kind.observed.read(remove_prune_protection(value)):
                 inputs = replace(inputs, live_workload=LiveWorkload(running))
+        inputs = start_routes_idle(inputs, None, snapshot, self.cluster_observer)
         initial_plan = plan_new_workload(
             inputs, desired.spec, published.last_seq, location, self.cluster_observer, snapshot=snapshot
         )

@@ -237,6 +237,12 @@ class Gateway:
         """Return a copy in which exactly these routes are idle."""
         return self.with_routes([replace(route, is_idle=route.name in names) for route in self.routes])
 
+    def activate(self, published: "Gateway | None") -> "Gateway":
+        """Return a copy in which the routes that are published already are not idle."""
+        if published is None or not self.idle_names:
+            return self
+        return self.with_idle(self.idle_names - {route.name for route in published.routes})
+
     @property
     def gated(self) -> "Gateway":
         """Return the settings that only a gate changes. The others follow the source at once."""

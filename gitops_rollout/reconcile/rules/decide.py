@@ -13,6 +13,7 @@ from gitops_rollout.reconcile.rules.config_warning import note_unversioned_confi
 from gitops_rollout.reconcile.rules.controller_hold import hold_for_profile
 from gitops_rollout.reconcile.rules.dry_run import hold_refused_step
 from gitops_rollout.reconcile.rules.former_names import keep_former_names
+from gitops_rollout.reconcile.rules.idle_routes import start_routes_idle
 from gitops_rollout.reconcile.rules.policy_guard import guard_policies
 from gitops_rollout.reconcile.rules.running_revisions import keep_running_revisions
 from gitops_rollout.reconcile.rules.stable_guard import guard_stable
@@ -22,6 +23,7 @@ from gitops_rollout.rollout.controller_profile import select_profile
 from gitops_rollout.rollout.phases.timing import SOURCE_UNREADABLE, find_unknown_policy
 from gitops_rollout.rollout.plan import Plan, hold_gate_without_source, why_command_refused
 from gitops_rollout.rollout.state.inputs import PlanInput, PublishedState
+from gitops_rollout.rollout.traffic.routing import published_route
 
 
 def decide(inputs: PlanInput, published: PublishedState, surroundings: Surroundings) -> RenderedPlan:
@@ -41,6 +43,7 @@ def decide(inputs: PlanInput, published: PublishedState, surroundings: Surroundi
     kind = select_profile(inputs.kind, published, gates)
     inputs, warnings = hold_for_profile(replace(inputs, kind=kind), published, cluster, open_gates)
     inputs, rename_warnings = keep_former_names(inputs, published, source)
+    inputs = start_routes_idle(inputs, published_route(published.file.state), git, cluster)
     inputs, trial_plan = surroundings.observe(inputs)
 
     def run_planner(inputs: PlanInput, precomputed: Plan | None = None) -> Plan:

@@ -32,8 +32,6 @@ from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.traffic import routing
 
 IS_LOST = "Requests can be served without it now"
-_LATE_POLICY_GROUPS = ("agentgateway.dev", "gateway.kgateway.dev")
-"""Their controller sends a new route to agentgateway's proxy a moment before the route's policies."""
 
 
 @dataclass(frozen=True)
@@ -133,8 +131,6 @@ def guard_policies(
     doubt = "" if current.published.has_traffic else _describe_doubt(check, coming, takes_over=takes_over)
 
     guarded = inputs.with_holds(*map(_await_policy, blocking.values()))
-    if takes_over:
-        guarded = _with_idle_start(guarded, check, current)
     if doubt and cluster is not None:
         guarded = _with_doubt(guarded, doubt, cluster)
     # The commit that starts the candidate also publishes its policies, so it must not wait for them.
@@ -161,25 +157,6 @@ def _with_doubt(inputs: PlanInput, doubt: str, cluster: ClusterReader) -> PlanIn
         return inputs.with_holds(Hold(HoldKind.CLUSTER_UNREACHABLE, message))
     objection = Problem(code=SELECTORS_UNCHECKED, message=doubt)
     return replace(inputs, desired=replace(inputs.desired, objection=objection))
-
-
-def _with_idle_start(inputs: PlanInput, check: PolicyCheck, current: State) -> PlanInput:
-    """Let each new route start idle if its gateway would serve it before it has loaded its policies."""
-    policy = inputs.desired.policy
-    if policy is None or policy.gateway is None:
-        return inputs
-    published = {successor.new for successor in check.finder.of_routes(routing.published_route(current))}
-    indexes = [check.written, check.live.index] if check.live else [check.written]
-    protected = set()
-    for successor in check.finder.of_routes(routing.wanted_route(check.state)):
-        references = (found for index in indexes for found in index.to(successor.old, successor.old_labels))
-        if successor.new not in published and any(
-            found.origin.group in _LATE_POLICY_GROUPS for found in references
-        ):
-            protected.add(successor.old.name)
-    idle = [route.name for route in policy.gateway.routes if route.replaces in protected]
-    policy = replace(policy, gateway=policy.gateway.with_idle(idle))
-    return replace(inputs, desired=replace(inputs.desired, policy=policy))
 
 
 def _awaits_attach(state: State) -> bool:

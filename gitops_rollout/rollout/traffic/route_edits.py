@@ -29,7 +29,7 @@ def keep_generated_names(
         earlier = [other for other in recorded if other.name == name]
         routes.append(_keep_rule_numbers(replace(route, name=name), earlier))
     order = [route.name for route in (*recorded, *routes)]
-    return new.with_routes(sorted(routes, key=lambda route: order.index(route.name)))
+    return new.with_routes(sorted(routes, key=lambda route: order.index(route.name))).activate(published)
 
 
 def _keep_rule_numbers(route: Gateway, earlier: Sequence[Gateway]) -> Gateway:

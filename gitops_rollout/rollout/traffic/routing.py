@@ -41,9 +41,9 @@ It is not a valid name for a policy's step.
 def wanted_route(state: State) -> Gateway | None:
     """Return the route configuration of the accepted policy."""
     gateway = state.accepted.parsed_policy.gateway
-    if gateway is not None and gateway.idle_names and (published := published_route(state)):
-        gateway = gateway.with_idle(gateway.idle_names - {route.name for route in published.routes})
-    return adjust_wanted_route(state, gateway) if gateway is not None else None
+    return (
+        adjust_wanted_route(state, gateway.activate(published_route(state))) if gateway is not None else None
+    )
 
 
 def published_route(state: State) -> Gateway | None:
