@@ -1,6 +1,7 @@
 """A real API server has a policy kind of an unknown vendor, and nobody merges the take-over."""
 
 import pytest
+import yaml
 
 from gitops_rollout.api.hold import HoldKind
 from tests import gitrepo
@@ -131,3 +132,25 @@ def test_adopt_accepts_a_policy_that_differs_only_by_the_added_targets(stage, ef
     assert result.code == code, result.out + result.err
     run_passes(stage)
     assert stage.routes() == ["chat" if code else "chat-rollout"]
+
+
+def test_a_new_rule_waits_for_the_edit_of_its_policy(stage):
+    written = yaml.safe_load(gitrepo.read(stage.team.source, "main", "specs/route.yaml"))
+    (template,) = written["spec"]["rules"]
+
+    def commit_rules(*names):
+        written["spec"]["rules"] = [
+            {**template, "name": n, "matches": [{"path": {"value": f"/{n}"}}]} for n in names
+        ]
+        policy = guard(targetRefs=[target("chat", sectionName=name) for name in names])
+        policy["metadata"]["namespace"] = stage.namespace
+        stage.team.commit({"route.yaml": yaml.safe_dump(written), **files(policy, folder="")})
+
+    commit_rules("old")
+    stage.until("Stable", merges=0)
+    commit_rules("old", "new")
+    for _ in range(3):
+        stage.once()
+    assert stage.gates() == []
+    run_passes(stage)
+    assert stage.merge() == "attach"

@@ -118,10 +118,12 @@ def _find_unapplied(
 ) -> Iterator[Unattached]:
     """Yield the source's policies that do not even reach the old object in the cluster yet."""
     for successor in successors:
-        applied = {reference.origin for reference in live.index.to(successor.old, successor.old_labels)}
+        applied = live.index.to(successor.old, successor.old_labels)
         for reference in filter(is_attachment, written.to(successor.old, successor.old_labels)):
             key = reference.origin
-            if key not in applied and (key.group, key.kind) in live.listed:
+            reached = {name for other in applied if other.origin == key for name in other.sections or ("",)}
+            needed = successor.sections.keys() & reference.sections if reference.sections else {""}
+            if needed - reached and "" not in reached and (key.group, key.kind) in live.listed:
                 yield Unattached(reference, successor, _SYNC, awaits_sync=True)
 
 
