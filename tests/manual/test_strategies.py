@@ -30,7 +30,7 @@ def test_row_matches_validation(row, kthena, tmp_path):
     accepted = {**chosen, "renames": "Accepted"} if renames == "yes" else chosen
     gateway = {"parentRefs": [{"name": "edge"}], "backend": "Service", "targetPort": 8000}
     without_route = (
-        ["STEPS_NOT_KEPT"] if steps == "one" else ["POLICY_INVALID"] if "required" in traffic else []
+        ["STEPS_NOT_KEPT"] if steps == "one" else ["LAST_PODS_SELECTED"] if "your own" in traffic else []
     )
     assert validate(**accepted) == without_route
     assert ("POLICY_INVALID" in validate(**accepted, gateway=gateway)) == (traffic == "no")

@@ -76,7 +76,7 @@ def poll_after(simulation, minutes):
 @pytest.mark.parametrize(
     ("safeguard", "moment", "stalled_folder", "invariant"),
     [
-        ((cluster_facts, "read_live_traffic"), ("parallel-routed", 2), "traffic", "requests-find-pods"),
+        ((cluster_facts, "combine_live_traffic"), ("parallel-routed", 2), "traffic", "requests-find-pods"),
         (
             (cluster_facts, "is_unapplied"),
             ("parallel-routed", 2),

@@ -51,9 +51,7 @@ def test_following_the_refusal_leads_to_a_parallel_rollout(team, workload):
     assert OLD_SPELLING.findall("".join(result.out + result.err for result in results)) == []
 
 
-@pytest.mark.parametrize(
-    "fields", ["strategy: Parallel, renames: Accepted", "steps: [50%, 100%]", GATEWAY, "renames: Accepted"]
-)
+@pytest.mark.parametrize("fields", ["strategy: Parallel", "steps: [50%, 100%]", GATEWAY, "renames: Accepted"])
 def test_incomplete_policy_of_a_graph_is_answered_with_parallel(team, fields):
     team.commit({"chat.yaml": GRAPH, "rollout.yaml": revision_rollout("dgd/chat", fields)})
     result = team("plan")
