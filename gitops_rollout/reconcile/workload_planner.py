@@ -19,7 +19,7 @@ from gitops_rollout.output.workload_folder import WorkloadLocation
 from gitops_rollout.probe.prober import Prober
 from gitops_rollout.reconcile.environments import EarlierEnvironments
 from gitops_rollout.reconcile.objects.new_kinds import why_move_waits
-from gitops_rollout.reconcile.objects.routes_and_folders import find_route_conflict
+from gitops_rollout.reconcile.objects.routes_and_folders import find_dead_backend, find_route_conflict
 from gitops_rollout.reconcile.planning import add_observations, plan_new_workload
 from gitops_rollout.reconcile.rendered_plan import RenderedPlan, render_plan
 from gitops_rollout.reconcile.rules.decide import decide
@@ -129,6 +129,13 @@ class WorkloadPlanner:
         desired = snapshot.desired_state.for_workload(location.key)
         desired = replace(desired, config_maps=snapshot.config_maps.inputs_for(location.key))
         policy = desired.policy
+        if (
+            policy
+            and isinstance(published, PublishedState)
+            and (dead := find_dead_backend(snapshot, location.key, published))
+        ):
+            # Accepting the policy would publish that route at once, and it may win over the generated one.
+            return replace(desired, policy=None, problems=(*desired.problems, dead))
         conflict = find_route_conflict(snapshot, location, published, policy.gateway) if policy else None
         if conflict is None:
             return desired

@@ -22,6 +22,7 @@ from gitops_rollout.api.policy.gateway import Gateway
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.documents.load import load_published
+from gitops_rollout.kinds.registry import exposure_of
 from gitops_rollout.output.published_state import Unpublished
 from gitops_rollout.output.render.root import OTHERS
 from gitops_rollout.output.render.traffic import ROUTE_PATHS
@@ -33,6 +34,7 @@ from gitops_rollout.rollout.state.inputs import PublishedState
 from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.traffic import routing
 from gitops_rollout.source.parsed_source import ObjectKey, route_key
+from gitops_rollout.traffic.gateway_api.ownership import backends_of, list_rules
 from gitops_rollout.traffic.kthena import selection
 from gitops_rollout.traffic.kthena.objects import match_labels, target_names
 
@@ -128,6 +130,33 @@ def find_route_conflict(
                 "untouched. Move it, or name it under route"
             )
             return Problem(file=file, code="ROUTE_NOT_OWNED", message=message)
+    return None
+
+
+def find_dead_backend(snapshot: Snapshot, key: WorkloadKey, published: PublishedState) -> Problem | None:
+    """Return a problem if an HTTPRoute would be handed back with a backend that a rollout has deleted."""
+    state = published.file.state
+    gateway = routing.published_route(state)
+    object_name = routing.object_name(state, state.stable) or key.name
+    stable = published.history.get(state.stable)
+    if gateway is None or stable is None or object_name == key.name:
+        return None
+    source = snapshot.source
+    deleted = exposure_of(stable.text, key, stable.injection).generated
+    for generated in gateway.routes:
+        route = route_key(key.namespace, generated.route_kind, generated.replaces)
+        if route not in source.passthrough or route in source.replaced_route_keys(key):
+            continue
+        for kind, name in sorted(
+            backends_of(list_rules(source.passthrough[route].value), key.namespace) & deleted
+        ):
+            if not source.passthrough.neighbours(key.namespace).get(kind, name):
+                message = (
+                    f"the generated route of {key} stays, because {route.kind} {route.name} sends requests "
+                    f"to {kind} {name}, which was deleted with an earlier revision. Write "
+                    f"{name.replace(key.name, object_name, 1)} instead"
+                )
+                return Problem(file=source.passthrough.file(route), code="DETACH_BLOCKED", message=message)
     return None
 
 

@@ -14,7 +14,18 @@ from gitops_rollout.rollout.state.inputs import Command
 from tests import gitrepo
 from tests.cli.shell import run
 from tests.reconcile.support.observed import ObservedWorld
-from tests.takeover.team import GATEWAY_API, files, manifest, merge_all, model, rollout, route, rule, service
+from tests.takeover.team import (
+    GATEWAY_API,
+    files,
+    manifest,
+    merge_all,
+    model,
+    published,
+    rollout,
+    route,
+    rule,
+    service,
+)
 
 HELD = "LAST_PODS_SELECTED"
 BYPASSED = "ROUTE_BYPASSED"
@@ -278,3 +289,25 @@ def test_model_serving_rolls_out_once_its_candidate_has_a_service(world):
     world.commit({**files(far_route({"green": 1})), "specs/Service-blue.yaml": None})
     merge_all(world)
     assert sizes(world) == (None, 2)
+
+
+def test_a_route_is_not_handed_back_while_it_names_a_deleted_service(observed):
+    def routes():
+        return [
+            value["metadata"]["name"]
+            for value in published(observed).values()
+            if value["kind"] == "HTTPRoute"
+        ]
+
+    push(
+        observed,
+        graph(1),
+        route(rule("chat-frontend")),
+        parallel(route="models", gateway={"backend": "Service"}),
+    )
+    (running,) = push(observed, graph(2)).state.graphs
+    (problem,) = push(observed, parallel()).problems
+    assert (problem.code, routes()) == ("DETACH_BLOCKED", ["chat-rollout"])
+    assert f"Write {running.name}-frontend" in problem.message
+    push(observed, route(rule(f"{running.name}-frontend")))
+    assert routes() == ["models"]
