@@ -526,9 +526,8 @@ spec:
                     role:
                       type: string
                     selector:
-                      additionalProperties:
-                        type: string
                       type: object
+                      x-kubernetes-preserve-unknown-fields: true
                   type: object
                 type: array
               weight:

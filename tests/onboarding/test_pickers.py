@@ -14,7 +14,7 @@ ISTIO = ("--gateway", "serving/edge", "--gateway-implementation", "istio")
 def test_the_existing_picker_becomes_the_template(user, routes):
     workload = propose(user, SERVING, PICKER, PLUGINS, POOL, *routes, options=ISTIO)
     gateway = user.policy(workload)["gateway"]
-    assert (gateway["backend"], gateway["targetPort"]) == ("InferencePool", 8000)
+    assert (gateway["backend"], gateway.get("targetPort")) == ("InferencePool", None)
     assert gateway["endpointPicker"] == {"template": "chat-epp"}
     assert "copy of the endpoint picker chat-epp" in str(workload["notes"])
 

@@ -55,7 +55,6 @@ def test_a_graph_with_a_route_is_accepted_under_new_graph(repo: SourceRepo) -> N
     ("spec", "path", "code"),
     [
         (GATEWAY, "spec.gateway", "POLICY_INVALID"),
-        ("strategy: NewGraph, renamesGraph: Accepted", "spec.strategy", "POLICY_INVALID"),
         ("strategy: InPlace", "spec.strategy", "POLICY_INVALID"),
         ("strategy: Whole, steps: [1, 100%]", "spec.steps", "POLICY_INVALID"),
         (

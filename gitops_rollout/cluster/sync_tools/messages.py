@@ -36,7 +36,7 @@ _OBSTACLES = {
     Obstacle.CONTENTS_UNKNOWN: "Its list of objects cannot be read. To stop it anyway, run: {take_from}",
     Obstacle.SHARED: (
         "Stopping it would also stop the syncing of {unrelated}. {keep_it}To deploy those through "
-        "gitops-rollout too, add their folders to `source.paths`. To stop it anyway, run: {take_from}"
+        "this pipeline too, add their folders to `source.paths`. To stop it anyway, run: {take_from}"
     ),
     Obstacle.SUSPEND_DECLARED: "{parent} would resume it. Commit `suspend: true`, then run: {take}",
     Obstacle.WINDOWS_DECLARED: (

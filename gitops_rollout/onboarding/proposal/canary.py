@@ -278,8 +278,8 @@ def explain_limits(
     if reasons or kind.under(Strategy.PARALLEL).parallel is None:
         return reasons or (f"a {key.kind} cannot run a second revision as a separate object",)
     parallel = replace(BUILT_IN_POLICY, strategy=Strategy.PARALLEL, renames_graph=True)
-    # A Gateway would not help a graph that cannot run twice. The first fault is always the missing route.
-    if faults := list(kind.check_policy(spec, parallel))[1:]:
+    # A Gateway would not help a graph that cannot run twice.
+    if faults := list(kind.check_policy(spec, parallel)):
         return (_FALLBACK_REMEDY.sub("", faults[0].message),)
     gateways = ["/".join(name) for name in finder.gateways_for(key.namespace)]
     choice = f"Choose one of {first_few(gateways)}" if gateways else "Name one"
