@@ -568,7 +568,8 @@ class Reconciler:
         if snapshot.source.repository_error and not self._ignores_passthrough:
             passthrough = with_policy_folders(snapshot, states)
         leaving = files_to_remove.union(() if unreadable else passthrough.removed.keys() - holds.kept)
-        passthrough, unneeded_copies = PolicyExtender(snapshot, states).extend(passthrough, leaving)
+        policies = PolicyExtender(snapshot, states)
+        passthrough, unneeded_copies = policies.extend(passthrough, leaving)
         files_to_remove |= unneeded_copies
         workloads_changed = any(staged.has_changes for staged in decisions.staged)
         outcome = PassOutcome(
@@ -586,7 +587,7 @@ class Reconciler:
         )
         if not self._ignores_passthrough:
             files = {**autoscalers.rewrite_retained(passthrough), **files}
-        warnings = (*warnings, *user_routes.warnings)
+        warnings = (*warnings, *user_routes.warnings, *policies.warnings)
         changed = {staged.report.key for staged in decisions.staged if staged.change_summary}
         changed_needs = decisions.needs.only(changed)
         return files, (*warnings, *holds.warnings, *warn_of_missing_objects(snapshot, changed_needs))

@@ -169,8 +169,16 @@ def test_doctor_fails_on_a_lost_policy_until_a_pass_restores_it(world):
     (as_written,) = files(KEYS).values()
     world.edit({"rollouts/serving/_others/guard.example.com-keys.yaml": as_written})
     assert diagnose().answer is Answer.NO
-    world.poll()
+    assert "POLICY_NOT_ATTACHED" in codes(world.poll())
     assert policies_of(published(world).values()) == {ALL}
+    assert diagnose().answer is Answer.YES
+
+    labelled = route(PAID, FREE)
+    labelled["metadata"]["labels"]["tier"] = "paid"
+    selector = {"kind": "HTTPRoute", "matchLabels": {"tier": "paid"}}
+    world.commit(files(labelled, guard("tier", targetSelectors=[selector])))
+    assert diagnose().answer is Answer.NO
+    assert codes(world.poll()) == []
     assert diagnose().answer is Answer.YES
 
 

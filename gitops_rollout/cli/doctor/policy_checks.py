@@ -1,6 +1,7 @@
 """Check that the policies of a replaced route and its backends apply to the generated ones."""
 
 from collections.abc import Iterator
+from dataclasses import replace
 
 from gitops_rollout.api.policy.gateway import HTTP_ROUTE
 from gitops_rollout.api.text.wording import first_few
@@ -15,6 +16,7 @@ from gitops_rollout.pipeline.runner import PipelineRunner
 from gitops_rollout.reconcile.rules.policy_guard import IS_LOST, PolicyCheck
 from gitops_rollout.report.pass_report import Report
 from gitops_rollout.rollout.state.facts import Answer, Finding
+from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.traffic import routing
 
 
@@ -24,7 +26,7 @@ def check_attached_policies(runner: PipelineRunner, report: Report) -> Iterator[
     for workload in report.workloads:
         gateway = routing.effective_route(workload.state) if workload.state else None
         if workload.state and gateway and gateway.route_kind == HTTP_ROUTE and gateway.replaces:
-            states[workload.key] = workload.state
+            states[workload.key] = (workload.previous_state or workload.state, workload.state)
     if not states:
         return
     source = runner.reader.read(report.source_commit)
@@ -39,26 +41,24 @@ def check_attached_policies(runner: PipelineRunner, report: Report) -> Iterator[
         for manifest in read_manifests(output, folder)
     }
     on_branch = LivePolicies(ReferenceIndex(published))
-    for key, state in states.items():
+    for key, (before, state) in states.items():
         route = dict(output.files(key.namespace, key.name, (ROUTE,))).get(ROUTE, b"")
         finder = SuccessorFinder(key, source.passthrough.neighbours(key.namespace), route)
         check = PolicyCheck(finder, state, written, runner.cluster_observer)
-        yield f"policies: {workload_ref(key)}", _judge(check, on_branch)
+        yield f"policies: {workload_ref(key)}", _judge(check, before, on_branch)
 
 
-def _judge(check: PolicyCheck, on_branch: LivePolicies) -> Finding:
-    serving = check.list_serving(check.state)
-    lost = {
-        **check_attachments(serving, check.written, on_branch).unattached,
-        **check.check(serving).unattached,
-    }
+def _judge(check: PolicyCheck, before: State, on_branch: LivePolicies) -> Finding:
+    on_output = check_attachments(check.list_serving(before), check.written, on_branch).unattached
+    lost = {key: replace(found, remedy="The next pass restores it") for key, found in on_output.items()}
+    lost |= check.check(check.list_serving(check.state)).unattached
     faults = [f"{found.cause}. {IS_LOST}. {found.remedy}" for found in lost.values()]
     coming = check.check_candidate() if check.state.candidate else check.check_wanted()
     for key, found in coming.unattached.items():
         if key not in lost and not found.awaits_sync:
             faults.append(f"{found.cause}. {found.remedy}")
     if faults:
-        return Finding(Answer.NO, first_few(faults))
+        return Finding(Answer.NO, ". ".join(faults))
     if check.live is None:
         return Finding(Answer.YES, "those in the source cover its generated route; no cluster is configured")
     if check.live.unreadable:

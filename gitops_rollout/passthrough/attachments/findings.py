@@ -22,7 +22,7 @@ from gitops_rollout.passthrough.references import Reference
 from gitops_rollout.source.parsed_source import ObjectKey, Source
 
 POLICY_NOT_ATTACHED = "POLICY_NOT_ATTACHED"
-_SYNC = "A pass publishes a version that covers it: let that sync"
+_SYNC = "A pass publishes the fix, which then has to sync"
 
 
 @dataclass(frozen=True, slots=True)

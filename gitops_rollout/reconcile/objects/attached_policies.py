@@ -10,6 +10,7 @@ from functools import lru_cache
 
 from gitops_rollout.api.json_values import Object, at, text
 from gitops_rollout.api.policy.gateway import HTTP_ROUTE
+from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.documents.emit import emit
 from gitops_rollout.output.render.root import OTHERS, PassThroughObject
@@ -20,6 +21,7 @@ from gitops_rollout.passthrough.attachments.extension import (
     extend_policy,
     read_added_targets,
 )
+from gitops_rollout.passthrough.attachments.findings import POLICY_NOT_ATTACHED, name_policy
 from gitops_rollout.passthrough.attachments.gaps import find_gaps, is_attachment
 from gitops_rollout.passthrough.attachments.successors import (
     REPLACED_KINDS,
@@ -44,6 +46,7 @@ class PolicyExtender:
     snapshot: Snapshot
     planned: Mapping[WorkloadKey, State | None]
     """The state of each workload that this pass planned; None if it is removed."""
+    warnings: list[Problem] = field(default_factory=list)
     _owners: dict[tuple[str, str], tuple[SuccessorFinder, State]] = field(default_factory=dict)
     """The workloads whose state is known, by namespace and name."""
 
@@ -68,6 +71,8 @@ class PolicyExtender:
         }
         unneeded = set(passthrough.policy_copies)
         for key, policy in policies.items():
+            if not recorded[key] and _read_published(passthrough, key).get("spec") == policy.get("spec"):
+                self.warnings.extend(self._warn_of_restoring(key, targets[key]))
             targets[key] += [target for target in recorded[key] if self._must_stay(index, key, target)]
             for value in extend_policy(policy, targets[key]) if targets[key] else ():
                 name = text(at(value, "metadata", "name"))
@@ -76,6 +81,20 @@ class PolicyExtender:
                 unneeded.discard(f"{rendered.folder}/{rendered.filename}")
         objects = {folder: tuple(files.values()) for folder, files in desired.items()}
         return replace(passthrough, desired=objects), unneeded
+
+    def _warn_of_restoring(self, policy: ObjectKey, targets: Collection[AddedTarget]) -> Iterator[Problem]:
+        """Say so if a policy was published without a route that serves already, as earlier releases did."""
+        for namespace, workload in sorted({(target.old.namespace, target.workload) for target in targets}):
+            _, state = self._owners.get((namespace, workload), (None, None))
+            routed = state.routed if state else None
+            if routed and any(
+                target.old.kind == HTTP_ROUTE and routed.has_replaced(target.old.name) for target in targets
+            ):
+                message = (
+                    f"{name_policy(policy)} has not applied to {workload} since its route was replaced. This "
+                    "pass restores it. If it controls access, review the gateway's logs"
+                )
+                yield Problem(code=POLICY_NOT_ATTACHED, message=message)
 
     def _list_successors(self, namespaces: Collection[str]) -> Iterator[Successor]:
         source = self.snapshot.source
