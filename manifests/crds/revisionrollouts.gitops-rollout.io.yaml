@@ -526,7 +526,6 @@ spec:
                     role:
                       type: string
                     selector:
-                      type: object
                       x-kubernetes-preserve-unknown-fields: true
                   type: object
                 type: array

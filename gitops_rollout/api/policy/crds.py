@@ -139,7 +139,7 @@ def _targets_schema() -> Object:
     reference["port"] = {"type": "integer"}
     target: Object = {name: {"type": "string"} for name in ("revision", "role")}
     target["backendRefs"] = {"type": "array", "items": {"type": "object", "properties": reference}}
-    target["selector"] = {"type": "object", "x-kubernetes-preserve-unknown-fields": True}
+    target["selector"] = {"x-kubernetes-preserve-unknown-fields": True}
     return {
         "type": "array",
         "description": "The backends that reach only one revision, for a route of your own.",
