@@ -115,8 +115,12 @@ class Accepted:
 
     @property
     def policy_digest(self) -> str:
-        """Return a digest of the policy. It ignores `suspend`, so that a pause needs no new approval."""
-        return hashlib.sha256(canonical_bytes({**self.policy, "suspend": False})).hexdigest()[:32]
+        """Return a digest of the policy without `suspend` and the route's fields that need no approval."""
+        approved: Object = {**self.policy, "suspend": False}
+        gateway = self.parsed_policy.gateway
+        if gateway is not None and (gated := gateway.gated) != gateway:
+            approved["gateway"] = gated.to_json()
+        return hashlib.sha256(canonical_bytes(approved)).hexdigest()[:32]
 
 
 @dataclass(frozen=True, slots=True)
