@@ -91,10 +91,10 @@ def _pool_added_with_its_reference(real: Any) -> Any:
 
 
 def _selects_something_else(real: Any) -> Any:
-    def pool_object(key: Any, pool: Any) -> Any:
+    def pool_object(key: Any, pool: Any, gateway: Any) -> Any:
         counted.append(pool)
         more = {"touched": "by-us"} if len(counted) > 9 else {}
-        return real(key, replace(pool, selector={**pool.selector, **more}))
+        return real(key, replace(pool, selector={**pool.selector, **more}), gateway)
 
     counted: list[Any] = []
     return pool_object
