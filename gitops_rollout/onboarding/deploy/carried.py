@@ -1,4 +1,4 @@
-"""Give the objects that sync the output the settings of those that apply the source today."""
+"""Copy settings, such as the service account, from the old Flux or Argo CD objects to the generated ones."""
 
 from collections.abc import Sequence
 

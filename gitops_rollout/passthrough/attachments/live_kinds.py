@@ -1,4 +1,4 @@
-"""Tell from a cluster's CRDs which of its kinds can attach to a route or a backend."""
+"""Find the CRDs that define policies for routes and backends."""
 
 from collections.abc import Iterable, Iterator
 from typing import NamedTuple

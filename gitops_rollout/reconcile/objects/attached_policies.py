@@ -83,7 +83,7 @@ class PolicyExtender:
         return replace(passthrough, desired=objects), unneeded
 
     def _warn_of_restoring(self, policy: ObjectKey, targets: Collection[AddedTarget]) -> Iterator[Problem]:
-        """Say so if a policy was published without a route that serves already, as earlier releases did."""
+        """Warn that a generated route has served without this policy, which an earlier release dropped."""
         for namespace, workload in sorted({(target.old.namespace, target.workload) for target in targets}):
             _, state = self._owners.get((namespace, workload), (None, None))
             routed = state.routed if state else None

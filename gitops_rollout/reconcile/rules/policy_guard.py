@@ -175,7 +175,7 @@ def _is_taking_over(state: State) -> bool:
 
 
 def _describe_doubt(check: PolicyCheck, coming: Attachments, *, takes_over: bool) -> str:
-    """Say what a reviewer must check because the service cannot see it; empty if it sees everything."""
+    """Return the reviewer's instructions for policies that cannot be read; empty if all can be."""
     tasks = []
     if coming.unconfirmed:
         names = first_few([name_policy(key) for key in coming.unconfirmed])

@@ -17,7 +17,7 @@ from gitops_rollout.traffic.route_input import further_route_name
 def keep_generated_names(
     key: WorkloadKey, new: Gateway, published: Gateway | None, accepted: Gateway | None
 ) -> Gateway:
-    """Give the source's routes and rules their recorded names, and unused names to new ones."""
+    """Keep the generated names of existing routes and rules. New ones get names that are not in use."""
     recorded = [route for gateway in (published, accepted) if gateway for route in gateway.routes]
     if new.model_routing is not None or not recorded:
         return new
