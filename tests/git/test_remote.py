@@ -60,7 +60,11 @@ def test_ambiguous_or_unsafe_url_is_refused(url: str) -> None:
 
 
 @pytest.mark.parametrize("scheme", ["http://", "https://", "ssh://", "file://", "ftp://", ""])
-@given(user=st.text(max_size=8), secret=st.text(min_size=1), rest=st.text(max_size=8))
+@given(
+    user=st.text(max_size=8),
+    secret=st.text(min_size=1),
+    rest=st.text(max_size=8).filter(lambda path: "Zq" not in path),
+)
 def test_secret_in_a_url_is_never_displayed(scheme: str, user: str, secret: str, rest: str) -> None:
     assert "Zq" not in displayed_text(f"{scheme}{user}:Zq{secret}Zq@forge.example.test/{rest}")
 
