@@ -243,6 +243,8 @@ class Graph:
 
     They are published with this graph's name instead. Like `omittedLabels`, it is fixed beforehand.
     """
+    stopsStable: bool = False  # noqa: N815
+    """Whether stable stops entirely to make room for this graph (`capacity.downtime`)."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -464,6 +466,12 @@ class State:
     def is_superseded(self) -> bool:
         """Return whether the candidate's traffic waits for stable without a deadline, as nothing failed."""
         return self.superseded == self.attempt and self.published.has_traffic
+
+    @property
+    def stops_stable_first(self) -> bool:
+        """Return whether the two revisions never run together, so that the rollout has downtime."""
+        graph = self.graph(self.candidate or self.offered)
+        return graph is not None and graph.stopsStable
 
     @property
     def needs_new_approval(self) -> bool:

@@ -55,7 +55,15 @@ _OPTIONAL_FIELDS = {
     "rewound",
 }
 """Fields that the first files lack. They are omitted when empty, so that those files keep their seals."""
-_OPTIONAL_GRAPH_FIELDS = ("workers", "holds", "contracts", "released", "omittedLabels", "standsFor")
+_OPTIONAL_GRAPH_FIELDS = (
+    "workers",
+    "holds",
+    "contracts",
+    "released",
+    "omittedLabels",
+    "standsFor",
+    "stopsStable",
+)
 _OPTIONAL_NESTED_FIELDS = {
     "rejected": ("said", "unhealthy"),
     "health": ("watched",),
