@@ -132,6 +132,8 @@ def _describe_bookkeeping(published: PublishedState, after: State) -> _Summary:
         (before.baselines != after.baselines, "unpin its imported baselines"),
         (before.turns != after.turns, "repeat the rollback"),
         (after.since.unsynced != before.since.unsynced, _describe_route_sync(after)),
+        (after.published.failing > before.published.failing, "force the abort"),
+        (after.published.awaitsPods > before.published.awaitsPods, "wait for the pods of stable"),
         (after.immediate not in (None, before.immediate), "roll back without further merges"),
         (
             None not in (before.workload.uid, after.workload.uid) and before.workload != after.workload,

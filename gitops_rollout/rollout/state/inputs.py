@@ -79,6 +79,8 @@ class Command:
     """The result that an external check reports."""
     immediate: bool = False
     """Whether a rollback is published at once, without its gate."""
+    force: bool = False
+    """Whether an abort moves all traffic as soon as stable has a ready replica, even if that overloads it."""
 
     DECLINE: ClassVar["Command"]
     ABORT: ClassVar["Command"]

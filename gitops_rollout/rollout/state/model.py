@@ -31,6 +31,7 @@ Only a higher format makes it leave the workload alone.
 """
 OLDEST_FORMAT = 1
 """The oldest format that is read. Such a file keeps its format until the workload's next commit."""
+_NO_SURGE_FORMAT = 3
 RENDERER = 1
 """The version of the rules by which the output's objects are rendered."""
 
@@ -145,6 +146,10 @@ class Published:
     """The candidate's weight in the route, in percent."""
     emptied: bool = False
     """Whether the removal of stable's last replicas was already published when the abort began."""
+    failing: bool = False
+    """Whether an abort does not count the candidate as capacity: most requests fail, or a user said so."""
+    awaitsPods: bool = False  # noqa: N815
+    """Whether an abort has seen stable's pods starting, so that its deadline allows for their start."""
 
     @property
     def has_traffic(self) -> bool:
@@ -461,6 +466,15 @@ class State:
     """The attempt in which the candidate leaves only because the source has a newer revision."""
     rewound: int | None = None
     """The attempt in which the output branch lost commits. The next merge or `promote` clears it."""
+    formerSizes: bool = False  # noqa: N815
+    """Keeps `has_former_sizes` true after the file's format has been raised."""
+
+    @property
+    def has_former_sizes(self) -> bool:
+        """Return whether the rollout began under a release for which `maxSurge: 0` could still surge."""
+        is_older = self.formerSizes or self.format < _NO_SURGE_FORMAT
+        is_running = bool(self.offered or self.candidate)
+        return is_older and is_running and self.accepted.parsed_policy.capacity.forbids_surge
 
     @property
     def is_superseded(self) -> bool:

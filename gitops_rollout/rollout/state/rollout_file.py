@@ -53,6 +53,7 @@ _OPTIONAL_FIELDS = {
     "approvedOnce",
     "superseded",
     "rewound",
+    "formerSizes",
 }
 """Fields that the first files lack. They are omitted when empty, so that those files keep their seals."""
 _OPTIONAL_GRAPH_FIELDS = (
@@ -68,7 +69,7 @@ _OPTIONAL_NESTED_FIELDS = {
     "rejected": ("said", "unhealthy"),
     "health": ("watched",),
     "since": ("progress", "traffic", "paused", "pausedSeconds", "pauses", "unsynced"),
-    "published": ("emptied",),
+    "published": ("emptied", "failing", "awaitsPods"),
     "routed": ("removed",),
 }
 
