@@ -241,6 +241,8 @@ class WorldSnapshot:
     )
     lost_pods: tuple[Pod, ...] = field(default=(), repr=False)
     """The pods that a fault took down, until their template has recovered."""
+    pending_gpus: Mapping[int, int] = field(default_factory=dict)
+    """The GPUs that each replica without a node requests, by UID."""
 
     @cached_property
     def is_workload_applied(self) -> bool:

@@ -39,6 +39,7 @@ from gitops_rollout.simulate.cluster.manifests import (
 from gitops_rollout.simulate.cluster.model_loading import ModelLoading
 from gitops_rollout.simulate.cluster.pod_status import PodStatus, update_statuses
 from gitops_rollout.simulate.cluster.routers import SimulatedRouters
+from gitops_rollout.simulate.cluster.scheduler import Scheduler
 from gitops_rollout.simulate.cluster.sync_agent import SyncAgent
 from gitops_rollout.simulate.controllers.dynamo_spec import render_operator_pool
 from gitops_rollout.simulate.controllers.protocol import (
@@ -129,6 +130,7 @@ class World:
     pass_contexts: dict[str, PassContext] = field(default_factory=dict)
     """The circumstances of the pass that wrote each commit."""
     _lost_pods: tuple[Pod, ...] = ()
+    scheduler: Scheduler = field(default_factory=Scheduler)
 
     def __post_init__(self) -> None:
         self.cluster.admission_check = admission_check_for(self.controller)
@@ -193,8 +195,9 @@ class World:
             self.writes = record_writes(self.writes, self.cluster.live, self.now)
         self._expire_requests()
         self.snapshot = self._take_snapshot(actor, description)
-        if self.snapshot.pods != before.pods:
-            self.pod_statuses = update_statuses(self.pod_statuses, self.snapshot.pods, self.now)
+        pending = self.snapshot.pending_gpus
+        if self.snapshot.pods != before.pods or pending != before.pending_gpus:
+            self.pod_statuses = update_statuses(self.pod_statuses, self.snapshot.pods, self.now, pending)
             self.pods_down = self.pods_down.intersection(self.pod_statuses)
         violations = {
             (violation.invariant.id, violation.description): violation
@@ -491,6 +494,7 @@ class World:
             self.controller.wedged,
             self.controller.strays,
             lost_pods=(*self._lost_pods, *(pod for pod in pods if pod.uid in self.pods_down)),
+            pending_gpus={uid: replica.gpus for uid, replica in self.scheduler.pending.items()},
         )
 
     def _record_zero_replicas(self, objects: Iterable[Manifest]) -> None:

@@ -272,8 +272,14 @@ class Actors:
         world.reconciled = tuple(objects)
         has_changed = world.controller.tick(objects)
         loading = world.loading
-        world.loading = loading.advance(world.controller, world.pod_statuses, world.now)
-        return "moves pods" if has_changed or world.loading != loading else ""
+        scheduler = world.scheduler
+        terminating = set(scheduler.terminating)
+        placed = scheduler.schedule(world.controller, world.now)
+        # With a pool, a model begins to load when its pod gets GPUs.
+        known = {pod.uid for pod in world.controller.pods} - placed if scheduler.pool else world.pod_statuses
+        world.loading = loading.advance(world.controller, known, world.now)
+        has_changed |= world.loading != loading or terminating != set(scheduler.terminating)
+        return "moves pods" if has_changed else ""
 
     def _policy_senders(self, client: PolicyClient, name: str) -> list[Actor]:
         return [(name, lambda: self.send_policy(client))] if self.world.routers.managed else []

@@ -65,6 +65,7 @@ def _observe_cluster(world: World, published: PublishedState) -> Observation:
         snapshot.programmed_route,
         snapshot.pods,
         world.pod_statuses,
+        set(world.scheduler.terminating),
         workloads,
         controller.prunes,
     )
