@@ -38,6 +38,8 @@ def first_weight(inputs: PlanInput, builder: PlanBuilder) -> int:
     because a late sync may yet remove them.
     """
     state = builder.state
+    if state.is_superseded:  # nothing has failed, so nothing is assumed
+        return state.published.traffic_percent
     if strategy_traits(inputs.kind).object_per_revision:
         kept = graphs.replicas_of(state, state.stable)
     else:
@@ -175,13 +177,15 @@ def _is_weight_in_effect(inputs: PlanInput, builder: PlanBuilder) -> bool:
     observation = inputs.observation
     if builder.previous is not None and builder.previous.published.weight != state.published.weight:
         return False
+    if state.is_superseded and not is_stable_observed(inputs, builder):
+        return False
     if not state.has_route:
         return is_stable_observed(inputs, builder) or state.published.split == 100
     if observation.live_traffic is not None:
         return observation.live_traffic.is_current and observation.answer_to(ACCEPTED) is not Answer.NO
     waited = inputs.now - parse_timestamp(traffic_changed(state))
     has_drained = not state.published.awaitsPods and waited.total_seconds() >= builder.policy.timeouts.drain
-    return state.published.weight == 100 or (has_drained and state.has_deadlines)
+    return state.published.weight == 100 or has_drained
 
 
 def grow_stable(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
