@@ -27,6 +27,7 @@ from gitops_rollout.simulate.actors.service import POLL_INTERVAL
 from gitops_rollout.simulate.cluster.model_loading import ModelLoading
 from gitops_rollout.simulate.cluster.scheduler import GpuPool
 from gitops_rollout.simulate.faults import Faults
+from gitops_rollout.simulate.invariants.capacity_checks import judge_wait
 from gitops_rollout.simulate.invariants.catalog import ENDS
 from gitops_rollout.simulate.invariants.excuses import Excuse
 from gitops_rollout.simulate.invariants.liveness import Liveness
@@ -227,6 +228,7 @@ class Simulation:
         Return False if there is none, or if the rollout has exceeded its time bound.
         """
         service, now, unfinished = self.world.services[0], self.world.now, bool(self._unfinished())
+        judge_wait(self.world)
         if unfinished and not liveness.check_time():
             return False
         # Polling never ends by itself, so wait for a poll only while the rollout may still move.

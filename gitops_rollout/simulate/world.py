@@ -214,7 +214,10 @@ class World:
         """Count a check of an invariant of a whole pass or run, and record its violation, if any."""
         state = self.snapshot.state
         self.coverage.record(invariant, excuses, has_candidate=bool(state and state.candidate))
-        if violation and not excuses:
+        is_repeated = any(
+            (known.invariant, known.description) == (invariant, violation) for known in self.violations[-2:]
+        )
+        if violation and not excuses and not is_repeated:
             self.violations.append(Violation(self.tick, invariant, violation))
 
     def _expire_excuses(self) -> None:
@@ -422,6 +425,8 @@ class World:
             ledger = replace(ledger, approved_rollouts=ledger.approved_rollouts | {approval})
         if state is None:
             return ledger
+        if after.has_downtime and before is not None and before.specs != after.specs:
+            ledger = replace(ledger, downtime=True)
         if merged is not None:
             ledger = replace(ledger, approval_lost=False)
         ledger = replace(

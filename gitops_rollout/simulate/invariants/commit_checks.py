@@ -110,12 +110,33 @@ def protected_objects_stay(change: CommitChange) -> str:
 
 
 def workload_and_route_change_separately(change: CommitChange) -> str:
-    """Check that a commit changes the workload or its route, but not both."""
-    before, after = change.before, change.after
-    return (
-        "one commit changes the workload and its route"
-        if before.specs != after.specs and _route_changed(before, after)
-        else ""
+    """Check that a commit changes the workload or its route, but not both.
+
+    The two sync in any order. That is harmless if an abort only adds to stable, or if downtime is accepted.
+    """
+    if change.before.specs == change.after.specs or not _route_changed(change.before, change.after):
+        return ""
+    is_harmless = change.after.has_downtime or _only_restores_stable(change)
+    return "" if is_harmless and _returns_traffic(change) else "one commit changes the workload and its route"
+
+
+def _returns_traffic(change: CommitChange) -> bool:
+    state = change.after.state
+    if state is None or state.candidate in (None, state.offered):
+        return False
+    return routed_share(change.after, state.candidate) <= routed_share(change.before, state.candidate)
+
+
+def _only_restores_stable(change: CommitChange) -> bool:
+    """Return whether no object loses replicas, or a shared one is restored while both have traffic."""
+    state = change.after.state
+    if change.kind.parallel is None:
+        return state is not None and routed_share(change.after, state.candidate) > 0
+    after = {manifest.key: change.desired_replicas_of(manifest) for manifest in change.after.workloads}
+    return all(
+        after.get(manifest.key, {}).get(name, 0) >= count
+        for manifest in change.before.workloads
+        for name, count in change.desired_replicas_of(manifest).items()
     )
 
 
@@ -180,6 +201,7 @@ def share_rises_by_merge(change: CommitChange) -> str:
         # Under Cluster proof traffic rises without a gate of its own, up to the share of the step whose
         # replicas were approved.
         step = current_step(change.kind, new if _is_automatic_advance(change, old, new) else old)
+        step = _step_taken_in_rounds(change, new) or step
         approved_traffic = (
             step.traffic if step is not None and step.traffic is not None else Traffic(weight=0)
         )
@@ -191,6 +213,19 @@ def share_rises_by_merge(change: CommitChange) -> str:
     route_rises = routed_share(change.after, old.candidate) > routed_share(change.before, old.candidate)
     edited = change.ledger.careless_user  # a user who edits or rewinds the route may have moved traffic
     return f"the candidate's weight rises to {after.weight}" if rises or (route_rises and not edited) else ""
+
+
+def _step_taken_in_rounds(change: CommitChange, state: State) -> Step | None:
+    """Return the step after the published one, if it is approved and `maxSurge` may have split it."""
+    steps = rollout_steps(change.kind, state)
+    current = current_step(change.kind, state)
+    furthest = furthest_allowed_step(change)
+    if furthest is None or state.accepted.parsed_policy.capacity.max_surge is None:
+        return None
+    following = steps.index(current) + 1 if current is not None else 0
+    # The header belongs to the published step, so only a rising weight is part of a round.
+    has_new_header = state.published.header and not (change.before.state or state).published.header
+    return steps[following] if following <= steps.index(furthest) and not has_new_header else None
 
 
 def uses_cluster_proof(state: State) -> bool:
