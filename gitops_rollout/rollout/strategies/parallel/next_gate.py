@@ -76,7 +76,13 @@ def _stage_gate(
         return build_step_gate(history, state, stage.step, target, bounds)
     partition = {name: min(number, current.get(name, number)) for name, number in target.items()}
     if is_lower(partition, current):
-        return build_step_gate(history, state, stage.step, partition, bounds)
+        # A renamed component takes the room of one that only stable has, so that one shrinks first.
+        is_renamed = (
+            graphs.unshared_components(state, graphs.replicas_of(state, state.stable)) - bounds.counts.keys()
+        )
+        is_limited = state.accepted.parsed_policy.capacity.max_surge is not None
+        shrink = _shrink_stable_gate(kind, history, state, bounds) if is_renamed and is_limited else None
+        return shrink or build_step_gate(history, state, stage.step, partition, bounds)
     traffic_gate = route_gates.step_traffic_gate(
         kind, history, state, _limit_weight(kind, history, state, stage, bounds)
     )
