@@ -200,8 +200,8 @@ def share_rises_by_merge(change: CommitChange) -> str:
     if uses_cluster_proof(new):
         # Under Cluster proof traffic rises without a gate of its own, up to the share of the step whose
         # replicas were approved.
-        step = current_step(change.kind, new if _is_automatic_advance(change, old, new) else old)
-        step = _step_taken_in_rounds(change, new) or step
+        is_approved = _is_automatic_advance(change, old, new) or _is_approved_round(change, old, new)
+        step = current_step(change.kind, new if is_approved else old)
         approved_traffic = (
             step.traffic if step is not None and step.traffic is not None else Traffic(weight=0)
         )
@@ -215,17 +215,11 @@ def share_rises_by_merge(change: CommitChange) -> str:
     return f"the candidate's weight rises to {after.weight}" if rises or (route_rises and not edited) else ""
 
 
-def _step_taken_in_rounds(change: CommitChange, state: State) -> Step | None:
-    """Return the step after the published one, if it is approved and `maxSurge` may have split it."""
-    steps = rollout_steps(change.kind, state)
-    current = current_step(change.kind, state)
-    furthest = furthest_allowed_step(change)
-    if furthest is None or state.accepted.parsed_policy.capacity.max_surge is None:
-        return None
-    following = steps.index(current) + 1 if current is not None else 0
-    # The header belongs to the published step, so only a rising weight is part of a round.
-    has_new_header = state.published.header and not (change.before.state or state).published.header
-    return steps[following] if following <= steps.index(furthest) and not has_new_header else None
+def _is_approved_round(change: CommitChange, old: State, new: State) -> bool:
+    """Return whether the published step was merged earlier, when `maxSurge` let only a part of it start."""
+    file = change.before.folder.file
+    is_limited = new.accepted.parsed_policy.capacity.max_surge is not None
+    return is_limited and file is not None and new.published.step in merged_steps(old, file.approved)
 
 
 def uses_cluster_proof(state: State) -> bool:
