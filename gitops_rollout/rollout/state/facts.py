@@ -220,7 +220,7 @@ class CapacityWait:
     since: str = ""
     """When the wait began, in RFC 3339, or "" if unknown."""
     starting_pods: int = 0
-    """How many other pods of the revision have a node, and are not ready yet."""
+    """How many other pods of the revision are starting, and need no more room to become ready."""
     stopping_pods: int = 0
     """How many pods of the workload are terminating, and so are about to make room."""
 
