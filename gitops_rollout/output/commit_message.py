@@ -293,7 +293,12 @@ def _format_counts(by_component: Thresholds) -> str:
 def _describe_new_verdicts(before: State, after: State) -> str:
     new = (verdict for verdict in after.verdicts if verdict not in before.verdicts)
     unknown = (f"check {found.check} unknown" for found in after.undecided if found not in before.undecided)
-    return ", ".join((*(f"check {verdict.check} {verdict.result}" for verdict in new), *unknown))
+    recorded = (
+        f"check {answers.check} {'recorded stable' if answers.replies else 'found stable down'}"
+        for answers in after.stableAnswers
+        if answers not in before.stableAnswers
+    )
+    return ", ".join((*(f"check {verdict.check} {verdict.result}" for verdict in new), *unknown, *recorded))
 
 
 def _describe_rejection(state: State) -> str:

@@ -66,6 +66,7 @@ class PlanBuilder:
             candidate=None,
             offered=None,
             verdicts=verdicts,
+            stableAnswers=(),
             resumed=None,
             immediate=None,
             promoted=None,

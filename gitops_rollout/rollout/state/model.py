@@ -20,6 +20,7 @@ from gitops_rollout.api.workload import WHOLE, Thresholds, WorkloadKey
 from gitops_rollout.rollout.state.autoscaling import Autoscaling
 from gitops_rollout.rollout.state.check_verdict import CheckVerdict
 from gitops_rollout.rollout.state.router_bindings import Bindings, RouterPolicy
+from gitops_rollout.rollout.state.stable_answers import StableAnswers
 from gitops_rollout.semantics.canonical import canonical_bytes
 from gitops_rollout.traffic.pools import Pool
 
@@ -459,6 +460,8 @@ class State:
     immediate: int | None = None
     """The attempt that `rollback --now` began. Its gates pass at their deadlines, like those of an abort."""
     promoted: Promotion | None = None
+    stableAnswers: tuple[StableAnswers, ...] = field(default=(), kw_only=True)  # noqa: N815
+    """Stable's answers to the probes, if it stops before the candidate starts."""
     undecided: tuple[CheckVerdict, ...] = ()
     """Why probes have reached no verdict yet. Only reports read it."""
     approvedOnce: RolloutApproval | None = None  # noqa: N815  # a key of the rollout file

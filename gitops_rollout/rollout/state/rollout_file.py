@@ -49,6 +49,7 @@ _OPTIONAL_FIELDS = {
     "unparked",
     "immediate",
     "promoted",
+    "stableAnswers",
     "undecided",
     "approvedOnce",
     "superseded",
