@@ -42,7 +42,7 @@ def warnings(request, tmp_path):
             "strategy": "Parallel",
             "renames": "Accepted",
             "capacity": capacity,
-            "gateway": {"parentRefs": [{"name": "edge"}], "implementation": "istio"},
+            "gateway": {"parentRefs": [{"name": "edge"}], "backend": "Service"},
             "steps": [{"replicas": first, "traffic": {"weight": 10}}, {"replicas": "100%"}],
         }
         claim = {"accessModes": ["ReadWriteOnce"]}
