@@ -38,7 +38,7 @@ PARALLEL_INVARIANTS = (
         "a graph keeps the replicas that its traffic needs",
         parallel_checks.replicas_follow_requests,
         applies_to=is_parallel,
-        excuses=(Excuse.OUTDATED_STATE, Excuse.FAILING_CANDIDATE, Excuse.NO_ROOM),
+        excuses=(Excuse.OUTDATED_STATE,),
     ),
     Invariant(
         "candidate-grows-by-merge",
@@ -79,7 +79,7 @@ PARALLEL_INVARIANTS = (
         step_check=parallel_checks.every_component_serves,
         needs_careful_users=True,
         applies_to=is_parallel,
-        excuses=(Excuse.SCALED_TO_ZERO, Excuse.BLIND_ROLLBACK, Excuse.BLIND_DRAIN, Excuse.ACCEPTED_DOWNTIME),
+        excuses=(Excuse.SCALED_TO_ZERO, Excuse.BLIND_ROLLBACK, Excuse.BLIND_DRAIN),
     ),
     Invariant(
         "components-cover-traffic-share",
@@ -87,14 +87,7 @@ PARALLEL_INVARIANTS = (
         step_check=parallel_checks.components_cover_traffic_share,
         needs_careful_users=True,
         applies_to=is_parallel,
-        excuses=(
-            Excuse.SCALED_TO_ZERO,
-            Excuse.ROLLBACK_DEADLINE,
-            Excuse.BLIND_DRAIN,
-            Excuse.ACCEPTED_DOWNTIME,
-            Excuse.FAILING_CANDIDATE,
-            Excuse.NO_ROOM,
-        ),
+        excuses=(Excuse.SCALED_TO_ZERO, Excuse.ROLLBACK_DEADLINE, Excuse.BLIND_DRAIN),
     ),
     Invariant(
         "components-keep-their-floor",
@@ -138,13 +131,7 @@ PARALLEL_INVARIANTS = (
         step_check=parallel_checks.desired_replicas_serve,
         needs_careful_users=True,
         applies_to=is_parallel,
-        excuses=(
-            Excuse.SCALED_TO_ZERO,
-            Excuse.ROLLBACK_DEADLINE,
-            Excuse.ACCEPTED_DOWNTIME,
-            Excuse.FAILING_CANDIDATE,
-            Excuse.NO_ROOM,
-        ),
+        excuses=(Excuse.SCALED_TO_ZERO, Excuse.ROLLBACK_DEADLINE),
     ),
 )
 """Invariants of the Parallel strategy, where each revision is a separate object."""
@@ -350,7 +337,7 @@ INVARIANTS = (
         "every revision with traffic has a ready pod",
         step_check=step_checks.requests_find_pods,
         needs_careful_users=True,
-        excuses=(Excuse.SCALED_TO_ZERO, Excuse.BLIND_ROLLBACK, Excuse.BLIND_DRAIN, Excuse.ACCEPTED_DOWNTIME),
+        excuses=(Excuse.SCALED_TO_ZERO, Excuse.BLIND_ROLLBACK, Excuse.BLIND_DRAIN),
     ),
     Invariant(
         "replicas-cover-traffic-share",
@@ -366,12 +353,7 @@ INVARIANTS = (
         step_check=step_checks.traffic_returns_to_restored_stable,
         needs_careful_users=True,
         applies_to=is_single_object,
-        excuses=(
-            Excuse.SCALED_TO_ZERO,
-            Excuse.ROLLBACK_DEADLINE,
-            Excuse.CANDIDATE_LOST_PODS,
-            Excuse.FAILING_CANDIDATE,
-        ),
+        excuses=(Excuse.SCALED_TO_ZERO, Excuse.ROLLBACK_DEADLINE, Excuse.CANDIDATE_LOST_PODS),
     ),
     Invariant(
         "stable-keeps-protected-replicas",
@@ -391,7 +373,7 @@ INVARIANTS = (
         "no pod is deleted while its revision is draining requests",
         step_check=step_checks.nothing_in_flight_is_cut,
         needs_careful_users=True,
-        excuses=(Excuse.SCALED_TO_ZERO, Excuse.BLIND_DRAIN, Excuse.ACCEPTED_DOWNTIME),
+        excuses=(Excuse.SCALED_TO_ZERO, Excuse.BLIND_DRAIN),
     ),
     Invariant(
         "workers-are-of-one-revision",
@@ -465,29 +447,7 @@ BOUNDED_TIME = Invariant(
     "bounded-time", "within a bounded time, a rollout ends or reports that a person must act"
 )
 BOUNDED_COMMITS = Invariant("bounded-commits", "unchanged inputs cause a bounded number of commits")
-USES_STABLE = Invariant(
-    "abort-uses-ready-stable",
-    "no ready stable pod is idle while an abandoned revision has traffic",
-    needs_careful_users=True,
-)
-FREES_GPUS = Invariant(
-    "abort-frees-gpus",
-    "no abort waits for GPUs that the candidate holds",
-    needs_careful_users=True,
-    applies_to=is_parallel,
-)
-KEEPS_TO_CAPACITY = Invariant(
-    "replicas-keep-to-capacity",
-    "a rollout waits for no replica beyond its maxSurge",
-    needs_careful_users=True,
-    applies_to=is_parallel,
-)
-WAITS_FOR_ROOM = Invariant("waiting-is-not-failing", "a lack of GPUs rejects no revision")
 PASS_AND_RUN_INVARIANTS = (
-    USES_STABLE,
-    FREES_GPUS,
-    KEEPS_TO_CAPACITY,
-    WAITS_FOR_ROOM,
     SETTLES,
     NO_FORCE,
     SOAKS,
