@@ -4,6 +4,7 @@ Kubernetes does not mark a resource or a device class as an accelerator, so they
 """
 
 import re
+from collections import Counter
 from collections.abc import Iterator
 from contextlib import suppress
 
@@ -34,23 +35,35 @@ def uses_accelerator(container: Json) -> bool:
 
 def count_accelerators(template: Json, claims: DeviceClaims) -> int:
     """Count the devices of a pod's resource limits, as the scheduler does, and those of its claims."""
-    running = peak = 0
+    return accelerators_by_resource(template).total() + sum(_count_claims(template, claims))
+
+
+def accelerators_by_resource(template: Json) -> Counter[str]:
+    """Count the devices of a pod's resource limits by resource name."""
+    running: Counter[str] = Counter()
+    peak: Counter[str] = Counter()
     for container in sequence(at(template, "spec", "initContainers")):
-        peak = max(peak, running + _count_limits(container))
+        peak |= running + _count_limits(container)
         if at(container, "restartPolicy") == "Always":  # a sidecar keeps its devices
             running += _count_limits(container)
-    running += sum(map(_count_limits, sequence(at(template, "spec", "containers"))))
-    return max(running, peak) + sum(_count_claims(template, claims))
+    for container in sequence(at(template, "spec", "containers")):
+        running += _count_limits(container)
+    return running | peak
 
 
-def _count_limits(container: Json) -> int:
-    amounts = mapping(at(container, "resources", "requests")) | mapping(at(container, "resources", "limits"))
-    count = 0
-    for resource, amount in amounts.items():
+def _count_limits(container: Json) -> Counter[str]:
+    resources = at(container, "resources")
+    return read_accelerators(mapping(at(resources, "requests")) | mapping(at(resources, "limits")))
+
+
+def read_accelerators(amounts: Json) -> Counter[str]:
+    """Pick the accelerators from the quantities of a container, a node or a quota."""
+    counts: Counter[str] = Counter()
+    for resource, amount in mapping(amounts).items():
         if _ACCELERATOR.search(resource) and not _SHARE.search(resource.rpartition("/")[2]):
             with suppress(ValueError):  # validation reports it
-                count += quantity_to_nano(str(amount)) // 10**9
-    return count
+                counts[resource] = quantity_to_nano(str(amount)) // 10**9
+    return counts
 
 
 def _count_claims(template: Json, claims: DeviceClaims) -> Iterator[int]:

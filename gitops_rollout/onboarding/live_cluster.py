@@ -9,6 +9,7 @@ from gitops_rollout.api.json_values import Object
 from gitops_rollout.api.settings.settings import ClusterSettings
 from gitops_rollout.cluster.observe.observer import ClusterObserver
 from gitops_rollout.errors import BadSettings, ClusterUnavailable, NotReadable, NotServed
+from gitops_rollout.kinds.accelerators import accelerators_by_resource
 from gitops_rollout.kinds.autoscalers.targets import API_VERSIONS
 from gitops_rollout.kinds.registry import KINDS, known_kinds
 from gitops_rollout.onboarding.proposal.cluster_facts import ClusterFacts
@@ -91,7 +92,25 @@ def _read(cluster: Cluster, kinds: Mapping[str, Sequence[str]]) -> ClusterFacts:
         crds, forbidden = {}, [*forbidden, _CRD]
     objects = tuple(value for found in listed.values() for value in found)
     policies = ClusterObserver(lambda: cluster).policies.read("") if listed.get("HTTPRoute") else None
-    return ClusterFacts(objects, crds, tuple(forbidden), frozenset(listed), policies=policies)
+    return ClusterFacts(
+        objects,
+        crds,
+        tuple(forbidden),
+        frozenset(listed),
+        policies=policies,
+        optional=_read_optional(cluster),
+    )
+
+
+def _read_optional(cluster: Cluster) -> dict[str, tuple[Object, ...]]:
+    found = {}
+    for kind in ("Node", "ResourceQuota", "PersistentVolumeClaim"):
+        with suppress(ClusterUnavailable):
+            found[kind] = cluster.listed("v1", kind, "", {})
+    if found.get("Node"):
+        with suppress(ClusterUnavailable):
+            found["Pod"] = tuple(filter(accelerators_by_resource, cluster.listed("v1", "Pod", "", {})))
+    return found
 
 
 def _list(cluster: Cluster, kind: str, *versions: str) -> tuple[Object, ...] | None:

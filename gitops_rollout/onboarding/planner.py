@@ -16,6 +16,7 @@ from gitops_rollout.onboarding.deploy.carried import find_predecessors
 from gitops_rollout.onboarding.left_out import find_unread_workloads
 from gitops_rollout.onboarding.policies import choose_policies, place_policies
 from gitops_rollout.onboarding.proposal import canary, layout
+from gitops_rollout.onboarding.proposal.capacity import fit_capacity
 from gitops_rollout.onboarding.proposal.cluster_facts import ClusterFacts, name_of
 from gitops_rollout.onboarding.proposal.result import Evidence, LeftOut, Proposal, Request, WorkloadProposal
 from gitops_rollout.onboarding.proposal.routes import GatewayChoice, RouteFinder
@@ -93,6 +94,7 @@ class _Planner:
         for name in self.request.frontends:
             if not any(at(route.fields, "gateway", "component") == name for route in routes):
                 self.notes.found.append(f"No route leads to {name}, so --frontend {name} has no effect.")
+        self._explain_unused_spare_gpus()
         settings: Object = {"interval": "30s", "pipelines": pipelines}
         read_settings(settings)
         found, assumed, to_do = (
@@ -111,6 +113,18 @@ class _Planner:
             left_out=tuple(dict.fromkeys(self.left_out)),
             probed_ports=self.probed_ports,
         )
+
+    def _explain_unused_spare_gpus(self) -> None:
+        unaffected = [
+            workload.key.name
+            for workload in self.workloads
+            if not (workload.canary and workload.canary.is_parallel and workload.canary.size.gpus)
+        ]
+        if self.request.spare_gpus is not None and unaffected:
+            self.notes.found.append(
+                f"--spare-gpus has no effect on {first_few(unaffected)}: it sizes only new Parallel policies "
+                "of workloads with GPUs."
+            )
 
     def _chosen_fields(
         self, environment: layout.Environment, cluster: Object | None, *, is_alone: bool
@@ -278,7 +292,10 @@ class _Planner:
             self.request.approves_once,
         )
         options = {
-            key: canary.list_options(finder, key, capabilities)
+            key: [
+                fit_capacity(source, cluster, option, self.request.spare_gpus)
+                for option in canary.list_options(finder, key, capabilities)
+            ]
             for key in sorted(source.specs)
             if not canary.has_policy(source, key)
         }

@@ -89,7 +89,9 @@ def choose_policies(
         found = {canary.key: next(find_objections(source, cluster, canary), "") for canary in tried}
         if not any(found.values()):
             for canary in _with_selector_advice(source, cluster, _with_policy_advice(source, cluster, tried)):
-                remaining[canary.key][0] = with_probed_ports(source, with_stop_advice(source, canary))
+                remaining[canary.key][0] = with_probed_ports(
+                    source, with_stop_advice(source, canary, cluster)
+                )
             break
         for key in filter(found.get, found):
             objections[key].append(found[key])

@@ -132,6 +132,8 @@ def _describe_bookkeeping(published: PublishedState, after: State) -> _Summary:
         (before.baselines != after.baselines, "unpin its imported baselines"),
         (before.turns != after.turns, "repeat the rollback"),
         (after.since.unsynced != before.since.unsynced, _describe_route_sync(after)),
+        (after.published.failing > before.published.failing, "force the abort"),
+        (after.published.awaitsPods > before.published.awaitsPods, "wait for the pods of stable"),
         (after.immediate not in (None, before.immediate), "roll back without further merges"),
         (
             None not in (before.workload.uid, after.workload.uid) and before.workload != after.workload,
@@ -291,7 +293,12 @@ def _format_counts(by_component: Thresholds) -> str:
 def _describe_new_verdicts(before: State, after: State) -> str:
     new = (verdict for verdict in after.verdicts if verdict not in before.verdicts)
     unknown = (f"check {found.check} unknown" for found in after.undecided if found not in before.undecided)
-    return ", ".join((*(f"check {verdict.check} {verdict.result}" for verdict in new), *unknown))
+    recorded = (
+        f"check {answers.check} {'recorded stable' if answers.replies else 'found stable down'}"
+        for answers in after.stableAnswers
+        if answers not in before.stableAnswers
+    )
+    return ", ".join((*(f"check {verdict.check} {verdict.result}" for verdict in new), *unknown, *recorded))
 
 
 def _describe_rejection(state: State) -> str:

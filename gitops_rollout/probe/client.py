@@ -46,7 +46,8 @@ class PodClient:
         if self.cancelled.is_set() or time.monotonic() - self.started > MAX_SECONDS:
             raise Stopped
         pair = asyncio.run(self._send_both(stable_call, candidate_call))
-        if pair.stable.status == 200 != pair.candidate.status:
+        fails_alone = self.stable is None and not 0 < pair.candidate.status < 429
+        if fails_alone or pair.stable.status == 200 != pair.candidate.status:
             self.cancelled.wait(_PAUSE_SECONDS)
         return pair
 

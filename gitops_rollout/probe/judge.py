@@ -52,6 +52,8 @@ class Call:
 
     api: Api
     body: Object | None = None
+    request: ProbeRequest | None = None
+    """The request that it was built from."""
 
 
 class Pair(NamedTuple):
@@ -131,7 +133,7 @@ def _test_models(conversation: "_Conversation", models: Sequence[str]) -> Findin
 
 def judge_request(probe: Probe, request: ProbeRequest, pairs: Sequence[Pair]) -> Judgement | None:
     """Judge the pairs that followed a request's warm-up. Return None if it takes another pair."""
-    last, expect, problem = pairs[-1], request.expect, partial(_describe_problem, request)
+    last, expect, problem = pairs[-1], request.expect, partial(describe_problem, request)
     for side, reply in (("stable", last.stable), ("the candidate", last.candidate)):
         if reply.ending is Ending.UNREACHABLE:
             return Judgement(Outcome.UNREACHABLE, last, f"{side} cannot be reached")
@@ -157,12 +159,12 @@ def judge_request(probe: Probe, request: ProbeRequest, pairs: Sequence[Pair]) ->
     return _both_fail(request, next((pair for pair in reversed(pairs) if problem(pair.stable)), last))
 
 
-def _describe_problem(request: ProbeRequest, reply: Reply) -> str:
+def describe_problem(request: ProbeRequest, reply: Reply) -> str:
     return describe_fault(reply, request.expect) or describe_miss(reply, request.api, request.expect)
 
 
 def _both_fail(request: ProbeRequest, shown: Pair) -> Judgement:
-    stable, candidate = (_describe_problem(request, _without_varying_text(reply)) for reply in shown)
+    stable, candidate = (describe_problem(request, _without_varying_text(reply)) for reply in shown)
     reason = f"stable {stable or 'answers'}" + (candidate and f", and the candidate {candidate}")
     if stable and stable == candidate:
         reason = f"each pod {stable}"
@@ -202,14 +204,14 @@ class _Conversation:
         return next((found for found in rejections if not all(map(_rejects_api, found.pair))), rejections[0])
 
     def required_models(self, listing: Reply) -> list[str]:
-        return [model for model in listing.models if not _is_ignored(self.probe, model)]
+        return [model for model in listing.models if not is_ignored(self.probe, model)]
 
     def _send_repeatedly(self, request: ProbeRequest, model: str) -> Iterator[Pair]:
         while True:
-            calls = [Call(request.api)] * 2
+            calls = [Call(request.api, request=request)] * 2
             if request.api is not Api.MODELS:
                 body = _build_body(request, f"{next(self.numbers)} {self.nonce}")
-                calls = [Call(request.api, {**body, "model": name}) for name in self._names(model)]
+                calls = [Call(request.api, {**body, "model": name}, request) for name in self._names(model)]
             pair = self.send(*calls)
             if request.api is Api.MODELS:
                 self.listed[:] = pair
@@ -263,11 +265,11 @@ def _lost_models(probe: Probe, pair: Pair) -> list[str]:
     return [
         model
         for model in pair.stable.models
-        if not {model, renamed.get(model)} & listed and not _is_ignored(probe, model)
+        if not {model, renamed.get(model)} & listed and not is_ignored(probe, model)
     ]
 
 
-def _is_ignored(probe: Probe, model: str) -> bool:
+def is_ignored(probe: Probe, model: str) -> bool:
     return any(model == pattern or fnmatchcase(model, pattern) for pattern in probe.ignored_models)
 
 

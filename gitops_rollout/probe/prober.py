@@ -2,6 +2,8 @@
 
 A pass only starts a probe or collects its result, so it never waits for an engine. Results are held in
 memory until a pass has committed them. After a restart, the probe simply runs again.
+
+A probe that is due before there is a candidate takes the answers of a stable that is about to stop.
 """
 
 import logging
@@ -19,7 +21,8 @@ from gitops_rollout.api.settings.settings import ProbeKey
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.errors import ClusterUnavailable, CredentialsRefused
 from gitops_rollout.net.secrets import SecretReader
-from gitops_rollout.probe.judge import run_probe
+from gitops_rollout.probe.judge import Send, run_probe
+from gitops_rollout.probe.recording import Recorder, replay_stable
 from gitops_rollout.probe.targets import NoTarget, Target, TargetFinder
 from gitops_rollout.rollout.phases.due_gate import next_gate_due
 from gitops_rollout.rollout.state.clocks import step_started
@@ -27,6 +30,7 @@ from gitops_rollout.rollout.state.external_checks import due_probes
 from gitops_rollout.rollout.state.facts import Answer, Fact, FactType, Finding
 from gitops_rollout.rollout.state.inputs import PlanInput, PublishedState
 from gitops_rollout.rollout.state.model import State
+from gitops_rollout.rollout.state.stable_answers import StableAnswers, fingerprint
 
 log = logging.getLogger("gitops_rollout")
 
@@ -46,11 +50,13 @@ class _Run:
 
     subject: tuple[object, ...]
     turn: int
-    candidate: Target
+    target: Target
+    """The candidate's pod, or stable's while its answers are recorded."""
     cancelled: Event = field(default_factory=Event)
     finished: Event = field(default_factory=Event)
     result: Finding = field(default=Finding(Answer.UNKNOWN, "an unexpected error; see the service's log"))
     retry_at: float = 0
+    recorded: StableAnswers | None = None
 
 
 @dataclass
@@ -83,19 +89,34 @@ class Prober:
             return replace(inputs, probe_results=dict.fromkeys(due, Finding(Answer.UNKNOWN, _NO_CLUSTER)))
         if (finder := _read_pods(inputs, published, list_pods)) is None:
             return inputs
+        return self._collect_and_start(due, inputs, finder, keys)
+
+    def _collect_and_start(
+        self, due: Mapping[str, Probe], inputs: PlanInput, finder: TargetFinder, keys: Sequence[ProbeKey]
+    ) -> PlanInput:
+        state = finder.state
+        runs = self._runs[inputs.key]
         results = {}
+        recorded = []
         for name, probe in due.items():
             run = runs.get(name)
             # A pod that was evicted meanwhile has failed the requests through no fault of its revision.
-            if run is not None and run.finished.is_set() and _is_running(run.candidate, finder):
+            if run is not None and run.finished.is_set() and _is_running(run.target, finder):
+                if run.recorded is not None:
+                    recorded.append(run.recorded)
+                    continue
                 results[name] = run.result
             is_answered = name in results and results[name].answer is not Answer.UNKNOWN
-            if not is_answered and self._may_start(run, inputs, state.candidate or ""):
-                try:
-                    runs[name] = self._start(probe, run, inputs, finder, keys)
-                except (NoTarget, CredentialsRefused) as error:
-                    results[name] = Finding(Answer.UNKNOWN, str(error))
-        return replace(inputs, probe_results=results) if results else inputs
+            try:
+                if state.candidate is None and finder.find(state.stable) is None:
+                    results.pop(name, None)
+                    recorded.append(_blank_answers(state, name, probe))  # the candidate may be the repair
+                elif not is_answered and self._may_start(run, inputs, state.candidate):
+                    runs[name] = self._start(name, probe, inputs, finder, keys)
+            except (NoTarget, CredentialsRefused) as error:
+                results[name] = _end_long_outage(Finding(Answer.UNKNOWN, str(error)), name, inputs, state)
+        new = tuple(answers for answers in recorded if answers not in state.stableAnswers)
+        return replace(inputs, probe_results=results, stable_answers=new) if results or new else inputs
 
     def finish(self) -> bool:
         """Wait for the running probes, and start no more. Return whether any has run."""
@@ -113,35 +134,46 @@ class Prober:
     def _all_runs(self) -> list[_Run]:
         return [run for runs in [*self._runs.values()] for run in [*runs.values()]]
 
-    def _may_start(self, earlier: _Run | None, inputs: PlanInput, candidate: str) -> bool:
+    def _may_start(self, earlier: _Run | None, inputs: PlanInput, candidate: str | None) -> bool:
         return (
             self.may_start
-            and inputs.observation.answer_to(Fact(FactType.ROUTABLE, candidate)) is Answer.YES
+            and (
+                not candidate
+                or inputs.observation.answer_to(Fact(FactType.ROUTABLE, candidate)) is Answer.YES
+            )
             and (earlier is None or (earlier.finished.is_set() and earlier.retry_at <= time.monotonic()))
             and sum(not run.finished.is_set() for run in self._all_runs()) < MAX_RUNNING
         )
 
     def _start(
         self,
+        name: str,
         probe: Probe,
-        earlier: _Run | None,
         inputs: PlanInput,
         finder: TargetFinder,
         keys: Iterable[ProbeKey],
     ) -> _Run:
-        state, turn = finder.state, earlier.turn + 1 if earlier else 0
-        stable, candidate = (
-            finder.find(revision or "", turn) for revision in (state.stable, state.candidate)
-        )
-        if candidate is None:
+        state = finder.state
+        earlier = self._runs[inputs.key].get(name)
+        turn = earlier.turn + 1 if earlier else 0
+        stable = None if state.stops_stable_first else finder.find(state.stable, turn)
+        target = finder.find(state.candidate or state.stable, turn)
+        if target is None:
             raise NoTarget("the candidate has no Ready pod; give its step a replica")
-        deadline = step_started(state) + timedelta(seconds=state.accepted.parsed_policy.timeouts.progress)
-        may_be_loading = not candidate.proves_loaded and inputs.now < deadline
-        run, key = _Run(_subject(state, probe), turn, candidate), _read_key(keys, inputs.key)
+        may_be_loading = not target.proves_loaded and not _is_overdue(inputs, state)
+        answers = next(
+            (found for found in state.stableAnswers if found.check == name and found.replies), None
+        )
+        run = _Run(_subject(state, probe), turn, target)
+        key = _read_key(keys, inputs.key)
 
         def work() -> None:
             try:
-                run.result = _probe_pods(probe, stable, run, key, may_be_loading=may_be_loading)
+                if state.candidate is None:
+                    _record_stable(probe, run, key, _blank_answers(state, name, probe))
+                else:
+                    result = _probe_pods(probe, stable or answers, run, key, may_be_loading=may_be_loading)
+                    run.result = _end_long_outage(result, name, inputs, state)
             except Exception:  # a bug must be logged, and must not leave the probe running for ever
                 log.exception("%s: unexpected error in its probe; please report it", inputs.key)
             run.retry_at = time.monotonic() + RETRY_SECONDS[min(turn, len(RETRY_SECONDS) - 1)]
@@ -157,21 +189,61 @@ def _subject(state: State, probe: Probe | None) -> tuple[object, ...]:
     return state.attempt, state.stable, state.candidate, probe
 
 
-def _probe_pods(probe: Probe, stable: Target | None, run: _Run, key: str, *, may_be_loading: bool) -> Finding:
-    # Imported lazily: the HTTP client is slow to load.
-    from gitops_rollout.probe.client import MAX_SECONDS, PodClient, Stopped  # noqa: PLC0415
+def _blank_answers(state: State, name: str, probe: Probe) -> StableAnswers:
+    return StableAnswers(name, state.attempt, fingerprint(probe.to_json()))
 
-    client = PodClient(stable, run.candidate, probe.timeout, key, run.cancelled)
-    lists_only = not all(target.answers_alone for target in (stable, run.candidate) if target)
-    nonce = f"{secrets.randbelow(10**8):08}"
-    try:
-        result = run_probe(
-            probe, client.send, nonce=nonce, may_be_loading=may_be_loading, lists_only=lists_only
-        )
-    except Stopped:
-        return Finding(Answer.UNKNOWN, f"it takes over {MAX_SECONDS // 60} minutes; send fewer requests")
+
+def _is_overdue(inputs: PlanInput, state: State) -> bool:
+    return inputs.now >= step_started(state) + timedelta(
+        seconds=state.accepted.parsed_policy.timeouts.progress
+    )
+
+
+def _end_long_outage(result: Finding, name: str, inputs: PlanInput, state: State) -> Finding:
+    """Fail a probe that is unknown again after the deadline, if nothing serves while it holds the traffic."""
+    is_outage = state.stops_stable_first and state.candidate and not state.published.traffic_percent
+    is_repeated = any((found.check, found.attempt) == (name, state.attempt) for found in state.undecided)
+    if result.answer is Answer.UNKNOWN and is_outage and is_repeated and _is_overdue(inputs, state):
+        return Finding(Answer.NO, f"undecided at the progress deadline: {result.description}")
+    return result
+
+
+def _record_stable(probe: Probe, run: _Run, key: str, blank: StableAnswers) -> None:
+    """Take stable's answers, unless an obstacle would also keep the candidate from passing."""
+    # Imported lazily: the HTTP client is slow to load.
+    from gitops_rollout.probe.client import PodClient  # noqa: PLC0415
+
+    client = PodClient(None, run.target, probe.timeout, key, run.cancelled)
+    recorder = Recorder(client.send)
+    result = _run_in_time(probe, recorder.send, lists_only=not run.target.answers_alone)
+    if result.answer is Answer.YES or recorder.is_stable_broken:
+        run.recorded = recorder.fill(blank, probe, key)
+    else:
+        run.result = Finding(Answer.UNKNOWN, client.mask(f"before stable stops: {result.description}"))
+
+
+def _probe_pods(
+    probe: Probe, stable: Target | StableAnswers | None, run: _Run, key: str, *, may_be_loading: bool
+) -> Finding:
+    from gitops_rollout.probe.client import PodClient  # noqa: PLC0415
+
+    stable_pod = stable if isinstance(stable, Target) else None
+    client = PodClient(stable_pod, run.target, probe.timeout, key, run.cancelled)
+    send = replay_stable(stable, client.send) if isinstance(stable, StableAnswers) else client.send
+    lists_only = not all(target.answers_alone for target in (stable_pod, run.target) if target)
+    result = _run_in_time(probe, send, lists_only=lists_only, may_be_loading=may_be_loading)
     alone = "" if stable else " (stable has no Ready pod, so only the candidate was called)"
     return Finding(result.answer, client.mask(result.description + alone))
+
+
+def _run_in_time(probe: Probe, send: Send, *, lists_only: bool, may_be_loading: bool = False) -> Finding:
+    from gitops_rollout.probe.client import MAX_SECONDS, Stopped  # noqa: PLC0415
+
+    nonce = f"{secrets.randbelow(10**8):08}"
+    try:
+        return run_probe(probe, send, nonce=nonce, may_be_loading=may_be_loading, lists_only=lists_only)
+    except Stopped:
+        return Finding(Answer.UNKNOWN, f"it takes over {MAX_SECONDS // 60} minutes; send fewer requests")
 
 
 def _read_pods(inputs: PlanInput, published: PublishedState, list_pods: ListPods) -> TargetFinder | None:

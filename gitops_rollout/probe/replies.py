@@ -60,6 +60,8 @@ class Reply:
     """Why a response with status 200 is no answer."""
     error: str = ""
     """The server's own error message, as one short line."""
+    is_recorded: bool = False
+    """Whether it was stored without its content. A missed expectation is then its `defect`."""
 
 
 def parse_reply(api: Api, status: int, lines: Sequence[tuple[float, str]], seconds: float) -> Reply:
@@ -128,6 +130,8 @@ def describe_fault(reply: Reply, expect: Expectation) -> str:
 
 def describe_miss(reply: Reply, api: Api, expect: Expectation) -> str:
     """Complete "the pod …" if its answer misses an expectation, which sampling alone can cause."""
+    if reply.is_recorded:
+        return ""
     if api.generates and reply.status == 200 and not reply.tokens:
         return "generates no token"
     searched = " ".join((reply.content, *(" ".join(call) for call in reply.tool_calls)))

@@ -109,7 +109,7 @@ class WorkloadPlanner:
             if self.prober is not None:
                 keys = settings.probe_keys if settings else ()
                 inputs = self.prober.add_results(inputs, published, cluster.pods if cluster else None, keys)
-            return inputs, None if inputs.probe_results else trial_plan
+            return inputs, None if inputs.probe_results or inputs.stable_answers else trial_plan
 
         return Surroundings(
             pipeline=snapshot.desired_state.pipeline,

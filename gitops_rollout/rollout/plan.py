@@ -373,6 +373,7 @@ def stamp_plan(plan: Plan, seq: int, source_commit: str, now: datetime) -> Plan:
         state=replace(
             state,
             format=FORMAT,
+            formerSizes=state.has_former_sizes,
             seq=seq,
             workload=replace(state.workload, uid=state.workload.uid or plan.seen.uid or None),
             accepted=replace(state.accepted, commit=source_commit),

@@ -15,6 +15,7 @@ from gitops_rollout.rollout.state import gate as gates
 from gitops_rollout.rollout.state.facts import ACCEPTED, LIVE, OWNED, ROLLOUT_FIELD_KEPT, Fact, FactType
 from gitops_rollout.rollout.state.gate import Gate
 from gitops_rollout.rollout.state.model import State
+from gitops_rollout.rollout.strategies.graphs import is_shut_down
 from gitops_rollout.rollout.traffic import routing
 
 
@@ -29,6 +30,8 @@ def required_facts(state: State, gate: Gate) -> tuple[Fact, ...]:
     if transition is Transition.STABLE_SHARE and state.published.traffic_percent < 100:
         # Stable still gets traffic, so it would never be idle. The pods that leave drain as they terminate.
         return tuple(fact for fact in facts if fact.type is not FactType.DRAINED)
+    if transition is Transition.STEP and state.graph(state.candidate) and is_shut_down(state, state.stable):
+        return tuple(fact for fact in facts if fact != Fact(FactType.ROUTABLE, state.stable))
     if transition is Transition.ATTACH and routing.activates_idle_route(state):
         return (*facts, ACCEPTED)
     return facts

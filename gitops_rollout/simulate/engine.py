@@ -14,6 +14,7 @@ from datetime import datetime, timedelta
 
 from gitops_rollout.api.hold import HoldKind
 from gitops_rollout.api.workload import WHOLE
+from gitops_rollout.errors import BadSettings
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.report.pass_report import WorkloadReport
 from gitops_rollout.report.reasons import Reason
@@ -24,7 +25,9 @@ from gitops_rollout.simulate.actors.observer import first_out_of_sync
 from gitops_rollout.simulate.actors.pod_faults import PodFaults
 from gitops_rollout.simulate.actors.service import POLL_INTERVAL
 from gitops_rollout.simulate.cluster.model_loading import ModelLoading
+from gitops_rollout.simulate.cluster.scheduler import GpuPool
 from gitops_rollout.simulate.faults import Faults
+from gitops_rollout.simulate.invariants.capacity_checks import judge_wait
 from gitops_rollout.simulate.invariants.catalog import ENDS
 from gitops_rollout.simulate.invariants.excuses import Excuse
 from gitops_rollout.simulate.invariants.liveness import Liveness
@@ -99,6 +102,10 @@ class Simulation:
     pod_faults: PodFaults = field(init=False)
     _idle_polls: int = 0
     """The number of consecutive polls after which no actor did anything."""
+    pool: GpuPool | None = None
+    """The GPUs that are free while the old spec runs; None for no limit."""
+    load_time: timedelta = timedelta()
+    """How long the pods that start after the change need to become ready."""
 
     def __post_init__(self) -> None:
         self.actors, self.pod_faults = Actors(self.world), PodFaults(self.world)
@@ -106,14 +113,11 @@ class Simulation:
     def snapshots(self) -> Iterator[WorldSnapshot]:
         """Run the simulation to its end, and yield the snapshot after each step."""
         world = self.world
-        # Publish the old spec and let it settle, with the faults turned off.
-        faults, world.faults = world.faults, NO_FAULTS
-        yield from self._calm()
-        world.source_state = world.source.state(AFTER)
-        yield world.step("source", "changes to the new spec")
+        faults = world.faults
+        yield from self.begin()
         if faults:
             world.faults = faults
-            if faults.slow_load and world.rng.random() < faults.slow_load:
+            if faults.slow_load and not self.load_time and world.rng.random() < faults.slow_load:
                 world.loading = ModelLoading(timedelta(minutes=world.rng.randint(1, _MAX_LOAD_MINUTES)))
             yield from self._run_chaos()
             # Stop all faults but those of pods, and let the CRD keep the partition field again.
@@ -128,6 +132,25 @@ class Simulation:
                 yield from self._calm()
         else:
             yield from self._calm()
+        self.judge_end()
+
+    def begin(self) -> Iterator[WorldSnapshot]:
+        """Turn the faults off, publish the old spec and let it settle. Then change the source."""
+        world = self.world
+        world.faults = NO_FAULTS
+        yield from self._calm()
+        if self.pool is not None:
+            world.scheduler.limit_to(self.pool, world.controller, world.now)
+            if not world.scheduler.placed:
+                raise BadSettings("--spare-gpus: no pod of this workload requests a GPU")
+        if self.load_time or self.pool is not None:
+            world.loading = ModelLoading(self.load_time or STEP_DURATION)
+        world.source_state = world.source.state(AFTER)
+        yield world.step("source", "changes to the new spec")
+
+    def judge_end(self) -> None:
+        """Check that the rollout has ended, or is held on purpose."""
+        world = self.world
         self.unfinished_reason = self._unfinished()
         self.deliberate_hold = self._describe_hold()
         blocked = (
@@ -160,19 +183,21 @@ class Simulation:
         """
         start, liveness = self.world.tick, Liveness(self.world)
         while self.world.tick - start < _MAX_STEPS:
-            anyone_acted = False
-            for name, act in [("pods", self.pod_faults.act), *self.actors.regular_actors()]:
-                description = act()
-                if description:
-                    anyone_acted = True
-                    # Pod faults recur by themselves, so they do not end an idle period.
-                    self._idle_polls = self._idle_polls if name == "pods" else 0
-                    snapshot = self._finish_step(name, description)
-                    liveness.record(snapshot)
-                    yield snapshot
-            if not anyone_acted and not self._wait(liveness):
+            tick = self.world.tick
+            yield from self.take_turns(liveness)
+            if self.world.tick == tick and not self._wait(liveness):
                 return
         self.unfinished_reason = f"the simulation does not settle within {_MAX_STEPS} ticks"
+
+    def take_turns(self, liveness: Liveness) -> Iterator[WorldSnapshot]:
+        """Give each actor one turn, and yield a snapshot for each that acts."""
+        for name, act in [("pods", self.pod_faults.act), *self.actors.regular_actors()]:
+            if description := act():
+                # Pod faults recur by themselves, so they do not end an idle period.
+                self._idle_polls = self._idle_polls if name == "pods" else 0
+                snapshot = self._finish_step(name, description)
+                liveness.record(snapshot)
+                yield snapshot
 
     def _run_chaos(self) -> Iterator[WorldSnapshot]:
         """Pick actors and faults at random for `chaos_steps` steps."""
@@ -203,6 +228,7 @@ class Simulation:
         Return False if there is none, or if the rollout has exceeded its time bound.
         """
         service, now, unfinished = self.world.services[0], self.world.now, bool(self._unfinished())
+        judge_wait(self.world)
         if unfinished and not liveness.check_time():
             return False
         # Polling never ends by itself, so wait for a poll only while the rollout may still move.
@@ -213,6 +239,7 @@ class Simulation:
             self._next_poll(liveness) if polls else None,
             *resumptions,
             *self.world.loading.ready_at.values(),
+            *(replica.gone_at for replica in self.world.scheduler.terminating.values()),
         )
         due = min((time for time in times if time is not None and time > now), default=None)
         if due is None:

@@ -64,6 +64,7 @@ class Faults:
     restored_backup: float = _fault(0.05, "the output branch is rewound, and the cache is empty")
     lost_branch: float = _fault(0.02, "the output branch is deleted, and the cache is empty")
     slow_load: float = _fault(0.5, "new pods load their model for up to two hours")
+    failing_requests: float = _fault(0.5, "the candidate's checks show that it fails most requests")
 
     @property
     def pod_fault_rates(self) -> Mapping[str, float]:

@@ -2,6 +2,7 @@
 
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
+from datetime import timedelta
 from typing import TypeVar
 
 from gitops_rollout.api.controllers import LATEST_KTHENA, Kthena, parse_dynamo_mode, parse_kthena_version
@@ -17,6 +18,7 @@ from gitops_rollout.kinds.modelserving.controllers import CONTROLLERS as KTHENA_
 from gitops_rollout.kinds.modelserving.kind import MODEL_SERVING
 from gitops_rollout.revision.history import History, unused_revision_id
 from gitops_rollout.revision.identity import revision_digest
+from gitops_rollout.simulate.cluster.scheduler import GpuPool
 from gitops_rollout.simulate.controllers.dynamo import DynamoOperator
 from gitops_rollout.simulate.controllers.kthena_groups import KthenaGroups
 from gitops_rollout.simulate.controllers.kthena_roles import KthenaRoles
@@ -53,13 +55,21 @@ class SimulationResult:
         return not self.violations
 
 
-def prepare_simulation(source: SimulatedSource, faults: Faults, seed: int = 0) -> Simulation:
+def prepare_simulation(
+    source: SimulatedSource,
+    faults: Faults,
+    seed: int = 0,
+    *,
+    spare_gpus: int | None = None,
+    load_time: timedelta = timedelta(),
+) -> Simulation:
     """Set up a simulation. Raise NotPlayable if the workload uses an unsupported feature."""
     why = next((why for name in (BEFORE, AFTER) if (why := _unsupported_feature(source, name))), "")
     if why:
         raise NotPlayable(Problem(code="NOT_YET", message=f"{why} cannot be simulated yet"))
     controller = _CONTROLLERS[source.kind.kind](source)
-    return Simulation(World(source, controller, seed, faults))
+    pool = None if spare_gpus is None else GpuPool(spare_gpus)
+    return Simulation(World(source, controller, seed, faults), pool=pool, load_time=load_time)
 
 
 def _unsupported_feature(source: SimulatedSource, name: str) -> str:
@@ -96,9 +106,16 @@ def _rolls_by_component(source: SimulatedSource, name: str) -> bool:
     return spec is not None and source.kind.by_component(spec.controls)
 
 
-def run_simulation(source: SimulatedSource, faults: Faults, seed: int = 0) -> SimulationResult:
+def run_simulation(
+    source: SimulatedSource,
+    faults: Faults,
+    seed: int = 0,
+    *,
+    spare_gpus: int | None = None,
+    load_time: timedelta = timedelta(),
+) -> SimulationResult:
     """Simulate a change from start to end."""
-    simulation = prepare_simulation(source, faults, seed)
+    simulation = prepare_simulation(source, faults, seed, spare_gpus=spare_gpus, load_time=load_time)
     timeline = record_timeline(simulation.snapshots())
     violations = tuple(dict.fromkeys(simulation.world.violations))
     return SimulationResult(

@@ -95,6 +95,16 @@ class PublishedCommit:
             pools |= self.operator_pools(manifest)
         return pools
 
+    @property
+    def has_downtime(self) -> bool:
+        """Return whether the revisions take turns to run, and the policy accepts that."""
+        state = self.state
+        return (
+            state is not None
+            and state.stops_stable_first
+            and state.accepted.parsed_policy.capacity.accepts_downtime
+        )
+
     @cached_property
     def policy(self) -> Policy | None:
         return self.state.accepted.parsed_policy if self.state is not None else None
@@ -155,6 +165,12 @@ class Ledger:
     """Whether a service without a cache has found the cluster ahead of the branch since the last merge."""
     superseded: bool = False
     """Whether a newer revision, and no abort, revert or failure, is why the candidate is being removed."""
+    downtime: bool = False
+    """Whether one revision was stopped for the other under `capacity.downtime`, which does not serve yet."""
+    candidate_fails: bool = False
+    """Whether the candidate that is being removed fails most of its requests."""
+    stable_lacks_room: bool = False
+    """Whether an abort found no GPUs for stable beyond those that the candidate's traffic needs."""
 
     def with_scaling(self, before: Thresholds, after: Thresholds) -> "Ledger":
         """Record a change of the replica counts."""
@@ -241,6 +257,8 @@ class WorldSnapshot:
     )
     lost_pods: tuple[Pod, ...] = field(default=(), repr=False)
     """The pods that a fault took down, until their template has recovered."""
+    pending_gpus: Mapping[int, int] = field(default_factory=dict)
+    """The GPUs that each replica without a node requests, by UID."""
 
     @cached_property
     def is_workload_applied(self) -> bool:

@@ -39,6 +39,7 @@ from gitops_rollout.simulate.cluster.manifests import (
 from gitops_rollout.simulate.cluster.model_loading import ModelLoading
 from gitops_rollout.simulate.cluster.pod_status import PodStatus, update_statuses
 from gitops_rollout.simulate.cluster.routers import SimulatedRouters
+from gitops_rollout.simulate.cluster.scheduler import Scheduler
 from gitops_rollout.simulate.cluster.sync_agent import SyncAgent
 from gitops_rollout.simulate.controllers.dynamo_spec import render_operator_pool
 from gitops_rollout.simulate.controllers.protocol import (
@@ -129,6 +130,7 @@ class World:
     pass_contexts: dict[str, PassContext] = field(default_factory=dict)
     """The circumstances of the pass that wrote each commit."""
     _lost_pods: tuple[Pod, ...] = ()
+    scheduler: Scheduler = field(default_factory=Scheduler)
 
     def __post_init__(self) -> None:
         self.cluster.admission_check = admission_check_for(self.controller)
@@ -193,8 +195,9 @@ class World:
             self.writes = record_writes(self.writes, self.cluster.live, self.now)
         self._expire_requests()
         self.snapshot = self._take_snapshot(actor, description)
-        if self.snapshot.pods != before.pods:
-            self.pod_statuses = update_statuses(self.pod_statuses, self.snapshot.pods, self.now)
+        pending = self.snapshot.pending_gpus
+        if self.snapshot.pods != before.pods or pending != before.pending_gpus:
+            self.pod_statuses = update_statuses(self.pod_statuses, self.snapshot.pods, self.now, pending)
             self.pods_down = self.pods_down.intersection(self.pod_statuses)
         violations = {
             (violation.invariant.id, violation.description): violation
@@ -211,7 +214,10 @@ class World:
         """Count a check of an invariant of a whole pass or run, and record its violation, if any."""
         state = self.snapshot.state
         self.coverage.record(invariant, excuses, has_candidate=bool(state and state.candidate))
-        if violation and not excuses:
+        is_repeated = any(
+            (known.invariant, known.description) == (invariant, violation) for known in self.violations[-2:]
+        )
+        if violation and not excuses and not is_repeated:
             self.violations.append(Violation(self.tick, invariant, violation))
 
     def _expire_excuses(self) -> None:
@@ -419,6 +425,8 @@ class World:
             ledger = replace(ledger, approved_rollouts=ledger.approved_rollouts | {approval})
         if state is None:
             return ledger
+        if after.has_downtime and before is not None and before.specs != after.specs:
+            ledger = replace(ledger, downtime=True)
         if merged is not None:
             ledger = replace(ledger, approval_lost=False)
         ledger = replace(
@@ -491,6 +499,7 @@ class World:
             self.controller.wedged,
             self.controller.strays,
             lost_pods=(*self._lost_pods, *(pod for pod in pods if pod.uid in self.pods_down)),
+            pending_gpus={uid: replica.gpus for uid, replica in self.scheduler.pending.items()},
         )
 
     def _record_zero_replicas(self, objects: Iterable[Manifest]) -> None:

@@ -30,6 +30,13 @@ spec:
               capacity:
                 description: Limits on the replicas of stable and the candidate together.
                 properties:
+                  downtime:
+                    description: 'With maxSurge: 0, stop a single replica before its successor starts. Values: Accepted.'
+                    pattern: ^([Aa][Cc][Cc][Ee][Pp][Tt][Ee][Dd])$
+                    type: string
+                  keepStable:
+                    description: Keep stable whole until the last step has passed, for an instant abort.
+                    type: boolean
                   maxSurge:
                     description: Replicas beyond those desired, rounded up; as many as the steps need by default.
                     x-kubernetes-int-or-string: true

@@ -120,3 +120,37 @@ def test_policy_without_a_probe_sends_no_request(canary):
     start(canary, {}, candidate, stable, checks=[])
     canary.until("Soaking", merges=0)
     assert (was_ever_routed(canary), stable.received, candidate.received) == (True, [], [])
+
+
+def start_single_replica(stage, candidate, stable, **fields):
+    stage.change("replicas: 4", "replicas: 1")
+    capacity = {"maxSurge": 0, "maxUnavailable": 1, "downtime": "Accepted"}
+    check = {"requests": "extra", "onFailure": "Rollback"}
+    fields |= {"strategy": "Parallel", "renames": "Accepted", "capacity": capacity, "adopt": None}
+    start(stage, check, candidate, stable, **fields)
+
+
+def test_stable_stops_only_after_its_answers_are_stored_and_returns_after_a_failure(canary):
+    stable = Engine(models=("chat", "lora"), key="s3cret")
+    start_single_replica(canary, Engine(), stable)
+    canary.until("WaitingForCheck", merges=0)
+    canary.turn()
+    assert "cluster.probeKeys" in canary.stands().external_checks[0].obstacle
+    assert (canary.images(), canary.gates()) == ({OLD: 1}, [])
+
+    stable.key = ""
+    report = canary.until("Failed", merges=0)
+    assert "the candidate lacks lora" in status_of(report).message
+    assert (canary.images(), report.state.stableAnswers) == ({OLD: 1}, ())
+
+
+def test_broken_single_replica_is_repaired_through_a_gate_that_states_the_downtime(canary):
+    start_single_replica(canary, Engine(), Engine(fault=500), proof="Manual", gate="Merge")
+    assert canary.until("WaitingForGate", merges=0).state.stableAnswers[0].models == ("chat",)
+    message = gitrepo.git(canary.team.output, "log", "-1", "--format=%B", *canary.gates())
+    title, _, first, *_ = message.splitlines()
+    assert title.startswith("Downtime: ")
+    assert first.startswith("- Downtime: ")
+    assert "not automatic" in first
+    canary.until("WaitingForGate", merges=1)
+    assert (canary.images(), canary.stands().external_checks[0].state) == ({NEW: 1}, "passed")

@@ -17,6 +17,7 @@ spec:
 RELEASE_GROUPS = (
     "  releaseGroups: [{name: all, components: [Frontend, Decode], revisionAffinity: required}]\n"
 )
+NO_SURGE = "  capacity: {maxSurge: 0, maxUnavailable: 1}\n"
 MAIN = {"kthena": "main"}
 COORDINATED = {"type: RoleRollingUpdate\n": "type: RoleRollingUpdate\n    roleCoordination: {maxSkew: 50%}\n"}
 KNOWS_COORDINATION = {**MAIN, "knownFields": ["spec.rolloutStrategy.roleCoordination"]}
@@ -48,6 +49,7 @@ SCENARIOS = {
     "parallel": Scenario("07-parallel", {"policy.yaml": PRESETS}),
     "graph": Scenario("04-dynamo-graph", {"rollout.yaml": GRAPH_POLICY + PRESETS}),
     "graph-traffic": Scenario("06-graph-by-requests", {"rollout.yaml": PRESETS}),
+    "no-surge": Scenario("06-graph-by-requests", {"rollout.yaml": NO_SURGE + PRESETS}),
     "coordinated": Scenario(
         "02-role-by-role", settings=KNOWS_COORDINATION, replaced={**COORDINATED, "replicas: 4": "replicas: 2"}
     ),

@@ -25,15 +25,15 @@ from gitops_rollout.api.policy.schema import (
     PolicyModel,
     RolloutModel,
     StepModel,
-    capacity_blocks_rollout,
     capacity_from_model,
     contracts_from_model,
+    find_capacity_conflict,
     release_groups_from_model,
     router_policy_faults,
     router_settings_from_model,
 )
 from gitops_rollout.api.policy.steps import step_faults
-from gitops_rollout.api.policy.strategy import NO_HEADROOM_MESSAGE, Strategy
+from gitops_rollout.api.policy.strategy import Strategy
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.spelling.choices import parse_flag
 from gitops_rollout.api.validation import validation_problems
@@ -238,8 +238,8 @@ def _cross_field_problems(model: PolicyModel) -> Iterator[Problem]:
             yield Problem(path=f"{prefix}{path}", code="POLICY_INVALID", message=message)
     if isinstance(model, RolloutModel):
         yield from _workload_field_problems(model)
-    if capacity_blocks_rollout(model.capacity):
-        yield Problem(path="capacity", code="POLICY_INVALID", message=NO_HEADROOM_MESSAGE)
+    if conflict := find_capacity_conflict(model.capacity):
+        yield Problem(path="capacity", code="POLICY_INVALID", message=conflict)
     if model.proof != "Cluster":
         yield from _automatic_problems(model)
 

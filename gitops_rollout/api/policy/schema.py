@@ -30,7 +30,13 @@ from gitops_rollout.api.policy.router_settings import (
     RouterSettings,
 )
 from gitops_rollout.api.policy.steps import Share
-from gitops_rollout.api.policy.strategy import Capacity, Contract, ReleaseGroup, has_no_headroom
+from gitops_rollout.api.policy.strategy import (
+    NO_HEADROOM_MESSAGE,
+    Capacity,
+    Contract,
+    ReleaseGroup,
+    has_no_headroom,
+)
 
 
 def _parse_amount(value: Json) -> Amount:
@@ -51,6 +57,14 @@ class CapacityModel(DocumentModel):
     )
     max_unavailable: Count | None = Field(
         None, description="Desired replicas that may be missing, rounded down; 0 by default."
+    )
+    keep_stable: bool | None = Field(
+        None,
+        description="Keep stable whole until the last step has passed, for an instant abort.",
+    )
+    downtime: Literal["Accepted"] | None = Field(
+        None,
+        description="With maxSurge: 0, stop a single replica before its successor starts.",
     )
 
 
@@ -81,7 +95,26 @@ def capacity_blocks_rollout(model: CapacityModel | None) -> bool:
 
 
 def capacity_from_model(model: CapacityModel | None) -> Capacity | None:
-    return None if model is None else Capacity(model.max_surge, model.max_unavailable or Amount(0))
+    if model is None:
+        return None
+    return Capacity(
+        model.max_surge,
+        model.max_unavailable or Amount(0),
+        keep_stable=bool(model.keep_stable),
+        accepts_downtime=model.downtime is not None,
+    )
+
+
+def find_capacity_conflict(model: CapacityModel | None) -> str:
+    """Explain why the fields of `capacity` contradict each other, or return ""."""
+    if capacity_blocks_rollout(model):
+        return NO_HEADROOM_MESSAGE
+    capacity = capacity_from_model(model) or Capacity()
+    if capacity.keep_stable and (capacity.max_surge is not None or capacity.max_unavailable.number):
+        return "keepStable runs both revisions at full size; remove it, or maxSurge and maxUnavailable"
+    if capacity.accepts_downtime and not capacity.forbids_surge:
+        return "downtime needs a surge of zero; write {maxSurge: 0, maxUnavailable: 1, downtime: Accepted}"
+    return ""
 
 
 def release_groups_from_model(models: list[ReleaseGroupModel] | None) -> tuple[ReleaseGroup, ...] | None:

@@ -61,27 +61,52 @@ class Capacity:
     """Extra replicas allowed; None for as many as the steps need."""
     max_unavailable: Amount = ZERO_AMOUNT
     """Desired replicas that may be unable to receive traffic."""
+    keep_stable: bool = False
+    """Whether stable keeps all of its replicas until the last step has passed, for an instant abort."""
+    accepts_downtime: bool = False
+    """Whether stable may stop before the candidate starts, if a worker has no replica to give up."""
 
     def __post_init__(self) -> None:
         if has_no_headroom(self.max_surge, self.max_unavailable):
             raise ValueError(NO_HEADROOM_MESSAGE)
 
+    @property
+    def forbids_surge(self) -> bool:
+        return self.max_surge is not None and not self.max_surge.number
+
     def to_json(self) -> Object:
         """Return the form that is stored in the rollout file. Defaults are omitted."""
-        surge: Object = {} if self.max_surge is None else {"maxSurge": self.max_surge.yaml_value}
-        unavailable = self.max_unavailable
-        return surge | ({} if unavailable == ZERO_AMOUNT else {"maxUnavailable": unavailable.yaml_value})
+        stored: Object = {}
+        if self.max_surge is not None:
+            stored["maxSurge"] = self.max_surge.yaml_value
+        if self.max_unavailable != ZERO_AMOUNT:
+            stored["maxUnavailable"] = self.max_unavailable.yaml_value
+        if self.keep_stable:
+            stored["keepStable"] = True
+        if self.accepts_downtime:
+            stored["downtime"] = "Accepted"
+        return stored
 
     @classmethod
     def from_json(cls, value: Json) -> "Capacity":
         """Parse the output of `to_json`. Raises ValueError for invalid amounts."""
         fields = mapping(value)
         surge = Amount.parse(fields["maxSurge"]) if "maxSurge" in fields else None
-        return cls(surge, Amount.parse(fields.get("maxUnavailable", 0)))
+        return cls(
+            surge,
+            Amount.parse(fields.get("maxUnavailable", 0)),
+            keep_stable=fields.get("keepStable") is True,
+            accepts_downtime=fields.get("downtime") == "Accepted",
+        )
 
     def __str__(self) -> str:
         surge = "no limit" if self.max_surge is None else self.max_surge
-        return f"maxSurge {surge}, maxUnavailable {self.max_unavailable}"
+        parts = [f"maxSurge {surge}", f"maxUnavailable {self.max_unavailable}"]
+        if self.keep_stable:
+            parts.append("keepStable")
+        if self.accepts_downtime:
+            parts.append("downtime Accepted")
+        return ", ".join(parts)
 
 
 UNLIMITED = Capacity()

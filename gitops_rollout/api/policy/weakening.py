@@ -8,7 +8,7 @@ These changes count:
 - Steps: fewer of them, more replicas or traffic, a shorter soak, `gate: Automatic`, or no traffic steps.
 - Checks: a removed check, a looser limit, another query, a longer `warmup`, a lower `minRequests`,
   `onFailure: Hold`, or no `beforeTraffic`.
-- Wider or no `windows`, or a higher `capacity.maxUnavailable`.
+- Wider or no `windows`, a higher `capacity.maxUnavailable`, or newly accepted downtime.
 - For every other field, the change that its declaration in `policy` names.
 """
 
@@ -189,6 +189,8 @@ def _compare_capacity(old: Capacity, new: Capacity) -> Iterator[str]:
     before, after = old.max_unavailable, new.max_unavailable
     if after.number > before.number or (after.number and after.percent != before.percent):
         yield f"capacity.maxUnavailable {before} → {after}"
+    if new.accepts_downtime and not old.accepts_downtime:
+        yield "capacity.downtime is accepted"
 
 
 def _is_within(window: Window, others: Sequence[Window]) -> bool:

@@ -83,6 +83,7 @@ def init(
     gateway_implementation: options.Implementation = "",
     hostname: options.Hostname = "",
     frontend: options.Frontends = None,
+    spare_gpus: options.SpareGpus = None,
     automatic: options.Automatic = False,
     approve_once: options.ApproveOnce = False,
     policy: options.Policy = None,
@@ -111,6 +112,7 @@ def init(
     """
     given = {name: value for name, value in locals().items() if value and name not in _NOT_REMEMBERED}
     given |= {} if policy is None else {"policy": policy}
+    given |= {} if spare_gpus is None else {"spare_gpus": spare_gpus}
     url = None if source is None else absolute_repository_url(source)
     checkout = locate_checkout(url, Path.cwd())
     earlier = load_run(checkout, config)
@@ -156,6 +158,7 @@ def init(
     # Scripts name both repositories and expect only the settings: a policy would change their rollouts.
     writes_files = bool(
         output is None
+        or spare_gpus is not None
         or earlier.digests.keys() - {config}
         or any((policy, commit, automatic, approve_once, frontend, target, gateway_choice != GatewayChoice()))
     )
@@ -172,6 +175,7 @@ def init(
         has_checkout=checkout is not None,
         names_output=output is not None,
         frontends=tuple(frontend or ()),
+        spare_gpus=spare_gpus,
     )
     options.check_combination(request, commits=commit, is_dry_run=dry_run)
     timeout = _REMOTE_TIMEOUT if writes_files else _SETTINGS_ONLY_TIMEOUT

@@ -64,16 +64,22 @@ def resume(
 
 
 @with_workload
-def abort(
+def abort(  # noqa: PLR0917  # one argument for each option
     aim: SelectedWorkload,
     reason: Reason = "",
     form: FormatOption = OutputFormat.TEXT,
     timeout: AnswerTimeout = ANSWER_TIMEOUT,
     verbose: Verbose = False,
+    force: Annotated[
+        bool, typer.Option("--force", help="Move all traffic once stable has one ready replica")
+    ] = False,
 ) -> None:
     """Stop a running rollout and return to stable.
 
     The revision is not rolled out again until the source changes or you run `gate retry`.
+
+    If stable has shrunk, traffic returns as its pods become ready. Add --force, also later, if an overloaded
+    stable is better than the candidate.
 
     It needs no approval, reads no source and changes no other workload.
 
@@ -85,4 +91,5 @@ def abort(
     Examples:
       gitops-rollout abort chat --reason "p99 is 9s"
     """
-    deliver_and_exit(aim, Command(CommandKind.ABORT, reason=reason), form, timeout=timeout, verbose=verbose)
+    command = Command(CommandKind.ABORT, reason=reason, force=force)
+    deliver_and_exit(aim, command, form, timeout=timeout, verbose=verbose)

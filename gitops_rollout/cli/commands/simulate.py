@@ -8,6 +8,7 @@ import os
 import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
+from datetime import timedelta
 from pathlib import Path
 from typing import Annotated
 
@@ -16,6 +17,7 @@ from rich.markup import escape
 from rich.table import Table
 
 from gitops_rollout.api.controllers import Dynamo, Kthena
+from gitops_rollout.api.duration import parse_duration_value
 from gitops_rollout.api.json_values import Json, Object
 from gitops_rollout.api.settings.settings import ConfigMapMode
 from gitops_rollout.api.text.wording import plural
@@ -110,6 +112,21 @@ class SimulateOptions:
     crd: CrdPaths = None
     relax_rule: RelaxedRules = None
     dynamo_version: DynamoVersionOption = None
+    spare_gpus: Annotated[
+        int | None,
+        typer.Option(
+            "--spare-gpus",
+            min=0,
+            metavar="N",
+            help="GPUs that are free before the rollout (default: no limit)",
+        ),
+    ] = None
+    load_time: Annotated[
+        str,
+        typer.Option(
+            "--load-time", metavar="DURATION", help="How long a new pod loads its model, such as 40m"
+        ),
+    ] = "0"
 
 
 @with_options(SimulateOptions)
@@ -123,16 +140,21 @@ def simulate(args: SimulateOptions) -> None:
     Examples:
       gitops-rollout simulate old.yaml new.yaml --policy policy.yaml
       gitops-rollout simulate old.yaml new.yaml --faults all --seed 7
+      gitops-rollout simulate old.yaml new.yaml --spare-gpus 0 --load-time 40m
 
     Exit codes: 0 passed, 1 an invariant was violated or the rollout does not end, 2 bad usage, 3 input was
     refused.
     """
     with parsing_option("--faults"):
         faults = Faults.parse(args.faults)
+    with parsing_option("--load-time"):
+        load_time = timedelta(seconds=parse_duration_value(args.load_time))
+        if load_time > timedelta(days=1):
+            raise ValueError("at most 24h can be simulated")
     try:
         with console.spinner("Simulating"):
             source = _read_input(args)
-            run = run_simulation(source, faults, args.seed)
+            run = run_simulation(source, faults, args.seed, spare_gpus=args.spare_gpus, load_time=load_time)
     except NotPlayable as error:
         console.show_problems(error.problems, ())
         raise typer.Exit(ExitCode.REFUSED) from None

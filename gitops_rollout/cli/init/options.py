@@ -101,6 +101,16 @@ Frontends = Annotated[
     list[str] | None,
     _option("--frontend", "NAME", _POLICY, "Component of a graph that its new route leads to"),
 ]
+SpareGpus = Annotated[
+    int | None,
+    typer.Option(
+        "--spare-gpus",
+        metavar="N",
+        min=0,
+        help="GPUs that a rollout may add (default: the cluster's free GPUs)",
+        rich_help_panel=_POLICY,
+    ),
+]
 Automatic = Annotated[
     bool, _option("--automatic", None, _POLICY, "Advance without approvals while the checks pass")
 ]
@@ -204,6 +214,8 @@ def check_combination(request: Request, *, commits: bool, is_dry_run: bool) -> N
         raise BadSettings("--no-policy cannot be combined with --automatic, --gateway or --hostname")
     if not request.proposes_policies and request.frontends:
         raise BadSettings("--no-policy cannot be combined with --frontend")
+    if not request.proposes_policies and request.spare_gpus is not None:
+        raise BadSettings("--no-policy cannot be combined with --spare-gpus")
 
 
 _OPTION_BY_SETTING = {

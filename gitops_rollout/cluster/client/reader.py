@@ -145,18 +145,26 @@ def _parse_json(raw: bytes | str) -> Json:
 
 
 def _trim_pod(kind: str, value: Object) -> Object:
-    """Drop the pod fields that counting replicas does not need.
+    """Drop the pod fields that counting replicas and GPUs does not need.
 
     With thousands of pods they dominate memory.
     """
     if kind != "Pod":
         return value
     metadata = without(mapping(value.get("metadata")), ("managedFields",))
-    containers: list[Json] = [
-        {name: part for name, part in mapping(container).items() if name in _CONTAINER_FIELDS}
-        for container in sequence(at(value, "spec", "containers"))
-    ]
-    return {**value, "metadata": metadata, "spec": {"containers": containers}}
+    spec = _pick(value.get("spec"), _SCHEDULING_FIELDS)
+    for key, fields in _CONTAINER_FIELDS.items():
+        if containers := sequence(at(value, "spec", key)):
+            spec[key] = [_pick(container, fields) for container in containers]
+    return {**value, "metadata": metadata, "spec": spec}
 
 
-_CONTAINER_FIELDS = ("name", "image", "command", "args")
+def _pick(value: Json, fields: tuple[str, ...]) -> Object:
+    return {name: part for name, part in mapping(value).items() if name in fields}
+
+
+_SCHEDULING_FIELDS = ("nodeName", "schedulerName", "schedulingGates", "resourceClaims")
+_CONTAINER_FIELDS = {
+    "containers": ("name", "image", "command", "args", "resources"),
+    "initContainers": ("resources", "restartPolicy"),
+}

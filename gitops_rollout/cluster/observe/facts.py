@@ -172,7 +172,7 @@ class FactEvaluator:
                 Fact(fact_type, revision): self._replica_fact(revision, fact_type) for fact_type in fact_types
             }
             findings[Fact(FactType.DRAINED, revision)] = self._check_drained()
-        replicas = self._replicas
+        replicas = self.replicas
         serving_counts = {} if isinstance(replicas, Unreadable) else replicas.serving_counts()
         # Omit the counts of a revision whose probes failed, so that it is not taken for short of replicas.
         unprobed = {
@@ -234,7 +234,7 @@ class FactEvaluator:
 
     def _is_replacing(self, pods: Iterable[ObservedPod]) -> bool:
         """Return whether a shared object is in the middle of an update that no failed pod holds up."""
-        replicas = self._replicas
+        replicas = self.replicas
         if isinstance(replicas, Unreadable) or not replicas.one_object or self.state.candidate is None:
             return False
         ready = Counter(replica.component for replica in replicas.replicas if replica.ready)
@@ -244,12 +244,12 @@ class FactEvaluator:
 
     def _observed_pods(self) -> tuple[ObservedPod, ...] | None:
         """Describe the pods of all replicas; None if they cannot be listed."""
-        if isinstance(self._replicas, Unreadable):
+        if isinstance(self.replicas, Unreadable):
             return None
         pods = {text(at(pod, "metadata", "name")): pod for pod in self._all_pods}
         return tuple(
             describe_pod(pods[name], replica, self._refusing_pods)
-            for replica in self._replicas.replicas
+            for replica in self.replicas.replicas
             for name in replica.pods
         )
 
@@ -262,7 +262,7 @@ class FactEvaluator:
         - Stable is up, but its ControllerRevision is deleted, unreadable or holds another spec. The planner
           must wait. The result is True.
         """
-        replicas, stable = self._replicas, self.state.stable
+        replicas, stable = self.replicas, self.state.stable
         if self._stable_restorable.answer is Answer.YES or isinstance(replicas, Unreadable):
             return False
         # The ControllerRevision is in doubt, so the result is whether stable is up. It is if any of its
@@ -278,7 +278,7 @@ class FactEvaluator:
         A pod that is not Ready counts as changing now. The planner uses this time to tell a slow abort, in
         which stable's pods are still loading a large model, from a stuck one.
         """
-        replicas = self._replicas
+        replicas = self.replicas
         if self.state.candidate is None or self.state.offered is not None or isinstance(replicas, Unreadable):
             return ""
         names = {name for replica in replicas.serving_only(self.state.stable) for name in replica.pods}
@@ -290,7 +290,7 @@ class FactEvaluator:
 
     def _candidate_pods(self) -> PodHealth | None:
         """Summarize the pods that serve only the candidate; None without a candidate or readable replicas."""
-        if self.state.candidate is None or isinstance(self._replicas, Unreadable):
+        if self.state.candidate is None or isinstance(self.replicas, Unreadable):
             return None
         counter = ReplicaCounter(self.kind, self.state, self.history)
         own: list[Object] = []
@@ -298,7 +298,7 @@ class FactEvaluator:
             pods = self.objects.pods.get(text(at(published, "metadata", "name")), ())
             if not isinstance(pods, Unreadable):
                 own += [pod for pod in pods if counter.serves_only_candidate(pod, published)]
-        components = {name: replica.component for replica in self._replicas.replicas for name in replica.pods}
+        components = {name: replica.component for replica in self.replicas.replicas for name in replica.pods}
         return summarize_pods(own, self._refusing_pods, components)
 
     @property
@@ -410,7 +410,7 @@ class FactEvaluator:
 
     def _replica_fact(self, revision: str, fact_type: FactType) -> Finding:
         """Evaluate a fact about the replicas of one revision."""
-        replicas = self._replicas
+        replicas = self.replicas
         if isinstance(replicas, Unreadable):
             return Finding(Answer.UNKNOWN, replicas.why)
         holds, _ = _REPLICA_FACTS[fact_type]
@@ -430,7 +430,7 @@ class FactEvaluator:
         """Check that a revision's pools work, and select its pods if it has any that take requests."""
         if revision in self.objects.backend_faults:
             return self.objects.backend_faults[revision]
-        replicas, routed = self._replicas, self.state.routed
+        replicas, routed = self.replicas, self.state.routed
         if routed is None or isinstance(replicas, Unreadable):
             return Finding(Answer.YES)
         route = routing.effective_route(self.state)
@@ -502,7 +502,7 @@ class FactEvaluator:
         return {uid: reason for uid, reason in self.objects.not_serving.items() if isinstance(reason, str)}
 
     @cached_property
-    def _replicas(self) -> LiveReplicas | Unreadable:
+    def replicas(self) -> LiveReplicas | Unreadable:
         """The live replicas. A pod whose probe failed counts as not serving."""
         return self._live_replicas(self.objects.not_serving.keys())
 
@@ -510,7 +510,7 @@ class FactEvaluator:
     def _best_case_replicas(self) -> LiveReplicas | Unreadable:
         """The live replicas, assuming that every pod whose probe failed is serving."""
         if not any(isinstance(reason, Unreadable) for reason in self.objects.not_serving.values()):
-            return self._replicas
+            return self.replicas
         return self._live_replicas(self._refusing_pods.keys())
 
     def _live_replicas(self, not_serving: Collection[str]) -> LiveReplicas | Unreadable:

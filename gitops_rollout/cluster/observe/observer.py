@@ -12,7 +12,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
 from datetime import datetime
-from functools import cached_property
+from functools import cached_property, partial
 
 from gitops_rollout.api.failures import Component, Failure
 from gitops_rollout.api.json_values import Json, Object, at, mapping, text
@@ -28,6 +28,8 @@ from gitops_rollout.cluster.observe.own_objects import OwnObjectFinder, OwnObjec
 from gitops_rollout.cluster.observe.pod_probes import find_non_serving_pods
 from gitops_rollout.cluster.observe.read_log import Read, ReadLog, probe_version, version_of
 from gitops_rollout.cluster.observe.read_results import Listed, Live, Unreadable
+from gitops_rollout.cluster.observe.replicas.capacity_waits import CapacityWaitFinder
+from gitops_rollout.cluster.observe.replicas.from_pods import ReplicaCounter
 from gitops_rollout.cluster.observe.replicas.stable_history import CONTROLLER_REVISION, revision_needed_next
 from gitops_rollout.cluster.observe.replicas.startup_time import shortest_startup_seconds
 from gitops_rollout.cluster.observe.senders import SenderReader
@@ -185,9 +187,18 @@ class ClusterObserver:
             kthena_router=router,
             backend_faults=backends.find_faults(),
         )
-        observation = FactEvaluator(
-            kind, namespace, state, published.history, live_objects, now
-        ).observation()
+        evaluator = FactEvaluator(kind, namespace, state, published.history, live_objects, now)
+        observation = evaluator.observation()
+        if not isinstance(evaluator.replicas, Unreadable):
+            finder = CapacityWaitFinder(
+                ReplicaCounter(kind, state, published.history),
+                evaluator.replicas,
+                observation,
+                workloads,
+                pods,
+                partial(self.list_if_allowed, namespace=namespace),
+            )
+            observation = replace(observation, capacity_waits=finder.find())
         return add_autoscaling(observation, kind, published, object_pairs, self._list)
 
     def router_observation(self, key: WorkloadKey, published: PublishedState) -> Observation:

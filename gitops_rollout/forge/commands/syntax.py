@@ -16,7 +16,7 @@ from gitops_rollout.rollout.state.check_verdict import single_line
 from gitops_rollout.rollout.state.inputs import Command, CommandKind
 
 _OPTIONS = {
-    CommandKind.ABORT: ("--now",),
+    CommandKind.ABORT: ("--now", "--force"),
     CommandKind.DECLINE: (),
     CommandKind.PROMOTE: ("--to", "--skip-soak", "--override"),
     CommandKind.RESUME: (),
@@ -64,6 +64,7 @@ def parse_command(verb_text: str, arguments: str) -> ParsedCommand:
         reason=reason,
         skip_soak="--skip-soak" in options,
         override="--override" in options,
+        force="--force" in options,
         immediate="--now" in options and verb is CommandKind.ROLLBACK,
     )
     return ParsedCommand(command, workload)
@@ -71,7 +72,12 @@ def parse_command(verb_text: str, arguments: str) -> ParsedCommand:
 
 def command_line(command: Command, key: WorkloadKey | None = None) -> str:
     """Format a command as a `/rollout` line. Without `key`, it applies to every workload of the gate."""
-    flags = {"--now": command.immediate, "--skip-soak": command.skip_soak, "--override": command.override}
+    flags = {
+        "--now": command.immediate,
+        "--skip-soak": command.skip_soak,
+        "--override": command.override,
+        "--force": command.force,
+    }
     target = command.revision or command.step
     reason = re.sub(r'["\\]', r"\\\g<0>", single_line(command.reason))
     parts = (

@@ -75,6 +75,8 @@ def external_check_trailers(checks: Sequence[ExternalCheck]) -> Iterator[str]:
 
 def _describe_state(check: ExternalCheck) -> str:
     if check.is_probe and check.state is CheckState.READY:
+        if check.records_stable:
+            return "the service records stable's answers before stable stops"
         return "the service probes the candidate as soon as its pods serve"
     return _STATE_TEXT.get(check.state, check.state)
 

@@ -7,6 +7,7 @@ from collections.abc import Iterator, Sequence
 
 from gitops_rollout.gates.metadata import GateBranch
 from gitops_rollout.gates.text.context import DETAILS_HEADING
+from gitops_rollout.gates.text.downtime_notice import DOWNTIME_LABEL, DOWNTIME_PREFIX
 from gitops_rollout.gates.text.member_summary import MemberSummary, read_member_summary
 from gitops_rollout.gates.text.message_layout import (
     OUTPUT_TRAILER,
@@ -26,7 +27,7 @@ No namespace can have this name.
 """
 _Summaries = Sequence[tuple[str, MemberSummary]]
 """Each member's name and summary."""
-_NOTICE_ORDER = (RETRY_PREFIX, WEAKENED_PREFIX, ROLLBACK_PREFIX, WARNING_PREFIX)
+_NOTICE_ORDER = (DOWNTIME_PREFIX, RETRY_PREFIX, WEAKENED_PREFIX, ROLLBACK_PREFIX, WARNING_PREFIX)
 
 
 def render_group_message(members: Sequence[GateBranch]) -> str:
@@ -42,6 +43,8 @@ def render_group_message(members: Sequence[GateBranch]) -> str:
     versions = {summary.version for _, summary in summaries}
     common = [line for line in changes[0] if all(line in others for others in changes)]
     subject = in_pipeline(f"{len(members)} workloads", first.pipeline)
+    if any(line.startswith(DOWNTIME_PREFIX) for _, summary in summaries for line in summary.notices):
+        subject = DOWNTIME_LABEL + subject
     decline = f"gitops-rollout gate decline {command_target(first.key, first.pipeline)} --together"
     can_abort = any(summary.abort_command for _, summary in summaries)
     change_lines = (

@@ -9,6 +9,8 @@ import json
 import re
 from dataclasses import asdict, dataclass, field
 
+from gitops_rollout.gates.text.downtime_notice import DOWNTIME_LABEL
+
 SUMMARY_TRAILER = "Gate-Summary"
 
 
@@ -55,11 +57,11 @@ def _read_prose(message: str, name: str) -> MemberSummary:
     changes = find(r"^What changes over the whole rollout:\n\n((?:- .*\n?)+)")
     checklists = find(r"^(?:By merging you confirm|(?:Check|Look) before you merge).*\n(?:.+\n)*")
     return MemberSummary(
-        effect=title.removeprefix(name).strip(),
+        effect=title.removeprefix(DOWNTIME_LABEL).removeprefix(name).strip(),
         version=title.rpartition("→ ")[2],
         pods=next(iter(find(r"^- (?:Pods: |(?=Restarts: ))(.*)$")), ""),
         abort_command=next(iter(find(r"^- To (?:abort|stop): .*(`gitops-rollout abort [^`]*`)")), ""),
-        notices=find(r"^- (?:Retry|Policy weakened|Rollback|Warning): .*$"),
+        notices=find(r"^- (?:Downtime|Retry|Policy weakened|Rollback|Warning): .*$"),
         changes="".join(changes[:1] + find(r"^Warnings:\n((?:- .*\n)+)")).splitlines(),
         checklists=[checklist.rstrip() for checklist in checklists],
         diff="".join(find(r"^\n(?:The change:\n\n(?:    .*\n)+|Warnings:\n(?:- .*\n)+)")).splitlines(),

@@ -22,6 +22,12 @@ from gitops_rollout.gates.text.context import (
     GateContext,
     is_checked_by_service,
 )
+from gitops_rollout.gates.text.downtime_notice import (
+    DOWNTIME_LABEL,
+    DOWNTIME_PREFIX,
+    begins_downtime,
+    describe_downtime,
+)
 from gitops_rollout.gates.text.external_checks_section import external_check_lines, external_check_trailers
 from gitops_rollout.gates.text.member_summary import MemberSummary
 from gitops_rollout.gates.text.metric_checks_section import evidence_lines
@@ -81,8 +87,9 @@ def render_gate_message(
     if impact is not None and (gate.partition is not None or step_position(context, gate)):
         visible = [*short_diff(impact), *warning_lines(impact), *visible]
         folded += what_changes_section(key, context, impact)
+    label = DOWNTIME_LABEL if begins_downtime(context.state, gate) else ""
     lines = [
-        shorten_line(gate_title(name, gate, context)),
+        shorten_line(gate_title(label + name, gate, context)),
         *(["", *opening] if opening else []),
         *visible,
         *external_check_lines(context.external_checks, context.cli_target, running=running),
@@ -161,6 +168,8 @@ def command_target(key: WorkloadKey, pipeline: str) -> str:
 def _notices(context: GateContext, gate: Gate, wait_reason: str) -> Iterator[str]:
     """Yield the lines that a reviewer must see before the summary, the most important first."""
     state = context.state
+    if begins_downtime(state, gate):
+        yield f"{DOWNTIME_PREFIX}{describe_downtime(context)}"
     if context.setbacks:
         latest = "; before that, it ".join(map(describe_setback, context.setbacks[:3]))
         yield f"{RETRY_PREFIX}try {len(context.setbacks) + 1} of this revision. Last time it {latest}"

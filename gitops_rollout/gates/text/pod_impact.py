@@ -26,13 +26,32 @@ def describe_moved_pods(key: WorkloadKey, context: GateContext, gate: Gate) -> s
         return f"{verb} pods; their number is unknown, because the spec does not set the replica count"
     if is_parallel:
         peak = f"; {describe_surge(context.impact.surge)}" if context.impact.surge else ""
-        return _describe_added_pods(key, context, gate) + peak
+        added = _describe_added_pods(key, context, gate)
+        if kept := stable_replicas_making_room(context, gate):
+            return f"first {describe_stopped_pods(key, context, kept)}, then {added}{peak}"
+        return added + peak
     restarting = [
         component for component in context.impact.components if component.verdict is Verdict.RESTART
     ]
     total = format_pods_and_gpus(*sum_pods_and_gpus(restarting))
     this_step = describe_step_restarts(context, gate) or total
     return f"restarts {this_step}" + ("" if this_step == total else f" (whole rollout: {total})")
+
+
+def stable_replicas_making_room(context: GateContext, gate: Gate) -> Thresholds:
+    """Return the replicas that stable keeps of each component that shrinks before the candidate grows."""
+    kind = context.kind
+    state = context.state
+    if not state.accepted.parsed_policy.capacity.forbids_surge:
+        return {}
+    count_kept = (
+        sizing.stable_replicas_after_step
+        if sizing.is_unrouted(kind, state)
+        else sizing.stable_replicas_beside
+    )
+    current = {**kind.counts(state.accepted.controls), **graphs.replicas_of(state, state.stable)}
+    kept = count_kept(kind, context.history, state, gate.partition or {})
+    return {name: count for name, count in kept.items() if count < current[name]}
 
 
 def describe_stopped_pods(key: WorkloadKey, context: GateContext, stable_replicas: Thresholds) -> str:

@@ -122,10 +122,18 @@ def summary_items(
         "Pods": effect.pods,
         "Checks": "" if is_draft else _describe_checks(context, gate),
         "Next": effect.next,
-        "To abort": f"run {abort_command(context)}" if advances else "",
+        "To abort": f"run {abort_command(context)}{_describe_abort_cost(context)}" if advances else "",
         "To decline": f"run `gitops-rollout gate decline {context.cli_target}`; {STAYS}" if advances else "",
     }
     return {label: value for label, value in lines.items() if value}
+
+
+def _describe_abort_cost(context: GateContext) -> str:
+    if context.state.stops_stable_first:
+        return "; once stable has stopped, nothing serves until it has loaded again"
+    if context.kind.parallel is not None and context.state.accepted.parsed_policy.capacity.forbids_surge:
+        return "; traffic and replicas then return in rounds, as stable's pods load"
+    return ""
 
 
 def _describe_step(key: WorkloadKey, context: GateContext, gate: Gate) -> GateEffect:

@@ -8,6 +8,7 @@ strategy each revision has its own object, which the code calls a graph.
 from collections.abc import Sequence
 
 from gitops_rollout.api.duration import format_duration
+from gitops_rollout.api.policy.policy import Proof
 from gitops_rollout.api.workload import WHOLE, Thresholds, WorkloadKey
 from gitops_rollout.gates.text.context import GateContext, confirmation_lines, describe_acceptance
 from gitops_rollout.gates.text.metric_checks_section import in_flight_note
@@ -20,7 +21,7 @@ from gitops_rollout.rollout.traffic import routing
 
 
 def stable_traffic_gate_lines(_key: WorkloadKey, context: GateContext, _gate: Gate) -> list[str]:
-    """Return the body of the gate that sends all traffic back to stable during a rollback."""
+    """Return the body of the gate that sends the remaining traffic back to stable during a rollback."""
     state = context.state
     limit = format_duration(state.accepted.parsed_policy.timeouts.rollback)
     fact = f"the restored pods of {state.stable} are ready and serving"
@@ -29,6 +30,8 @@ def stable_traffic_gate_lines(_key: WorkloadKey, context: GateContext, _gate: Ga
         if state.is_superseded
         else _without_merge(limit)
     )
+    if state.accepted.parsed_policy.proof is Proof.CLUSTER or state.published.awaitsPods:
+        otherwise = "If nobody merges, traffic returns as stable's pods become ready."
     then = f"After the merge, {state.candidate} gets no traffic. {otherwise}"
     return confirmation_lines(fact, then=then)
 
@@ -82,7 +85,9 @@ def traffic_gate_lines(_key: WorkloadKey, context: GateContext, gate: Gate) -> l
     if 0 < (gate.weight or 0) < 100:
         share = f"{gate.weight}% of {'other' if gate.header else 'all'} traffic"
         effects.append(f"{share} then goes to {gate.revision}.")
-    if gate.weight == 100 and state.cleans_up_at_deadline:
+    if gate.weight == 100 and state.stops_stable_first:
+        effects.append("That ends the downtime.")
+    elif gate.weight == 100 and state.cleans_up_at_deadline:
         limit = format_duration(state.accepted.parsed_policy.timeouts.drain)
         effects.append(
             f"After any soak, and at least {limit}, the pods of {state.stable} stop without another merge. "

@@ -12,7 +12,7 @@ from gitops_rollout.api.json_values import Object, at, mapping, text
 from gitops_rollout.api.policy.merge import PolicySelection, select_documents
 from gitops_rollout.api.policy.parsing import POLICY_ANNOTATION
 from gitops_rollout.api.policy.policy import BUILT_IN_POLICY
-from gitops_rollout.api.policy.strategy import Strategy
+from gitops_rollout.api.policy.strategy import UNLIMITED, Capacity, Strategy
 from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.api.workload import Spec, WorkloadKey
 from gitops_rollout.kinds.autoscalers import targets
@@ -72,6 +72,7 @@ class Canary:
     has_cluster_proof: bool = False
     merges: int | None = None
     """The merges that one new revision takes. Known once this rollout has been chosen."""
+    capacity: Capacity = UNLIMITED
 
     @property
     def needs_policy(self) -> bool:
@@ -198,7 +199,7 @@ def find_objections(source: Source, cluster: ClusterFacts, canary: Canary) -> It
     yield from _rename_objections(source, cluster, key)
 
 
-def with_stop_advice(source: Source, canary: Canary) -> Canary:
+def with_stop_advice(source: Source, canary: Canary, cluster: ClusterFacts | None = None) -> Canary:
     """Add notes if the pods would lose requests, or conflict with stable's. `source` includes its policy."""
     key, spec = canary.key, source.specs[canary.key]
     advice = (
@@ -207,7 +208,8 @@ def with_stop_advice(source: Source, canary: Canary) -> Canary:
     )
     notes = [f"Its {text}." for text in advice if text]
     if canary.is_parallel:
-        notes += [f"In a rollout, {conflict}." for conflict in describe_conflicts(source, key)]
+        claims = cluster.optional_in("PersistentVolumeClaim", key.namespace) if cluster else {}
+        notes += [f"In a rollout, {found}." for found in describe_conflicts(source, key, live_claims=claims)]
     return replace(canary, notes=(*canary.notes, *notes))
 
 
@@ -221,6 +223,9 @@ def with_merges(source: Source, canary: Canary) -> Canary:
         sizes = steps.count_sizes(kind, source.specs[canary.key], canary.steps)
     if canary.has_cluster_proof:
         return replace(canary, merges=len(canary.steps) if canary.route else sizes)
+    if canary.capacity != UNLIMITED:
+        note = "Each round of a step takes its own merges. With --context and --prometheus, a step takes 1."
+        return replace(canary, notes=(*canary.notes, note))
     if canary.route:  # each step's traffic has a gate of its own
         return replace(canary, merges=sizes + len(canary.steps))
     return replace(canary, merges=sizes + (2 if canary.is_parallel else 1))  # `drained` and `complete`

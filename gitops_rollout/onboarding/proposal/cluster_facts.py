@@ -33,6 +33,13 @@ class ClusterFacts:
     served: frozenset[str] = frozenset()
     """The kinds that were listed, even if there is no object of them."""
     policies: LivePolicies | None = None
+    optional: Mapping[str, tuple[Object, ...]] = field(default_factory=dict)
+    """Nodes, pods with GPUs, quotas and volume claims by kind, as far as the user may list them."""
+
+    def optional_in(self, kind: str, namespace: str) -> dict[str, Object]:
+        """Return a namespace's objects of an optional kind, by name."""
+        found = self.optional.get(kind, ())
+        return {name_of(value): value for value in found if namespace_of(value) == namespace}
 
     def of_kind(self, *kinds: str) -> list[Object]:
         """Return the objects of these kinds."""

@@ -34,8 +34,10 @@ def _spec_lines(canary: Canary) -> Iterator[str]:
     yield f"workload: {canary.key.kind}/{canary.key.name}"
     if canary.is_parallel:
         name, surge = canary.key.name, canary.surge
-        yield from _comment(f"Each revision runs beside stable, as r<hash>-{name}. That adds up to {surge}.")
+        added = f"up to {surge}" if surge.gpus or not canary.size.gpus else "no GPU"
+        yield from _comment(f"Each revision runs beside stable, as r<hash>-{name}. That adds {added}.")
         yield from ("strategy: Parallel", "renames: Accepted")
+        yield from _capacity_lines(canary)
     if canary.is_autoscaled:
         yield "replicasFrom: Cluster"
     if canary.needs_manual_proof:
@@ -59,6 +61,13 @@ def _spec_lines(canary: Canary) -> Iterator[str]:
         yield from () if canary.checks else ("checks:",)
         yield from _comment("Before any traffic, the service sends a few requests to a pod of each revision.")
         yield f"- {_flow(PROBE_CHECK)}"
+
+
+def _capacity_lines(canary: Canary) -> Iterator[str]:
+    if canary.capacity.forbids_surge:
+        yield from _comment("For lack of spare GPUs, stable gives up a replica before a new one starts.")
+    if limits := canary.capacity.to_json():
+        yield f"capacity: {_flow(limits)}"
 
 
 def _route_lines(fields: Object) -> Iterator[str]:

@@ -33,6 +33,7 @@ class Request:
     frontends: tuple[str, ...] = ()
     """The components of graphs that new routes lead to."""
     approves_once: bool = False
+    spare_gpus: int | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -62,6 +63,7 @@ class WorkloadProposal:
             "steps": [step.to_json() for step in canary.steps],
             "engine": canary.checks.engine.value if canary.checks else None,
             "surgeGpus": canary.surge.gpus,
+            "capacity": canary.capacity.to_json(),
             "merges": canary.merges,
             "notes": [
                 *filter(None, (self.live, *self.objections, *canary.notes)),

@@ -9,6 +9,7 @@ from gitops_rollout.api.json_values import Object
 from gitops_rollout.api.policy.gateway import Gateway, Traffic
 from gitops_rollout.api.policy.policy import Policy, Step
 from gitops_rollout.api.policy.steps import Share
+from gitops_rollout.api.policy.strategy import UNLIMITED, Capacity
 from gitops_rollout.api.text.wording import plural
 from gitops_rollout.api.workload import Spec
 from gitops_rollout.kinds.protocol import Kind
@@ -90,7 +91,7 @@ def total_size(kind: Kind, spec: Spec) -> Size:
     return Size(sum(part.pods for part in parts), sum(part.gpus for part in parts))
 
 
-def surge_size(kind: Kind, spec: Spec, steps: Sequence[ProposedStep]) -> Size:
+def surge_size(kind: Kind, spec: Spec, steps: Sequence[ProposedStep], capacity: Capacity = UNLIMITED) -> Size:
     """Return the most that a Parallel rollout uses beyond the workload's own size."""
     is_routed = any(step.weight is not None for step in steps)
     planned = tuple(
@@ -98,5 +99,5 @@ def surge_size(kind: Kind, spec: Spec, steps: Sequence[ProposedStep]) -> Size:
         for step in steps
     )
     route = Gateway(parents=(), rules=(), component="", name="") if is_routed else None
-    surge = forecast_surge(kind, Policy(planned, gateway=route), spec, spec)
+    surge = forecast_surge(kind, Policy(planned, gateway=route, capacity=capacity), spec, spec)
     return Size(surge.pods, surge.gpus)

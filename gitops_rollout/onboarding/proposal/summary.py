@@ -89,6 +89,8 @@ def _verdict(workload: WorkloadProposal) -> str:
         return "no canary yet; one gate updates all replicas"
     if not canary.is_parallel:
         return "canary in place, no extra GPUs"
+    if canary.size.gpus and not canary.surge.gpus:
+        return "Parallel canary, no extra GPUs"
     scale = " at its written size" if canary.is_autoscaled else ""
     return f"Parallel canary, adds up to {canary.surge} to its {canary.size.gpus or canary.size.pods}{scale}"
 

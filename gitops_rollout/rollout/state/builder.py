@@ -9,7 +9,7 @@ from gitops_rollout.api.workload import Thresholds
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.revision.history import History
 from gitops_rollout.revision.record import Revision
-from gitops_rollout.rollout.state.model import Approval, Published, State, encode_partition
+from gitops_rollout.rollout.state.model import FORMAT, Approval, Published, State, encode_partition
 
 
 @dataclass(frozen=True, slots=True)
@@ -53,6 +53,10 @@ class PlanBuilder:
         """Set the partition, and the lowest partition that this rollout has ever published."""
         return self.with_published(partition=encode_partition(partition), lowest=encode_partition(lowest))
 
+    def with_current_sizes(self) -> "PlanBuilder":
+        """End `State.has_former_sizes`, for a new rollout or a changed `capacity`."""
+        return self.with_state(format=FORMAT, formerSizes=False) if self.state.has_former_sizes else self
+
     def end_rollout(self) -> "PlanBuilder":
         """End the rollout: clear the candidate, its published step, its approval and its clocks."""
         # Keep the results of external checks if the revision was rejected, so that reports can show them.
@@ -62,6 +66,7 @@ class PlanBuilder:
             candidate=None,
             offered=None,
             verdicts=verdicts,
+            stableAnswers=(),
             resumed=None,
             immediate=None,
             promoted=None,

@@ -7,6 +7,7 @@ or when a new revision takes over halfway. All of this follows from the rollout 
 not the cluster is observed, and without Prometheus.
 
 The probe is an external check that the service reports itself. It calls the pods, and so needs no header.
+If stable stops before the candidate starts, it also blocks the first gate until stable's answers are stored.
 """
 
 from collections.abc import Callable, Iterable, Sequence
@@ -22,6 +23,7 @@ from gitops_rollout.rollout.state.check_verdict import CheckVerdict
 from gitops_rollout.rollout.state.facts import ACCEPTED, LIVE, Fact, FactType
 from gitops_rollout.rollout.state.gate import Gate
 from gitops_rollout.rollout.state.model import State
+from gitops_rollout.rollout.state.stable_answers import StableAnswers, fingerprint
 
 
 class CheckState(StrEnum):
@@ -53,6 +55,8 @@ class ExternalCheck:
     is_probe: bool = False
     obstacle: str = ""
     """Why a probe's result is unknown, with the remedy."""
+    records_stable: bool = False
+    """Whether a probe still has to take stable's answers, before stable stops."""
 
     @property
     def is_running(self) -> bool:
@@ -102,17 +106,39 @@ def external_checks(
 def _as_probe(state: State, check: ExternalCheck) -> ExternalCheck:
     key, check = (check.name, check.attempt), replace(check, header=None, is_probe=True)
     obstacle = next((found.reason for found in state.undecided if (found.check, found.attempt) == key), "")
+    check = replace(check, records_stable=check.state is CheckState.READY and _is_before_stop(state))
     is_unknown = obstacle and check.state is CheckState.READY
     return replace(check, state=CheckState.UNKNOWN, obstacle=obstacle) if is_unknown else check
 
 
 def due_probes(state: State, find_gate: Callable[[], Gate | None]) -> dict[str, Probe]:
     """Return the probes that are due and have no verdict, by name. `find_gate` returns the due gate."""
-    if not _is_rolling_out(state) or not _not_passed(state, _probe_names(_steps(state))):
+    names = _not_passed(state, _probe_names(_steps(state)))
+    if names and _is_rolling_out(state):
+        names = (*_reached_probes(state), *blocking_checks(state, find_gate()))
+    elif names and _is_before_stop(state) and _starts_pods(find_gate()):
+        # A stable that was down may recover while the gate is open.
+        recorded = [answers.check for answers in current_stable_answers(state) if answers.replies]
+        names = tuple(name for name in names if name not in recorded)
+    else:
         return {}
-    names = (*_reached_probes(state), *blocking_checks(state, find_gate()))
     checks = (definition_of(state, name) for name in names if verdict_of(state, name) is None)
     return {check.name: check.probe for check in checks if check is not None and check.probe is not None}
+
+
+def current_stable_answers(state: State) -> list[StableAnswers]:
+    """Return the records that were taken in this attempt, with the probes' present settings."""
+    current = []
+    for answers in state.stableAnswers:
+        check = definition_of(state, answers.check)
+        if (
+            check
+            and check.probe
+            and answers.attempt == state.attempt
+            and answers.probe == fingerprint(check.probe.to_json())
+        ):
+            current.append(answers)
+    return current
 
 
 def verdict_of(state: State, name: str) -> CheckVerdict | None:
@@ -134,6 +160,9 @@ def definition_of(state: State, name: str) -> Check | None:
 
 def blocking_checks(state: State, gate: Gate | None) -> tuple[str, ...]:
     """Return the external checks that must pass before a gate may be opened or taken."""
+    if _is_before_stop(state) and _starts_pods(gate):
+        recorded = [answers.check for answers in current_stable_answers(state)]
+        return _not_passed(state, (name for name in _probe_names(_steps(state)) if name not in recorded))
     if gate is None or not _is_rolling_out(state) or not _advances(gate):
         return ()
     # A gate to a later step needs the checks of every step so far.
@@ -215,6 +244,14 @@ def _advances(gate: Gate) -> bool:
     return gate.step not in {gates.TRAFFIC_TO_STABLE, *gates.POLICY_CHANGES} - {gates.PROMOTE}
 
 
+def _is_before_stop(state: State) -> bool:
+    return state.stops_stable_first and state.candidate is None and state.withdraw is None
+
+
+def _starts_pods(gate: Gate | None) -> bool:
+    return gate is not None and gate.partition is not None
+
+
 def _is_rolling_out(state: State) -> bool:
     """Return whether the candidate is still offered, and the workload is not being deleted (`withdraw`)."""
     return state.candidate is not None and state.candidate == state.offered and state.withdraw is None
@@ -229,10 +266,10 @@ def _steps_up_to(state: State, step_name: str | None) -> tuple[Step, ...]:
     """Return the steps up to and including the named one."""
     steps = _steps(state)
     names = [step.name for step in steps]
-    if step_name in names:
+    if step_name in names and not state.stops_stable_first:
         return steps[: names.index(step_name) + 1]
     # A controller that cannot roll out in parts takes all steps as one, under the built-in name.
-    return steps if step_name == STEP_ALL.name else ()
+    return steps if step_name in (STEP_ALL.name, *names) else ()
 
 
 def _external_check_names(steps: Iterable[Step]) -> list[str]:

@@ -101,6 +101,8 @@ class Finding:
     """Whether an undecided metric check has had all the time that it gets, while Prometheus worked."""
     has_arrivals: bool = False
     """Whether new requests are seen to reach a draining revision. No deadline may then end its drain."""
+    fails_most_requests: bool = False
+    """Whether a metric check shows that the candidate fails over half of its requests."""
 
     def __str__(self) -> str:
         since = f", since {self.since}" if self.since else ""
@@ -207,6 +209,23 @@ class LiveTraffic:
 
 
 @dataclass(frozen=True, slots=True)
+class CapacityWait:
+    """The pods of one revision that the scheduler, a quota or a queue has no room for."""
+
+    pods: int
+    gpus: int = 0
+    """The GPUs that these pods request."""
+    message: str = ""
+    """The scheduler's, quota's or queue's own words."""
+    since: str = ""
+    """When the wait began, in RFC 3339, or "" if unknown."""
+    starting_pods: int = 0
+    """How many other pods of the revision are starting, and need no more room to become ready."""
+    stopping_pods: int = 0
+    """How many pods of the workload are terminating, and so are about to make room."""
+
+
+@dataclass(frozen=True, slots=True)
 class Observation:
     """Everything that was observed about one workload. A fact that is not listed is unknown."""
 
@@ -252,6 +271,8 @@ class Observation:
     """Whether a change of the workload objects is not applied yet, or a replica is missing or starting."""
     unreachable: frozenset[str] = frozenset()
     """The revisions whose backend is missing, does not resolve, or has no ready endpoint picker."""
+    capacity_waits: Mapping[str, CapacityWait] = field(default_factory=dict)
+    """The revisions that have pods waiting for room."""
 
     def answer_to(self, fact: Fact) -> Answer:
         return self.answers.get(fact, Answer.UNKNOWN)
@@ -273,6 +294,7 @@ class Observation:
             observed_pods=self.observed_pods,
             read_error=self.read_error,
             live_traffic=self.live_traffic,
+            capacity_waits=self.capacity_waits,
         )
 
     def merged_with(self, other: "Observation") -> "Observation":
@@ -299,6 +321,7 @@ class Observation:
             unapplied=self.unapplied | other.unapplied,
             is_replacing=self.is_replacing or other.is_replacing,
             unreachable=self.unreachable | other.unreachable,
+            capacity_waits={**other.capacity_waits, **self.capacity_waits},
         )
 
     def missing(self, facts: tuple[Fact, ...]) -> tuple[Fact, ...]:

@@ -206,7 +206,7 @@ def rollout_steps(kind: Kind, state: State) -> tuple[Step, ...]:
     traffic = None if policy.gateway is None else Traffic(weight=100)
     if targets_former_stable(state):
         recent = (state.offered or state.candidate) in state.stables[: policy.rollback_window]
-        canary_first = not recent and not kind.guarantees(state.accepted.controls).single_step_reason
+        canary_first = not recent and not _single_step_reason(kind, state)
         return (*((ROLLBACK_CANARY_STEP,) if canary_first else ()), replace(STEP_ALL, traffic=traffic))
     if why_steps_collapse(kind, state):
         return (replace(policy.steps[-1], name=STEP_ALL.name, replicas=STEP_ALL.replicas, traffic=traffic),)
@@ -238,7 +238,13 @@ def unconfirmed_candidate(kind: Kind, state: State) -> str:
 def why_steps_collapse(kind: Kind, state: State) -> str:
     """Explain why the controller cannot follow the policy's steps. Empty if it can, or there is only one."""
     several = len(state.accepted.parsed_policy.steps) > 1
-    return kind.guarantees(state.accepted.controls).single_step_reason if several else ""
+    return _single_step_reason(kind, state) if several else ""
+
+
+def _single_step_reason(kind: Kind, state: State) -> str:
+    if state.stops_stable_first:
+        return "a worker has no replica to give up, so stable stops before the candidate starts"
+    return kind.guarantees(state.accepted.controls).single_step_reason
 
 
 def is_automatic(kind: Kind, state: State, gate: Gate) -> bool:

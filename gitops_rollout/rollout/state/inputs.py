@@ -27,6 +27,7 @@ from gitops_rollout.rollout.state.check_verdict import CheckVerdict
 from gitops_rollout.rollout.state.facts import EMPTY_OBSERVATION, Finding, Observation
 from gitops_rollout.rollout.state.model import RolloutFile
 from gitops_rollout.rollout.state.rollout_file import folder_digest
+from gitops_rollout.rollout.state.stable_answers import StableAnswers
 from gitops_rollout.traffic.pools import Pool
 
 
@@ -79,6 +80,8 @@ class Command:
     """The result that an external check reports."""
     immediate: bool = False
     """Whether a rollback is published at once, without its gate."""
+    force: bool = False
+    """Whether an abort moves all traffic as soon as stable has a ready replica, even if that overloads it."""
 
     DECLINE: ClassVar["Command"]
     ABORT: ClassVar["Command"]
@@ -259,6 +262,8 @@ class PlanInput:
     """Whether the pipeline applies the output to the cluster itself."""
     probe_results: Mapping[str, Finding] = field(default_factory=dict)
     """The results of probes of the published candidate, by the name of the check."""
+    stable_answers: tuple[StableAnswers, ...] = ()
+    """The answers that probes have just taken from a stable that is about to stop."""
 
     def __post_init__(self) -> None:
         if Kind not in type(self.kind).__mro__:

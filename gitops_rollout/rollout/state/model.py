@@ -20,6 +20,7 @@ from gitops_rollout.api.workload import WHOLE, Thresholds, WorkloadKey
 from gitops_rollout.rollout.state.autoscaling import Autoscaling
 from gitops_rollout.rollout.state.check_verdict import CheckVerdict
 from gitops_rollout.rollout.state.router_bindings import Bindings, RouterPolicy
+from gitops_rollout.rollout.state.stable_answers import StableAnswers
 from gitops_rollout.semantics.canonical import canonical_bytes
 from gitops_rollout.traffic.pools import Pool
 
@@ -31,6 +32,7 @@ Only a higher format makes it leave the workload alone.
 """
 OLDEST_FORMAT = 1
 """The oldest format that is read. Such a file keeps its format until the workload's next commit."""
+_NO_SURGE_FORMAT = 3
 RENDERER = 1
 """The version of the rules by which the output's objects are rendered."""
 
@@ -145,6 +147,10 @@ class Published:
     """The candidate's weight in the route, in percent."""
     emptied: bool = False
     """Whether the removal of stable's last replicas was already published when the abort began."""
+    failing: bool = False
+    """Whether an abort does not count the candidate as capacity: most requests fail, or a user said so."""
+    awaitsPods: bool = False  # noqa: N815
+    """Whether an abort has seen stable's pods starting, so that its deadline allows for their start."""
 
     @property
     def has_traffic(self) -> bool:
@@ -243,6 +249,8 @@ class Graph:
 
     They are published with this graph's name instead. Like `omittedLabels`, it is fixed beforehand.
     """
+    stopsStable: bool = False  # noqa: N815
+    """Whether stable stops entirely to make room for this graph (`capacity.downtime`)."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -452,6 +460,8 @@ class State:
     immediate: int | None = None
     """The attempt that `rollback --now` began. Its gates pass at their deadlines, like those of an abort."""
     promoted: Promotion | None = None
+    stableAnswers: tuple[StableAnswers, ...] = field(default=(), kw_only=True)  # noqa: N815
+    """Stable's answers to the probes, if it stops before the candidate starts."""
     undecided: tuple[CheckVerdict, ...] = ()
     """Why probes have reached no verdict yet. Only reports read it."""
     approvedOnce: RolloutApproval | None = None  # noqa: N815  # a key of the rollout file
@@ -459,11 +469,26 @@ class State:
     """The attempt in which the candidate leaves only because the source has a newer revision."""
     rewound: int | None = None
     """The attempt in which the output branch lost commits. The next merge or `promote` clears it."""
+    formerSizes: bool = False  # noqa: N815
+    """Keeps `has_former_sizes` true after the file's format has been raised."""
+
+    @property
+    def has_former_sizes(self) -> bool:
+        """Return whether the rollout began under a release for which `maxSurge: 0` could still surge."""
+        is_older = self.formerSizes or self.format < _NO_SURGE_FORMAT
+        is_running = bool(self.offered or self.candidate)
+        return is_older and is_running and self.accepted.parsed_policy.capacity.forbids_surge
 
     @property
     def is_superseded(self) -> bool:
         """Return whether the candidate's traffic waits for stable without a deadline, as nothing failed."""
         return self.superseded == self.attempt and self.published.has_traffic
+
+    @property
+    def stops_stable_first(self) -> bool:
+        """Return whether the two revisions never run together, so that the rollout has downtime."""
+        graph = self.graph(self.candidate or self.offered)
+        return graph is not None and graph.stopsStable
 
     @property
     def needs_new_approval(self) -> bool:

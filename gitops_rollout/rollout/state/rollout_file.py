@@ -49,18 +49,28 @@ _OPTIONAL_FIELDS = {
     "unparked",
     "immediate",
     "promoted",
+    "stableAnswers",
     "undecided",
     "approvedOnce",
     "superseded",
     "rewound",
+    "formerSizes",
 }
 """Fields that the first files lack. They are omitted when empty, so that those files keep their seals."""
-_OPTIONAL_GRAPH_FIELDS = ("workers", "holds", "contracts", "released", "omittedLabels", "standsFor")
+_OPTIONAL_GRAPH_FIELDS = (
+    "workers",
+    "holds",
+    "contracts",
+    "released",
+    "omittedLabels",
+    "standsFor",
+    "stopsStable",
+)
 _OPTIONAL_NESTED_FIELDS = {
     "rejected": ("said", "unhealthy"),
     "health": ("watched",),
     "since": ("progress", "traffic", "paused", "pausedSeconds", "pauses", "unsynced"),
-    "published": ("emptied",),
+    "published": ("emptied", "failing", "awaitsPods"),
     "routed": ("removed",),
 }
 

@@ -3,8 +3,9 @@
 The candidate is abandoned when it is no longer the offered revision: after an abort, or when a newer revision
 replaces it.
 
-There are up to two waits. If stable is too small for all traffic, it is scaled up first, and traffic waits
-for at most `timeouts.rollback`. After traffic has moved, the candidate drains for at most `timeouts.drain`. A
+There are up to two waits. If stable is too small for all traffic, it is scaled up, and traffic follows its
+ready pods (see `stepwise_return`). The rest moves after `timeouts.rollback`, or, if stable's pods are seen to
+be starting, when they have had the time for that. Then the candidate drains for at most `timeouts.drain`. A
 merged gate or an observation ends a wait early. Otherwise the deadline ends it, with a warning, so a rollback
 never depends on an approval. `since.drain` holds the start of the current wait, and `RESTORING_STEP` marks
 the first. That one has no deadline if a newer revision is the only reason to leave (`State.is_superseded`).
@@ -17,15 +18,16 @@ without ready pods.
 from dataclasses import replace
 from datetime import datetime, timedelta
 
+from gitops_rollout.api.policy.policy import Proof, Timeouts
 from gitops_rollout.rollout.routers import router_policy
 from gitops_rollout.rollout.state.builder import PlanBuilder
-from gitops_rollout.rollout.state.clocks import traffic_changed
+from gitops_rollout.rollout.state.clocks import last_progress, traffic_changed
 from gitops_rollout.rollout.state.facts import Answer, Fact, FactType
 from gitops_rollout.rollout.state.inputs import PlanInput
 from gitops_rollout.rollout.state.timestamps import format_timestamp, parse_timestamp
 from gitops_rollout.rollout.strategies.parallel import sizing
 from gitops_rollout.rollout.strategies.traits import strategy_traits
-from gitops_rollout.rollout.traffic import routing, stable_capacity
+from gitops_rollout.rollout.traffic import routing, stable_capacity, stepwise_return
 
 
 def drain_abandoned_candidate(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
@@ -36,6 +38,9 @@ def drain_abandoned_candidate(inputs: PlanInput, builder: PlanBuilder) -> PlanBu
     if abandoned:
         builder = _undo_traffic_increase(builder)
         state = builder.state
+    if abandoned and state.stops_stable_first and not router_policy.manages_routers(state):
+        # Stable has no pods and no room, so a drain would only add to the downtime.
+        return end_wait(remove_candidate_traffic(inputs, builder))
     # Even without a weight it may have requests: its routers are bound, or the weight has only just fallen.
     in_use = router_policy.must_unbind_candidate(state) or (abandoned and _had_lost_traffic(inputs, builder))
     if not state.published.has_traffic and state.since.drain is None and in_use:
@@ -43,6 +48,14 @@ def drain_abandoned_candidate(inputs: PlanInput, builder: PlanBuilder) -> PlanBu
     # There is no traffic to move, or it already waits for stable, which `_check_deadline` handles.
     if not abandoned or not state.published.has_traffic or routing.is_restoring_stable(builder.state):
         return builder
+    return _begin_return(inputs, builder)
+
+
+def _begin_return(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
+    """Move as much of the candidate's traffic as stable can take, and start the wait for the rest."""
+    if any(finding.fails_most_requests for finding in inputs.observation.findings.values()):
+        builder = builder.with_published(failing=True)
+    state = builder.state
     # Stable must first be able to take the traffic: it needs enough replicas, and bound routers.
     if strategy_traits(inputs.kind).object_per_revision:
         return _restore_stable_graph(inputs, builder)
@@ -83,7 +96,9 @@ def _undo_traffic_increase(builder: PlanBuilder) -> PlanBuilder:
 def remove_candidate_traffic(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
     """Remove all traffic from the candidate and start its drain."""
     unrouted = builder.state.published.split is not None
-    builder = builder.with_published(header=None, weight=None, split=None, emptied=False)
+    builder = builder.with_published(
+        header=None, weight=None, split=None, emptied=False, failing=False, awaitsPods=False
+    )
     # Without a route there is nothing to wait for: its traffic only ends when its pods stop.
     return end_wait(builder) if unrouted else start_wait(inputs, builder)
 
@@ -109,6 +124,8 @@ def wait_deadline(builder: PlanBuilder) -> datetime | None:
     since, timeouts = builder.state.since, builder.policy.timeouts
     if since.drain is None or since.unsynced is not None or not builder.state.has_deadlines:
         return None
+    if builder.state.published.awaitsPods:
+        return parse_timestamp(last_progress(builder.state)) + timedelta(seconds=timeouts.progress)
     length = timeouts.rollback if routing.is_restoring_stable(builder.state) else timeouts.drain
     return parse_timestamp(since.drain) + timedelta(seconds=length)
 
@@ -144,7 +161,12 @@ def is_held_by_cluster(inputs: PlanInput, builder: PlanBuilder) -> bool:
     if since.drain is None or not (since.unsynced or routing.is_restoring_stable(builder.state)):
         return False
     waited = (inputs.now - parse_timestamp(since.drain)).total_seconds()
-    if builder.state.is_superseded:  # stable has as long to load as a candidate has
+    if builder.state.published.awaitsPods:
+        waited = (inputs.now - parse_timestamp(last_progress(builder.state))).total_seconds()
+        if stepwise_return.is_stable_blocked(inputs, builder):
+            return waited >= builder.policy.timeouts.rollback
+    if builder.state.is_superseded or builder.state.published.awaitsPods:
+        # Stable has as long to load as a candidate has.
         is_short = inputs.observation.answer_to(Fact(FactType.ROUTABLE, builder.state.stable)) is Answer.NO
         return is_short and waited >= builder.policy.timeouts.progress
     return waited >= builder.policy.timeouts.rollback
@@ -160,7 +182,8 @@ def _check_deadline(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
         # The clock was set back, so restart the wait. Unlike `start_wait`, this keeps `unsynced`.
         return builder.with_state(since=replace(since, drain=format_timestamp(inputs.now)))
     if routing.is_restoring_stable(builder.state):
-        return _wait_for_stable(inputs, builder)
+        builder = _follow_ready_pods(inputs, builder)
+        return _wait_for_stable(inputs, builder) if builder.state.published.has_traffic else builder
     return _wait_for_drain(inputs, builder)
 
 
@@ -180,6 +203,38 @@ def _wait_for_drain(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
         return builder
     message = "the drain deadline has passed: the pods stop without proof that their requests have finished"
     return end_wait(builder).note("DRAIN_DEADLINE", message)
+
+
+def _follow_ready_pods(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
+    """Take the next half of a round: move the traffic that stable can carry now, or free its GPUs."""
+    state = builder.state
+    if not builder.rolling_back:
+        return builder
+    weight = stepwise_return.next_weight(inputs, builder)
+    is_ready = inputs.observation.answer_to(Fact(FactType.ROUTABLE, state.stable)) is Answer.YES
+    is_last = not weight or not strategy_traits(inputs.kind).object_per_revision
+    if is_ready and is_last and builder.policy.proof is Proof.CLUSTER:
+        return builder  # the gate `stable-traffic` is proven
+    is_default = builder.policy.timeouts.rollback == Timeouts().rollback
+    if is_default and not is_ready and stepwise_return.is_stable_observed(inputs, builder):
+        builder = builder.with_published(awaitsPods=True)
+    if weight < state.published.traffic_percent:
+        return _lower_traffic(inputs, builder, weight)
+    if is_overdue(inputs, builder) and not stable_capacity.why_stable_cannot_serve(inputs, builder):
+        return builder  # all traffic moves in this commit
+    return stepwise_return.shrink_candidate(inputs, builder)
+
+
+def _lower_traffic(inputs: PlanInput, builder: PlanBuilder, weight: int) -> PlanBuilder:
+    published = builder.state.published
+    if not weight:
+        return remove_candidate_traffic(inputs, builder)
+    if weight == published.traffic_percent:
+        return builder
+    if published.split is not None:
+        return builder.with_published(split=weight)
+    message = f"the candidate's traffic falls to {weight} %; more follows as stable's pods become ready"
+    return builder.with_published(header=None, weight=weight).note("SHARE_LOWERED", message)
 
 
 def _wait_for_stable(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
@@ -220,20 +275,26 @@ def _has_candidate_failed(inputs: PlanInput, builder: PlanBuilder) -> bool:
 def _restore_stable_graph(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
     """Under the parallel strategy, scale stable to full size before it gets all traffic back."""
     restored_graphs = sizing.graphs_with_full_stable(inputs.kind, builder.history, builder.state)
-    # With `maxSurge: 0`, stable cannot grow until the candidate is gone, so waiting would not help.
-    if stable_capacity.cannot_grow(inputs, builder):
+    # With `maxSurge: 0`, stable grows only as the candidate shrinks. That takes a route or a cluster.
+    is_stepwise = builder.state.has_route or builder.policy.proof is Proof.CLUSTER
+    can_serve = not stable_capacity.is_published_empty(inputs, builder)
+    if stable_capacity.cannot_grow(inputs, builder) and can_serve and not is_stepwise:
         return remove_candidate_traffic(inputs, builder).note(
             "BACK_AT_ONCE", _NO_ROOM.format(builder.state.candidate)
         )
     # Stable is already at full size and can serve.
     if restored_graphs == builder.state.graphs and not router_policy.is_stable_unbound(builder.state):
         return remove_candidate_traffic(inputs, builder)
-    return _wait_for_replicas(inputs, builder, builder.with_state(graphs=restored_graphs))
+    return _wait_for_replicas(inputs, builder, builder)  # the strategy then scales stable up
 
 
 def _wait_for_replicas(inputs: PlanInput, before: PlanBuilder, restored: PlanBuilder) -> PlanBuilder:
     emptied = stable_capacity.is_published_empty(inputs, before)
-    return start_wait(inputs, restored.with_published(step=routing.RESTORING_STEP, emptied=emptied))
+    weight = stepwise_return.first_weight(inputs, before)
+    if not weight and not router_policy.is_stable_unbound(before.state):
+        return remove_candidate_traffic(inputs, before)
+    waiting = start_wait(inputs, restored.with_published(step=routing.RESTORING_STEP, emptied=emptied))
+    return _lower_traffic(inputs, waiting, weight) if weight else waiting
 
 
 _NO_ROOM = (

@@ -4,7 +4,7 @@ from gitops_rollout.api.hold import Hold, HoldKind
 from gitops_rollout.rollout.state.builder import PlanBuilder
 from gitops_rollout.rollout.state.gate import Gate
 from gitops_rollout.rollout.state.inputs import PlanInput
-from gitops_rollout.rollout.strategies.parallel import sizing
+from gitops_rollout.rollout.strategies.parallel import no_surge, sizing
 
 
 def find_route_hold(inputs: PlanInput, builder: PlanBuilder, gate: Gate | None) -> Hold | None:
@@ -16,6 +16,8 @@ def find_route_hold(inputs: PlanInput, builder: PlanBuilder, gate: Gate | None) 
     if not uses or gate is None or (gate.partition is None and gate.stable_replicas is None):
         return None
     replaced = sizing.with_confirmed_split(inputs.kind, builder.history, state).published.traffic_percent
+    if no_surge.needs_last_replicas(inputs.kind, state, gate.partition or {}):
+        replaced = 100
     return next(
         (use.hold for use in uses if use.revision == state.stable and use.percent > 100 - replaced), None
     )

@@ -199,7 +199,7 @@ def is_stable_undersized(kind: Kind, history: History, state: State) -> bool:
 def limit_traffic(kind: Kind, history: History, state: State, traffic: Traffic) -> Traffic:
     """Limit a step's traffic to what the candidate's published replicas can carry."""
     if strategy_traits(kind).object_per_revision:
-        limit = sizing.max_candidate_share(kind, history, state, state.partition or {})
+        limit = sizing.max_candidate_weight(kind, history, state)
         candidate_runs = limit > 0
     else:
         splits, floors = component_splits(kind, history, state), kind.floors(state.accepted.controls)

@@ -16,7 +16,7 @@ from typing import TypeAlias
 from gitops_rollout.api.hold import HoldKind
 from gitops_rollout.rollout.routers.delivery import policy_to_send
 from gitops_rollout.rollout.state.check_verdict import CheckVerdict
-from gitops_rollout.rollout.state.facts import EMPTY_OBSERVATION, LIVE, Answer, Observation
+from gitops_rollout.rollout.state.facts import EMPTY_OBSERVATION, LIVE, Answer, Fact, FactType, Observation
 from gitops_rollout.rollout.state.inputs import Command, CommandKind
 from gitops_rollout.simulate.actors.accidents import Accidents
 from gitops_rollout.simulate.actors.mishaps import Mishaps
@@ -28,7 +28,11 @@ from gitops_rollout.simulate.actors.users import GateBranch
 from gitops_rollout.simulate.cluster.manifests import ARGO_PROTECTION
 from gitops_rollout.simulate.cluster.routers import PolicyClient
 from gitops_rollout.simulate.cluster.sync_agent import SyncAgent
-from gitops_rollout.simulate.invariants.catalog import SETTLES
+from gitops_rollout.simulate.invariants.capacity_checks import (
+    describe_rejection_for_room,
+    must_give_up_capacity,
+)
+from gitops_rollout.simulate.invariants.catalog import SETTLES, WAITS_FOR_ROOM
 from gitops_rollout.simulate.invariants.definition import Invariant
 from gitops_rollout.simulate.invariants.pass_checks import (
     AFTER_GATE_PUSH,
@@ -197,26 +201,37 @@ class Actors:
             return f"asks {service.gate_name}"
         self._consecutive_writes += 1
         self._record_excuses(service)
+        if self.world.scheduler.pool is not None and not self._may_lose_pods:
+            self.world.judge(WAITS_FOR_ROOM, describe_rejection_for_room(self.world))
         return self.world.branch.commits[update.new or ""].subject
 
     def _record_excuses(self, service: SimulatedService) -> None:
         """Record why a pass moved traffic or stopped pods without proof, and whether it saw the cluster."""
         codes, seen, ledger = {note.code for note in service.notes}, service.observation, self.world.ledger
+        state = self.world.snapshot.state
         if "ROLLBACK_DEADLINE" in codes:
-            state = self.world.snapshot.state
             is_blind = state is None or state.stable not in seen.serving_replicas
             ledger = replace(
                 ledger, forced_by_deadline=True, forced_blindly=ledger.forced_blindly or is_blind
             )
         if "DRAIN_DEADLINE" in codes and seen.answer_to(LIVE) is Answer.UNKNOWN:
             ledger = replace(ledger, drained_blindly=True)
-        faults = self.world.faults
-        may_lose_pods = (
-            faults.pod_fault_rates or faults.pod_deaths or faults.router_restarts or faults.flapping
-        )
-        if may_lose_pods and codes & {"SHARE_LOWERED", "CANDIDATE_UNROUTABLE"}:
+        planned = service.last_rendered.state if service.last_rendered is not None else None
+        if planned is not None and planned.candidate not in (None, planned.offered):
+            if any(finding.fails_most_requests for finding in seen.findings.values()):
+                ledger = replace(ledger, candidate_fails=True)
+            if must_give_up_capacity(self.world, planned):
+                ledger = replace(ledger, stable_lacks_room=True)
+            if seen.answer_to(Fact(FactType.ROUTABLE, planned.candidate or "")) is not Answer.NO:
+                codes.discard("SHARE_LOWERED")  # an abort also lowers the share of a healthy candidate
+        if self._may_lose_pods and codes & {"SHARE_LOWERED", "CANDIDATE_UNROUTABLE"}:
             ledger = replace(ledger, candidate_lost_pods=True)
         self.world.ledger = ledger
+
+    @property
+    def _may_lose_pods(self) -> bool:
+        faults = self.world.faults
+        return bool(faults.pod_fault_rates or faults.pod_deaths or faults.router_restarts or faults.flapping)
 
     def _check_pass(self, service: SimulatedService, *, has_pushes: bool) -> None:
         """Check the invariants of a pass that was just planned."""
@@ -272,8 +287,14 @@ class Actors:
         world.reconciled = tuple(objects)
         has_changed = world.controller.tick(objects)
         loading = world.loading
-        world.loading = loading.advance(world.controller, world.pod_statuses, world.now)
-        return "moves pods" if has_changed or world.loading != loading else ""
+        scheduler = world.scheduler
+        terminating = set(scheduler.terminating)
+        placed = scheduler.schedule(world.controller, world.now)
+        # With a pool, a model begins to load when its pod gets GPUs.
+        known = {pod.uid for pod in world.controller.pods} - placed if scheduler.pool else world.pod_statuses
+        world.loading = loading.advance(world.controller, known, world.now)
+        has_changed |= world.loading != loading or terminating != set(scheduler.terminating)
+        return "moves pods" if has_changed else ""
 
     def _policy_senders(self, client: PolicyClient, name: str) -> list[Actor]:
         return [(name, lambda: self.send_policy(client))] if self.world.routers.managed else []

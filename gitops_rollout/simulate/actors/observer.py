@@ -22,7 +22,15 @@ from gitops_rollout.api.json_values import Object
 from gitops_rollout.api.policy.policy import Proof
 from gitops_rollout.cluster.observe.observer import ClusterObserver
 from gitops_rollout.rollout.routers import delivery
-from gitops_rollout.rollout.state.facts import EMPTY_OBSERVATION, LIVE, Answer, Fact, FactType, Observation
+from gitops_rollout.rollout.state.facts import (
+    EMPTY_OBSERVATION,
+    LIVE,
+    Answer,
+    Fact,
+    FactType,
+    Finding,
+    Observation,
+)
 from gitops_rollout.rollout.state.inputs import PublishedState
 from gitops_rollout.rollout.state.metric_window import current_query_schedule
 from gitops_rollout.simulate.actors.surroundings import OBSTACLES, OutsideSystems, SimulatedAdmission
@@ -65,6 +73,7 @@ def _observe_cluster(world: World, published: PublishedState) -> Observation:
         snapshot.programmed_route,
         snapshot.pods,
         world.pod_statuses,
+        set(world.scheduler.terminating),
         workloads,
         controller.prunes,
     )
@@ -188,7 +197,11 @@ class SimulatedObserver:
     def passes_checks(self, revision: str | None) -> bool:
         """Return whether a revision passes its checks. A bad one stays bad while the fault is on."""
         draw = Random(f"answers {self.world.seed} {revision}").random()  # noqa: S311  # runs are reproducible
-        return draw >= self.world.faults.bad_answers
+        return draw >= self.world.faults.bad_answers and not self._fails_most_requests(revision)
+
+    def _fails_most_requests(self, revision: str | None) -> bool:
+        draw = Random(f"requests {self.world.seed} {revision}").random()  # noqa: S311  # runs are reproducible
+        return draw < self.world.faults.failing_requests
 
     def _uses_cluster_proof(self) -> bool:
         """Return whether the published policy or the one in the source uses Cluster proof."""
@@ -211,6 +224,11 @@ class SimulatedObserver:
             return observation
         answer = Answer.YES if self.passes_checks(state.candidate) else Answer.NO
         passed = {Fact(FactType.PASSED, check.name): answer for check in schedule.checks}
+        if self._fails_most_requests(state.candidate):
+            finding = Finding(answer, "most requests fail", fails_most_requests=True)
+            observation = replace(
+                observation, findings={**observation.findings, **dict.fromkeys(passed, finding)}
+            )
         return replace(observation, answers={**observation.answers, **passed})
 
     def _maybe_stale(self, observation: Observation) -> Observation:

@@ -41,7 +41,8 @@ class PodFaults:
             self._first_stable = world.snapshot.state.stable
         self._draw_blip()
         broken = self._draw("stable") < faults.broken_stable
-        pods = {pod.uid: pod for pod in world.snapshot.pods if pod.uid not in world.loading.ready_at}
+        starting = {*world.loading.ready_at, *world.scheduler.pending}
+        pods = {pod.uid: pod for pod in world.snapshot.pods if pod.uid not in starting}
         events = [self._update(pod, stable_broken=broken) for pod in pods.values()]
         return ", ".join(dict.fromkeys(filter(None, events)))
 
@@ -56,7 +57,7 @@ class PodFaults:
             world.pod_statuses = {**world.pod_statuses, pod.uid: status.restart(world.now)}
             return self._set_down(pod, "restarts", down=False)
         # A crash-looping pod crashes again once its uptime is over.
-        if crashes and not self._is_within(status.restarted or status.created, _UPTIME):
+        if crashes and not self._is_within(status.restarted or status.placed or status.created, _UPTIME):
             world.pod_statuses = {**world.pod_statuses, pod.uid: status.crash(world.now)}
             return self._set_down(pod, "crashes", down=True)
         # The other two faults only change readiness, without a restart.

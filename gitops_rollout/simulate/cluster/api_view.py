@@ -12,7 +12,8 @@ from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence
 from gitops_rollout.rollout.state.timestamps import format_timestamp
 from gitops_rollout.simulate.cluster.gateway import ROUTE
 from gitops_rollout.simulate.cluster.manifests import Manifest
-from gitops_rollout.simulate.controllers.protocol import Pod
+from gitops_rollout.simulate.cluster.pod_status import PodStatus
+from gitops_rollout.simulate.controllers.protocol import Pod, PodMember
 from gitops_rollout.simulate.world import World
 
 _GATEWAY_CONTROLLER = "example.com/simulated-gateway"
@@ -79,7 +80,8 @@ class ApiView:
             return tuple(self._render_picker_slices())
         if kind == "Pod":
             pods = (pod for pod in world.snapshot.pods if _matches(world.controller.labels(pod), labels))
-            return tuple(value for pod in pods for value in self._render_pods(pod))
+            running = [value for pod in pods for value in self._render_pods(pod)]
+            return (*running, *self._render_terminating_pods(labels, running))
         objects = [
             self._render(manifest) for manifest in world.snapshot.live.values() if manifest.kind == kind
         ]
@@ -137,16 +139,32 @@ class ApiView:
 
     def _render_pods(self, pod: Pod) -> Iterator[Object]:
         status = self.world.pod_statuses[pod.uid]
+        annotations: Object = {_LACKS_WORKERS: "true"} if pod.lacks_workers else {}
         for member in self.world.controller.members(pod):
-            metadata: Object = {
-                "name": member.name,
-                "namespace": self.world.location.key.namespace,
-                "uid": f"{member.name}-{pod.uid}",
-                "creationTimestamp": format_timestamp(status.created),
-                "labels": dict(member.labels),
-                "annotations": {_LACKS_WORKERS: "true"} if pod.lacks_workers else {},
-            }
-            yield {"metadata": metadata, "spec": member.spec, "status": status.render(member.spec)}
+            yield self._render_pod(member, pod.uid, status, {"annotations": annotations})
+
+    def _render_terminating_pods(self, labels: Mapping[str, str], running: list[Object]) -> Iterator[Object]:
+        """Yield the deleted pods that still hold GPUs, unless a successor has taken their name."""
+        names = [at(pod, "metadata", "name") for pod in running]
+        for uid, replica in self.world.scheduler.terminating.items():
+            status = PodStatus(replica.created, replica.created)
+            deletion: Object = {"deletionTimestamp": format_timestamp(replica.gone_at)}
+            for member in replica.members:
+                if member.name not in names and _matches(member.labels, labels):
+                    yield self._render_pod(member, uid, status, deletion)
+
+    def _render_pod(self, member: PodMember, uid: int, status: PodStatus, more_metadata: Object) -> Object:
+        metadata: Object = {
+            "name": member.name,
+            "namespace": self.world.location.key.namespace,
+            "uid": f"{member.name}-{uid}",
+            "creationTimestamp": format_timestamp(status.created),
+            "labels": dict(member.labels),
+            **more_metadata,
+        }
+        has_node = self.world.scheduler.pool is not None and not status.is_pending
+        spec = {"nodeName": "simulated", **member.spec} if has_node else member.spec
+        return {"metadata": metadata, "spec": spec, "status": status.render(member.spec)}
 
     def _render_controller_revisions(self) -> Iterator[Object]:
         for (kind, name), write in self.world.writes.items():

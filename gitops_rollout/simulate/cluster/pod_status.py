@@ -1,12 +1,17 @@
 """The status of simulated pods, as a kubelet reports it: readiness, restarts and their times."""
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass, replace
 from datetime import datetime
 
 from gitops_rollout.api.json_values import Object, at, sequence
 from gitops_rollout.rollout.state.timestamps import format_timestamp
 from gitops_rollout.simulate.controllers.protocol import Pod
+
+_NO_ROOM = (
+    "0/1 nodes are available: 1 Insufficient nvidia.com/gpu. "
+    "preemption: 0/1 nodes are available: 1 No preemption victims found for incoming pod."
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -20,6 +25,9 @@ class PodStatus:
     restarted: datetime | None = None
     crashed: datetime | None = None
     backing_off: bool = False
+    is_pending: bool = False
+    placed: datetime | None = None
+    """When it got a node, if it had to wait for one."""
 
     def crash(self, now: datetime) -> "PodStatus":
         """Return the status after the containers have exited."""
@@ -31,7 +39,16 @@ class PodStatus:
 
     def render(self, spec: Object) -> Object:
         """Return the `status` field of a pod with this spec."""
-        running: Object = {"running": {"startedAt": format_timestamp(self.restarted or self.created)}}
+        started = self.placed or self.created
+        scheduled: Object = {
+            "type": "PodScheduled",
+            "status": str(not self.is_pending),
+            "lastTransitionTime": format_timestamp(started),
+        }
+        if self.is_pending:
+            refusal = {**scheduled, "reason": "Unschedulable", "message": _NO_ROOM}
+            return {"phase": "Pending", "conditions": [refusal]}
+        running: Object = {"running": {"startedAt": format_timestamp(self.restarted or started)}}
         container: Object = {
             "ready": self.ready,
             "restartCount": self.restarts,
@@ -44,24 +61,30 @@ class PodStatus:
         names = [at(entry, "name") for entry in sequence(spec.get("containers"))] or ["main"]
         return {
             "phase": "Running",
+            "startTime": format_timestamp(started),
             "conditions": [
                 {
                     "type": "Ready",
                     "status": str(self.ready),
                     "lastTransitionTime": format_timestamp(self.last_transition),
-                }
+                },
+                scheduled,
             ],
             "containerStatuses": [{"name": name, **container} for name in names],
         }
 
 
 def update_statuses(
-    previous: Mapping[int, PodStatus], pods: Iterable[Pod], now: datetime
+    previous: Mapping[int, PodStatus], pods: Iterable[Pod], now: datetime, pending: Collection[int] = ()
 ) -> Mapping[int, PodStatus]:
     """Return the status of each pod by UID, with creations and readiness changes stamped `now`."""
     statuses = {}
     for pod in pods:
         status, ready = previous.get(pod.uid) or PodStatus(now, now), pod.ready or pod.lacks_workers
+        if pod.uid in pending:
+            status = replace(status, is_pending=True)
+        elif status.is_pending:
+            status = replace(status, is_pending=False, placed=now, last_transition=now)
         statuses[pod.uid] = (
             status if status.ready == ready else replace(status, ready=ready, last_transition=now)
         )

@@ -38,7 +38,7 @@ PARALLEL_INVARIANTS = (
         "a graph keeps the replicas that its traffic needs",
         parallel_checks.replicas_follow_requests,
         applies_to=is_parallel,
-        excuses=(Excuse.OUTDATED_STATE,),
+        excuses=(Excuse.OUTDATED_STATE, Excuse.FAILING_CANDIDATE, Excuse.NO_ROOM),
     ),
     Invariant(
         "candidate-grows-by-merge",
@@ -79,7 +79,7 @@ PARALLEL_INVARIANTS = (
         step_check=parallel_checks.every_component_serves,
         needs_careful_users=True,
         applies_to=is_parallel,
-        excuses=(Excuse.SCALED_TO_ZERO, Excuse.BLIND_ROLLBACK, Excuse.BLIND_DRAIN),
+        excuses=(Excuse.SCALED_TO_ZERO, Excuse.BLIND_ROLLBACK, Excuse.BLIND_DRAIN, Excuse.ACCEPTED_DOWNTIME),
     ),
     Invariant(
         "components-cover-traffic-share",
@@ -87,7 +87,14 @@ PARALLEL_INVARIANTS = (
         step_check=parallel_checks.components_cover_traffic_share,
         needs_careful_users=True,
         applies_to=is_parallel,
-        excuses=(Excuse.SCALED_TO_ZERO, Excuse.ROLLBACK_DEADLINE, Excuse.BLIND_DRAIN),
+        excuses=(
+            Excuse.SCALED_TO_ZERO,
+            Excuse.ROLLBACK_DEADLINE,
+            Excuse.BLIND_DRAIN,
+            Excuse.ACCEPTED_DOWNTIME,
+            Excuse.FAILING_CANDIDATE,
+            Excuse.NO_ROOM,
+        ),
     ),
     Invariant(
         "components-keep-their-floor",
@@ -131,7 +138,13 @@ PARALLEL_INVARIANTS = (
         step_check=parallel_checks.desired_replicas_serve,
         needs_careful_users=True,
         applies_to=is_parallel,
-        excuses=(Excuse.SCALED_TO_ZERO, Excuse.ROLLBACK_DEADLINE),
+        excuses=(
+            Excuse.SCALED_TO_ZERO,
+            Excuse.ROLLBACK_DEADLINE,
+            Excuse.ACCEPTED_DOWNTIME,
+            Excuse.FAILING_CANDIDATE,
+            Excuse.NO_ROOM,
+        ),
     ),
 )
 """Invariants of the Parallel strategy, where each revision is a separate object."""
@@ -337,7 +350,7 @@ INVARIANTS = (
         "every revision with traffic has a ready pod",
         step_check=step_checks.requests_find_pods,
         needs_careful_users=True,
-        excuses=(Excuse.SCALED_TO_ZERO, Excuse.BLIND_ROLLBACK, Excuse.BLIND_DRAIN),
+        excuses=(Excuse.SCALED_TO_ZERO, Excuse.BLIND_ROLLBACK, Excuse.BLIND_DRAIN, Excuse.ACCEPTED_DOWNTIME),
     ),
     Invariant(
         "replicas-cover-traffic-share",
@@ -353,7 +366,12 @@ INVARIANTS = (
         step_check=step_checks.traffic_returns_to_restored_stable,
         needs_careful_users=True,
         applies_to=is_single_object,
-        excuses=(Excuse.SCALED_TO_ZERO, Excuse.ROLLBACK_DEADLINE, Excuse.CANDIDATE_LOST_PODS),
+        excuses=(
+            Excuse.SCALED_TO_ZERO,
+            Excuse.ROLLBACK_DEADLINE,
+            Excuse.CANDIDATE_LOST_PODS,
+            Excuse.FAILING_CANDIDATE,
+        ),
     ),
     Invariant(
         "stable-keeps-protected-replicas",
@@ -373,7 +391,7 @@ INVARIANTS = (
         "no pod is deleted while its revision is draining requests",
         step_check=step_checks.nothing_in_flight_is_cut,
         needs_careful_users=True,
-        excuses=(Excuse.SCALED_TO_ZERO, Excuse.BLIND_DRAIN),
+        excuses=(Excuse.SCALED_TO_ZERO, Excuse.BLIND_DRAIN, Excuse.ACCEPTED_DOWNTIME),
     ),
     Invariant(
         "workers-are-of-one-revision",
@@ -447,7 +465,29 @@ BOUNDED_TIME = Invariant(
     "bounded-time", "within a bounded time, a rollout ends or reports that a person must act"
 )
 BOUNDED_COMMITS = Invariant("bounded-commits", "unchanged inputs cause a bounded number of commits")
+USES_STABLE = Invariant(
+    "abort-uses-ready-stable",
+    "no ready stable pod is idle while an abandoned revision has traffic",
+    needs_careful_users=True,
+)
+FREES_GPUS = Invariant(
+    "abort-frees-gpus",
+    "no abort waits for GPUs that the candidate holds",
+    needs_careful_users=True,
+    applies_to=is_parallel,
+)
+KEEPS_TO_CAPACITY = Invariant(
+    "replicas-keep-to-capacity",
+    "a rollout waits for no replica beyond its maxSurge",
+    needs_careful_users=True,
+    applies_to=is_parallel,
+)
+WAITS_FOR_ROOM = Invariant("waiting-is-not-failing", "a lack of GPUs rejects no revision")
 PASS_AND_RUN_INVARIANTS = (
+    USES_STABLE,
+    FREES_GPUS,
+    KEEPS_TO_CAPACITY,
+    WAITS_FOR_ROOM,
     SETTLES,
     NO_FORCE,
     SOAKS,

@@ -110,12 +110,33 @@ def protected_objects_stay(change: CommitChange) -> str:
 
 
 def workload_and_route_change_separately(change: CommitChange) -> str:
-    """Check that a commit changes the workload or its route, but not both."""
-    before, after = change.before, change.after
-    return (
-        "one commit changes the workload and its route"
-        if before.specs != after.specs and _route_changed(before, after)
-        else ""
+    """Check that a commit changes the workload or its route, but not both.
+
+    The two sync in any order. That is harmless if an abort only adds to stable, or if downtime is accepted.
+    """
+    if change.before.specs == change.after.specs or not _route_changed(change.before, change.after):
+        return ""
+    is_harmless = change.after.has_downtime or _only_restores_stable(change)
+    return "" if is_harmless and _returns_traffic(change) else "one commit changes the workload and its route"
+
+
+def _returns_traffic(change: CommitChange) -> bool:
+    state = change.after.state
+    if state is None or state.candidate in (None, state.offered):
+        return False
+    return routed_share(change.after, state.candidate) <= routed_share(change.before, state.candidate)
+
+
+def _only_restores_stable(change: CommitChange) -> bool:
+    """Return whether no object loses replicas, or a shared one is restored while both have traffic."""
+    state = change.after.state
+    if change.kind.parallel is None:
+        return state is not None and routed_share(change.after, state.candidate) > 0
+    after = {manifest.key: change.desired_replicas_of(manifest) for manifest in change.after.workloads}
+    return all(
+        after.get(manifest.key, {}).get(name, 0) >= count
+        for manifest in change.before.workloads
+        for name, count in change.desired_replicas_of(manifest).items()
     )
 
 
@@ -179,7 +200,8 @@ def share_rises_by_merge(change: CommitChange) -> str:
     if uses_cluster_proof(new):
         # Under Cluster proof traffic rises without a gate of its own, up to the share of the step whose
         # replicas were approved.
-        step = current_step(change.kind, new if _is_automatic_advance(change, old, new) else old)
+        is_approved = _is_automatic_advance(change, old, new) or _is_approved_round(change, old, new)
+        step = current_step(change.kind, new if is_approved else old)
         approved_traffic = (
             step.traffic if step is not None and step.traffic is not None else Traffic(weight=0)
         )
@@ -191,6 +213,13 @@ def share_rises_by_merge(change: CommitChange) -> str:
     route_rises = routed_share(change.after, old.candidate) > routed_share(change.before, old.candidate)
     edited = change.ledger.careless_user  # a user who edits or rewinds the route may have moved traffic
     return f"the candidate's weight rises to {after.weight}" if rises or (route_rises and not edited) else ""
+
+
+def _is_approved_round(change: CommitChange, old: State, new: State) -> bool:
+    """Return whether the published step was merged earlier, when `maxSurge` let only a part of it start."""
+    file = change.before.folder.file
+    is_limited = new.accepted.parsed_policy.capacity.max_surge is not None
+    return is_limited and file is not None and new.published.step in merged_steps(old, file.approved)
 
 
 def uses_cluster_proof(state: State) -> bool:

@@ -25,6 +25,9 @@ class Excuse(StrEnum):
     REWOUND = "rewound"
     EDITED = "edited"
     OUTDATED_STATE = "outdated-state"
+    ACCEPTED_DOWNTIME = "accepted-downtime"
+    FAILING_CANDIDATE = "failing-candidate"
+    NO_ROOM = "no-room"
 
 
 def excuses_of_step(snapshot: WorldSnapshot) -> set[Excuse]:
@@ -36,6 +39,9 @@ def excuses_of_step(snapshot: WorldSnapshot) -> set[Excuse]:
         Excuse.BLIND_ROLLBACK: ledger.forced_blindly,
         Excuse.BLIND_DRAIN: ledger.drained_blindly,
         Excuse.CANDIDATE_LOST_PODS: ledger.candidate_lost_pods,
+        Excuse.ACCEPTED_DOWNTIME: ledger.downtime,
+        Excuse.FAILING_CANDIDATE: ledger.candidate_fails,
+        Excuse.NO_ROOM: ledger.stable_lacks_room,
         Excuse.SYNC_BEHIND: not snapshot.is_workload_applied,
     }
     return {excuse for excuse, applies in causes.items() if applies}
@@ -45,6 +51,8 @@ def excuses_of_commit(change: CommitChange) -> set[Excuse]:
     causes = {
         Excuse.CARELESS_USER: change.ledger.careless_user,
         Excuse.SCALED_TO_ZERO: change.ledger.scaled_to_zero,
+        Excuse.FAILING_CANDIDATE: change.ledger.candidate_fails,
+        Excuse.NO_ROOM: change.ledger.stable_lacks_room,
         Excuse.REWOUND: change.ledger.rewound,
         Excuse.EDITED: change.ledger.careless_user and not change.before.intact,
         Excuse.OUTDATED_STATE: change.states is None,
@@ -67,6 +75,12 @@ def expire_excuses(snapshot: WorldSnapshot, *, is_controller_current: bool, is_s
         ledger = replace(ledger, forced_blindly=False)
     if not snapshot.is_route_applied:
         return ledger
+    if (
+        ledger.downtime
+        and snapshot.are_pods_ready
+        and all(map(snapshot.can_serve, {target, *snapshot.traffic_split.revisions}))
+    ):
+        ledger = replace(ledger, downtime=False)
     if ledger.scaled_to_zero and all(snapshot.can_serve(name) for name in snapshot.traffic_split.revisions):
         ledger = replace(ledger, scaled_to_zero=not any(pod.ready for pod in snapshot.pods))
     return (
@@ -80,6 +94,8 @@ def _expire_overload(ledger: Ledger, state: State, *, is_service_idle: bool) -> 
     """Remove the excuses for too few replicas, now that all published ones are ready."""
     if ledger.forced_by_deadline:
         ledger = replace(ledger, forced_by_deadline=False)
+    if (ledger.candidate_fails or ledger.stable_lacks_room) and state.candidate in (None, state.offered):
+        ledger = replace(ledger, candidate_fails=False, stable_lacks_room=False)
     # The service may need further commits to match the traffic to the replicas.
     if is_service_idle and ledger.replicas_changed:
         ledger = replace(ledger, replicas_changed=False, fewest_replicas=None)

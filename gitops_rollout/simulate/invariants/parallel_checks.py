@@ -43,14 +43,14 @@ def namespaces_do_not_overlap(change: CommitChange) -> str:
 
 def replicas_follow_requests(change: CommitChange) -> str:
     """Check that a commit does not scale a revision below what its current traffic needs."""
-    if change.states is None:
+    if change.states is None or change.after.has_downtime:
         return ""
     _, new = change.states
     before, after = _serving_replicas(change, change.before), _serving_replicas(change, change.after)
     for revision in sorted(before.keys() & after.keys()):
         fewer = [name for name, count in before[revision].items() if after[revision].get(name, 0) < count]
-        counts = _by_component(change.kind.counts(new.accepted.controls), before[revision])
-        needed = _replicas_needed(change.kind, new, _traffic_share(change.before, revision), counts)
+        counts = by_component(change.kind.counts(new.accepted.controls), before[revision])
+        needed = replicas_needed(change.kind, new, _traffic_share(change.before, revision), counts)
         short = [name for name in fewer if after[revision].get(name, 0) < needed.get(name, 0)]
         if short:
             left, name = after[revision].get(short[0], 0), short[0]
@@ -97,18 +97,21 @@ def _traffic_share(commit: PublishedCommit, revision: str) -> Fraction:
     return routed_share(commit, revision) or (Fraction(1, 1000) if referenced else Fraction(0))
 
 
-def _by_component(counts: Thresholds, components: Iterable[str]) -> Thresholds:
+def by_component(counts: Thresholds, components: Iterable[str]) -> Thresholds:
     """Return the count of each component. A count of whole groups applies to every role."""
     return {name: counts.get(name, counts.get(WHOLE, 0)) for name in components}
 
 
-def _replicas_needed(kind: Kind, state: State, share: Fraction, counts: Thresholds) -> Thresholds:
+def replicas_needed(kind: Kind, state: State, share: Fraction, counts: Thresholds) -> Thresholds:
     """Return the replicas of each component that a traffic share needs, less maxUnavailable."""
     policy, group = state.accepted.parsed_policy, sizing.routed_group(kind, state)
     needed = {}
     for name, count in counts.items():
         if share and (not group or name in group):
             unavailable = policy.capacity.max_unavailable.rounded_down(count)
+            if policy.capacity.forbids_surge:  # a round moves at least one replica, gang or percent
+                smallest = kind.guarantees(state.accepted.controls).min_replicas.get(name, 1)
+                unavailable = max(unavailable, smallest, -(-count // 100))
             needed[name] = max(min(1, count), int(share * count) - unavailable)
     return needed
 
@@ -130,13 +133,13 @@ def candidate_grows_by_merge(change: CommitChange) -> str:
     if grown and (step := furthest_allowed_step(change)) is not None:
         counts = change.kind.counts(new.accepted.controls)
         allowed = {
-            name: step.replicas.count_out_of(count) for name, count in _by_component(counts, grown).items()
+            name: step.replicas.count_out_of(count) for name, count in by_component(counts, grown).items()
         }
         # A gang cannot be smaller than its minimum.
         for name, minimum in change.kind.guarantees(new.accepted.controls).min_replicas.items():
             allowed[name] = max(allowed.get(name, 0), minimum)
         # A planner's workers start at full size.
-        allowed |= _by_component(counts, autoscaled_components(change.revision_specs.get(revision, {}), {}))
+        allowed |= by_component(counts, autoscaled_components(change.revision_specs.get(revision, {}), {}))
         grown = [name for name in grown if after[revision][name] > allowed[name]]
     # Scaling excuses growth only while the source still wants the candidate (it is `offered`).
     follows_scaling = scaled and new.offered == new.candidate
@@ -145,7 +148,7 @@ def candidate_grows_by_merge(change: CommitChange) -> str:
 
 def prefill_is_removed_last(change: CommitChange) -> str:
     """Check that prefill is scaled to zero last: decode reads its KV cache until decode is gone."""
-    if change.states is None or change.kind.parallel is None:
+    if change.states is None or change.kind.parallel is None or change.after.has_downtime:
         return ""
     before, after = _stoppable_replicas(change, change.before), _stoppable_replicas(change, change.after)
     _, new = change.states
@@ -279,8 +282,8 @@ def components_cover_traffic_share(_before: WorldSnapshot, after: WorldSnapshot)
     ):
         share = after.traffic_split.plain.get(revision, Fraction(0))
         components = sorted(after.components_by_revision.get(revision, ()))
-        counts = _by_component(after.assured_replicas, components)
-        for name, minimum in _replicas_needed(after.kind, state, share, counts).items():
+        counts = by_component(after.assured_replicas, components)
+        for name, minimum in replicas_needed(after.kind, state, share, counts).items():
             ready = after.serving_counts.get(revision, {}).get(name, ReplicaCount()).ready
             if ready + after.lost_replicas(revision, name) < minimum:
                 return (

@@ -234,13 +234,14 @@ def _goes_with_its_graph(snapshot: WorldSnapshot, pod: Pod) -> bool:
 def nothing_in_flight_is_cut(before: WorldSnapshot, after: WorldSnapshot) -> str:
     """Check that no pod is deleted while its revision has requests in flight from an earlier route.
 
-    A pod of a single object, of stable's own, or one that users scale away may stop while its revision still
-    receives traffic: it finishes its own requests as it terminates. Pod deaths and restarts by a controller
-    upgrade are excused.
+    A pod of a single object, of the revision that is being replaced, or one that users scale away may stop
+    while its revision still receives traffic: it finishes its own requests as it terminates. Pod deaths and
+    restarts by a controller upgrade are excused.
     """
     still_routed = before.traffic_split.revisions
     if before.kind.parallel is not None and not after.ledger.replicas_changed:
-        still_routed &= {before.state.stable if before.state else ""}
+        state = before.state
+        still_routed &= {state.stable, state.candidate} - {state.offered} if state else set()
     involuntary = {DeathCause.DIED, DeathCause.RENAMED}
     gone = [before.revision_of(death.pod) for death in after.deaths if death.cause not in involuntary]
     cut = [revision for revision in gone if revision in before.draining - still_routed]

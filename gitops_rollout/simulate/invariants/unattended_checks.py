@@ -5,7 +5,9 @@ planner. Each returns a description of the violation, or an empty string.
 """
 
 from gitops_rollout.api.policy.policy import GateMode
+from gitops_rollout.rollout.state.model import State
 from gitops_rollout.simulate.invariants.commit_checks import CommitChange, routed_share
+from gitops_rollout.simulate.invariants.parallel_checks import by_component, replicas_needed
 from gitops_rollout.simulate.snapshots import PublishedCommit, WorldSnapshot
 
 
@@ -74,9 +76,17 @@ def new_commit_is_no_emergency(change: CommitChange) -> str:
         or change.ledger.replicas_changed
         or change.ledger.candidate_lost_pods
     )
-    if gains and loading and not is_fault and not change.before.has_merged_gate:
+    is_overloaded = gains and loading and not _can_stable_carry(change, change.cluster, new)
+    if is_overloaded and not is_fault and not change.before.has_merged_gate:
         return f"a newer revision moves traffic to {new.stable}, whose pods are still loading"
     return ""
+
+
+def _can_stable_carry(change: CommitChange, cluster: WorldSnapshot, state: State) -> bool:
+    serving = cluster.serving_counts.get(state.stable, {})
+    counts = by_component(change.kind.counts(state.accepted.controls), serving)
+    needed = replicas_needed(change.kind, state, routed_share(change.after, state.stable), counts)
+    return all(serving[name].ready >= count for name, count in needed.items())
 
 
 def serving_pods_outlast_deadlines(change: CommitChange) -> str:

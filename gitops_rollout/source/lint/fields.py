@@ -23,6 +23,7 @@ from gitops_rollout.api.workload import Spec, WorkloadKey
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.kinds.registry import workload_ref
 from gitops_rollout.rollout.strategies.traits import strategy_traits
+from gitops_rollout.source.lint.steps import StepForecast
 from gitops_rollout.traffic.step_traffic import with_default_traffic
 
 FIELD_INEFFECTIVE = "FIELD_INEFFECTIVE"
@@ -100,7 +101,24 @@ def _drops_inherited(use: PolicyUse, name: str) -> bool:
     winner, *overridden = (
         mapping(document.written.get(name)) for document, _ in use.documents_that_set(name)
     )
-    return any(loser.keys() - winner.keys() for loser in overridden)
+    dropped = {entry for loser in overridden for entry in loser.keys() - winner.keys()}
+    if name == "capacity":  # entries that the new mapping rules out cannot be repeated
+        capacity = use.policy.capacity
+        if capacity.keep_stable:
+            return False
+        dropped -= {"keepStable"} if capacity.forbids_surge else {"keepStable", "downtime"}
+    return bool(dropped)
+
+
+def _forecasts(use: PolicyUse) -> Iterator[StepForecast]:
+    kind = use.kind.under(use.policy.strategy)
+    return (StepForecast(use.policy, kind, use.load_spec(key)) for key in use.workloads)
+
+
+def _stays_whole_anyway(use: PolicyUse) -> bool:
+    return len(use.policy.steps) == 1 or all(
+        {*forecast.counts.values()} == {1} for forecast in _forecasts(use)
+    )
 
 
 def _sets_timeout(use: PolicyUse, name: str) -> bool:
@@ -163,10 +181,22 @@ RULES: tuple[Rule, ...] = (
             use.is_parallel
             and use.gateway is None
             and use.policy.capacity.max_surge is None
-            and use.policy.capacity != UNLIMITED
+            and use.policy.capacity.max_unavailable.number
             and not _drops_inherited(use, "capacity")
         ),
         "without a route, stable is scaled down early only to stay within maxSurge; write maxSurge, too",
+    ),
+    Rule(
+        "capacity.downtime",
+        "capacity",
+        lambda use: use.is_parallel and not any(forecast.may_stop_stable for forecast in _forecasts(use)),
+        "stable stops first only if a worker has a single replica, and nothing is autoscaled; remove it",
+    ),
+    Rule(
+        "capacity.keepStable",
+        "capacity",
+        lambda use: use.is_parallel and use.policy.capacity.keep_stable and _stays_whole_anyway(use),
+        "with one replica or one step, stable stays whole until the end anyway; remove it",
     ),
     Rule("renames", "renames_graph", lambda use: not use.is_parallel, _PARALLEL_ONLY),
     Rule("renamesGraph", "renames_graph", lambda use: not use.is_parallel, _PARALLEL_ONLY),

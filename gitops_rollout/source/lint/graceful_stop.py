@@ -58,6 +58,8 @@ def _stops_serving_pods(forecast: StepForecast) -> bool:
     shares_object = not strategy_traits(forecast.kind).object_per_revision
     if shares_object or forecast.policy.capacity.max_surge is not None:
         return True
+    if forecast.policy.capacity.keep_stable:
+        return False
     largest = max(forecast.counts.values(), default=100)
     weights = (weight or 0 for weight in forecast.weight_by_taken_step.values())
     return any(weight < 100 <= largest * weight for weight in weights)

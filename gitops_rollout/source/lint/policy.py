@@ -20,6 +20,7 @@ from gitops_rollout.rollout.phases.notes import (
     unsupported_affinity_fields,
 )
 from gitops_rollout.rollout.phases.source_spec import image_updates
+from gitops_rollout.source.lint.capacity import capacity_warnings
 from gitops_rollout.source.lint.checks import LintContext, check_warnings, document_warnings
 from gitops_rollout.source.lint.steps import StepForecast, describe_losses, step_warnings, why_one_step
 
@@ -89,6 +90,7 @@ def lint_workload(
         *unsupported_policy_warnings(forecast.policy, forecast.kind, spec.controls),
         *image_updates.warn_of_policy(forecast.kind, forecast.policy, spec),
         *step_warnings(forecast),
+        *capacity_warnings(forecast),
         *check_warnings(forecast, context),
     ):
         named = replace(warning, message=f"{workload_ref(spec.key)}: {warning.message}")

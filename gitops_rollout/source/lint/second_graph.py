@@ -1,9 +1,10 @@
-"""Warn about the objects of the source that get in the way when strategy Parallel runs a graph twice."""
+"""Warn about the objects of the source that get in the way when strategy Parallel runs a workload twice."""
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 
+from gitops_rollout.api.json_values import Object
 from gitops_rollout.api.policy.policy import Policy
-from gitops_rollout.api.policy.strategy import is_parallel
+from gitops_rollout.api.policy.strategy import Strategy, is_parallel
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.kinds.dynamograph.kind import DynamoGraphKind
@@ -11,6 +12,8 @@ from gitops_rollout.kinds.dynamograph.manifest import GraphManifest
 from gitops_rollout.kinds.dynamograph.schema import KIND as GRAPH
 from gitops_rollout.kinds.dynamograph.validation import second_graph
 from gitops_rollout.kinds.registry import workload_ref
+from gitops_rollout.source.lint.side_by_side import describe_obstacles
+from gitops_rollout.source.lint.steps import StepForecast
 from gitops_rollout.source.parsed_source import Source
 
 
@@ -19,22 +22,31 @@ def warn_of_second_graph(source: Source, key: WorkloadKey, policy: Policy) -> It
     if not is_parallel(policy.strategy):
         return
     spec = source.specs[key]
-    for advice in (*describe_conflicts(source, key), *describe_dependent_planners(source, key)):
+    for advice in (*describe_conflicts(source, key, policy), *describe_dependent_planners(source, key)):
         message = f"{workload_ref(key)}: {advice}"
         yield Problem(file=spec.file, document=spec.document, code="SECOND_OBJECT", message=message)
 
 
-def describe_conflicts(source: Source, key: WorkloadKey) -> tuple[str, ...]:
-    """Describe what two revisions of a graph would share, each with the edit that separates them."""
+def describe_conflicts(
+    source: Source,
+    key: WorkloadKey,
+    policy: Policy | None = None,
+    live_claims: Mapping[str, Object] | None = None,
+) -> tuple[str, ...]:
+    """Describe the things that two revisions would share, each with the edit that separates them."""
     kind = source.kinds[key.kind]
-    if not isinstance(kind, DynamoGraphKind):
-        return ()
-    kinds = (second_graph.COMPUTE_DOMAIN, second_graph.VOLUME_CLAIM)
+    spec = source.specs[key]
     objects = source.passthrough.neighbours(key.namespace)
-    neighbours = {(shared, name): value for shared in kinds for name, value in objects.of_kind(shared)}
-    return tuple(
-        dict.fromkeys(second_graph.describe_conflicts(source.specs[key], neighbours, kind.operator_mode))
-    )
+    forecast = StepForecast(policy or source.policy(key).policy, kind.under(Strategy.PARALLEL), spec)
+    claims = {**(live_claims or {}), **dict(objects.of_kind(second_graph.VOLUME_CLAIM))}
+    found = list(describe_obstacles(forecast, claims))
+    if isinstance(kind, DynamoGraphKind):
+        domain = second_graph.COMPUTE_DOMAIN
+        neighbours = {(domain, name): value for name, value in objects.of_kind(domain)}
+        found += second_graph.describe_conflicts(
+            spec, neighbours, kind.operator_mode, run_together=not forecast.stops_stable_first
+        )
+    return tuple(dict.fromkeys(found))
 
 
 def describe_dependent_planners(source: Source, key: WorkloadKey) -> Iterator[str]:

@@ -20,6 +20,7 @@ from gitops_rollout.api.text.wording import plural
 from gitops_rollout.api.workload import WHOLE, Spec, Thresholds
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.rollout.state.partition_math import ReplicaBounds, build_stages
+from gitops_rollout.rollout.strategies.parallel.downtime import undividable_workers
 from gitops_rollout.rollout.strategies.parallel.sizing import cluster_scaled_components
 from gitops_rollout.rollout.strategies.traits import strategy_traits
 from gitops_rollout.rollout.traffic.routing import ReplicaSplit
@@ -55,11 +56,31 @@ class StepForecast:
         scaled = cluster_scaled_components(self.kind, self.spec.text, controls)
         return {name: n for name, n in self.kind.counts(controls).items() if n and name not in scaled}
 
+    def smallest(self, component: str) -> int:
+        """Return the fewest replicas with which a component serves."""
+        return max(1, self.kind.guarantees(self.spec.controls).min_replicas.get(component, 1))
+
+    def is_dividable(self, component: str) -> bool:
+        """Return whether two revisions can share a component's replicas."""
+        return self.counts.get(component, 0) >= 2 * self.smallest(component)
+
+    @cached_property
+    def may_stop_stable(self) -> bool:
+        """Whether `capacity.downtime` would take effect."""
+        if self.kind.parallel is None or self.policy.replicas_from is ReplicasFrom.CLUSTER:
+            return False
+        is_scaled = cluster_scaled_components(self.kind, self.spec.text, self.spec.controls)
+        return not is_scaled and bool(undividable_workers(self.kind, self.spec))
+
+    @property
+    def stops_stable_first(self) -> bool:
+        return self.policy.capacity.accepts_downtime and self.may_stop_stable
+
     @cached_property
     def weight_by_taken_step(self) -> dict[str, int | None]:
         """Map each step that the rollout stops at to the candidate's weight there; None without a route."""
         steps, traits = self.policy.steps, strategy_traits(self.kind)
-        if why_one_step(self.kind, self.spec.controls):
+        if why_one_step(self.kind, self.spec.controls) or self.stops_stable_first:
             steps = steps[-1:]
         if not self.counts:  # scaled to zero, or sized by the cluster: any step may count later
             return {step.name: step.traffic.weight if step.traffic else None for step in steps}
@@ -115,6 +136,13 @@ def step_warnings(forecast: StepForecast) -> Iterator[Problem]:
         yield _warn("steps", f"{message}. Scale it to 2, or write strategy: Parallel")
         return
     if why_one_step(forecast.kind, forecast.spec.controls):
+        return
+    if forecast.stops_stable_first:
+        if len(steps) > 1:
+            message = f"with {size}, stable stops first, so its steps become one gate, `all`"
+            yield _warn(
+                "steps", f"{message}{describe_losses(steps[:-1], steps[-1])}. Keep only the last step"
+            )
         return
     for index, step in enumerate(steps):
         if step.name not in forecast.weight_by_taken_step:

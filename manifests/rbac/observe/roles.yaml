@@ -45,6 +45,10 @@ rules:
 - apiGroups: [workload.serving.volcano.sh]
   resources: [autoscalingpolicies, autoscalingpolicybindings]
   verbs: [get, list, watch]
+# Optional: find the quota that keeps a revision's pods from being created.
+- apiGroups: [""]
+  resources: [resourcequotas]
+  verbs: [list]
 # Optional: find the selectors that would lose the pods of a renamed workload.
 - apiGroups: [networking.k8s.io, policy, monitoring.coreos.com]
   resources: [networkpolicies, poddisruptionbudgets, podmonitors]

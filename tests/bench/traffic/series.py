@@ -4,7 +4,9 @@ import re
 from bisect import bisect_left
 from collections import Counter
 from itertools import accumulate
+from math import inf
 
+from gitops_rollout.analysis.preset_queries import Counts
 from gitops_rollout.ports import Series
 
 SCRAPE = 15
@@ -19,6 +21,7 @@ class Recorder:
     def __init__(self):
         self.scrapes = {}
         """The values of each part of a query, by the second of the scrape."""
+        self._slices = {}
         self._reset()
 
     def _reset(self):
@@ -49,12 +52,37 @@ class Recorder:
             }
         self._reset()
 
-    def answer(self, query, moments):
-        """Return one series for each part of a preset's query."""
-        assert f"offset {SCRAPE}s" in query, query
+    def p95(self, histogram):
+        """Return the 95th percentile of all latencies so far."""
+        edges = (*(ITL_EDGES if histogram == "itl" else TTFT_EDGES), inf)
+        columns = zip(*(scrape[histogram][0] for scrape in self.scrapes.values()), strict=True)
+        return Counts([], {}, dict(zip(edges, columns, strict=True))).quantile(0.95, 0, len(self.scrapes))
+
+    def _slice(self, end, length):
+        """Add up the scrapes of a slice. Gauges have their last value."""
+        if length == SCRAPE:
+            return self.scrapes[end]
+        if (end, length) not in self._slices:
+            scrapes = [self.scrapes[at] for at in range(end, end - length, -SCRAPE) if at in self.scrapes]
+            total = {"counts": sum((scrape["counts"] for scrape in scrapes), Counter())}
+            for gauge in ("pods", "in_flight", "sampled"):
+                total["counts"][gauge] = self.scrapes[end]["counts"][gauge]
+            for name in ("ttft", "itl"):
+                buckets, sums = zip(*(scrape[name] for scrape in scrapes), strict=True)
+                total[name] = (list(map(sum, zip(*buckets, strict=True))), sum(sums))
+            self._slices[end, length] = total
+        return self._slices[end, length]
+
+    def answer(self, query, moments, origin=0):
+        """Return one series for each part of a preset's query. `origin` is the time of second 0."""
         first = int(moments[0].timestamp())
-        seconds = [at for at in range(first, first + SCRAPE * len(moments), SCRAPE) if at in self.scrapes]
-        scrapes, result = [self.scrapes[at] for at in seconds], []
+        step = int(moments[1].timestamp()) - first if len(moments) > 1 else SCRAPE
+        assert step % SCRAPE == 0, query
+        seconds = [
+            at for at in range(first, first + step * len(moments), step) if at - origin in self.scrapes
+        ]
+        scrapes = [self._slice(at - origin, step) for at in seconds]
+        result = []
         histogram, edges = ("itl", ITL_EDGES) if "inter_token" in query else ("ttft", TTFT_EDGES)
         for part in re.findall(r'"part", "(\w+)"', query) if seconds else ():
             if part == "buckets":

@@ -194,7 +194,7 @@ def test_no_gate_opens_until_a_pending_scale_down_is_published() -> None:
 def test_abort_restores_stable_replicas_before_applying_a_scale_up() -> None:
     stage = mid_rollout(*ALL_GATES[:-2])
     stage.source(groups(B, 6)).run_pass(Command(CommandKind.ABORT))
-    assert (stage.partition, stage.traffic) == (2, ([], [(B, 100)]))
+    assert (stage.partition, stage.traffic) == (2, ([], [(A, 25), (B, 75)]))
 
 
 @pytest.mark.parametrize(("count", "replicas", "weight"), [(1, 2, 50), (3, 4, 75)])

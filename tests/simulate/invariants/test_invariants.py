@@ -27,7 +27,7 @@ FAULT_GROUPS = {
     "hands": "careless,stale-merges,reverts,edits,force-push",
     "cluster": "pod-deaths,scaler,scaling,pruned-field,controller-upgrade",
     "routers": "router-restarts,paused-puts,two-services,orders",
-    "facts": "unknown-facts,stale-facts,bad-answers,flapping,pod-deaths,changes",
+    "facts": "unknown-facts,stale-facts,bad-answers,failing-requests,flapping,pod-deaths,changes",
     "pods": "crash-loop,readiness-blip,broken-stable",
     "mistakes": "stray-files,suspends,typos,restored-backup,lost-branch,slow-load",
 }

@@ -14,6 +14,7 @@ from gitops_rollout.gates.text.context import (
     confirmation_lines,
     describe_acceptance,
 )
+from gitops_rollout.gates.text.pod_impact import stable_replicas_making_room
 from gitops_rollout.kinds.autoscalers.counts import observed_counts
 from gitops_rollout.output.render.diff_text import component_display_name
 from gitops_rollout.rollout.state.gate import REPLICAS, Gate
@@ -37,11 +38,12 @@ def parallel_lines(context: GateContext, gate: Gate) -> list[str]:
         for component, count in target.items()
         if is_new or count != current.get(component, 0)
     ]
-    # Without a route, traffic follows the replicas, so stable shrinks and does not keep all of them.
-    shrink_lines = _stable_scale_down_lines(context, gate) if sizing.is_unrouted(context.kind, state) else []
+    shrink_lines = _stable_scale_down_lines(context, gate)
     start_line = (
         f"- {name} starts next to stable{'' if shrink_lines else ', which keeps all of its replicas'}"
     )
+    if stable_replicas_making_room(context, gate):
+        start_line = f"- stable gives up replicas first, and {name} starts in their place"
     # A router-only candidate has no workers of its own and uses those in another object.
     shared_workers = [
         f"- it has routers only: the workers of {graph_name} serve both"
@@ -63,13 +65,15 @@ def parallel_lines(context: GateContext, gate: Gate) -> list[str]:
 
 
 def _stable_scale_down_lines(context: GateContext, gate: Gate) -> list[str]:
-    """List the replicas that stable loses in a step, when there is no route and traffic follows replicas."""
+    """List the replicas that stable loses in a step: without a route, or without surge."""
     kind, history, state = context.kind, context.history, context.state
-    # Merging confirms that the candidate's current replicas serve, so count their share of the traffic.
-    confirmed_state = (
-        sizing.with_confirmed_split(kind, history, state) if state.candidate == state.offered else state
-    )
-    stable_replicas = sizing.stable_replicas_after_step(kind, history, confirmed_state, gate.partition or {})
+    stable_replicas = stable_replicas_making_room(context, gate)
+    if sizing.is_unrouted(kind, state):
+        # Merging confirms that the candidate's current replicas serve, so count their share of the traffic.
+        confirmed = (
+            sizing.with_confirmed_split(kind, history, state) if state.candidate == state.offered else state
+        )
+        stable_replicas = sizing.stable_replicas_after_step(kind, history, confirmed, gate.partition or {})
     current = {**kind.counts(state.accepted.controls), **graphs.replicas_of(state, state.stable)}
     return [
         f"- {graphs.graph_name_of(state, state.stable, component) or state.stable} then keeps {count} "
@@ -117,6 +121,8 @@ def _preconditions(context: GateContext) -> list[str]:
         "the output branch is synced to the cluster",
         f"every replica of {state.stable} is ready and serving",
     ]
+    if state.stops_stable_first:
+        return [facts[0], "the workload may be down from now on"]
     # The revision that the rollout is heading for (`offered`) has no replicas to check yet.
     if state.candidate is None or state.candidate != state.offered:
         return facts

@@ -19,10 +19,12 @@ from gitops_rollout.kinds.dynamograph.revision.controls import component_replica
 
 COMPUTE_DOMAIN, VOLUME_CLAIM = "ComputeDomain", "PersistentVolumeClaim"
 Neighbours = Mapping[tuple[str, str], Object]
-"""The objects of those two kinds in the graph's namespace, by kind and name."""
+"""The objects in the graph's namespace, by kind and name."""
 
 
-def describe_conflicts(spec: Spec, neighbours: Neighbours, operator_mode: Dynamo | None) -> Iterator[str]:
+def describe_conflicts(
+    spec: Spec, neighbours: Neighbours, operator_mode: Dynamo | None, *, run_together: bool = True
+) -> Iterator[str]:
     """Yield a sentence for each thing that two graphs would share, or that keeps a new one from starting."""
     graph = GraphManifest(spec.text)
     is_gang = may_be_one_gang(operator_mode, spec.text, spec.controls)
@@ -32,6 +34,8 @@ def describe_conflicts(spec: Spec, neighbours: Neighbours, operator_mode: Dynamo
                 f"{component.name} has no replicas, so Grove may not start a new graph, whose components "
                 "form one gang. With your next change, give it a replica or remove it"
             )
+        if not run_together:
+            continue
         # A frontend registers nothing, so it may well be pointed at the workers of another workload.
         if component.type != "frontend" and _has_fixed_namespace(spec.key, graph, component):
             yield (
@@ -41,7 +45,6 @@ def describe_conflicts(spec: Spec, neighbours: Neighbours, operator_mode: Dynamo
         for group in component.pod_groups:
             pod = mapping(group.template.get("spec"))
             yield from _describe_resource_claims(pod, neighbours)
-            yield from _describe_volume_claims(pod, neighbours)
 
 
 def names_dynamo_namespace(graph: GraphManifest, component: Component, key: WorkloadKey) -> bool:
@@ -83,19 +86,3 @@ def _describe_resource_claims(pod: Object, neighbours: Neighbours) -> Iterator[s
                     "unless the driver runs with IMEXDaemonsWithDNSNames, its default. If yours does not, "
                     "enable that first"
                 )
-
-
-def _describe_volume_claims(pod: Object, neighbours: Neighbours) -> Iterator[str]:
-    volumes = {text(at(volume, "name")): volume for volume in sequence(pod.get("volumes"))}
-    names = [text(at(volume, "persistentVolumeClaim", "claimName")) for volume in volumes.values()]
-    # The operator takes a mount without a volume for the claim of that name.
-    for container in sequence(pod.get("containers")):
-        mounts = (text(at(mount, "name")) for mount in sequence(at(container, "volumeMounts")))
-        names += [name for name in mounts if name not in volumes]
-    for name in names:
-        modes = list(map(text, sequence(at(neighbours.get((VOLUME_CLAIM, name)), "spec", "accessModes"))))
-        if modes and not any(mode.endswith("Many") for mode in modes):
-            yield (
-                f"both graphs would mount PersistentVolumeClaim {name}, which is {modes[0]}, so the new pods "
-                "may not start. Use a claim that is ReadWriteMany or ReadOnlyMany"
-            )

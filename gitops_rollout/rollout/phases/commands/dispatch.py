@@ -45,6 +45,7 @@ def _decline(inputs: PlanInput, builder: PlanBuilder, _command: Command) -> Plan
 
 
 def _abort(inputs: PlanInput, builder: PlanBuilder, _command: Command) -> PlanBuilder:
+    builder = mark_forced(inputs, builder)
     if builder.state.offered is not None:
         return end_attempt(mark_aborted(inputs, builder))
     if builder.state.is_superseded:
@@ -55,6 +56,15 @@ def _abort(inputs: PlanInput, builder: PlanBuilder, _command: Command) -> PlanBu
         if _abort_reorders_roles(inputs, builder)
         else builder
     )
+
+
+def mark_forced(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
+    """Record an `abort --force`, after which the candidate does not count as capacity."""
+    return builder.with_published(failing=True) if _is_forced(inputs, builder) else builder
+
+
+def _is_forced(inputs: PlanInput, builder: PlanBuilder) -> bool:
+    return inputs.command is not None and inputs.command.force and builder.state.published.has_traffic
 
 
 def _abort_reorders_roles(inputs: PlanInput, builder: PlanBuilder) -> bool:
@@ -70,7 +80,8 @@ def can_abort(inputs: PlanInput, builder: PlanBuilder) -> bool:
     state = builder.state
     # `rejected.why` is otherwise "aborted" or "failed". Only a decline starts no rollback.
     was_aborted = builder.rolling_back or (state.rejected is not None and state.rejected.why != "declined")
-    return state.offered is not None or state.is_superseded or (was_aborted and inputs.applies_to_cluster)
+    hurries = state.is_superseded or _is_forced(inputs, builder)
+    return state.offered is not None or hurries or (was_aborted and inputs.applies_to_cluster)
 
 
 def mark_aborted(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
@@ -102,7 +113,8 @@ def _why_not_abort(inputs: PlanInput, builder: PlanBuilder, _command: Command) -
     if can_abort(inputs, builder) or _abort_reorders_roles(inputs, builder):
         return ""
     if builder.rolling_back:
-        return "there is nothing to abort: it is rolling back already"
+        hint = ". To move all traffic now, add --force" if builder.state.published.has_traffic else ""
+        return f"there is nothing to abort: it is rolling back already{hint}"
     previous_stable = next(iter(builder.state.stables), "")
     rollback_hint = (
         "; to return to the previous stable: "

@@ -96,11 +96,15 @@ def roll_back_on_failure(builder: PlanBuilder) -> PlanBuilder:
 
 
 def record_probe_results(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
-    """Store the verdicts of finished probes, and the reasons of those that have reached none."""
+    """Store stable's answers, the verdicts of finished probes, and the reasons of undecided ones."""
     state, probed = builder.state, builder.previous
     # A merge or a command in this pass may have ended the attempt that was probed.
     if probed is None or state.offered is None or state.attempt != probed.attempt:
         return builder
+    for answers in inputs.stable_answers:
+        others = [other for other in builder.state.stableAnswers if other.check != answers.check]
+        undecided = _undecided_besides(builder.state, answers.check)
+        builder = builder.with_state(stableAnswers=(*others, answers), undecided=undecided)
     for name, result in inputs.probe_results.items():
         if verdict_of(state, name) is not None:
             continue

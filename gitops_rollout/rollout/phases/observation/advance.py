@@ -37,6 +37,7 @@ from gitops_rollout.rollout.state.gate import DELETE, Gate
 from gitops_rollout.rollout.state.inputs import PlanInput, Presence, PublishedPlanInput, PublishedState
 from gitops_rollout.rollout.state.ready_replicas import ready_units
 from gitops_rollout.rollout.state.timestamps import parse_timestamp
+from gitops_rollout.rollout.strategies import graphs
 from gitops_rollout.rollout.strategies.live_ordinals import count_renumbered
 from gitops_rollout.rollout.strategies.registry import strategy_of
 from gitops_rollout.rollout.traffic import draining, pool_lifecycle, routing, stable_capacity
@@ -153,7 +154,9 @@ def _lower_weight(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder | None
     ):
         return None  # stable could not serve the traffic either
     # A component with all of its replicas ready can carry the weight: that was checked when it was set.
-    degraded = [name for name in ready if name not in splits or ready[name] < splits[name].candidate]
+    published = graphs.replicas_of(state, state.candidate)
+    published |= {name: split.candidate for name, split in splits.items()}
+    degraded = [name for name in ready if name not in published or ready[name] < published[name]]
     # Each share is the candidate's ready replicas as a percentage of the component's desired count. min()
     # covers a shortage on both sides: with 4 desired but only 1 ready on each revision, they share the
     # overload evenly, at 50 % instead of 25 %.

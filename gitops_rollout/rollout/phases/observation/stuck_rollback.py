@@ -139,12 +139,9 @@ def _describe_held_wait(inputs: PlanInput, builder: PlanBuilder) -> str:
         remedy = (
             sync_remedy
             if state.stable in observation.unapplied
-            else "If stable's pods cannot be scheduled, make room by deleting some of the candidate's"
+            else "If stable's pods have no room, free some GPUs, or let them take the candidate's with "
+            f"`gitops-rollout abort {workload_ref(inputs.key)} --force`"
         )
-        if state.is_superseded:
-            remedy += (
-                f". To use stable's ready pods now, run `gitops-rollout abort {workload_ref(inputs.key)}`"
-            )
         return f"{obstacle}, so the candidate keeps its traffic. {remedy}"
     live = observation.live_traffic
     weight = live.weights.get(state.candidate or "", 0) if live is not None else 0

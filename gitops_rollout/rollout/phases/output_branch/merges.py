@@ -206,9 +206,12 @@ def _apply_step_gate(inputs: PlanInput, builder: PlanBuilder, gate: gates.Gate) 
         # This removes stable's drained replicas. No new soak starts: the last one already covered this
         # traffic.
         return builder.with_partition(partition, lowest_partition(state.lowest_partition, partition))
-    builder = strategy_of(inputs.kind).step_taken(inputs, builder, partition)
-    since = replace(state.since, proven=format_timestamp(inputs.now))
-    builder = draining.end_wait(builder.with_state(candidate=state.offered, since=since))
+    strategy = strategy_of(inputs.kind)
+    builder = strategy.step_taken(inputs, draining.end_wait(builder), partition)
+    since = replace(builder.state.since, proven=format_timestamp(inputs.now))
+    builder = builder.with_state(candidate=state.offered, since=since)
     builder = builder.with_partition(partition, lowest_partition(state.lowest_partition, partition))
+    if not strategy.one_object and state.published.step == gate.step:
+        return builder  # a further round of a step whose traffic has begun to move
     bounds = replica_bounds(inputs.kind, builder.history, state)
     return builder.with_published(step=step_reached(inputs.kind, state, bounds, gate))

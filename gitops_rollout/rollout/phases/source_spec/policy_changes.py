@@ -15,6 +15,7 @@ from gitops_rollout.rollout.state import gate as gates
 from gitops_rollout.rollout.state.builder import PlanBuilder
 from gitops_rollout.rollout.state.inputs import PlanInput
 from gitops_rollout.rollout.strategies import graphs
+from gitops_rollout.rollout.strategies.parallel.capacity_change import apply_capacity
 from gitops_rollout.rollout.traffic import model_servers, route_edits, routing
 from gitops_rollout.semantics.memoize import shared_copy
 from gitops_rollout.traffic.pickers.identity import keep_recorded_picker
@@ -54,6 +55,8 @@ def accept_policy(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
         new, builder = _keep_frozen_fields(old, new, frozenset()), builder.note("POLICY_FROZEN", message)
     accepted = replace(builder.state.accepted, policy=shared_copy(new.to_json()))
     builder = forget_outdated_failures(builder.with_state(accepted=accepted), builder.state)
+    if new.capacity != old.capacity:
+        builder = apply_capacity(inputs, builder)
     return drop_unmanaged_bindings(builder)
 
 

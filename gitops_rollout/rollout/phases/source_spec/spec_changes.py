@@ -308,9 +308,8 @@ def offer_revision(builder: PlanBuilder, revision: Revision) -> PlanBuilder:
         history = history.with_newest(revision.id)
         builder = builder.note("RETURNING", f"back to revision {before} (now {history[revision.id].number})")
     builder = replace(builder, history=history, approved=None)
-    return builder.with_state(offered=revision.id, attempt=builder.state.attempt + 1).with_published(
-        step=None
-    )
+    builder = builder.with_state(offered=revision.id, attempt=builder.state.attempt + 1)
+    return builder.with_current_sizes().with_published(step=None)
 
 
 def build_revision(inputs: PlanInput, builder: PlanBuilder, spec: Spec) -> Revision:

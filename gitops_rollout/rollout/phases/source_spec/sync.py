@@ -2,7 +2,7 @@
 
 To accept something is to record it in the rollout file. One commit may move traffic or change replicas, but
 never both, because the cluster applies the two independently. If both are due, the replicas wait for the next
-pass.
+pass. Only an abort also scales stable up, which is safe in either order.
 """
 
 from dataclasses import replace
@@ -22,10 +22,10 @@ def sync_with_source(inputs: PublishedPlanInput, builder: PlanBuilder) -> PlanBu
     before = inputs.published.file.state
     result = _accept_and_settle(inputs, builder, with_controls=True)
     if _changes_traffic_and_replicas(before, result.state):
-        result = _accept_and_settle(inputs, builder, with_controls=False)
-        result = result.note(
-            "CONTROLS_HELD", "this commit moves traffic, so replicas and other controls wait for the next one"
-        )
+        held = _accept_and_settle(inputs, builder, with_controls=False)
+        if held.state != result.state:
+            message = "this commit moves traffic, so replicas and other controls wait for the next one"
+            result = held.note("CONTROLS_HELD", message)
     if _traffic_fields(before) != _traffic_fields(result.state):
         inputs = with_accepted_strategy(inputs, result)
         # Traffic moves in this commit, so unapproved candidate replicas on the branch stay until the next

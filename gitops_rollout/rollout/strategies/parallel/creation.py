@@ -29,7 +29,7 @@ from gitops_rollout.rollout.state.builder import PlanBuilder
 from gitops_rollout.rollout.state.inputs import PlanInput
 from gitops_rollout.rollout.state.model import Graph, State
 from gitops_rollout.rollout.strategies import graphs
-from gitops_rollout.rollout.strategies.parallel import sizing
+from gitops_rollout.rollout.strategies.parallel import downtime, sizing
 from gitops_rollout.rollout.strategies.parallel.surge import forecast_surge
 from gitops_rollout.rollout.traffic import routing
 
@@ -39,7 +39,11 @@ def stable_graphs_at_rest(inputs: PlanInput, builder: PlanBuilder) -> tuple[Grap
     state, kind, history = builder.state, inputs.kind, builder.history
     recorded = state.graph(state.stable) or _existing_object(inputs, state)
     stable = replace(
-        recorded, replicas=None, stage="serving", contracts=_stable_contracts(inputs, builder, recorded)
+        recorded,
+        replicas=None,
+        stopsStable=False,
+        stage="serving",
+        contracts=_stable_contracts(inputs, builder, recorded),
     )
     workers_graph = graphs.workers_graph(state, state.stable)
     if workers_graph is None:
@@ -122,6 +126,7 @@ def add_offered_graph(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
     workers = graphs.graphs_of(state, state.stable)[-1].name  # the last graph has the workers
     if decision.components:
         graph = replace(graph, workers=workers, holds=tuple(sorted(decision.components)))
+    graph = replace(graph, stopsStable=downtime.must_stop_stable(inputs, builder, graph))
     builder = replace(builder, notes=(*builder.notes, *note_routers_only(decision, offered.id, workers)))
     return builder.with_state(graphs=(*state.graphs, graph))
 

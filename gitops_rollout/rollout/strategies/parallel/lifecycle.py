@@ -26,8 +26,8 @@ from gitops_rollout.rollout.state.partition_math import build_stages
 from gitops_rollout.rollout.strategies import graphs
 from gitops_rollout.rollout.strategies.autoscaling import forget_autoscaling
 from gitops_rollout.rollout.strategies.bounds import replica_bounds
-from gitops_rollout.rollout.strategies.parallel import creation, sizing
-from gitops_rollout.rollout.traffic import draining, own_routes
+from gitops_rollout.rollout.strategies.parallel import creation, no_surge, sizing
+from gitops_rollout.rollout.traffic import draining, own_routes, stepwise_return
 
 
 def update_graphs(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
@@ -91,7 +91,7 @@ def _roll_back(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
     """Roll back: restore stable's replicas, and shut the candidate down once its requests have drained."""
     kind = inputs.kind
     may_have_requests = builder.state.published.has_traffic or builder.state.since.drain is not None
-    builder = builder.with_state(graphs=sizing.graphs_with_full_stable(kind, builder.history, builder.state))
+    builder = stepwise_return.grow_stable(inputs, builder)
     candidate = builder.state.candidate
     graph = builder.state.graph(candidate)
     if graph is None:
@@ -163,15 +163,24 @@ def shrink_stable(inputs: PlanInput, builder: PlanBuilder, gate: gates.Gate) -> 
 
 
 def shrink_stable_for_step(inputs: PlanInput, builder: PlanBuilder, partition: Thresholds) -> PlanBuilder:
-    """Without a route, scale stable down as the candidate takes a step.
+    """Without a route or without surge, scale stable down as the candidate takes a step.
 
     Approving a step confirms that the candidate's earlier replicas serve, so stable no longer needs to cover
     them. See `stable_replicas_after_step`.
     """
     kind, history, state = inputs.kind, builder.history, builder.state
     if not sizing.is_unrouted(kind, state):
-        return builder
-    if state.candidate == state.offered:
+        if not no_surge.find_budgets(kind, state):
+            return builder
+        return builder.with_state(graphs=sizing.graphs_after_step(kind, history, state, partition))
+    if no_surge.needs_last_replicas(kind, state, partition):
+        builder = builder.with_published(split=100)
+        state = builder.state
+        if any(
+            components_stopped_last(inputs, builder, graph) for graph in graphs.graphs_of(state, state.stable)
+        ):
+            return _begin_shutdown(inputs, builder, state.stable)
+    elif state.candidate == state.offered:
         state = sizing.with_confirmed_split(kind, history, state)
     after = sizing.stable_replicas_after_step(kind, history, state, partition)
     return replace(
@@ -220,7 +229,7 @@ def components_stopped_last(inputs: PlanInput, builder: PlanBuilder, graph: Grap
     For example, decode workers need prefill to finish their requests, so prefill stops last.
     """
     parallel, recorded = inputs.kind.parallel, builder.history.get(graph.revision)
-    if parallel is None or recorded is None:
+    if parallel is None or recorded is None or builder.state.stops_stable_first:
         return frozenset()
     last = parallel.components_stopped_last(recorded.text)
     # The routers that a router-only graph has replaced are not in use.
@@ -263,9 +272,7 @@ def lower_weight_before_scaling(
         or is_candidate_alone(builder.state, inputs.kind.counts(new_controls))
     ):
         return builder, False
-    max_weight = sizing.max_candidate_share(
-        inputs.kind, builder.history, after.state, after.state.partition or {}
-    )
+    max_weight = sizing.max_candidate_weight(inputs.kind, builder.history, after.state)
     if published.weight is None or published.weight <= max_weight:
         return builder, False
     return builder.with_published(weight=max_weight or None), True
@@ -303,7 +310,9 @@ def scale_graphs(inputs: PlanInput, builder: PlanBuilder, new_controls: Object) 
     # A graph that is being removed is not scaled.
     replicas |= {name: count for name, count in running.items() if name in retired}
     builder = builder.with_state(graphs=graphs.graphs_with_replicas(builder.state, state.stable, replicas))
-    return _fit_surge(kind, builder) if builder.rolling_out else builder
+    if not builder.rolling_out or state.stops_stable_first:
+        return builder
+    return _fit_surge(kind, builder)
 
 
 def _fit_surge(kind: Kind, builder: PlanBuilder) -> PlanBuilder:
@@ -320,7 +329,7 @@ def _fit_surge(kind: Kind, builder: PlanBuilder) -> PlanBuilder:
     stable = graphs.replicas_of(state, state.stable)
     needed = sizing.stable_replicas_needed(kind, history, state)
     for name, wanted in sizing.candidate_replicas(kind, history, state, partition).items():
-        max_surge = sizing.allowed_surge(kind, state, counts[name])
+        max_surge = sizing.component_surge(kind, state, name)
         if max_surge is None or name not in needed or name not in stable:
             continue
         limit = counts[name] + max_surge
@@ -344,7 +353,8 @@ def _rescaled_partition(kind: Kind, builder: PlanBuilder, before: State) -> Thre
     old = replica_bounds(kind, history, before)
     new = replica_bounds(kind, history, after)
     # With few replicas, an early step can replace all of stable. Nothing is then left to share the new ones.
-    if builder.rolling_out and before.published.split == 100:
+    is_alone = no_surge.find_budgets(kind, before) and graphs.is_shut_down(before, before.stable)
+    if builder.rolling_out and (before.published.split == 100 or is_alone):
         return new.clamp(dict.fromkeys(new.counts, 0))
     old_by_step = gates.step_partitions(kind, before, old)
     new_by_step = gates.step_partitions(kind, after, new)

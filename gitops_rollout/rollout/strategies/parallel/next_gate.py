@@ -1,7 +1,8 @@
 """Choose the next gate (approval request) under the parallel (blue/green) strategy.
 
 Each step has up to three gates: grow the candidate, move traffic, and shrink stable. Only the growth is part
-of a gate's own diff. The service commits the other two changes after the merge.
+of a gate's own diff. The service commits the other two changes after the merge. Under `maxSurge: 0`,
+the gate that grows the candidate also shrinks stable.
 
 The candidate's size is the desired replica count minus the partition.
 """
@@ -9,6 +10,7 @@ The candidate's size is the desired replica count minus the partition.
 from dataclasses import replace
 
 from gitops_rollout.api.json_values import Object
+from gitops_rollout.api.policy.policy import Step
 from gitops_rollout.api.workload import Thresholds
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.revision.history import History
@@ -23,7 +25,7 @@ from gitops_rollout.rollout.state.gate import (
 from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.state.partition_math import ReplicaBounds, Stage, is_lower
 from gitops_rollout.rollout.strategies import graphs
-from gitops_rollout.rollout.strategies.parallel import sizing
+from gitops_rollout.rollout.strategies.parallel import no_surge, sizing
 from gitops_rollout.rollout.traffic import route_gates, routing
 
 
@@ -36,12 +38,7 @@ def next_parallel_gate(kind: Kind, history: History, state: State, bounds: Repli
         gate = _stage_gate(kind, history, state, stage, bounds)
         if gate is not None:
             return gate
-        # This stage has no gate. Go on to the next one only if its partition is fully reached, which
-        # `maxSurge` may have prevented.
-        if state.candidate is None or is_lower(
-            _target_partition(kind, state, stage, bounds), state.partition or {}
-        ):
-            return None
+        # The stage is over, even if `capacity` has kept it smaller: only a later weight makes more room.
     return _complete_gate(kind, history, state, bounds)
 
 
@@ -79,9 +76,27 @@ def _stage_gate(
         return build_step_gate(history, state, stage.step, target, bounds)
     partition = {name: min(number, current.get(name, number)) for name, number in target.items()}
     if is_lower(partition, current):
-        return build_step_gate(history, state, stage.step, partition, bounds)
-    traffic_gate = route_gates.step_traffic_gate(kind, history, state, stage.step)
+        # A renamed component takes the room of one that only stable has, so that one shrinks first.
+        is_renamed = (
+            graphs.unshared_components(state, graphs.replicas_of(state, state.stable)) - bounds.counts.keys()
+        )
+        is_limited = state.accepted.parsed_policy.capacity.max_surge is not None
+        shrink = _shrink_stable_gate(kind, history, state, bounds) if is_renamed and is_limited else None
+        return shrink or build_step_gate(history, state, stage.step, partition, bounds)
+    traffic_gate = route_gates.step_traffic_gate(
+        kind, history, state, _limit_weight(kind, history, state, stage, bounds)
+    )
     return traffic_gate or _shrink_stable_gate(kind, history, state, bounds)
+
+
+def _limit_weight(kind: Kind, history: History, state: State, stage: Stage, bounds: ReplicaBounds) -> Step:
+    """Limit a step's weight to the replicas that it asks for. The last round without surge allows any."""
+    traffic = stage.step.traffic
+    if traffic is None or not no_surge.find_budgets(kind, state):
+        return stage.step
+    share = sizing.max_candidate_share(kind, history, state, _target_partition(kind, state, stage, bounds))
+    weight = share if traffic.weight is None else min(traffic.weight, share)
+    return replace(stage.step, traffic=replace(traffic, weight=weight))
 
 
 def _shrink_stable_gate(kind: Kind, history: History, state: State, bounds: ReplicaBounds) -> Gate | None:
@@ -99,6 +114,8 @@ def _shrink_stable_gate(kind: Kind, history: History, state: State, bounds: Repl
     if graph is None or graph.replicas is None or graphs.is_shut_down(state, state.stable):
         return None
     needed = sizing.stable_replicas_needed(kind, history, state)
+    # Without surge, a replica is given up only to the candidate: another workload might take its GPUs.
+    needed |= sizing.stable_replicas_beside(kind, history, state, state.partition or {})
     running = graphs.replicas_of(state, state.stable)
     # The shutdown needs its gate even if stable has no surplus replicas left.
     retires = state.published.traffic_percent == 100 and not any(needed.values())

@@ -3,7 +3,7 @@
 The replicas of the candidate are added first, traffic follows, and then stable shrinks to what its remaining
 traffic needs. So the partition only determines the candidate's size, as the desired replicas minus the
 partition. Stable's size is stored separately in `Graph.replicas`, which is None while the source's counts
-apply. All arithmetic uses integers.
+apply. All arithmetic uses integers. Under `maxSurge: 0` stable shrinks first: see `no_surge`.
 
 A graph's endpoint picker keeps one replica until the graph is deleted.
 """
@@ -19,6 +19,7 @@ from gitops_rollout.revision.history import History
 from gitops_rollout.rollout.state.model import Graph, State
 from gitops_rollout.rollout.state.partition_math import ReplicaBounds
 from gitops_rollout.rollout.strategies import graphs
+from gitops_rollout.rollout.strategies.parallel import no_surge
 
 
 def parallel_bounds(kind: Kind, history: History, state: State, revision: str | None) -> ReplicaBounds:
@@ -79,7 +80,8 @@ def stable_replicas_needed(
         unavailable = (
             policy.capacity.max_unavailable.rounded_down(count) if allow_unavailable and weight < 100 else 0
         )
-        min_while_serving = min(count, 1) if weight < 100 else 0
+        kept = count if policy.capacity.keep_stable else min(count, 1)
+        min_while_serving = kept if weight < 100 else 0
         needed = max(min(floors.get(name, 0), count), share - unavailable, min_while_serving)
         result[name] = max(needed, smallest.get(name, 0)) if needed else 0
     return result
@@ -128,11 +130,21 @@ def allowed_surge(kind: Kind, state: State, count: int) -> int | None:
     return max(0 if _allowed_unavailable(kind, state, count) else 1, max_surge.rounded_up(count))
 
 
+def component_surge(kind: Kind, state: State, name: str) -> int | None:
+    """Return how many replicas of a component may run beyond its count, or None for no limit."""
+    if name in no_surge.find_budgets(kind, state):
+        return 0
+    count = kind.counts(state.accepted.controls).get(name, 0)
+    smallest = kind.guarantees(state.accepted.controls).min_replicas.get(name, 0)
+    max_surge = allowed_surge(kind, state, count)
+    # Neither object can run fewer than its smallest count, and traffic moves by at least 1%.
+    return max_surge and max(max_surge, smallest, -(-count // 100))
+
+
 def _allowed_unavailable(kind: Kind, state: State, count: int) -> int:
     """Return how many replicas stable may lose before the candidate serves (`capacity.maxUnavailable`).
 
-    Stable keeps at least one. With a route the result is 0, because stable only shrinks after traffic has
-    moved.
+    Stable keeps at least one. With a route, only the components that `no_surge` lists lose any.
     """
     unavailable = state.accepted.parsed_policy.capacity.max_unavailable.rounded_down(count)
     return min(unavailable, count - 1) if is_unrouted(kind, state) and count else 0
@@ -140,9 +152,7 @@ def _allowed_unavailable(kind: Kind, state: State, count: int) -> int:
 
 def has_no_surge_room(kind: Kind, state: State) -> bool:
     """Return whether stable cannot grow until the candidate has shrunk (`maxSurge: 0`)."""
-    return any(
-        allowed_surge(kind, state, count) == 0 for count in kind.counts(state.accepted.controls).values()
-    )
+    return any(component_surge(kind, state, name) == 0 for name in kind.counts(state.accepted.controls))
 
 
 def stable_replicas_after_step(
@@ -167,7 +177,41 @@ def stable_replicas_after_step(
         # only as far as `maxUnavailable` allows.
         room = needed_count if max_surge is None else counts[name] + max_surge - candidate.get(name, 0)
         result[name] = min(running.get(name, counts[name]), needed_count, max(minimum[name], room))
+    if no_surge.needs_last_replicas(kind, state, partition):
+        return dict.fromkeys(result, 0)
+    return result | stable_replicas_beside(kind, history, state, partition)
+
+
+def stable_replicas_beside(
+    kind: Kind, history: History, state: State, partition: Thresholds
+) -> dict[str, int]:
+    """Return the replicas that the candidate leaves to stable, for the components without surge."""
+    budgets = no_surge.find_budgets(kind, state)
+    if not budgets or state.published.traffic_percent == 100:  # the rest is stable's shutdown
+        return {}
+    full_size = full_replicas(kind, history, state, state.stable)
+    running = full_size | graphs.replicas_of(state, state.stable)
+    candidate = candidate_replicas(kind, history, state, partition)
+    result = {}
+    for name in graphs.unshared_components(state, budgets.keys() & full_size.keys()):
+        budget = budgets[name]
+        # A component that the candidate lacks, such as a renamed one, shrinks in proportion.
+        proportional = -(-budget.count * max_candidate_share(kind, history, state, partition) // 100)
+        left = budget.count - candidate.get(name, proportional)
+        # The candidate is too large for the budget if a user has scaled it by hand.
+        minimum = _stable_minimum(kind, history, state, name, budget)
+        result[name] = max(left, min(running[name], minimum))
     return result
+
+
+def _stable_minimum(kind: Kind, history: History, state: State, name: str, budget: no_surge.Budget) -> int:
+    """Return the replicas that stable must keep while the candidate's next ones start."""
+    if state.published.traffic_percent == 100:
+        return graphs.replicas_of(state, state.stable).get(name, 0)
+    if not is_unrouted(kind, state):
+        return budget.stable_minimum(_count_replaced(kind, state, name, budget.count))
+    published = candidate_replicas(kind, history, state, state.partition or {})
+    return budget.stable_minimum(published.get(name, budget.count))
 
 
 def limit_to_surge(kind: Kind, history: History, state: State, partition: Thresholds) -> Thresholds:
@@ -185,18 +229,38 @@ def limit_to_surge(kind: Kind, history: History, state: State, partition: Thresh
         )
         running = {name: min(count, needed.get(name, count)) for name, count in running.items()}
     counts = kind.counts(state.accepted.controls)
-    raised, smallest = {}, kind.guarantees(state.accepted.controls).min_replicas
+    budgets = no_surge.find_budgets(kind, state)
+    if is_unrouted(kind, state) and no_surge.needs_last_replicas(kind, state, partition):
+        published = candidate_replicas(kind, history, state, state.partition or {})
+        if all(budgets[name].is_last_round(published[name]) for name in budgets.keys() & published.keys()):
+            return partition  # there is no weight to move first, so this step itself stops stable
+    raised = {}
     for name, number in partition.items():
+        if name in budgets:
+            raised[name] = max(number, _stable_minimum(kind, history, state, name, budgets[name]))
+            continue
         count = counts.get(name, 0)
-        max_surge, stable_count = allowed_surge(kind, state, count), running.get(name, count)
+        max_surge = component_surge(kind, state, name)
+        # A component that stable lacks grows as if stable had it.
+        stable_count = running.get(name, count - _count_replaced(kind, state, name, count))
         # Without surge, the only room is that of the replicas which stable gives up in advance.
         if max_surge == 0:
             stable_count -= min(stable_count, _allowed_unavailable(kind, state, count))
-        # Neither object can run fewer than its smallest count, and traffic moves by at least 1%.
-        max_surge = max_surge and max(max_surge, smallest.get(name, 0), -(-count // 100))
         room = count if max_surge is None else max(0, count + max_surge - stable_count)
         raised[name] = max(number, count - room)
     return raised
+
+
+def max_candidate_weight(kind: Kind, history: History, state: State) -> int:
+    """Return the highest weight for the published replicas.
+
+    A component that can only grow once stable stops sets no limit, or stable would never lose its traffic.
+    """
+    partition = dict(state.partition or {})
+    for name, budget in no_surge.find_budgets(kind, state).items():
+        if name in partition and budget.is_last_round(budget.count - partition[name]):
+            partition[name] = min(partition[name], kind.floors(state.accepted.controls).get(name, 0))
+    return max_candidate_share(kind, history, state, partition)
 
 
 def max_candidate_share(kind: Kind, history: History, state: State, partition: Thresholds) -> int:
@@ -250,7 +314,7 @@ def paused_components(kind: Kind, state: State) -> frozenset[str]:
 
 
 def graphs_after_step(kind: Kind, history: History, state: State, partition: Thresholds) -> tuple[Graph, ...]:
-    """Return the graphs after a step's merge: the candidate has grown, and stable is unchanged.
+    """Return the graphs after a step's merge: the candidate has grown. Only without surge has stable shrunk.
 
     If stable still followed the source's counts, they are now recorded, so that it can shrink later.
     """
@@ -258,6 +322,9 @@ def graphs_after_step(kind: Kind, history: History, state: State, partition: Thr
     if stable is not None and stable.replicas is None:
         full_size = full_replicas(kind, history, state, state.stable)
         state = replace(state, graphs=graphs.graphs_with_replicas(state, state.stable, full_size))
+    if left := stable_replicas_beside(kind, history, state, partition):
+        kept = graphs.replicas_of(state, state.stable) | left
+        state = replace(state, graphs=graphs.graphs_with_replicas(state, state.stable, kept))
     replicas = candidate_replicas(kind, history, state, partition)
     return graphs.graphs_with_replicas(state, state.offered or state.candidate, replicas)
 

@@ -18,7 +18,7 @@ from gitops_rollout.rollout.state.gate import rollout_steps
 from gitops_rollout.rollout.state.model import Accepted, Graph, Identity, Since, State, encode_partition
 from gitops_rollout.rollout.state.partition_math import build_stages, lowest_partition
 from gitops_rollout.rollout.strategies import graphs
-from gitops_rollout.rollout.strategies.parallel import sizing
+from gitops_rollout.rollout.strategies.parallel import downtime, sizing
 from gitops_rollout.rollout.traffic import routing
 
 _OLD, _NEW = "old", "new"
@@ -37,6 +37,10 @@ def forecast_surge(kind: Kind, policy: Policy, old: Spec, new: Spec, routers: Co
         policy = replace(policy, gateway=route)
     texts = {_OLD: old.text, _NEW: new.text}
     history = History(tuple(Revision(name, "", 0, text, NO_INJECTION, "") for name, text in texts.items()))
+    stops_stable = policy.capacity.accepts_downtime and bool(downtime.undividable_workers(kind, new))
+    candidate = Graph(_NEW, _NEW, stopsStable=stops_stable)
+    if routers:
+        candidate = Graph(_NEW, _NEW, workers=_OLD, holds=tuple(routers))
     start = State(
         seq=0,
         workload=Identity(kind.kind),
@@ -44,7 +48,7 @@ def forecast_surge(kind: Kind, policy: Policy, old: Spec, new: Spec, routers: Co
         stable=_OLD,
         candidate=_NEW,
         offered=_NEW,
-        graphs=(Graph(_OLD, _OLD), Graph(_NEW, _NEW, workers=_OLD if routers else "", holds=tuple(routers))),
+        graphs=(Graph(_OLD, _OLD), candidate),
         since=Since(""),
         installation="",
     )
@@ -89,9 +93,12 @@ def _states_after_growth(kind: Kind, history: History, state: State) -> Iterator
             if not sizing.is_unrouted(kind, state):
                 if stage.step.traffic is not None:
                     allowed = routing.limit_traffic(kind, history, state, stage.step.traffic).weight or 0
+                    allowed = min(allowed, sizing.max_candidate_share(kind, history, state, target))
                     weight = max(allowed, state.published.traffic_percent)
                     state = replace(state, published=replace(state.published, weight=weight))
-                state = _shrink_stable(state, sizing.stable_replicas_needed(kind, history, state))
+                needed = sizing.stable_replicas_needed(kind, history, state)
+                needed |= sizing.stable_replicas_beside(kind, history, state, partition)
+                state = _shrink_stable(state, needed)
             if partition == target:
                 break
 

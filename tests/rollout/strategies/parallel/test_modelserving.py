@@ -130,7 +130,7 @@ def test_without_surge_stable_loses_a_group_for_each_new_one() -> None:
     stage, seen = rolling(policy=NO_SURGE), []
     for gate in ("1", "50pct", "100pct", "100pct", "drained"):
         seen.append(stage.through(gate).sizes)
-    sums = [{OLD: 3, NEW: 1}, {OLD: 2, NEW: 2}, {OLD: 1, NEW: 3}, {OLD: 1, NEW: 4}, {OLD: 0, NEW: 4}]
+    sums = [{OLD: 3, NEW: 1}, {OLD: 2, NEW: 2}, {OLD: 1, NEW: 3}, {OLD: 0, NEW: 4}, {OLD: 0, NEW: 4}]
     assert seen == sums
 
 

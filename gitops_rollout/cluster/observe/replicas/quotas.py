@@ -1,0 +1,56 @@
+"""Explain why a ResourceQuota keeps a pod from being created.
+
+A Deployment reports the refusal in a condition. Kthena only logs it, so its pod templates are compared with
+the quotas themselves.
+"""
+
+from collections import Counter
+from contextlib import suppress
+
+from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
+from gitops_rollout.semantics.quantity import quantity_to_nano
+
+_SCOPES_OF_SERVERS = ("NotTerminating", "NotBestEffort")
+
+
+def reported_refusal(deployment: Object) -> str:
+    """Return the API server's words if a quota has refused a Deployment's pod, or ""."""
+    for condition in sequence(at(deployment, "status", "conditions")):
+        message = text(at(condition, "message"))
+        has_failed = at(condition, "type") == "ReplicaFailure" and at(condition, "status") == "True"
+        if has_failed and "exceeded quota" in message:
+            return message
+    return ""
+
+
+def predicted_refusal(quota: Object, template: Object) -> str:
+    """Describe the limit that one more pod would exceed, or return "". A narrowly scoped quota is ignored."""
+    scopes = sequence(at(quota, "spec", "scopes"))
+    if at(quota, "spec", "scopeSelector") or any(scope not in _SCOPES_OF_SERVERS for scope in scopes):
+        return ""
+    usage = _usage(template)
+    for resource, hard in sorted(mapping(at(quota, "status", "hard")).items()):
+        used = at(quota, "status", "used", resource) or "0"
+        needed = usage[resource] or usage[f"requests.{resource}"]
+        if needed and _amount(used) + needed > _amount(hard):
+            name = at(quota, "metadata", "name")
+            return f"exceeded quota: {name}, used: {resource}={used}, limited: {resource}={hard}"
+    return ""
+
+
+def _usage(template: Object) -> Counter[str]:
+    """Return the least that a pod is charged, by a quota's resource names."""
+    usage = Counter(dict.fromkeys(("pods", "count/pods"), _amount(1)))
+    for container in sequence(at(template, "spec", "containers")):
+        limits = mapping(at(container, "resources", "limits"))
+        for name, quantity in (limits | mapping(at(container, "resources", "requests"))).items():
+            usage[f"requests.{name}"] += _amount(quantity)
+            if "/" not in name:  # quotas ignore the limits of extended resources
+                usage[f"limits.{name}"] += _amount(limits.get(name, 0))
+    return usage
+
+
+def _amount(quantity: Json) -> int:
+    with suppress(ValueError):  # validation reports it
+        return quantity_to_nano(str(quantity))
+    return 0

@@ -1,0 +1,29 @@
+"""The notice on a gate whose merge stops stable before the candidate starts."""
+
+from gitops_rollout.api.policy.checks import OnFailure
+from gitops_rollout.api.policy.policy import Proof
+from gitops_rollout.gates.text.context import GateContext
+from gitops_rollout.rollout.state.external_checks import definition_of
+from gitops_rollout.rollout.state.gate import Gate, rollout_steps
+from gitops_rollout.rollout.state.model import State
+
+DOWNTIME_LABEL = "Downtime: "
+DOWNTIME_PREFIX = f"- {DOWNTIME_LABEL}"
+
+
+def begins_downtime(state: State, gate: Gate) -> bool:
+    return state.stops_stable_first and state.candidate is None and gate.partition is not None
+
+
+def describe_downtime(context: GateContext) -> str:
+    """State how long nothing serves, and how stable returns."""
+    state = context.state
+    outage = "this merge stops stable. Nothing serves until the new revision has loaded"
+    if state.accepted.parsed_policy.proof is not Proof.CLUSTER:
+        outage += " and you have merged its traffic gate" if state.has_route else ""
+        return f"{outage}. The return is not automatic: if it does not start, abort, and stable loads again"
+    checks = [definition_of(state, check.name) for check in context.external_checks]
+    checks += rollout_steps(context.kind, state)[-1].checks
+    holding = sorted({check.name for check in checks if check and check.on_failure is OnFailure.HOLD})
+    exception = f". A failure of check {' or '.join(holding)} waits for your abort instead" if holding else ""
+    return f"{outage}. If it fails, the return is automatic, and stable has to load again{exception}"

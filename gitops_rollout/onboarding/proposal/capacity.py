@@ -1,0 +1,126 @@
+"""Limit a Parallel canary to the spare GPUs, and explain the choice. Downtime is only ever suggested."""
+
+from collections import Counter
+from collections.abc import Callable, Iterator
+from dataclasses import replace
+
+from gitops_rollout.api.policy.amounts import Amount
+from gitops_rollout.api.policy.strategy import Capacity, Strategy
+from gitops_rollout.api.text.wording import plural
+from gitops_rollout.api.workload import Spec, Thresholds
+from gitops_rollout.kinds.protocol import Kind
+from gitops_rollout.onboarding.proposal.canary import Canary
+from gitops_rollout.onboarding.proposal.cluster_facts import ClusterFacts
+from gitops_rollout.onboarding.proposal.free_gpus import FreeGpus
+from gitops_rollout.onboarding.proposal.steps import ProposedStep, surge_size
+from gitops_rollout.rollout.strategies.parallel.downtime import undividable_workers
+from gitops_rollout.rollout.strategies.parallel.sizing import cluster_scaled_components
+from gitops_rollout.source.lint.capacity import WITH_DOWNTIME
+from gitops_rollout.source.parsed_source import Source
+
+_UNKNOWN = (
+    "Capacity: not limited, because no node or quota that you may read shows its free GPUs. State them with "
+    "--spare-gpus N."
+)
+
+
+def fit_capacity(source: Source, cluster: ClusterFacts, canary: Canary, spare_gpus: int | None) -> Canary:
+    """Return the canary with the largest surge that fits. `spare_gpus` overrides the cluster."""
+    if not canary.is_parallel or not canary.size.gpus or (spare_gpus is None and not cluster.served):
+        return canary
+    spec = source.specs[canary.key]
+    kind = source.kinds[spec.key.kind].under(Strategy.PARALLEL)
+    if spare_gpus is not None:
+        found = f"{plural(spare_gpus, 'spare GPU')} (--spare-gpus)"
+        return _choose(kind, spec, canary, found, lambda option: option.surge.gpus <= spare_gpus)
+    free = FreeGpus(cluster, spec)
+    if not (found := free.describe()):
+        return _with_note(canary, _UNKNOWN)
+    own: Counter[str] = Counter()
+    if spec.key not in cluster.workloads:
+        own.update(kind.counts(spec.controls))
+        found += f"; it is not running yet, and needs {canary.size.gpus} itself"
+
+    def fits(option: Canary) -> bool:
+        return not option.surge.gpus or free.fits(own + _added(kind, spec, option))
+
+    return _choose(kind, spec, canary, found, fits)
+
+
+def _choose(kind: Kind, spec: Spec, canary: Canary, found: str, fits: Callable[[Canary], bool]) -> Canary:
+    if fits(canary):
+        return _with_note(canary, f"Capacity: {found}. The canary fits without a limit.")
+    least = canary
+    for option in _list_limited(kind, spec, canary):
+        if fits(option):
+            return _with_note(option, f"Capacity: {found}. {_describe_limit(option.capacity)}")
+        # Stable should not give up replicas to a candidate that cannot start.
+        if option.surge.gpus < least.surge.gpus and not option.capacity.forbids_surge:
+            least = option
+    shortage = f"Capacity: {found}. A rollout will wait until there is room for {least.surge}"
+    return _with_note(least, f"{shortage}, because {_explain_shortage(kind, spec, canary)}")
+
+
+def _list_limited(kind: Kind, spec: Spec, canary: Canary) -> Iterator[Canary]:
+    """Yield the canary under each `maxSurge`, the largest first."""
+    if canary.steps[0].weight == 0:  # rounds need a gateway that can weight the revisions
+        return
+    counts = kind.counts(spec.controls)
+    largest = max(_added(kind, spec, canary).values(), default=0)
+    for surge in range(largest, 0 if canary.is_autoscaled else -1, -1):
+        capacity = Capacity(Amount(surge), Amount(0 if surge else 1))
+        steps = tuple(_fit_step(step, counts, surge) for step in canary.steps)
+        yield replace(canary, capacity=capacity, steps=steps, surge=surge_size(kind, spec, steps, capacity))
+
+
+def _fit_step(step: ProposedStep, counts: Thresholds, surge: int) -> ProposedStep:
+    """Lower a step's replicas to those that its weight frees on stable, plus the surge."""
+    if step.weight is None:
+        return step
+    limits = [100 * (count * step.weight // 100 + surge) // count for count in counts.values() if count]
+    return replace(step, percent=max(step.weight, min([step.percent, *limits])))
+
+
+def _added(kind: Kind, spec: Spec, canary: Canary) -> Counter[str]:
+    """Return the most replicas that each component runs beyond its count."""
+    minimums = kind.guarantees(spec.controls).min_replicas
+    undividable = undividable_workers(kind, spec)
+    scaled = cluster_scaled_components(kind, spec.text, spec.controls)
+    limit = canary.capacity.max_surge
+    added: Counter[str] = Counter()
+    for name, count in kind.counts(spec.controls).items():
+        peak = 0
+        freed = 0
+        for step in canary.steps:
+            peak = max(peak, step.replicas(count) - freed)
+            freed = step.replicas(count) if step.weight is None else count * step.weight // 100
+        if limit is not None:
+            peak = min(peak, int(limit.number))
+        if peak or name in undividable:
+            peak = max(peak, minimums.get(name, 1), 1)
+        added[name] = count if name in scaled else peak
+    return added
+
+
+def _describe_limit(capacity: Capacity) -> str:
+    if capacity.forbids_surge:
+        return (
+            "Chose maxSurge: 0 and maxUnavailable: 1. Stable gives up a replica first, so one is missing "
+            "while each new one loads."
+        )
+    return f"Chose maxSurge: {capacity.max_surge}. Steps proceed in rounds, and full capacity keeps serving."
+
+
+def _explain_shortage(kind: Kind, spec: Spec, canary: Canary) -> str:
+    if canary.is_autoscaled or cluster_scaled_components(kind, spec.text, spec.controls):
+        return "an autoscaler decides when stable shrinks."
+    if undividable_workers(kind, spec):
+        return (
+            "a single replica cannot be divided. To stop stable first, with downtime while the model loads, "
+            f"write this under `spec` of its policy: `{WITH_DOWNTIME}`"
+        )
+    return "its gateway moves all traffic at once."
+
+
+def _with_note(canary: Canary, note: str) -> Canary:
+    return replace(canary, notes=(*canary.notes, note))

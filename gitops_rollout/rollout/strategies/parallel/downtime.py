@@ -1,0 +1,44 @@
+"""Decide whether stable must stop before the candidate starts (`capacity.downtime`).
+
+Without surge, stable gives up replicas while its others serve. A worker with a single replica has none to
+give, and a request needs every worker. So all of stable stops, and the whole candidate starts in one step.
+"""
+
+from gitops_rollout.api.impact import Verdict
+from gitops_rollout.api.workload import WHOLE, Spec
+from gitops_rollout.kinds.protocol import Kind
+from gitops_rollout.rollout.state.builder import PlanBuilder
+from gitops_rollout.rollout.state.inputs import PlanInput
+from gitops_rollout.rollout.state.model import Graph
+from gitops_rollout.rollout.strategies.autoscaling import autoscaled_components
+
+
+def find_workers(kind: Kind, spec: Spec) -> tuple[str, ...]:
+    """Return the components with GPUs, or else those that run the model, as keys of `kind.counts`."""
+    counts = kind.counts(spec.controls)
+    if WHOLE in counts:
+        return (WHOLE,)
+    with_gpus = {part.name for part in kind.footprint(spec, Verdict.NEW) if part.gpus}
+    engines = {name for name, role in kind.roles(spec.text).items() if role != "router"}
+    return tuple(sorted(counts.keys() & (with_gpus or engines or counts.keys())))
+
+
+def undividable_workers(kind: Kind, spec: Spec) -> tuple[str, ...]:
+    """Return the workers that have too few replicas to divide them between two revisions."""
+    counts = kind.counts(spec.controls)
+    smallest = kind.guarantees(spec.controls).min_replicas
+    return tuple(
+        name for name in find_workers(kind, spec) if 0 < counts[name] < 2 * max(1, smallest.get(name, 1))
+    )
+
+
+def must_stop_stable(inputs: PlanInput, builder: PlanBuilder, graph: Graph) -> bool:
+    """Return whether the policy accepts downtime, and the offered revision's graph cannot start otherwise."""
+    state = builder.state
+    stable = builder.history.get(state.stable)
+    if not builder.policy.capacity.accepts_downtime or graph.workers or stable is None:
+        return False
+    if autoscaled_components(inputs.kind, builder.history, state):
+        return False  # the autoscaler would start stable again
+    spec = builder.history.spec(inputs.key, stable.text, state.accepted.controls)
+    return bool(undividable_workers(inputs.kind, spec))

@@ -1,0 +1,217 @@
+"""Return an abandoned candidate's traffic and GPUs to stable, as fast as stable's pods become ready.
+
+Each round has two commits. The first lowers the candidate's weight to the share that stable's ready replicas
+cannot carry. Once that route is in effect, the second scales the candidate down to that weight, which makes
+room for more of stable. If both revisions share one object, its controller replaces the pods instead.
+
+Both follow from the number of replicas that must keep serving, the "serving target". It is the desired count
+minus `capacity.maxUnavailable`. It is lower if the candidate fails, or if stable gets no room otherwise.
+"""
+
+from dataclasses import replace
+from datetime import timedelta
+from fractions import Fraction
+from math import ceil, floor
+
+from gitops_rollout.api.policy.policy import Proof
+from gitops_rollout.api.workload import WHOLE, Thresholds
+from gitops_rollout.rollout.routers.router_policy import is_stable_unbound
+from gitops_rollout.rollout.state.builder import PlanBuilder
+from gitops_rollout.rollout.state.clocks import traffic_changed
+from gitops_rollout.rollout.state.facts import ACCEPTED, Answer
+from gitops_rollout.rollout.state.inputs import PlanInput
+from gitops_rollout.rollout.state.ready_replicas import ready_units
+from gitops_rollout.rollout.state.timestamps import parse_timestamp
+from gitops_rollout.rollout.strategies import graphs
+from gitops_rollout.rollout.strategies.parallel import downtime, no_surge, sizing
+from gitops_rollout.rollout.strategies.traits import strategy_traits
+from gitops_rollout.rollout.traffic import own_routes, routing
+
+_SCHEDULING_TIME = timedelta(minutes=1)
+"""How long stable's pods get to take the room that the last commit made."""
+
+
+def first_weight(inputs: PlanInput, builder: PlanBuilder) -> int:
+    """Return the candidate's weight for the first commit, from the state before stable is scaled up.
+
+    Without a cluster, the replicas that stable has kept count as ready. No others do even with a cluster,
+    because a late sync may yet remove them.
+    """
+    state = builder.state
+    if state.is_superseded:  # nothing has failed, so nothing is assumed
+        return state.published.traffic_percent
+    if strategy_traits(inputs.kind).object_per_revision:
+        kept = graphs.replicas_of(state, state.stable)
+    else:
+        splits = routing.component_splits(inputs.kind, builder.history, state)
+        kept = {name: split.stable for name, split in splits.items()}
+    seen = _count_ready(inputs, builder, state.stable)
+    ready = {**seen, **{name: min(count, seen.get(name, count)) for name, count in kept.items()}}
+    return _weight_left(inputs, builder, ready)
+
+
+def next_weight(inputs: PlanInput, builder: PlanBuilder) -> int:
+    """Return the candidate's weight for the replicas of stable that are ready now."""
+    published = builder.state.published
+    if is_stable_observed(inputs, builder):
+        return _weight_left(inputs, builder, _count_ready(inputs, builder, builder.state.stable))
+    # Stable has traffic already, so it is known to serve.
+    return 0 if published.failing and published.traffic_percent < 100 else published.traffic_percent
+
+
+def is_stable_observed(inputs: PlanInput, builder: PlanBuilder) -> bool:
+    """Return whether the cluster has applied stable's replicas, and shows how many are ready."""
+    stable = builder.state.stable
+    return stable not in inputs.observation.unapplied and bool(_count_ready(inputs, builder, stable))
+
+
+def is_stable_blocked(inputs: PlanInput, builder: PlanBuilder) -> bool:
+    """Return whether stable's pods wait for room that nothing is about to make."""
+    state = builder.state
+    wait = inputs.observation.capacity_waits.get(state.stable)
+    if wait is None or wait.starting_pods or wait.stopping_pods or inputs.observation.unapplied:
+        return False
+    return inputs.now - parse_timestamp(state.since.changed) >= _SCHEDULING_TIME
+
+
+def _count_ready(inputs: PlanInput, builder: PlanBuilder, revision: str | None) -> Thresholds:
+    return ready_units(inputs.kind, builder.state.accepted.controls, inputs.observation, revision or "")
+
+
+def _weight_left(inputs: PlanInput, builder: PlanBuilder, ready: Thresholds) -> int:
+    """Return the percentage that stable cannot carry yet. Its scarcest component decides."""
+    state = builder.state
+    weight = state.published.traffic_percent
+    if is_stable_unbound(state) or state.stable in inputs.observation.unreachable:
+        return weight
+    targets = _serving_targets(inputs, builder, ready)
+    names = _request_components(inputs, builder) & targets.keys() & ready.keys()
+    carried = min((Fraction(ready[name], targets[name]) for name in names), default=Fraction())
+    if carried >= 1:
+        return 0
+    is_expendable = state.published.failing or builder.policy.capacity.accepts_downtime
+    if is_expendable and is_stable_blocked(inputs, builder):
+        smallest = _replicas_for(inputs, builder, dict.fromkeys(targets, 1))
+        if graphs.replicas_of(state, state.candidate) == smallest:
+            return 0  # even if nothing serves until stable has started
+    return min(weight, max(1, floor(100 * (1 - carried))))
+
+
+def _request_components(inputs: PlanInput, builder: PlanBuilder) -> frozenset[str]:
+    """Return the components of stable that a request needs, and that the candidate does not share."""
+    kind = inputs.kind
+    state = builder.state
+    if not strategy_traits(kind).object_per_revision:
+        return frozenset(routing.component_splits(kind, builder.history, state))
+    counts = kind.counts(state.accepted.controls)
+    if WHOLE in counts:
+        return frozenset(counts)
+    names = graphs.unshared_components(state, kind.roles(builder.history[state.stable].text) or counts)
+    return names & (sizing.routed_group(kind, state) or names)
+
+
+def _policy_targets(inputs: PlanInput, builder: PlanBuilder) -> dict[str, int]:
+    """Return the replicas of each component that the policy wants serving."""
+    budgets = no_surge.find_budgets(inputs.kind, builder.state)
+    allowed = builder.policy.capacity.max_unavailable
+    targets = {}
+    for name, count in inputs.kind.counts(builder.state.accepted.controls).items():
+        unavailable = budgets[name].unavailable if name in budgets else allowed.rounded_down(count)
+        if count:
+            targets[name] = max(1, count - unavailable)
+    return targets
+
+
+def _serving_targets(inputs: PlanInput, builder: PlanBuilder, ready: Thresholds) -> dict[str, int]:
+    """Return the replicas of each component, of both revisions together, that must keep serving."""
+    state = builder.state
+    targets = _policy_targets(inputs, builder)
+    if state.published.failing:
+        can_serve = all(ready.get(name) for name in _request_components(inputs, builder) & targets.keys())
+        lacks_room = state.stable in inputs.observation.capacity_waits
+        if can_serve or lacks_room or builder.policy.capacity.max_surge is not None:
+            return dict.fromkeys(targets, 1)
+    usable = dict(_count_ready(inputs, builder, state.candidate))
+    if is_stable_blocked(inputs, builder):
+        for name, count in graphs.replicas_of(state, state.candidate).items():
+            usable[name] = min(usable.get(name, count), count - 1)
+    for name in targets.keys() & usable.keys() & ready.keys():
+        targets[name] = max(1, min(targets[name], ready[name] + usable[name]))
+    return targets
+
+
+def _replicas_for(inputs: PlanInput, builder: PlanBuilder, targets: Thresholds) -> dict[str, int]:
+    """Return the replicas that the candidate keeps for its weight."""
+    state = builder.state
+    share = Fraction(state.published.traffic_percent, 100)
+    smallest = inputs.kind.guarantees(state.accepted.controls).min_replicas
+    replicas = graphs.replicas_of(state, state.candidate)
+    for name in graphs.unshared_components(state, replicas.keys() & targets.keys()):
+        replicas[name] = min(replicas[name], max(ceil(targets[name] * share), smallest.get(name, 1)))
+    return replicas
+
+
+def shrink_candidate(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
+    """Scale the candidate's own object down to its weight, if that weight is in effect."""
+    state = builder.state
+    if (
+        state.graph(state.candidate) is None
+        or builder.history.get(state.candidate) is None
+        or not _is_weight_in_effect(inputs, builder)
+        or own_routes.keeps_candidate(inputs, builder)
+        or graphs.shared_deletion_label(builder.history, state)
+    ):
+        return builder
+    ready = _count_ready(inputs, builder, state.stable)
+    kept = _replicas_for(inputs, builder, _serving_targets(inputs, builder, ready))
+    counts = inputs.kind.counts(state.accepted.controls)
+    partition = dict(state.partition or {})
+    for name in partition.keys() & kept.keys():
+        partition[name] = max(partition[name], counts[name] - kept[name])
+    builder = builder.with_partition(partition, state.lowest_partition or partition)
+    return builder.with_state(graphs=graphs.graphs_with_replicas(state, state.candidate, kept))
+
+
+def _is_weight_in_effect(inputs: PlanInput, builder: PlanBuilder) -> bool:
+    state = builder.state
+    observation = inputs.observation
+    if builder.previous is not None and builder.previous.published.weight != state.published.weight:
+        return False
+    if state.is_superseded and not is_stable_observed(inputs, builder):
+        return False
+    if not state.has_route:
+        return is_stable_observed(inputs, builder) or state.published.split == 100
+    if observation.live_traffic is not None:
+        return observation.live_traffic.is_current and observation.answer_to(ACCEPTED) is not Answer.NO
+    waited = inputs.now - parse_timestamp(traffic_changed(state))
+    has_drained = not state.published.awaitsPods and waited.total_seconds() >= builder.policy.timeouts.drain
+    return state.published.weight == 100 or has_drained
+
+
+def grow_stable(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
+    """Give stable's own object all of its replicas, or those of the next round.
+
+    Rounds are for several kinds of worker under `maxSurge`. The scheduler might otherwise give all room to
+    one kind, and stable could not serve.
+    """
+    kind = inputs.kind
+    state = builder.state
+    restored = replace(state, graphs=sizing.graphs_with_full_stable(kind, builder.history, state))
+    if not _grows_in_rounds(inputs, builder):
+        return replace(builder, state=restored)
+    running = graphs.replicas_of(state, state.stable)
+    kept = _replicas_for(inputs, builder, _policy_targets(inputs, builder))
+    replicas = graphs.replicas_of(restored, state.stable)
+    for name in graphs.unshared_components(state, replicas.keys() & kept.keys() & running.keys()):
+        room = replicas[name] + (sizing.component_surge(kind, state, name) or 0) - kept[name]
+        replicas[name] = min(replicas[name], max(running[name], room))
+    return builder.with_state(graphs=graphs.graphs_with_replicas(restored, state.stable, replicas))
+
+
+def _grows_in_rounds(inputs: PlanInput, builder: PlanBuilder) -> bool:
+    state = builder.state
+    is_limited = builder.policy.capacity.max_surge is not None and state.autoscaling is None
+    if not is_limited or builder.policy.proof is not Proof.CLUSTER or not routing.is_restoring_stable(state):
+        return False
+    spec = builder.history.spec(inputs.key, builder.history[state.stable].text, state.accepted.controls)
+    return len(downtime.find_workers(inputs.kind, spec)) > 1

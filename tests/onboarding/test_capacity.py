@@ -1,0 +1,93 @@
+"""`init` proposes the capacity that fits the spare GPUs."""
+
+from contextlib import ExitStack
+
+import pytest
+import yaml
+
+from gitops_rollout.api.workload import WHOLE
+from gitops_rollout.kinds.registry import KINDS as REGISTRY
+from gitops_rollout.onboarding.proposal.cluster_facts import ClusterFacts
+from gitops_rollout.onboarding.proposal.free_gpus import FreeGpus
+from tests.onboarding.test_cluster import create
+from tests.onboarding.test_cluster import namespace as namespace  # noqa: PLC0414
+from tests.source.test_capacity_warnings import ENGINE, KINDS, NO_SURGE, on_nodes, workload
+
+ROUTE = ("--gateway", "edge", "--gateway-implementation", "istio")
+GPU = "nvidia.com/gpu"
+TWO_GPUS = [{**ENGINE, "resources": {"limits": {GPU: 2}}}]
+TAINT = {"key": "team", "value": "a", "effect": "NoSchedule"}
+
+
+@pytest.mark.parametrize("kind", KINDS)
+def test_each_run_fits_the_stated_gpus_without_a_warning(user, kind):
+    user.has({"specs/chat.yaml": yaml.dump(workload(kind, 7, containers=TWO_GPUS))})
+    for spare, capacity in ((99, None), (0, NO_SURGE), (1, NO_SURGE), (5, {"maxSurge": 2})):
+        (proposed,) = user.init(*ROUTE, "--spare-gpus", str(spare))["workloads"]
+        assert (user.policy(proposed).get("capacity"), len(proposed["steps"])) == (capacity, 3)
+        assert proposed["surgeGpus"] <= spare
+        assert "capacity" not in str(user("validate", "specs", "-o", "json").json["warnings"])
+
+
+@pytest.mark.parametrize("kind", KINDS)
+def test_downtime_is_suggested_and_never_written(user, kind):
+    user.has({"specs/chat.yaml": yaml.dump(workload(kind, 1))})
+    (proposed,) = user.init(*ROUTE, "--spare-gpus", "0")["workloads"]
+    assert "capacity" not in user.policy(proposed)
+    assert "capacity: {maxSurge: 0, maxUnavailable: 1, downtime: Accepted}" in str(proposed["notes"])
+
+
+def node(gpus, name="gpu-1", **spec):
+    metadata = {"name": name, "labels": {"memory": "80"}}
+    return {"metadata": metadata, "spec": spec, "status": {"allocatable": {GPU: str(gpus)}}}
+
+
+def quota(gpus, **spec):
+    metadata = {"name": "team", "namespace": "serving"}
+    status = {"used": {f"requests.{GPU}": "4"}}
+    return {"metadata": metadata, "spec": {"hard": {f"requests.{GPU}": str(gpus)}, **spec}, "status": status}
+
+
+def pod(phase):
+    return {"spec": {"nodeName": "gpu-1", "containers": [ENGINE]}, "status": {"phase": phase}}
+
+
+@pytest.mark.parametrize(
+    ("objects", "placement", "fits"),
+    [
+        ({"Node": [node(1), node(1, "gpu-2")]}, {}, False),
+        ({"Node": [node(2, unschedulable=True)]}, {}, False),
+        ({"Node": [node(2, taints=[TAINT])]}, {}, False),
+        ({"Node": [node(2, taints=[TAINT])]}, {"tolerations": [TAINT]}, True),
+        ({}, {"nodeSelector": {"memory": "40"}}, False),
+        ({}, on_nodes("Gt", "memory", "40"), True),
+        ({}, on_nodes("NotIn", "memory", "80"), False),
+        ({"Pod": [pod("Running")]}, {}, False),
+        ({"Pod": [pod("Succeeded")]}, {}, True),
+        ({"ResourceQuota": [quota(6)]}, {}, True),
+        ({"ResourceQuota": [quota(0)], "Node": []}, {}, False),
+        ({"ResourceQuota": [quota(5)]}, {}, False),
+        ({"ResourceQuota": [quota(5, scopes=["Terminating"])]}, {}, True),
+    ],
+)
+def test_a_replica_needs_one_usable_node_and_quota(objects, placement, fits):
+    value = workload("ModelServing", 2, containers=TWO_GPUS, **placement)
+    spec = REGISTRY["ModelServing"].check(value, "serving").spec
+    cluster = ClusterFacts(optional={"Node": [node(2)], "Pod": [], **objects})
+    assert FreeGpus(cluster, spec).fits({WHOLE: 1}) is fits
+
+
+def test_free_gpus_are_read_from_the_cluster(server, user, namespace):
+    value = workload("ModelServing", 4, nodeName=namespace, tolerations=[{"operator": "Exists"}])
+    manifest = yaml.dump(value).replace("namespace: serving", f"namespace: {namespace}")
+    create(server, namespace, manifest)
+    user.has({"specs/chat.yaml": manifest})
+    other = {"metadata": {"name": namespace}, "spec": {"nodeName": namespace, "containers": TWO_GPUS}}
+    with ExitStack() as stack:
+        for path, body in (("nodes", node(3, namespace)), (f"namespaces/{namespace}/pods", other)):
+            assert server.ask("POST", f"/api/v1/{path}", body).status == 201
+            stack.callback(server.ask, "DELETE", f"/api/v1/{path}/{namespace}?gracePeriodSeconds=0")
+        (proposed,) = user.init(*ROUTE, "--kubeconfig", "../kubeconfig")["workloads"]
+    assert user.policy(proposed)["capacity"] == {"maxSurge": 1}
+    assert "1 free GPU on 1 usable node" in str(proposed["notes"])
+    assert f"fixed to node {namespace}" in str(proposed["notes"])

@@ -1,0 +1,43 @@
+"""Planner bugs that only show on a full cluster, with models that load slowly."""
+
+from gitops_rollout.rollout.strategies.parallel import no_surge
+from gitops_rollout.rollout.traffic import stepwise_return
+from tests.simulate.support.full_cluster import NO_SURGE, SURGE_ONE, gpu_source, play, prepare
+from tests.simulate.support.mutations import SENTENCES, Mutation
+
+
+def _script(capacity, spare_gpus, abort_at=None):
+    def run(_policy):
+        simulation = prepare(gpu_source("serving", capacity), spare_gpus)
+        play(simulation, abort_at)
+        return simulation.world
+
+    return run
+
+
+CAPACITY_MUTATIONS = {
+    "an abort moves all traffic or none": Mutation(
+        stepwise_return,
+        "_weight_left",
+        lambda _real: lambda _inputs, builder, _ready: builder.state.published.traffic_percent,
+        SENTENCES["abort-uses-ready-stable"],
+        policy="init",
+        script=_script("", 4, abort_at=100),
+    ),
+    "an aborted candidate keeps its GPUs": Mutation(
+        stepwise_return,
+        "shrink_candidate",
+        lambda _real: lambda _inputs, builder: builder,
+        SENTENCES["abort-frees-gpus"],
+        policy="init",
+        script=_script(SURGE_ONE, 1, abort_at=50),
+    ),
+    "a routed workload surges despite maxSurge 0": Mutation(
+        no_surge,
+        "find_budgets",
+        lambda _real: lambda _kind, _state: {},
+        SENTENCES["replicas-keep-to-capacity"],
+        policy="init",
+        script=_script(NO_SURGE, 0),
+    ),
+}

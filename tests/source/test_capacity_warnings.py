@@ -1,0 +1,116 @@
+"""`validate` names the limits of `capacity`, and the obstacles to running two revisions side by side."""
+
+import pytest
+import yaml
+
+from tests.cli.shell import run
+
+NO_SURGE = {"maxSurge": 0, "maxUnavailable": 1}
+DOWNTIME = {**NO_SURGE, "downtime": "Accepted"}
+KINDS = ("ModelServing", "DynamoGraphDeployment")
+METADATA = {"name": "chat", "namespace": "serving"}
+HOSTNAME = "kubernetes.io/hostname"
+REQUIRED = "requiredDuringSchedulingIgnoredDuringExecution"
+ENGINE = {
+    "name": "main",
+    "image": "vllm/vllm-openai:1.0.0",
+    "ports": [{"containerPort": 8000}],
+    "resources": {"limits": {"nvidia.com/gpu": 1}},
+}
+
+
+def workload(kind, replicas, **pod):
+    template = {"metadata": {"labels": {"app": "chat"}}, "spec": {"containers": [ENGINE], **pod}}
+    if kind == "ModelServing":
+        version = "workload.serving.volcano.sh/v1alpha1"
+        role = {"name": "decode", "workerReplicas": 0, "entryTemplate": template}
+        spec = {"replicas": replicas, "template": {"roles": [role]}}
+    else:
+        version = "nvidia.com/v1beta1"
+        router = {"spec": {"containers": [{"name": "main", "image": "frontend:1.0.0"}]}}
+        frontend = {"name": "router", "type": "frontend", "replicas": 1, "podTemplate": router}
+        worker = {"name": "decode", "type": "worker", "replicas": replicas, "podTemplate": template}
+        spec = {"components": [frontend, worker]}
+    return {"apiVersion": version, "kind": kind, "metadata": METADATA, "spec": spec}
+
+
+@pytest.fixture(params=KINDS)
+def warnings(request, tmp_path):
+    def validate(replicas, capacity, first="10%", **pod):
+        policy = {
+            "workload": f"{request.param}/chat",
+            "strategy": "Parallel",
+            "renames": "Accepted",
+            "capacity": capacity,
+            "gateway": {"parentRefs": [{"name": "edge"}], "backend": "Service"},
+            "steps": [{"replicas": first, "traffic": {"weight": 10}}, {"replicas": "100%"}],
+        }
+        claim = {"accessModes": ["ReadWriteOnce"]}
+        documents = [
+            workload(request.param, replicas, **pod),
+            {"apiVersion": "gitops-rollout.io/v1alpha1", "kind": "RevisionRollout", "spec": policy},
+            {"apiVersion": "v1", "kind": "PersistentVolumeClaim", "spec": claim},
+        ]
+        (tmp_path / "chat.yaml").write_text(
+            yaml.dump_all({**value, "metadata": METADATA} for value in documents)
+        )
+        result = run("validate", str(tmp_path), "-o", "json")
+        assert result.code == 0, result.out
+        codes = ("SECOND_OBJECT", "FIELD_INEFFECTIVE", "STEPS_NOT_KEPT")
+        return "\n".join(found["message"] for found in result.json["warnings"] if found["code"] in codes)
+
+    return validate
+
+
+def repelling(app):
+    term = {"topologyKey": HOSTNAME, "labelSelector": {"matchLabels": {"app": app}}}
+    return {"affinity": {"podAntiAffinity": {REQUIRED: [term]}}}
+
+
+def on_nodes(operator, key=HOSTNAME, value="gpu-1"):
+    term = {"matchExpressions": [{"key": key, "operator": operator, "values": [value]}]}
+    return {"affinity": {"nodeAffinity": {REQUIRED: {"nodeSelectorTerms": [term]}}}}
+
+
+@pytest.mark.parametrize(
+    ("pod", "words"),
+    [
+        ({"volumes": [{"name": "cache", "persistentVolumeClaim": {"claimName": "chat"}}]}, "ReadWriteOnce"),
+        ({"containers": [{**ENGINE, "ports": [{"containerPort": 8000, "hostPort": 80}]}]}, "hostPort 80"),
+        ({"hostNetwork": True}, "hostNetwork"),
+        ({"nodeName": "gpu-1"}, "node gpu-1"),
+        ({"nodeSelector": {HOSTNAME: "gpu-1"}}, "node gpu-1"),
+        (on_nodes("In"), "node gpu-1"),
+        (repelling("chat"), "anti-affinity"),
+    ],
+)
+def test_obstacle_is_named_unless_stable_makes_way(warnings, pod, words):
+    assert words in warnings(2, {}, **pod)
+    assert words in warnings(1, NO_SURGE, **pod)
+    assert words not in warnings(1, DOWNTIME, **pod)
+    assert (words in warnings(2, NO_SURGE, **pod)) == ("volumes" in pod)
+
+
+@pytest.mark.parametrize("pod", [repelling("database"), on_nodes("NotIn"), {"hostNetwork": False}])
+def test_harmless_placement_is_not_named(warnings, pod):
+    assert warnings(2, {}, **pod) == ""
+
+
+@pytest.mark.parametrize(
+    ("replicas", "capacity", "first", "words"),
+    [
+        (1, NO_SURGE, "10%", "still surges by 1"),
+        (1, DOWNTIME, "10%", "become one gate"),
+        (4, DOWNTIME, "10%", "only if a worker has a single replica"),
+        (1, {"keepStable": True}, "10%", "stays whole until the end anyway"),
+        (8, NO_SURGE, "50%", "stays at 1 of its 4 replicas"),
+        (8, {"maxSurge": 2}, "50%", "stays at 2 of its 4 replicas"),
+        (8, {"maxSurge": 0, "maxUnavailable": "50%"}, "50%", ""),
+        (4, {"maxSurge": "0%", "maxUnavailable": "10%"}, "25%", ""),
+        (4, {"keepStable": True}, "50%", ""),
+    ],
+)
+def test_capacity_that_does_not_work_as_written_is_named(warnings, replicas, capacity, first, words):
+    found = warnings(replicas, capacity, first)
+    assert words in found
+    assert len(found.splitlines()) == bool(words)
