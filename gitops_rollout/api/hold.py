@@ -22,6 +22,8 @@ class HoldKind(StrEnum):
     DRY_RUN_REFUSED = "DryRunRefused"
     DRY_RUN_PENDING = "DryRunPending"
     CONTROLLER = "Controller"
+    CAPACITY = "Capacity"
+    """Its pods found no room. It waits for the rollouts in `subject`, or else `until` its next try."""
     QUEUE = "Queue"
     OTHER = "Other"
     """A caller of the Python API gave only a text."""

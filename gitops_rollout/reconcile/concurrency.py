@@ -1,5 +1,7 @@
 """Limit how many workloads roll out at the same time (`maxConcurrent` in the settings).
 
+Rollouts that compete for GPUs also take turns without that setting: see `rules/turns.py`.
+
 A rollout occupies a slot from the moment its first gate can be merged until it completes or is aborted. Other
 rollouts queue for a slot, longest waiting first. Rollbacks neither wait for a slot nor occupy one.
 
@@ -9,12 +11,15 @@ queue is ordered by `since.changed`, the time of the service's last commit for t
 """
 
 from collections.abc import Callable, Collection, Iterator, Sequence
+from dataclasses import replace
+from datetime import UTC, datetime
 
 from gitops_rollout.api.hold import Hold, HoldKind
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.kinds.registry import workload_ref
 from gitops_rollout.output.workload_folder import WorkloadLocation
 from gitops_rollout.reconcile.rendered_plan import RenderedPlan
+from gitops_rollout.reconcile.rules.turns import Contender, assign_turns, find_demands
 from gitops_rollout.reconcile.snapshot import Snapshot
 from gitops_rollout.reconcile.waiting_rollouts import WaitingRollout
 from gitops_rollout.report.pass_report import WorkloadReport
@@ -29,7 +34,11 @@ MAX_NAMED_ROLLOUTS = 10
 
 
 def decide_within_limit(
-    snapshot: Snapshot, unchanged: Collection[str], limit: int | None, decide: PlanWorkload
+    snapshot: Snapshot,
+    unchanged: Collection[str],
+    limit: int | None,
+    decide: PlanWorkload,
+    now: datetime | None = None,
 ) -> Iterator[WorkloadDecision]:
     """Plan every workload that is not in `unchanged`, with at most `limit` rollouts in progress.
 
@@ -46,8 +55,7 @@ def decide_within_limit(
         elif limit is not None and snapshot.gates_of(key):
             # An unchanged workload can only have its first gate open, and that occupies a slot.
             in_progress.append(key)
-    for key in sorted(changed):
-        location, decision = decide(key, "")
+    for key, (location, decision) in _take_turns(snapshot, sorted(changed), decide, now or datetime.now(UTC)):
         if limit is not None and isinstance(decision, RenderedPlan) and _starts_rollout(decision):
             queue.append((not snapshot.gates_of(key), decision.state.since.changed, key))
             continue
@@ -59,6 +67,38 @@ def decide_within_limit(
         else:
             in_progress.append(key)
             yield decide(key, "")
+
+
+def _take_turns(
+    snapshot: Snapshot, keys: Sequence[WorkloadKey], decide: PlanWorkload, now: datetime
+) -> Iterator[tuple[WorkloadKey, WorkloadDecision]]:
+    """Plan the workloads. Those that wait for GPUs come last, when their competitors are known."""
+    contenders = []
+    deferred = []
+    for key in keys:
+        location, decision = decide(key, "")
+        contender = _as_contender(key, decision)
+        contenders += [contender] if contender else []
+        if contender and contender.needs_turn:
+            deferred.append(key)
+        else:
+            yield key, (location, decision)
+    if deferred:
+        specs = snapshot.source.specs
+        rivals = [replace(rival, demands=find_demands(specs.get(rival.key))) for rival in contenders]
+        holds = assign_turns(rivals, now)
+        for key in deferred:
+            yield key, decide(key, holds.get(key, ""))
+
+
+def _as_contender(
+    key: WorkloadKey, decision: WorkloadReport | RenderedPlan | WaitingRollout
+) -> Contender | None:
+    result = decision.report if isinstance(decision, WaitingRollout) else decision
+    if result.state is None or (result.state.candidate is None and not result.state.is_postponed):
+        return None
+    progress = result.plan if isinstance(result, RenderedPlan) else result
+    return Contender.from_plan(key, result.previous_state, result.state, progress)
 
 
 def _starts_rollout(rendered: RenderedPlan) -> bool:

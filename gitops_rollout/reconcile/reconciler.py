@@ -538,7 +538,7 @@ class Reconciler:
             kind = decision.render_context.kind if isinstance(decision, RenderedPlan) else location.kind
             return replace(location, kind=kind), decision
 
-        return decide_within_limit(snapshot, unchanged, self.pipeline.max_concurrent, plan_one)
+        return decide_within_limit(snapshot, unchanged, self.pipeline.max_concurrent, plan_one, now)
 
     @property
     def _ignores_passthrough(self) -> bool:

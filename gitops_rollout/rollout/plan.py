@@ -25,7 +25,17 @@ from gitops_rollout.api.workload import Spec
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.revision.history import History
 from gitops_rollout.rollout.controller_profile import is_gate_open
-from gitops_rollout.rollout.phases import adoption, cleanup, due_gate, notes, parking, timing, unattended
+from gitops_rollout.rollout.phases import (
+    adoption,
+    cleanup,
+    due_gate,
+    notes,
+    parking,
+    postponement,
+    startup_deadlines,
+    timing,
+    unattended,
+)
 from gitops_rollout.rollout.phases.blocked import apply_safe_changes
 from gitops_rollout.rollout.phases.commands import baselines, dispatch, rollback
 from gitops_rollout.rollout.phases.observation import advance, autoscaler, stuck_rollback
@@ -64,6 +74,7 @@ PHASES: tuple[Phase, ...] = (
     dispatch.run_command,  # run the user's command
     track_deletion,  # start or cancel the workload's deletion
     sync_with_source,  # adopt the source's policy, revision and replicas; move traffic and pods
+    postponement.update_postponement,  # carry the approvals of a rollout that found no room into its next try
     unattended.void_lost_approvals,  # ask for a new merge if the output branch has lost commits
     autoscaler.follow_autoscaler,  # size a parallel rollout from the live counts, and move its autoscaler
     rollback.publish_now,  # skip the gate of a `rollback --now`
@@ -74,6 +85,7 @@ PHASES: tuple[Phase, ...] = (
     pool_lifecycle.retire_pickers,  # remove the endpoint pickers that no route needs
     parking.update_parking,  # postpone the parking partition while it would do harm
     config_maps.release_plain_names,  # point former revisions at the copies of their ConfigMaps
+    startup_deadlines.record_deadlines,  # allow for the pods' startup probes
     notes.add_notes,  # explain to the user why the rollout is not moving
 )
 """The phases of a plan, in order. Each one receives the result of the previous one."""
@@ -342,6 +354,8 @@ def _is_only_waiting(planned: Plan) -> bool:
     """Return whether a healthy rollout waits for a merge, a check or a known time. An abort never does."""
     state, gate = planned.state, planned.gate
     if gate is None or not state.offered or state.candidate not in (None, state.offered) or state.withdraw:
+        return False
+    if state.is_postponed:  # its turn depends on other rollouts
         return False
     return not (
         # Several deadlines run while the cluster lacks a fact, or while the candidate does not serve.

@@ -82,7 +82,7 @@ def declare(
 
 
 def declared_fields(owner: type) -> Fields:
-    return {field.name: field.metadata["declare"] for field in dataclasses.fields(owner)}
+    return {field.name: field.metadata["declare"] for field in dataclasses.fields(owner) if field.compare}
 
 
 def reorder(fields: Fields, first: str) -> Fields:

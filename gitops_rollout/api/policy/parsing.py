@@ -185,7 +185,9 @@ def _convert_checks(models: list[CheckModel] | None) -> tuple[Check, ...] | None
 _NESTED_MODELS: Mapping[str, Callable[[Any], Any]] = {
     "steps": lambda steps: tuple(map(_step_fields, steps)),
     "checks": _convert_checks,
-    "timeouts": lambda timeouts: Timeouts(**timeouts.model_dump(exclude_none=True)),
+    "timeouts": lambda timeouts: Timeouts(
+        **timeouts.model_dump(exclude_none=True), written=frozenset(timeouts.model_dump(exclude_none=True))
+    ),
     "windows": lambda windows: tuple(map(window_from_model, windows)),
     "capacity": capacity_from_model,
     "release_groups": release_groups_from_model,

@@ -7,6 +7,7 @@ if those documents become invalid. The built-in policy has a single step, `all`.
 
 # ruff: noqa: RUF009  # `declare` returns a dataclass field
 
+import dataclasses
 import json
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
@@ -153,6 +154,8 @@ class Timeouts:
     This limits the rate of commits when observations flap. While a revision drains, its metrics of requests
     in flight are also ignored for this long.
     """
+    written: frozenset[str] = dataclasses.field(default=frozenset(), compare=False, repr=False)
+    """The timeouts that the source spells out, even with their default values. This is not stored."""
 
     def to_json(self) -> Object:
         """Return the form that is stored in the rollout file."""

@@ -53,6 +53,8 @@ def apply_safe_changes(inputs: PublishedPlanInput, builder: PlanBuilder) -> Plan
 def _roll_back_if_wanted(inputs: PlanInput, builder: PlanBuilder, *, revisions_known: bool) -> PlanBuilder:
     """Start a rollback if the user aborts or the source has returned to stable."""
     builder = dispatch.mark_forced(inputs, builder)
+    if inputs.command is not None:
+        builder = builder.with_postponement(steps=(), once=False)  # only a merge may resume it
     if builder.state.is_superseded and inputs.command is not None:  # only `abort` is accepted
         return builder.with_state(superseded=None)
     aborts = (

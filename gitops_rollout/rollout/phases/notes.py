@@ -10,6 +10,7 @@ from gitops_rollout.api.policy.policy import Policy
 from gitops_rollout.api.workload import WHOLE, Thresholds
 from gitops_rollout.kinds.guarantees import OrdinalScope
 from gitops_rollout.kinds.protocol import Kind
+from gitops_rollout.rollout.phases import postponement
 from gitops_rollout.rollout.phases.observation.replacements import describe_watched
 from gitops_rollout.rollout.phases.source_spec import replica_ownership
 from gitops_rollout.rollout.state.builder import PlanBuilder
@@ -59,6 +60,7 @@ def add_notes(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
         builder = builder.note("AFFINITY_NOT_KEPT", NO_AFFINITY_MESSAGE)
     builder = strategy_of(kind).explain(inputs, builder)
     builder = _warn_of_mid_update_rollback(inputs, builder)
+    builder = postponement.note_wait(inputs, builder)
 
     for pod in state.health.watched if builder.rolling_out and state.health else ():
         if description := describe_watched(pod):

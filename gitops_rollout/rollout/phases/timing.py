@@ -23,7 +23,7 @@ from gitops_rollout.api.hold import Hold, HoldKind, first_hold
 from gitops_rollout.api.policy.calendar import Calendar
 from gitops_rollout.api.policy.policy import BUILT_IN_POLICY, Deletion
 from gitops_rollout.kinds.protocol import Kind
-from gitops_rollout.rollout.phases import promotion, unattended
+from gitops_rollout.rollout.phases import postponement, promotion, unattended
 from gitops_rollout.rollout.routers import router_policy
 from gitops_rollout.rollout.state import clocks
 from gitops_rollout.rollout.state import gate as gates
@@ -72,6 +72,8 @@ def gate_timing(inputs: PlanInput, builder: PlanBuilder, gate: Gate | None) -> G
     calendar_block = calendar.closure_at(inputs.now) if advancing else None
     fix = find_awaited_fix(inputs, builder, gate)
     holds = [fix, unattended.decide_unattended(inputs, builder, gate).hold]
+    if gate is not None and is_advancing(gate):
+        holds.append(postponement.find_retry_hold(inputs, builder))
     next_block_at = None
     if calendar_block is not None:
         holds.append(calendar_block.hold)
@@ -94,6 +96,7 @@ def gate_timing(inputs: PlanInput, builder: PlanBuilder, gate: Gate | None) -> G
         immediate_rollback_deadline(inputs, builder, gate),
         max(cleanup_at, opens_at or cleanup_at) if cleanup_at and not hold else None,
         next_block_at,
+        hold.until if hold and hold.kind is HoldKind.CAPACITY else None,
         delete_at if delete_at is not None and delete_at > inputs.now else None,
     ]
     # Keep polling: no input of this workload need change when an earlier environment finishes, or with a fix.
@@ -132,7 +135,8 @@ def _without_overridden(
     if promoted is None or not promoted.override:
         return Calendar(builder.policy.windows, desired.freezes, namespace), desired.all_holds
     freezes = [freeze for freeze in desired.freezes if freeze.name not in promoted.freezes]
-    holds = (hold for hold in desired.all_holds if hold.kind not in (HoldKind.QUEUE, HoldKind.ENVIRONMENT))
+    lifted = (HoldKind.QUEUE, HoldKind.CAPACITY, HoldKind.ENVIRONMENT)
+    holds = (hold for hold in desired.all_holds if hold.kind not in lifted)
     return Calendar((), freezes, namespace), tuple(holds)
 
 
@@ -201,7 +205,7 @@ def immediate_rollback_deadline(
     inputs: PlanInput, builder: PlanBuilder, gate: Gate | None
 ) -> datetime | None:
     """Return when a gate of a `rollback --now` passes without a merge. None once all traffic has moved."""
-    state, timeouts = builder.state, builder.policy.timeouts
+    state, timeouts = builder.state, builder.state.timeouts
     if (
         gate is None
         or not state.has_deadlines
@@ -257,7 +261,10 @@ def waiting_since(inputs: PlanInput, builder: PlanBuilder, gate: Gate | None) ->
 
 
 def progress_deadline(inputs: PlanInput, builder: PlanBuilder, gate: Gate | None) -> datetime:
-    return waiting_since(inputs, builder, gate) + timedelta(seconds=builder.policy.timeouts.progress)
+    state = builder.state
+    is_serving = state.health is not None and state.health.notServingSince is None
+    timeouts = builder.policy.timeouts if is_serving else state.timeouts
+    return waiting_since(inputs, builder, gate) + timedelta(seconds=timeouts.progress)
 
 
 def waits_for_freezes(gate: Gate) -> bool:

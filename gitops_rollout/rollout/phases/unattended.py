@@ -38,6 +38,10 @@ _COMMITS_LOST = Problem(
     message="the output branch has lost commits, which may have aborted this rollout: "
     "merge its next gate to continue, or abort it",
 )
+_OUTAGE_NOT_REPEATED = Problem(
+    code="APPROVAL_OUTDATED",
+    message="nothing served while the last try waited for room: make room, then merge the gate to try again",
+)
 _TARGET_UNCONFIRMED = Problem(
     code="CLEANUP_HELD",
     message="nothing has confirmed that the rollback's pods serve, so the previous pods keep running: "
@@ -89,6 +93,8 @@ def decide_unattended(inputs: PlanInput, builder: PlanBuilder, gate: Gate | None
         return UnattendedDecision(authorities)
     has_lost_approval = state.needs_new_approval and promotion.is_rollout_gate(gate)
     objection = _COMMITS_LOST if has_lost_approval else inputs.desired.objection
+    if has_lost_approval and state.postponed is not None and state.postponed.causedOutage:
+        objection = _OUTAGE_NOT_REPEATED
     # A change of the router policy cannot be merged, and moves neither pods nor traffic.
     if objection is not None and gate.step not in gates.POLICY_CHANGES:
         return UnattendedDecision(objection=objection)
@@ -97,7 +103,10 @@ def decide_unattended(inputs: PlanInput, builder: PlanBuilder, gate: Gate | None
 
 def void_lost_approvals(inputs: PublishedPlanInput, builder: PlanBuilder) -> PlanBuilder:
     """Ask for a new merge if the output branch has lost commits, since one of them may have been an abort."""
-    if not inputs.published.has_lost_commits or builder.state.offered is None:
+    if not inputs.published.has_lost_commits:
+        return builder
+    builder = builder.with_postponement(steps=(), once=False)
+    if builder.state.offered is None:
         return builder
     builder = builder.with_state(approvedOnce=None)
     if inputs.command is not None and inputs.command.kind is CommandKind.PROMOTE:

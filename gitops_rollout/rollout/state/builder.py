@@ -57,6 +57,11 @@ class PlanBuilder:
         """End `State.has_former_sizes`, for a new rollout or a changed `capacity`."""
         return self.with_state(format=FORMAT, formerSizes=False) if self.state.has_former_sizes else self
 
+    def with_postponement(self, **changes: object) -> "PlanBuilder":
+        """Replace fields of `state.postponed`, if the rollout has that record."""
+        record = self.state.postponed
+        return self.with_state(postponed=replace(record, **changes)) if record else self  # type: ignore[arg-type]
+
     def end_rollout(self) -> "PlanBuilder":
         """End the rollout: clear the candidate, its published step, its approval and its clocks."""
         # Keep the results of external checks if the revision was rejected, so that reports can show them.
@@ -73,6 +78,8 @@ class PlanBuilder:
             approvedOnce=None,
             superseded=None,
             rewound=None,
+            deadlines={},
+            postponed=self.state.postponed if self.rolling_back else None,
         )
         since = replace(self.state.since, proven=None, drain=None, unsynced=None)
         return replace(ended.with_state(since=since), approved=None)

@@ -122,7 +122,7 @@ def _carry_health(before: State, after: State, stamp: str, *, new_step: bool) ->
     health = after.health or Health()
     # A step starts pods, which get a full progress deadline. Scaling does not extend a running deadline.
     if _gains_replicas(before, after):
-        health = replace(health, notServingSince=stamp, unobservedSince=None)
+        health = replace(health, notServingSince=stamp, unobservedSince=None, waitingSince=None)
     elif _is_scaled(before, after):
         health = replace(health, notServingSince=health.notServingSince or stamp)
     if _is_scaled(before, after) or before.partition != after.partition:

@@ -8,17 +8,18 @@ names here are the keys of the file, so they cannot be renamed. Start with `Stat
 import hashlib
 import json
 from collections.abc import Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from functools import cached_property, lru_cache
 from typing import Literal
 
 from gitops_rollout.api.json_values import Json, Object, text
 from gitops_rollout.api.policy.gateway import Gateway
-from gitops_rollout.api.policy.policy import Cleanup, Policy, Proof
+from gitops_rollout.api.policy.policy import Cleanup, Policy, Proof, Timeouts
 from gitops_rollout.api.policy.strategy import Contract, Strategy
 from gitops_rollout.api.workload import WHOLE, Thresholds, WorkloadKey
 from gitops_rollout.rollout.state.autoscaling import Autoscaling
 from gitops_rollout.rollout.state.check_verdict import CheckVerdict
+from gitops_rollout.rollout.state.postponement import Postponement
 from gitops_rollout.rollout.state.router_bindings import Bindings, RouterPolicy
 from gitops_rollout.rollout.state.stable_answers import StableAnswers
 from gitops_rollout.semantics.canonical import canonical_bytes
@@ -379,6 +380,8 @@ class Health:
     """The traffic weight that it had at this step before it lost replicas."""
     watched: tuple[WatchedPod, ...] = ()
     """While it does not serve: at most one pod for each component. Omitted from the file if empty."""
+    waitingSince: str | None = None  # noqa: N815
+    """Set while only room for its pods is missing. The progress deadline starts anew afterwards."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -468,9 +471,42 @@ class State:
     superseded: int | None = None
     """The attempt in which the candidate leaves only because the source has a newer revision."""
     rewound: int | None = None
-    """The attempt in which the output branch lost commits. The next merge or `promote` clears it."""
+    """The attempt that needs a merge or `promote`: after lost commits, or an outage for lack of room."""
     formerSizes: bool = False  # noqa: N815
     """Keeps `has_former_sizes` true after the file's format has been raised."""
+    postponed: Postponement | None = None
+    deadlines: dict[str, int] = field(default_factory=dict)
+    """The seconds of the timeouts `progress` and `rollback`, where startup probes extend them."""
+
+    @property
+    def timeouts(self) -> Timeouts:
+        """Return the policy's timeouts for a wait in which pods start."""
+        timeouts = self.accepted.parsed_policy.timeouts
+        progress = self.deadlines.get("progress", timeouts.progress)
+        return replace(
+            timeouts, progress=progress, rollback=self.deadlines.get("rollback", timeouts.rollback)
+        )
+
+    @property
+    def waiting_since(self) -> str | None:
+        """Return since when the candidate has lacked nothing but room, or None if it does not wait."""
+        return self.health.waitingSince if self.health is not None else None
+
+    @property
+    def is_postponed(self) -> bool:
+        """Return whether the rollout has withdrawn pods for lack of room, and has not resumed yet."""
+        return self.postponed is not None and self.postponed.queuedAt is not None
+
+    @property
+    def reapproved_steps(self) -> tuple[str, ...]:
+        """Return the steps that were approved before the rollout was postponed, under the same policy."""
+        record = self.postponed
+        if (
+            record is None
+            or RolloutApproval(record.attempt, record.revision, record.policy) != self.rollout_approval
+        ):
+            return ()
+        return record.steps
 
     @property
     def has_former_sizes(self) -> bool:

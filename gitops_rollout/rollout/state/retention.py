@@ -17,6 +17,7 @@ def live_revisions(state: State) -> frozenset[str]:
     - the former stable revisions within the policy's `rollbackWindow`;
     - `held`, the target of a `rollback` command;
     - `rejected`, a declined, aborted or failed revision, which the user may retry;
+    - `postponed`, which is offered again;
     - those of `graphs`, which have a workload object of their own;
     - `baselines`, which were imported from the history of the workload's controller.
     """
@@ -24,8 +25,11 @@ def live_revisions(state: State) -> frozenset[str]:
     named = (state.stable, state.candidate, state.offered, *state.stables[:window])
     held = state.held.revision if state.held is not None else None
     rejected = state.rejected.revision if state.rejected is not None else None
+    postponed = state.postponed.revision if state.postponed is not None else None
     graphs = [graph.revision for graph in state.graphs] + [pin.revision for pin in state.baselines]
-    return frozenset(revision for revision in (*named, held, rejected, *graphs) if revision is not None)
+    return frozenset(
+        revision for revision in (*named, held, rejected, postponed, *graphs) if revision is not None
+    )
 
 
 def prune_history(builder: PlanBuilder) -> History:

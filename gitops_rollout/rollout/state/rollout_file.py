@@ -55,6 +55,8 @@ _OPTIONAL_FIELDS = {
     "superseded",
     "rewound",
     "formerSizes",
+    "postponed",
+    "deadlines",
 }
 """Fields that the first files lack. They are omitted when empty, so that those files keep their seals."""
 _OPTIONAL_GRAPH_FIELDS = (
@@ -68,7 +70,7 @@ _OPTIONAL_GRAPH_FIELDS = (
 )
 _OPTIONAL_NESTED_FIELDS = {
     "rejected": ("said", "unhealthy"),
-    "health": ("watched",),
+    "health": ("watched", "waitingSince"),
     "since": ("progress", "traffic", "paused", "pausedSeconds", "pauses", "unsynced"),
     "published": ("emptied", "failing", "awaitsPods"),
     "routed": ("removed",),

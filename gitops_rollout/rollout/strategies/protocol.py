@@ -48,6 +48,10 @@ class RolloutStrategy(Protocol):
         """Accept the new controls `coming`, and adjust the partition to keep the current step."""
         ...
 
+    def apply_capacity(self, inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
+        """Resize the running step for the policy's changed `capacity`."""
+        ...
+
     def step_due(self, kind: Kind, history: History, state: State, land: ReplicaBounds) -> Gate | None:
         """Return the next gate that advances the rollout, or None if it cannot advance."""
         ...

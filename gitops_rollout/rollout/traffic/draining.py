@@ -121,7 +121,7 @@ def end_wait(builder: PlanBuilder) -> PlanBuilder:
 
 def wait_deadline(builder: PlanBuilder) -> datetime | None:
     """Return the deadline of the current wait; None if there is no wait, or it has no deadline."""
-    since, timeouts = builder.state.since, builder.policy.timeouts
+    since, timeouts = builder.state.since, builder.state.timeouts
     if since.drain is None or since.unsynced is not None or not builder.state.has_deadlines:
         return None
     if builder.state.published.awaitsPods:
@@ -168,8 +168,9 @@ def is_held_by_cluster(inputs: PlanInput, builder: PlanBuilder) -> bool:
     if builder.state.is_superseded or builder.state.published.awaitsPods:
         # Stable has as long to load as a candidate has.
         is_short = inputs.observation.answer_to(Fact(FactType.ROUTABLE, builder.state.stable)) is Answer.NO
-        return is_short and waited >= builder.policy.timeouts.progress
-    return waited >= builder.policy.timeouts.rollback
+        return is_short and waited >= builder.state.timeouts.progress
+    is_unapplied = since.unsynced or inputs.observation.unapplied
+    return waited >= (builder.policy if is_unapplied else builder.state).timeouts.rollback
 
 
 def _check_deadline(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
@@ -215,7 +216,8 @@ def _follow_ready_pods(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
     is_last = not weight or not strategy_traits(inputs.kind).object_per_revision
     if is_ready and is_last and builder.policy.proof is Proof.CLUSTER:
         return builder  # the gate `stable-traffic` is proven
-    is_default = builder.policy.timeouts.rollback == Timeouts().rollback
+    timeouts = (inputs.desired.policy or builder.policy).timeouts
+    is_default = timeouts.rollback == Timeouts().rollback and "rollback" not in timeouts.written
     if is_default and not is_ready and stepwise_return.is_stable_observed(inputs, builder):
         builder = builder.with_published(awaitsPods=True)
     if weight < state.published.traffic_percent:

@@ -157,7 +157,7 @@ def shrink_candidate(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
     if (
         state.graph(state.candidate) is None
         or builder.history.get(state.candidate) is None
-        or not _is_weight_in_effect(inputs, builder)
+        or not is_weight_in_effect(inputs, builder)
         or own_routes.keeps_candidate(inputs, builder)
         or graphs.shared_deletion_label(builder.history, state)
     ):
@@ -172,7 +172,7 @@ def shrink_candidate(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
     return builder.with_state(graphs=graphs.graphs_with_replicas(state, state.candidate, kept))
 
 
-def _is_weight_in_effect(inputs: PlanInput, builder: PlanBuilder) -> bool:
+def is_weight_in_effect(inputs: PlanInput, builder: PlanBuilder) -> bool:
     state = builder.state
     observation = inputs.observation
     if builder.previous is not None and builder.previous.published.weight != state.published.weight:

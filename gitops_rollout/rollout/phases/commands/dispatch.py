@@ -48,6 +48,8 @@ def _abort(inputs: PlanInput, builder: PlanBuilder, _command: Command) -> PlanBu
     builder = mark_forced(inputs, builder)
     if builder.state.offered is not None:
         return end_attempt(mark_aborted(inputs, builder))
+    if builder.state.is_postponed:  # it is rolling back, and would be offered again
+        return mark_aborted(inputs, builder).with_state(superseded=None)
     if builder.state.is_superseded:
         return builder.with_state(superseded=None)  # the deadlines of an abort apply from now on
     # A repeated abort. Raising `turns` reorders stable's roles, so that the controller sees a change.
@@ -80,19 +82,19 @@ def can_abort(inputs: PlanInput, builder: PlanBuilder) -> bool:
     state = builder.state
     # `rejected.why` is otherwise "aborted" or "failed". Only a decline starts no rollback.
     was_aborted = builder.rolling_back or (state.rejected is not None and state.rejected.why != "declined")
-    hurries = state.is_superseded or _is_forced(inputs, builder)
+    hurries = state.is_superseded or state.is_postponed or _is_forced(inputs, builder)
     return state.offered is not None or hurries or (was_aborted and inputs.applies_to_cluster)
 
 
 def mark_aborted(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
     """Mark the offered revision as aborted. If it is the target of a `rollback` command, end that hold."""
-    held, offered = builder.state.held, builder.state.offered
+    held, offered = builder.state.held, _wanted_revision(builder)
     builder = _reject_offered(inputs, builder, "aborted")
     return builder.with_state(held=None) if held is not None and held.revision == offered else builder
 
 
 def _retry(_inputs: PlanInput, builder: PlanBuilder, _command: Command) -> PlanBuilder:
-    return builder.with_state(rejected=None)
+    return builder.with_state(rejected=None).with_postponement(retryAt=None)
 
 
 def _resume(inputs: PlanInput, builder: PlanBuilder, _command: Command) -> PlanBuilder:
@@ -124,7 +126,8 @@ def _why_not_abort(inputs: PlanInput, builder: PlanBuilder, _command: Command) -
 
 
 def _why_not_retry(inputs: PlanInput, builder: PlanBuilder, _command: Command) -> str:
-    if builder.state.rejected is not None:
+    record = builder.state.postponed
+    if builder.state.rejected is not None or (record is not None and record.retryAt):
         return ""
     if blocking := blocking_checks(
         builder.state, due_gate.next_gate_due(inputs.kind, builder.history, builder.state)
@@ -157,16 +160,21 @@ def _why_not_decline(inputs: PlanInput, builder: PlanBuilder, _command: Command)
     return "there is nothing to decline: no gate of a step is open"
 
 
+def _wanted_revision(builder: PlanBuilder) -> str:
+    state = builder.state
+    return state.offered or (state.postponed.revision if state.postponed else "")
+
+
 def _reject_offered(
     inputs: PlanInput, builder: PlanBuilder, why: Literal["declined", "aborted"]
 ) -> PlanBuilder:
     """Record the offered revision as rejected, at the step of its due gate or else at the published step."""
     state = builder.state
-    revision = builder.history[state.offered or ""]
+    revision = builder.history[_wanted_revision(builder)]
     gate = due_gate.next_gate_due(inputs.kind, builder.history, state)
     step = gate.step if gate and state.withdraw is None else state.published.step
     rejected = Rejected(revision.id, revision.digest, state.attempt, step, why)
-    return builder.with_state(rejected=rejected, approvedOnce=None)
+    return builder.with_state(rejected=rejected, approvedOnce=None, postponed=None)
 
 
 def _legacy_revisions(inputs: PlanInput, builder: PlanBuilder) -> list[LegacyRevision]:

@@ -24,6 +24,7 @@ from gitops_rollout.rollout.phases.observation import (
     soak,
     stuck_rollback,
     unhealthy_stable,
+    waiting_for_room,
 )
 from gitops_rollout.rollout.phases.output_branch.merges import take_gate
 from gitops_rollout.rollout.phases.settle import settle
@@ -75,6 +76,7 @@ def _apply_observation(inputs: PlanInput, published: PublishedState, builder: Pl
         or health.reject_unhealthy(inputs, builder)
         or checks.reject_on_failed_check(inputs, builder)
         or checks.reject_on_timed_out_check(inputs, builder, _overdue_facts(inputs, builder, gate))
+        or waiting_for_room.postpone_if_harmful(inputs, builder)
         or router_updates.reissue_if_overtaken(inputs, builder)
         or _take_gate_if_ready(inputs, builder, gate)
     )
@@ -269,7 +271,7 @@ def is_past_progress_deadline(inputs: PlanInput, builder: PlanBuilder, gate: Gat
 def describe_stuck(inputs: PlanInput, builder: PlanBuilder, gate: Gate | None) -> str:
     """Describe the facts that are still missing after the deadline, or return "". They are never skipped."""
     missing = _unproven_facts(inputs, builder, gate)
-    if gate is None or not missing:
+    if gate is None or not missing or builder.state.waiting_since is not None:
         return ""
     if not is_past_progress_deadline(inputs, builder, gate) and not stuck_rollback.is_stuck(
         inputs, builder, gate

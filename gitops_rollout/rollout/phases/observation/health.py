@@ -8,6 +8,7 @@ Its `Health` record holds:
 - `notServingSince`: when the candidate began starting or failing. The progress deadline (`timeouts.progress`)
   counts from here. None while it serves.
 - `unobservedSince`: the start of a gap, within that time, in which it could not be judged.
+- `waitingSince`: when it began to lack nothing but room. No deadline runs meanwhile.
 - `readyPods` and `readyAt`: the last recorded number of ready pods, and when the newest became Ready.
 - `interruptions`: the times at which it lost a ready pod.
 - `watched`: the pods that are followed through their replacements (see `replacements.py`).
@@ -28,7 +29,7 @@ from gitops_rollout.api.policy.policy import ReplicasFrom
 from gitops_rollout.api.text.wording import plural
 from gitops_rollout.rollout.phases.observation.replacements import describe_watched, watch_pods
 from gitops_rollout.rollout.state.builder import PlanBuilder, end_attempt
-from gitops_rollout.rollout.state.facts import LIVE, Answer, Fact, FactType
+from gitops_rollout.rollout.state.facts import LIVE, Answer, CapacityWait, Fact, FactType
 from gitops_rollout.rollout.state.inputs import PlanInput
 from gitops_rollout.rollout.state.model import Health, Rejected
 from gitops_rollout.rollout.state.timestamps import format_timestamp, parse_timestamp
@@ -41,6 +42,8 @@ SYNC_DELAY = timedelta(minutes=5)
 """An ordinary wait for Argo CD or Flux, which is not worth a commit."""
 SLOW_START = timedelta(minutes=2)
 """A start that is over sooner, without a crash, is not worth the commit that records a pod."""
+SCHEDULING_DELAY = timedelta(minutes=1)
+"""An ordinary wait for the scheduler, which is not worth a commit."""
 BACKEND_OUTAGE = timedelta(minutes=2)
 """Enough for an endpoint picker to restart."""
 HIGH_WEIGHT = 50
@@ -55,15 +58,18 @@ def record_health(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
         return builder
     before = builder.state.health or Health()
     serving = inputs.observation.answer_to(_serving_fact(builder))
-    health = _discount_unobserved(inputs, before, serving)
+    wait = _find_wait(inputs, builder)
+    # While the pods that it replaces are stopping, the candidate cannot be judged either.
+    health = _discount_unobserved(inputs, before, Answer.UNKNOWN if wait and wait.stopping_pods else serving)
     if not any(inputs.kind.counts(builder.state.accepted.controls).values()):
         health = replace(health, notServingSince=None)  # scaled to zero on purpose
     elif serving is Answer.YES:
         health = replace(_record_serving(inputs, builder, health), watched=())
     elif serving is Answer.NO:
         health = _watch_pods(inputs, _record_not_serving(inputs, builder, health))
+        health = _record_wait(inputs, builder, health)
     if health.notServingSince is None:
-        health = replace(health, unobservedSince=None)
+        health = replace(health, unobservedSince=None, waitingSince=None)
     return builder if health == before else builder.with_state(health=health)
 
 
@@ -83,6 +89,28 @@ def _discount_unobserved(inputs: PlanInput, health: Health, serving: Answer) -> 
         return replace(health, notServingSince=format_timestamp(since), unobservedSince=None)
     if not observed and not health.unobservedSince and inputs.now - since >= SYNC_DELAY:
         return replace(health, unobservedSince=format_timestamp(inputs.now))
+    return health
+
+
+def _find_wait(inputs: PlanInput, builder: PlanBuilder) -> CapacityWait | None:
+    """Return the candidate's wait for room, unless it has other pods that a deadline can judge."""
+    wait = inputs.observation.capacity_waits.get(builder.state.candidate or "")
+    return wait if wait is not None and not wait.starting_pods else None
+
+
+def _record_wait(inputs: PlanInput, builder: PlanBuilder, health: Health) -> Health:
+    """Record that a wait for room began or ended. Pods that get room have a whole deadline to start."""
+    if health.notServingSince is None:
+        return health
+    now = format_timestamp(inputs.now)
+    wait = _find_wait(inputs, builder)
+    if wait is None:
+        has_ended = health.waitingSince is not None and inputs.observation.pods is not None
+        return replace(health, notServingSince=now, waitingSince=None) if has_ended else health
+    waited = inputs.now - parse_timestamp(max(wait.since, health.notServingSince))
+    is_lasting = not timedelta() <= waited < SCHEDULING_DELAY or _is_overdue(inputs, builder, health)
+    if health.waitingSince is None and is_lasting and not wait.stopping_pods:
+        return replace(health, waitingSince=now)
     return health
 
 
@@ -156,6 +184,8 @@ def reject_unhealthy(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder | N
     )
     if cause:
         return _reject(builder, "CANDIDATE_UNHEALTHY", f"is unhealthy: {cause}")
+    if health.waitingSince is not None or _find_wait(inputs, builder) is not None:
+        return None
     if inputs.observation.answer_to(_serving_fact(builder)) is Answer.NO and _is_overdue(
         inputs, builder, health
     ):
@@ -214,7 +244,7 @@ def _describe_outage(inputs: PlanInput, builder: PlanBuilder, health: Health) ->
 
 
 def _is_overdue(inputs: PlanInput, builder: PlanBuilder, health: Health) -> bool:
-    since, deadline = health.notServingSince, timedelta(seconds=builder.policy.timeouts.progress)
+    since, deadline = health.notServingSince, timedelta(seconds=builder.state.timeouts.progress)
     return since is not None and inputs.now - parse_timestamp(since) >= deadline
 
 

@@ -47,7 +47,8 @@ def is_stuck(inputs: PlanInput, builder: PlanBuilder, gate: Gate | None) -> bool
         max(began, parse_timestamp(observation.stable_changed_at)) if observation.stable_changed_at else began
     )
     idle, waited = inputs.now - moved, inputs.now - began
-    return idle >= timedelta(seconds=timeouts.rollback) or waited >= timedelta(seconds=timeouts.progress)
+    is_overdue = waited >= timedelta(seconds=builder.state.timeouts.progress)
+    return is_overdue or idle >= timedelta(seconds=timeouts.rollback)
 
 
 def _ends_rollback(builder: PlanBuilder, gate: Gate) -> bool:
@@ -61,6 +62,8 @@ def wants_another_revision(inputs: PlanInput, builder: PlanBuilder) -> bool:
     if state.held is not None:
         return state.held.revision != state.stable and state.rejected is None
     not_offered = {builder.history[state.stable].digest, state.rejected.digest if state.rejected else ""}
+    if state.postponed is not None:  # it corrects nothing, so it waits until stable is whole
+        not_offered.add(builder.history[state.postponed.revision].digest)
     return spec is not None and builder.digest_of(inputs.kind, spec.text) not in not_offered
 
 

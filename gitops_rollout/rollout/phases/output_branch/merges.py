@@ -69,8 +69,8 @@ def apply_merges(inputs: PublishedPlanInput, builder: PlanBuilder) -> PlanBuilde
             builder = take_gate(inputs, pool_lifecycle.delete_retired_objects(inputs, builder), due, approval)
         case MergeOutcome.WITHDRAWN:
             builder = reverted_approvals.fall_back_to_approval(inputs, builder, approval)
-            # Either would take the reverted step again.
-            builder = builder.with_state(promoted=None, approvedOnce=None)
+            # Each would take the reverted step again.
+            builder = builder.with_state(promoted=None, approvedOnce=None, postponed=None)
         case MergeOutcome.VOID:
             builder = builder.note(
                 "GATE_STALE",
@@ -137,10 +137,14 @@ def take_gate(inputs: PlanInput, builder: PlanBuilder, gate: gates.Gate, approva
     elif gate.step in (gates.COMPLETE, gates.DELETE, gates.UNPROTECTED):
         builder = _apply_workload_gate(inputs, builder, gate)
     elif gate.partition is None:
-        builder = _apply_traffic_gate(inputs, builder, gate)
+        builder = _apply_traffic_gate(inputs, _resume(builder), gate)
     else:
-        builder = _apply_step_gate(inputs, builder, gate)
+        builder = _apply_step_gate(inputs, _resume(builder), gate)
     return builder
+
+
+def _resume(builder: PlanBuilder) -> PlanBuilder:
+    return builder.with_postponement(queuedAt=None, retryAt=None, causedOutage=False)
 
 
 def _apply_route_gate(builder: PlanBuilder, gate: gates.Gate) -> PlanBuilder:

@@ -15,7 +15,7 @@ from gitops_rollout.rollout.state import gate as gates
 from gitops_rollout.rollout.state.builder import PlanBuilder
 from gitops_rollout.rollout.state.inputs import PlanInput
 from gitops_rollout.rollout.strategies import graphs
-from gitops_rollout.rollout.strategies.parallel.capacity_change import apply_capacity
+from gitops_rollout.rollout.strategies.registry import strategy_of
 from gitops_rollout.rollout.traffic import model_servers, route_edits, routing
 from gitops_rollout.semantics.memoize import shared_copy
 from gitops_rollout.traffic.pickers.identity import keep_recorded_picker
@@ -56,7 +56,8 @@ def accept_policy(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
     accepted = replace(builder.state.accepted, policy=shared_copy(new.to_json()))
     builder = forget_outdated_failures(builder.with_state(accepted=accepted), builder.state)
     if new.capacity != old.capacity:
-        builder = apply_capacity(inputs, builder)
+        builder = builder.with_current_sizes().with_state(postponed=None)
+        builder = strategy_of(inputs.kind).apply_capacity(inputs, builder)
     return drop_unmanaged_bindings(builder)
 
 

@@ -41,6 +41,9 @@ class Ordinals:
     def scaled(self, inputs: PlanInput, builder: PlanBuilder, coming: Object) -> PlanBuilder:
         return scaling.apply_scaling(inputs, builder, coming, scaling.rescale_ordinals)
 
+    def apply_capacity(self, _inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
+        return builder
+
     def step_due(self, kind: Kind, history: History, state: State, land: ReplicaBounds) -> Gate | None:
         return OrdinalGates(kind, history, state, land).next_gate()
 

@@ -8,7 +8,6 @@ from gitops_rollout.rollout.strategies.parallel import downtime, sizing
 
 def apply_capacity(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
     """Resize both revisions. The rest of the step follows in rounds, like any that does not fit at once."""
-    builder = builder.with_current_sizes()
     state = builder.state
     graph = state.graph(state.candidate)
     if not builder.rolling_out or graph is None or state.published.traffic_percent == 100:

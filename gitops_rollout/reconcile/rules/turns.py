@@ -1,0 +1,168 @@
+"""Let rollouts that compete for the same GPUs take turns.
+
+The only evidence of competition is a pod that gets no room. So this needs no permission to read nodes, and a
+cluster with enough GPUs runs all rollouts at once.
+
+1. A rollout that waits for room gives way to the competitors that are ahead of it, and joins a queue.
+2. The first of the queue resumes when one of them has ended.
+3. A rollout that finds no room even alone goes to the end of the queue.
+
+The result is a CAPACITY hold for each rollout that must give way or stay queued. The planner acts on it.
+"""
+
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+from datetime import datetime
+
+from gitops_rollout.api.hold import Hold, HoldKind
+from gitops_rollout.api.json_values import mapping
+from gitops_rollout.api.policy.strategy import is_parallel
+from gitops_rollout.api.text.wording import first_few
+from gitops_rollout.api.workload import Spec, WorkloadKey
+from gitops_rollout.kinds.accelerators import accelerators_by_resource
+from gitops_rollout.kinds.pod_sets import list_pod_sets
+from gitops_rollout.kinds.registry import workload_ref
+from gitops_rollout.kinds.values import count_pod_gpus
+from gitops_rollout.rollout.plan import Progress
+from gitops_rollout.rollout.state.clocks import last_progress
+from gitops_rollout.rollout.state.gate import targets_former_stable
+from gitops_rollout.rollout.state.model import State
+from gitops_rollout.rollout.state.timestamps import parse_timestamp
+from gitops_rollout.rollout.strategies.graphs import is_shut_down
+
+_PATIENCE = 1 / 6
+"""The part of `timeouts.progress` for which a pod stays pending, so that a node autoscaler can react."""
+
+
+@dataclass(frozen=True, slots=True)
+class GpuDemand:
+    """The sort of GPU that a pod asks for."""
+
+    resource: str
+    """Empty for a resource claim."""
+    node_labels: tuple[tuple[str, str], ...]
+
+    def overlaps(self, other: "GpuDemand") -> bool:
+        theirs = dict(other.node_labels)
+        may_share_nodes = all(theirs.get(label, value) == value for label, value in self.node_labels)
+        return self.resource == other.resource and may_share_nodes
+
+
+def find_demands(spec: Spec | None) -> frozenset[GpuDemand]:
+    """Return the sorts of GPU that a workload's pods ask for."""
+    demands = set()
+    for pod_set in list_pod_sets(spec) if spec is not None else ():
+        selector = mapping(pod_set.spec.get("nodeSelector"))
+        labels = tuple((label, str(selector[label])) for label in sorted(selector))
+        if count_pod_gpus(pod_set.template):
+            demands |= {
+                GpuDemand(name, labels) for name in accelerators_by_resource(pod_set.template) or ("",)
+            }
+    return frozenset(demands)
+
+
+@dataclass(frozen=True, slots=True)
+class Contender:
+    """A running or postponed rollout."""
+
+    key: WorkloadKey
+    state: State
+    demands: frozenset[GpuDemand] = frozenset()
+    would_resume: bool = False
+    """Whether it is postponed, and nothing but its turn keeps it from resuming."""
+    is_soaking: bool = False
+
+    @classmethod
+    def from_plan(cls, key: WorkloadKey, before: State | None, after: State, plan: Progress) -> "Contender":
+        """Describe a rollout by the plan that it gets without a hold. The caller adds `demands`."""
+        if before is not None and before.is_postponed and after.postponed and not after.is_postponed:
+            return cls(key, before, would_resume=True)
+        return cls(key, after, is_soaking=plan.gate_from is not None and plan.hold is None)
+
+    @property
+    def needs_turn(self) -> bool:
+        """Whether its plan depends on the other rollouts."""
+        return self.would_resume or self.state.waiting_since is not None
+
+
+def assign_turns(contenders: Sequence[Contender], now: datetime) -> dict[WorkloadKey, Hold]:
+    """Return the holds of the rollouts that must give way or stay queued."""
+    holds = {}
+    for demands in {contender.demands for contender in contenders if contender.needs_turn}:
+        rivals = [
+            contender
+            for contender in contenders
+            if any(mine.overlaps(theirs) for mine in demands for theirs in contender.demands)
+        ]
+        for contender, ahead in _find_waits(rivals, now):
+            if contender.demands == demands:
+                holds[contender.key] = _build_hold(ahead)
+    return holds
+
+
+def _find_waits(rivals: Sequence[Contender], now: datetime) -> Iterator[tuple[Contender, list[Contender]]]:
+    """Yield each rollout that must wait, with those that it waits for."""
+    started = [rival for rival in rivals if rival.state.candidate and not rival.state.is_postponed]
+    active = sorted((rival for rival in started if not _is_idle(rival, now)), key=_rank)
+    running = [rival for rival in active if rival.state.waiting_since is None]
+    queue = sorted((rival for rival in rivals if rival.would_resume), key=_queue_order)
+    is_aborting = any(rival.state.offered is None for rival in active)
+    # GPUs may be about to come free: an idle rollout holds some, or a postponed one is returning them.
+    is_settled = all(_idle_time(rival, now) >= _PATIENCE for rival in rivals)
+
+    for position, rival in enumerate(active):
+        if rival.state.waiting_since is None or not _can_give_way(rival.state):
+            continue
+        waited = _idle_time(rival, now)
+        is_alone = len(started if rival.state.published.traffic_percent else active) == 1
+        if position and (waited >= _PATIENCE or is_aborting):
+            yield rival, running or active[:1]
+        elif queue and is_alone and is_settled and waited >= 1:
+            yield rival, queue[:1]
+
+    for position, rival in enumerate(queue):
+        slots = rival.state.postponed.slots if rival.state.postponed else 1
+        if position or is_aborting or len(running) < len(active) or len(active) >= slots:
+            yield rival, running or active[:1] or queue[:1]
+
+
+def _idle_time(contender: Contender, now: datetime) -> float:
+    """Return for how long a rollout has waited or not moved, in multiples of its progress timeout."""
+    state = contender.state
+    since = parse_timestamp(state.waiting_since or last_progress(state))
+    return (now - since).total_seconds() / max(1, state.accepted.parsed_policy.timeouts.progress)
+
+
+def _is_idle(contender: Contender, now: datetime) -> bool:
+    """Return whether a rollout may never move again unaided, so that no other should wait for it."""
+    state = contender.state
+    if state.waiting_since is not None:
+        return not _can_give_way(state) and _idle_time(contender, now) >= 1
+    is_starting = state.health is not None and state.health.notServingSince is not None
+    unmoved = (now - parse_timestamp(last_progress(state))).total_seconds()
+    return not is_starting and not contender.is_soaking and unmoved >= state.timeouts.progress
+
+
+def _can_give_way(state: State) -> bool:
+    """Return False for aborts and rollbacks, and where stable could not take over at once."""
+    if not is_parallel(state.strategy) or state.offered is None or targets_former_stable(state):
+        return False
+    has_stable = not state.stops_stable_first and not is_shut_down(state, state.stable)
+    return has_stable and state.published.traffic_percent < 100 and state.rejected is None
+
+
+def _rank(contender: Contender) -> tuple[bool, int, bool, WorkloadKey]:
+    state = contender.state
+    is_waiting = state.waiting_since is not None
+    return _can_give_way(state), -state.published.traffic_percent, is_waiting, contender.key
+
+
+def _queue_order(contender: Contender) -> tuple[bool, str, WorkloadKey]:
+    """Put first those that have kept a candidate, since they also keep their `maxConcurrent` slot."""
+    record = contender.state.postponed
+    return contender.state.candidate is None, (record.queuedAt or "") if record else "", contender.key
+
+
+def _build_hold(ahead: Sequence[Contender]) -> Hold:
+    names = tuple(sorted(workload_ref(contender.key) for contender in ahead))
+    return Hold(HoldKind.CAPACITY, f"its turn: it needs the same GPUs as {first_few(names)}", names)

@@ -1,0 +1,139 @@
+"""Postpone a rollout whose pods get no room, if their wait does harm. The revision is not rejected.
+
+A wait does harm if stable has given up replicas for these pods, or if another rollout needs the same GPUs
+(see `reconcile/rules/turns.py`, which passes a CAPACITY hold). Any other wait goes on without a deadline.
+
+A candidate that serves steps back until both revisions together have the workload's own size. If that leaves
+it no replica, or it shares one object with stable, it is rolled back and offered again.
+"""
+
+from dataclasses import replace
+from datetime import timedelta
+
+from gitops_rollout.api.hold import Hold, HoldKind
+from gitops_rollout.rollout.state import gate as gates
+from gitops_rollout.rollout.state.builder import PlanBuilder, end_attempt
+from gitops_rollout.rollout.state.check_verdict import single_line
+from gitops_rollout.rollout.state.facts import CapacityWait
+from gitops_rollout.rollout.state.inputs import PlanInput
+from gitops_rollout.rollout.state.postponement import Postponement
+from gitops_rollout.rollout.state.ready_replicas import ready_units
+from gitops_rollout.rollout.state.timestamps import format_timestamp, parse_timestamp
+from gitops_rollout.rollout.strategies import graphs
+from gitops_rollout.rollout.strategies.traits import strategy_traits
+from gitops_rollout.rollout.traffic import step_back
+
+_MAX_RETRY_DELAY = timedelta(hours=24)
+
+
+def postpone_if_harmful(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder | None:
+    """Begin or continue to withdraw the candidate's pending pods. Return None if there is nothing to do."""
+    state = builder.state
+    if not builder.rolling_out:
+        return None
+    if state.is_postponed and (smaller := _give_way(inputs, builder)).state != state:
+        return smaller
+    wait = inputs.observation.capacity_waits.get(state.candidate or "")
+    if wait is None or state.waiting_since is None or state.rejected is not None:
+        return None
+    waited = (inputs.now - parse_timestamp(state.waiting_since)).total_seconds()
+    timeouts = builder.policy.timeouts
+    is_down = _is_down(inputs, builder)
+    is_long = waited >= (min(timeouts.rollback, timeouts.progress) if is_down else timeouts.progress)
+    is_harmful = is_long and (is_down or _is_stable_short(inputs, builder))
+    turn = inputs.desired.find_hold(HoldKind.CAPACITY)
+    # One that has stepped back already, and then lost a pod, has no smaller size to fall back on.
+    was_postponed = state.is_postponed
+    if not is_harmful and (turn is None or was_postponed):
+        return None
+    record = _build_record(inputs, builder, wait, turn)
+    if is_down:
+        record = replace(record, causedOutage=True, steps=(), once=False)
+    elif is_harmful or (is_long and state.published.has_traffic):
+        record = _delay_retry(inputs, builder, record)
+    builder = builder.with_state(postponed=record)
+    return _withdraw(builder) if is_down or was_postponed else _give_way(inputs, builder)
+
+
+def _count_ready(inputs: PlanInput, builder: PlanBuilder) -> dict[str, int]:
+    """Count the ready replicas of both revisions together, for each component that should have any."""
+    state = builder.state
+    controls = state.accepted.controls
+    counts = inputs.kind.counts(controls)
+    stable = ready_units(inputs.kind, controls, inputs.observation, state.stable)
+    candidate = ready_units(inputs.kind, controls, inputs.observation, state.candidate or "")
+    return {name: stable.get(name, 0) + count for name, count in candidate.items() if counts.get(name)}
+
+
+def _is_down(inputs: PlanInput, builder: PlanBuilder) -> bool:
+    """Return whether the rollout has left a component without any ready replica."""
+    state = builder.state
+    if state.stops_stable_first and not state.published.traffic_percent:
+        return True
+    unserved = [name for name, count in _count_ready(inputs, builder).items() if not count]
+    if not strategy_traits(inputs.kind).object_per_revision:
+        return bool(unserved)
+    return any(graphs.replicas_of(state, state.stable).get(name) == 0 for name in unserved)
+
+
+def _is_stable_short(inputs: PlanInput, builder: PlanBuilder) -> bool:
+    if strategy_traits(inputs.kind).object_per_revision:
+        return step_back.is_stable_short(inputs, builder)
+    if not inputs.kind.splits:
+        return True  # the controller may have stopped any of stable's pods
+    counts = inputs.kind.counts(builder.state.accepted.controls)
+    return any(count < counts[name] for name, count in _count_ready(inputs, builder).items())
+
+
+def _build_record(
+    inputs: PlanInput, builder: PlanBuilder, wait: CapacityWait, turn: Hold | None
+) -> Postponement:
+    state = builder.state
+    earlier = state.postponed
+    now = format_timestamp(inputs.now)
+    names = [step.name for step in gates.rollout_steps(inputs.kind, state)]
+    approved = gates.merged_steps(state, builder.approved).union(state.reapproved_steps)
+    last = max((index for index, name in enumerate(names) if name in approved), default=-1)
+    probes = {check.name for step in builder.policy.steps for check in step.checks if check.probe}
+    return Postponement(
+        revision=state.candidate or "",
+        attempt=state.attempt,
+        since=earlier.since if earlier else state.waiting_since or now,
+        queuedAt=now,
+        gpus=wait.gpus,
+        message=single_line(wait.message),
+        slots=max(1, len(turn.subject)) if turn else 1,
+        retries=earlier.retries if earlier else 0,
+        policy=state.accepted.policy_digest,
+        steps=() if state.needs_new_approval else tuple(names[: last + 1]),
+        once=state.is_approved_once,
+        verdicts=tuple(
+            verdict
+            for verdict in state.verdicts
+            if verdict.passed and verdict.attempt == state.attempt and verdict.check not in probes
+        ),
+    )
+
+
+def _delay_retry(inputs: PlanInput, builder: PlanBuilder, record: Postponement) -> Postponement:
+    """Space the tries out, because each of them restarts pods that serve."""
+    retries = record.retries + 1
+    seconds = min(builder.policy.timeouts.progress * 2**retries, _MAX_RETRY_DELAY.total_seconds())
+    return replace(record, retries=retries, retryAt=format_timestamp(inputs.now + timedelta(seconds=seconds)))
+
+
+def _give_way(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
+    if not strategy_traits(inputs.kind).object_per_revision:
+        return _withdraw(builder)
+    if smaller := step_back.step_back(inputs, builder):
+        return smaller
+    builder = _withdraw(builder)
+    state = builder.state
+    # Nothing has failed, so its traffic waits for stable without a deadline.
+    return builder.with_state(superseded=state.attempt) if state.published.has_traffic else builder
+
+
+def _withdraw(builder: PlanBuilder) -> PlanBuilder:
+    """Roll back. The revision is not rejected, so the attempt after this rollback offers it again."""
+    builder = end_attempt(builder)
+    return builder.with_postponement(attempt=builder.state.attempt + 1)

@@ -1,0 +1,36 @@
+"""Extend the timeouts that the policy leaves out, to the time that the pods' startup probes allow."""
+
+from gitops_rollout.api.policy.policy import Proof, Timeouts
+from gitops_rollout.kinds.pod_sets import list_pod_sets
+from gitops_rollout.rollout.state.builder import PlanBuilder
+from gitops_rollout.rollout.state.inputs import PlanInput
+from gitops_rollout.rollout.state.model import FORMAT
+
+_PULL_SECONDS = 600
+"""For the sync, the image and init containers, which all come before a startup probe begins."""
+
+
+def record_deadlines(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
+    """Store the extended timeouts of the running rollout in `State.deadlines`."""
+    state = builder.state
+    if state.candidate is None or (state.format < FORMAT and state == builder.previous):
+        return builder  # an upgrade alone is not worth a commit
+    policy = inputs.desired.policy
+    if policy is None and builder.previous is not None and builder.previous.candidate == state.candidate:
+        return builder
+    pod_sets = [
+        pod_set
+        for revision in filter(None, map(builder.history.get, (state.stable, state.candidate)))
+        for pod_set in list_pod_sets(builder.history.spec(inputs.key, revision.text, state.accepted.controls))
+    ]
+    # Without a cluster a bad revision keeps its share for all of `rollback`, so defaults do not count.
+    needed = {"rollback": max((pod_set.declared_startup for pod_set in pod_sets), default=0)}
+    if builder.policy.proof is Proof.CLUSTER:
+        needed["progress"] = _PULL_SECONDS + max((pod_set.startup for pod_set in pod_sets), default=0)
+    written = policy.timeouts.written if policy is not None else frozenset()
+    deadlines = {}
+    for name, seconds in needed.items():
+        default = getattr(Timeouts(), name)
+        if name not in written and getattr(builder.policy.timeouts, name) == default < seconds:
+            deadlines[name] = seconds
+    return builder.with_state(deadlines=deadlines)

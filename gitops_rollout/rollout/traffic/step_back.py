@@ -1,0 +1,79 @@
+"""Shrink a postponed Parallel rollout to the workload's own size, and keep the replicas that it has replaced.
+
+For example, of 3 replicas stable runs 2, and the candidate has 2 ready, 1 pending and a weight of 50. The
+first commit lowers the weight to 33. Once that is in effect, the second leaves the candidate one replica.
+"""
+
+from dataclasses import replace
+
+from gitops_rollout.api.workload import Thresholds
+from gitops_rollout.rollout.state.builder import PlanBuilder
+from gitops_rollout.rollout.state.inputs import PlanInput
+from gitops_rollout.rollout.state.model import Health
+from gitops_rollout.rollout.state.ready_replicas import ready_units
+from gitops_rollout.rollout.state.timestamps import format_timestamp
+from gitops_rollout.rollout.strategies import graphs
+from gitops_rollout.rollout.strategies.parallel import downtime, sizing
+from gitops_rollout.rollout.traffic import stepwise_return
+
+
+def is_stable_short(inputs: PlanInput, builder: PlanBuilder) -> bool:
+    """Return whether stable still serves, but with fewer replicas than its traffic needs."""
+    state = builder.state
+    running = graphs.replicas_of(state, state.stable)
+    needed = sizing.stable_replicas_needed(inputs.kind, builder.history, state, allow_unavailable=False)
+    return any(0 < running.get(name, count) < count for name, count in needed.items())
+
+
+def step_back(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder | None:
+    """Make the next commit's change, if one is left. Return None if the whole candidate has to go."""
+    state = builder.state
+    weight = min(state.published.traffic_percent, _replaced_share(inputs, builder))
+    if not weight or state.autoscaling is not None:
+        return None
+    if weight < state.published.traffic_percent:
+        smaller = builder.with_published(**{"weight" if state.has_route else "split": weight})
+    elif stepwise_return.is_weight_in_effect(inputs, builder):
+        smaller = _resize_to_traffic(inputs, builder)
+    else:
+        smaller = builder
+    if smaller.state == state:
+        return builder
+    # The pods that go are no interruption.
+    health = replace(
+        state.health or Health(), notServingSince=format_timestamp(inputs.now), waitingSince=None
+    )
+    return smaller.with_state(health=health)
+
+
+def _replaced_share(inputs: PlanInput, builder: PlanBuilder) -> int:
+    """Return the percentage of its workers that stable has given up, and whose successors found room."""
+    state = builder.state
+    spec = builder.history.spec(inputs.key, builder.history[state.stable].text, state.accepted.controls)
+    counts = inputs.kind.counts(state.accepted.controls)
+    running = graphs.replicas_of(state, state.stable)
+    ready: Thresholds = {}
+    if state.waiting_since is not None:
+        ready = ready_units(inputs.kind, state.accepted.controls, inputs.observation, state.candidate or "")
+    shares = []
+    for name in downtime.find_workers(inputs.kind, spec):
+        if counts[name] and name in running:
+            given_up = max(0, counts[name] - running[name])
+            shares.append(100 * min(given_up, ready.get(name, given_up)) // counts[name])
+    return min(shares, default=0)
+
+
+def _resize_to_traffic(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
+    """Leave the candidate the replicas that its traffic needs, and give stable the others."""
+    state = builder.state
+    bounds = sizing.parallel_bounds(inputs.kind, builder.history, state, state.candidate)
+    stable_percent = 100 - state.published.traffic_percent
+    partition = dict(state.partition or {})
+    for name in partition.keys() & bounds.counts.keys():
+        partition[name] = max(partition[name], bounds.counts[name] * stable_percent // 100)
+    partition = dict(bounds.round_up_candidate(partition))
+    stable = graphs.replicas_of(state, state.stable)
+    for name in stable.keys() & partition.keys():
+        stable[name] = max(stable[name], partition[name])
+    builder = builder.with_partition(partition, state.lowest_partition or partition)
+    return builder.with_state(graphs=graphs.graphs_with_replicas(state, state.stable, stable))
