@@ -64,6 +64,10 @@ class RolloutStrategy(Protocol):
         """Make any change to stable that accompanies a step to `partition`."""
         ...
 
+    def weight_during(self, kind: Kind, history: History, state: State, gate: Gate) -> int:
+        """Return the candidate's weight while the replicas of a step's gate start."""
+        ...
+
     def has_to_leave(self, state: State, land: ReplicaBounds) -> bool:
         """Return whether a rollback cannot complete yet, as when the candidate still has replicas."""
         ...

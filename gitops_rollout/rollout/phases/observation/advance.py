@@ -159,13 +159,16 @@ def _lower_weight(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder | None
     published = graphs.replicas_of(state, state.candidate)
     published |= {name: split.candidate for name, split in splits.items()}
     degraded = [name for name in ready if name not in published or ready[name] < published[name]]
+    # Stable's replicas that a commit has removed may be ready until it is applied.
+    kept = graphs.replicas_of(state, state.stable)
+    stable_ready = {name: min(count, kept.get(name, count)) for name, count in stable_ready.items()}
     # Each share is the candidate's ready replicas as a percentage of the component's desired count. min()
     # covers a shortage on both sides: with 4 desired but only 1 ready on each revision, they share the
     # overload evenly, at 50 % instead of 25 %.
     shares = [
         100 * ready[name] // min(counts[name], ready[name] + stable_ready.get(name, counts[name]))
         for name in degraded
-        if counts.get(name)
+        if counts.get(name) and (ready[name] or stable_ready.get(name, 1))
     ]
     max_weight = min(shares, default=weight)
     if max_weight >= weight:

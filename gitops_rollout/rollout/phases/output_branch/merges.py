@@ -215,6 +215,9 @@ def _apply_step_gate(inputs: PlanInput, builder: PlanBuilder, gate: gates.Gate) 
     since = replace(builder.state.since, proven=format_timestamp(inputs.now))
     builder = builder.with_state(candidate=state.offered, since=since)
     builder = builder.with_partition(partition, lowest_partition(state.lowest_partition, partition))
+    weight = strategy.weight_during(inputs.kind, builder.history, state, gate)
+    if weight > (state.published.weight or 0):
+        return builder.with_published(weight=weight, step=gate.step)
     if not strategy.one_object and state.published.step == gate.step:
         return builder  # a further round of a step whose traffic has begun to move
     bounds = replica_bounds(inputs.kind, builder.history, state)

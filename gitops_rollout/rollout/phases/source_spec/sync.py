@@ -2,7 +2,8 @@
 
 To accept something is to record it in the rollout file. One commit may move traffic or change replicas, but
 never both, because the cluster applies the two independently. If both are due, the replicas wait for the next
-pass. Only an abort also scales stable up, which is safe in either order.
+pass. The exceptions are safe in either order: an abort also scales stable up, and a round without surge moves
+traffic to replicas that serve already.
 """
 
 from dataclasses import replace

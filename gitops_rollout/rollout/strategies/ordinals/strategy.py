@@ -53,6 +53,9 @@ class Ordinals:
     def step_taken(self, _inputs: PlanInput, builder: PlanBuilder, _partition: Thresholds) -> PlanBuilder:
         return builder
 
+    def weight_during(self, _kind: Kind, _history: History, state: State, _gate: Gate) -> int:
+        return state.published.weight or 0
+
     def has_to_leave(self, _state: State, land: ReplicaBounds) -> bool:
         return land.is_scaled_to_zero
 

@@ -14,6 +14,7 @@ from gitops_rollout.api.policy.policy import Step
 from gitops_rollout.api.workload import Thresholds
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.revision.history import History
+from gitops_rollout.rollout.state.external_checks import checks_blocking_weight
 from gitops_rollout.rollout.state.gate import (
     COMPLETE,
     DRAINED,
@@ -21,6 +22,7 @@ from gitops_rollout.rollout.state.gate import (
     build_approval_gate,
     build_step_gate,
     remaining_stages,
+    rollout_steps,
 )
 from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.state.partition_math import ReplicaBounds, Stage, is_lower
@@ -75,6 +77,12 @@ def _stage_gate(
     if current is None:
         return build_step_gate(history, state, stage.step, target, bounds)
     partition = {name: min(number, current.get(name, number)) for name, number in target.items()}
+    traffic_gate = route_gates.step_traffic_gate(
+        kind, history, state, _limit_weight(kind, history, state, stage, bounds)
+    )
+    # Without surge, each round's replicas get their traffic before stable gives up more.
+    if traffic_gate and state.published.step == stage.step.name and no_surge.find_budgets(kind, state):
+        return traffic_gate
     if is_lower(partition, current):
         # A renamed component takes the room of one that only stable has, so that one shrinks first.
         is_renamed = (
@@ -83,10 +91,24 @@ def _stage_gate(
         is_limited = state.accepted.parsed_policy.capacity.max_surge is not None
         shrink = _shrink_stable_gate(kind, history, state, bounds) if is_renamed and is_limited else None
         return shrink or build_step_gate(history, state, stage.step, partition, bounds)
-    traffic_gate = route_gates.step_traffic_gate(
-        kind, history, state, _limit_weight(kind, history, state, stage, bounds)
-    )
     return traffic_gate or _shrink_stable_gate(kind, history, state, bounds)
+
+
+def weight_during_round(kind: Kind, history: History, state: State, gate: Gate) -> int:
+    """Return the candidate's weight while the replicas of a step's gate load.
+
+    Without surge, the replicas that serve meanwhile share the traffic evenly, within the step's weight.
+    Stable's last replica would otherwise carry twice its load.
+    """
+    weight = state.published.weight or 0
+    step = next((step for step in rollout_steps(kind, state) if step.name == gate.step), None)
+    if not weight or step is None or step.traffic is None or checks_blocking_weight(state, step.name):
+        return weight
+    stable = sizing.stable_replicas_beside(kind, history, state, gate.partition or {})
+    serving = graphs.replicas_of(state, state.candidate)
+    shares = [100 * count // (count + stable[name]) for name, count in serving.items() if stable.get(name)]
+    step_weight = 100 if step.traffic.weight is None else step.traffic.weight
+    return max(weight, min(min(shares, default=0), step_weight))
 
 
 def _limit_weight(kind: Kind, history: History, state: State, stage: Stage, bounds: ReplicaBounds) -> Step:

@@ -2,11 +2,11 @@
 
 With 4 replicas, `maxUnavailable: 1` and a route, a step to 100% goes through these rounds:
 
-    stable   candidate   the candidate's weight once it serves
-    3        1           25
-    2        2           50
-    1        3           100, because stable's last replica can only stop when it has no traffic
-    0        4           100
+    stable   candidate   the candidate's weight while its new replica loads, and afterwards
+    3        1           0     25
+    2        2           33    50
+    1        3           66    100, because stable's last replica can only stop when it has no traffic
+    0        4           100   100
 
 A component that is too small to be divided, such as a single frontend, surges instead.
 """

@@ -53,6 +53,9 @@ class Parallel(Ordinals):
     def step_taken(self, inputs: PlanInput, builder: PlanBuilder, partition: Thresholds) -> PlanBuilder:
         return lifecycle.shrink_stable_for_step(inputs, builder, partition)
 
+    def weight_during(self, kind: Kind, history: History, state: State, gate: Gate) -> int:
+        return next_gate.weight_during_round(kind, history, state, gate)
+
     def has_to_leave(self, state: State, _land: ReplicaBounds) -> bool:
         return sizing.candidate_exists(state)
 

@@ -81,9 +81,9 @@ def test_without_surge_stable_gives_up_each_replica_first():
     assert list(offered(NO_SURGE).merges()) == [
         (3, 1, 0),
         (3, 1, 25),
-        (2, 2, 25),
+        (2, 2, 33),
         (2, 2, 50),
-        (1, 3, 50),
+        (1, 3, 66),
         (1, 3, 100),
         (0, 3, 100),
         (0, 4, 100),
@@ -135,7 +135,7 @@ def test_scaling_without_surge_keeps_the_limit(split, count):
 
 
 def test_a_reverted_step_gives_stable_its_replica_back():
-    assert offered(NO_SURGE).until(2, 2, 25).revert("half").settle().split == (3, 1, 25)
+    assert offered(NO_SURGE).until(2, 2, 33).revert("half").settle().through("drained").split == (3, 1, 25)
 
 
 def test_only_a_single_worker_with_accepted_downtime_stops_first():
