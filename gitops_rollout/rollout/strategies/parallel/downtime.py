@@ -5,12 +5,12 @@ give, and a request needs every worker. So all of stable stops, and the whole ca
 """
 
 from gitops_rollout.api.impact import Verdict
+from gitops_rollout.api.policy.policy import Policy, ReplicasFrom
 from gitops_rollout.api.workload import WHOLE, Spec
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.rollout.state.builder import PlanBuilder
 from gitops_rollout.rollout.state.inputs import PlanInput
 from gitops_rollout.rollout.state.model import Graph
-from gitops_rollout.rollout.strategies.autoscaling import autoscaled_components
 
 
 def find_workers(kind: Kind, spec: Spec) -> tuple[str, ...]:
@@ -24,12 +24,24 @@ def find_workers(kind: Kind, spec: Spec) -> tuple[str, ...]:
 
 
 def undividable_workers(kind: Kind, spec: Spec) -> tuple[str, ...]:
-    """Return the workers that have too few replicas to divide them between two revisions."""
+    """Return the workers that two revisions cannot share: too few, or scaled by a Dynamo planner."""
     counts = kind.counts(spec.controls)
     smallest = kind.guarantees(spec.controls).min_replicas
+    planned = kind.parallel.autoscaled_components(spec.text, {}) if kind.parallel else frozenset()
+    planned -= kind.adapter_components(spec.controls)
     return tuple(
-        name for name in find_workers(kind, spec) if 0 < counts[name] < 2 * max(1, smallest.get(name, 1))
+        name
+        for name in find_workers(kind, spec)
+        if name in planned or 0 < counts[name] < 2 * max(1, smallest.get(name, 1))
     )
+
+
+def may_stop_stable(kind: Kind, policy: Policy, spec: Spec) -> bool:
+    """Return whether accepted downtime would apply. It does not if an autoscaler would start stable again."""
+    is_autoscaled = WHOLE in kind.counts(spec.controls) and policy.replicas_from is ReplicasFrom.CLUSTER
+    if is_autoscaled or kind.adapter_components(spec.controls):
+        return False
+    return bool(undividable_workers(kind, spec))
 
 
 def must_stop_stable(inputs: PlanInput, builder: PlanBuilder, graph: Graph) -> bool:
@@ -38,7 +50,5 @@ def must_stop_stable(inputs: PlanInput, builder: PlanBuilder, graph: Graph) -> b
     stable = builder.history.get(state.stable)
     if not builder.policy.capacity.accepts_downtime or graph.workers or stable is None:
         return False
-    if autoscaled_components(inputs.kind, builder.history, state):
-        return False  # the autoscaler would start stable again
     spec = builder.history.spec(inputs.key, stable.text, state.accepted.controls)
-    return bool(undividable_workers(inputs.kind, spec))
+    return may_stop_stable(inputs.kind, builder.policy, spec)

@@ -46,9 +46,10 @@ def full_replicas(kind: Kind, history: History, state: State, revision: str | No
     recorded, controls = history.get(revision), state.accepted.controls
     if recorded is None or kind.parallel is None:
         return {}
-    split_by_steps = (kind.components(recorded.text).keys() | {WHOLE}) - cluster_scaled_components(
-        kind, recorded.text, controls
-    )
+    scaled = cluster_scaled_components(kind, recorded.text, controls)
+    if state.stops_stable_first:  # a Dynamo planner stops with its graph, and so cannot restart the workers
+        scaled &= kind.adapter_components(controls)
+    split_by_steps = (kind.components(recorded.text).keys() | {WHOLE}) - scaled
     return {name: count for name, count in kind.counts(controls).items() if name in split_by_steps}
 
 
