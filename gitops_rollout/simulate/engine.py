@@ -227,26 +227,33 @@ class Simulation:
 
         Return False if there is none, or if the rollout has exceeded its time bound.
         """
-        service, now, unfinished = self.world.services[0], self.world.now, bool(self._unfinished())
+        service = self.world.services[0]
+        unfinished = bool(self._unfinished())
         judge_wait(self.world)
         if unfinished and not liveness.check_time():
             return False
         # Polling never ends by itself, so wait for a poll only while the rollout may still move.
         polls = unfinished and service.polls and liveness.may_continue
-        resumptions = [agent.stalled_until for agent in self.world.sync_agents]
-        times = (
-            service.wake_at,
-            self._next_poll(liveness) if polls else None,
-            *resumptions,
-            *self.world.loading.ready_at.values(),
-            *(replica.gone_at for replica in self.world.scheduler.terminating.values()),
-        )
-        due = min((time for time in times if time is not None and time > now), default=None)
+        times = self.list_due_times()
+        if polls:
+            times.append(self._next_poll(liveness))
+        due = min(times, default=None)
         if due is None:
             return False
         self._idle_polls += 1
         self.world.now = due
         return True
+
+    def list_due_times(self) -> list[datetime]:
+        """Return the future times at which a deadline passes, a sync resumes, or a pod is ready or gone."""
+        world = self.world
+        times = (
+            world.services[0].wake_at,
+            *(agent.stalled_until for agent in world.sync_agents),
+            *world.loading.ready_at.values(),
+            *(replica.gone_at for replica in world.scheduler.terminating.values()),
+        )
+        return [time for time in times if time is not None and time > world.now]
 
     def _next_poll(self, liveness: Liveness) -> datetime:
         """Poll less often during a long wait, and skip the time by which the clock was set back."""

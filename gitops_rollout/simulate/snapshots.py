@@ -169,6 +169,8 @@ class Ledger:
     """Whether one revision was stopped for the other under `capacity.downtime`, which does not serve yet."""
     candidate_fails: bool = False
     """Whether the candidate that is being removed fails most of its requests."""
+    merged_steps: frozenset[tuple[RolloutApproval | None, str]] = frozenset()
+    """The steps that users have approved. A postponed rollout may take them again."""
     stable_lacks_room: bool = False
     """Whether an abort found no GPUs for stable beyond those that the candidate's traffic needs."""
 

@@ -20,6 +20,7 @@ from gitops_rollout.api.policy.policy import Policy
 from gitops_rollout.api.policy.strategy import uses_component_partitions
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.rollout.state.facts import Observation
+from gitops_rollout.rollout.state.gate import TRAFFIC_SUFFIX, rollout_steps
 from gitops_rollout.rollout.state.model import RolloutApproval, State
 from gitops_rollout.rollout.state.partition_math import lowest_partition
 from gitops_rollout.rollout.strategies.graphs import published_text
@@ -429,6 +430,9 @@ class World:
             ledger = replace(ledger, downtime=True)
         if merged is not None:
             ledger = replace(ledger, approval_lost=False)
+            ledger = _record_merged_steps(ledger, self.kind_of(after), state, merged.step)
+        if before is not None and before.state is not None:
+            ledger = _carry_approvals(ledger, before.state, state)
         ledger = replace(
             ledger, approved_revisions=ledger.approved_revisions | (rendered & approved_by_policy(state))
         )
@@ -528,6 +532,31 @@ class World:
         return PoolSelection(
             ready, tuple(uid for (uid, _), revisions in selecting_revisions.items() if len(revisions) > 1)
         )
+
+
+def _record_merged_steps(ledger: Ledger, kind: Kind, state: State, gate: str) -> Ledger:
+    """Record that a merge approves its step and all earlier ones."""
+    names = [step.name for step in rollout_steps(kind, state)]
+    step = gate.removesuffix(TRAFFIC_SUFFIX)
+    approved = names[: names.index(step) + 1] if step in names else []
+    return replace(
+        ledger, merged_steps=ledger.merged_steps | {(state.rollout_approval, name) for name in approved}
+    )
+
+
+def _carry_approvals(ledger: Ledger, old: State, new: State) -> Ledger:
+    """Hand the approvals of a candidate that is withdrawn for lack of room to its next attempt."""
+    given = old.rollout_approval
+    if given is None or new.postponed is None or new.offered or new.rejected:
+        return ledger
+    carried = replace(given, attempt=new.attempt + 1)
+    steps = {(carried, name) for approval, name in ledger.merged_steps if approval == given}
+    rollouts = {carried} if given in ledger.approved_rollouts else set()
+    return replace(
+        ledger,
+        merged_steps=ledger.merged_steps | steps,
+        approved_rollouts=ledger.approved_rollouts | rollouts,
+    )
 
 
 def _selects(selector: Mapping[str, object], labels: Mapping[str, object]) -> bool:

@@ -288,12 +288,14 @@ class Actors:
         has_changed = world.controller.tick(objects)
         loading = world.loading
         scheduler = world.scheduler
-        terminating = set(scheduler.terminating)
+        in_transit = scheduler.terminating | scheduler.partly_placed
         placed = scheduler.schedule(world.controller, world.now)
         # With a pool, a model begins to load when its pod gets GPUs.
         known = {pod.uid for pod in world.controller.pods} - placed if scheduler.pool else world.pod_statuses
         world.loading = loading.advance(world.controller, known, world.now)
-        has_changed |= world.loading != loading or terminating != set(scheduler.terminating)
+        has_changed |= (
+            world.loading != loading or in_transit != scheduler.terminating | scheduler.partly_placed
+        )
         return "moves pods" if has_changed else ""
 
     def _policy_senders(self, client: PolicyClient, name: str) -> list[Actor]:

@@ -17,7 +17,7 @@ from dataclasses import dataclass, field, replace
 from datetime import timedelta
 from random import Random
 
-from gitops_rollout.api.hold import HoldKind
+from gitops_rollout.api.hold import Hold, HoldKind
 from gitops_rollout.api.json_values import Object
 from gitops_rollout.api.policy.policy import Proof
 from gitops_rollout.cluster.observe.observer import ClusterObserver
@@ -73,7 +73,7 @@ def _observe_cluster(world: World, published: PublishedState) -> Observation:
         snapshot.programmed_route,
         snapshot.pods,
         world.pod_statuses,
-        set(world.scheduler.terminating),
+        world.scheduler.terminating | world.scheduler.partly_placed,
         workloads,
         controller.prunes,
     )
@@ -119,6 +119,8 @@ class SimulatedObserver:
     """The commit of the last fresh observation, and that observation."""
     _obstacle: HoldKind | None = None
     _admission: SimulatedAdmission = field(init=False)
+    turn: Hold | None = None
+    """Set while the rollout must leave the GPUs to another workload of its pool."""
 
     def __post_init__(self) -> None:
         self.rng = Random(f"facts {self.world.seed}")  # noqa: S311  # runs are reproducible
@@ -133,7 +135,7 @@ class SimulatedObserver:
         cluster = ClusterObserver(lambda: ApiView(self.world))
         # The first publication stands for a workload that ran before the service did.
         has_run = bool(self.world.cluster.live)
-        return OutsideSystems(cluster, self._admission, obstacle, cluster if has_run else None)
+        return OutsideSystems(cluster, self._admission, obstacle, cluster if has_run else None, self.turn)
 
     def toggle_obstacle(self) -> str:
         """End the current obstacle, or else start a random one."""

@@ -150,9 +150,8 @@ class SimulatedService:
         Raises Refused if the command cannot be carried out.
         """
         refs = self.branch.refs(MAIN, GATE_REF_PATTERN)
-        this_pass = IdlePass(
-            tuple(sorted(refs.items())), source_state, observation, now, None, outside.obstacle
-        )
+        obstacle = outside.obstacle or (outside.turn.kind if outside.turn else None)
+        this_pass = IdlePass(tuple(sorted(refs.items())), source_state, observation, now, None, obstacle)
         if command is None and self.idle_pass is not None and self.idle_pass.allows_skipping(this_pass):
             return False
         if outside.obstacle is HoldKind.SOURCE_UNREADABLE:

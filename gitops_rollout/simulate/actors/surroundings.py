@@ -84,11 +84,13 @@ class OutsideSystems:
     obstacle: HoldKind | None = None
     observer: ClusterObserver | None = None
     """Reads the cluster when the output branch may have lost commits."""
+    turn: Hold | None = None
 
     @property
     def holds(self) -> tuple[Hold, ...]:
-        is_queued = self.obstacle is HoldKind.QUEUE
-        return (Hold(HoldKind.QUEUE, "another rollout"),) if is_queued else ()
+        if self.obstacle is HoldKind.QUEUE:
+            return (Hold(HoldKind.QUEUE, "another rollout"),)
+        return (self.turn,) if self.turn else ()
 
     @property
     def earlier_environments(self) -> EarlierEnvironments:

@@ -6,7 +6,7 @@ workload's CRD.
 """
 
 from collections.abc import Iterator, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence
 from gitops_rollout.rollout.state.timestamps import format_timestamp
@@ -140,8 +140,10 @@ class ApiView:
     def _render_pods(self, pod: Pod) -> Iterator[Object]:
         status = self.world.pod_statuses[pod.uid]
         annotations: Object = {_LACKS_WORKERS: "true"} if pod.lacks_workers else {}
+        placed = self.world.scheduler.partly_placed.get(pod.uid)
         for member in self.world.controller.members(pod):
-            yield self._render_pod(member, pod.uid, status, {"annotations": annotations})
+            own_status = replace(status, is_pending=False) if placed and member in placed.members else status
+            yield self._render_pod(member, pod.uid, own_status, {"annotations": annotations})
 
     def _render_terminating_pods(self, labels: Mapping[str, str], running: list[Object]) -> Iterator[Object]:
         """Yield the deleted pods that still hold GPUs, unless a successor has taken their name."""

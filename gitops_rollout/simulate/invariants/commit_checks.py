@@ -31,6 +31,7 @@ from gitops_rollout.rollout.state.gate import (
 )
 from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.state.timestamps import parse_timestamp
+from gitops_rollout.rollout.strategies.graphs import replicas_of
 from gitops_rollout.simulate.cluster.gateway import ROUTE, shares_by_revision
 from gitops_rollout.simulate.cluster.manifests import ARGO_PROTECTION, FLUX_PROTECTION, Manifest
 from gitops_rollout.simulate.snapshots import Ledger, PassContext, PublishedCommit, WorldSnapshot
@@ -112,12 +113,40 @@ def protected_objects_stay(change: CommitChange) -> str:
 def workload_and_route_change_separately(change: CommitChange) -> str:
     """Check that a commit changes the workload or its route, but not both.
 
-    The two sync in any order. That is harmless if an abort only adds to stable, or if downtime is accepted.
+    The two sync in any order. That is harmless if an abort only adds to stable, if downtime is accepted,
+    or if a round without surge spreads the traffic over the replicas that keep serving.
     """
     if change.before.specs == change.after.specs or not _route_changed(change.before, change.after):
         return ""
+    if _evens_out_round(change):
+        return ""
     is_harmless = change.after.has_downtime or _only_restores_stable(change)
     return "" if is_harmless and _returns_traffic(change) else "one commit changes the workload and its route"
+
+
+def _evens_out_round(change: CommitChange) -> bool:
+    """Return whether a round without surge raises the weight, up to the share of the serving replicas."""
+    if change.states is None:
+        return False
+    old, new = change.states
+    weight = new.published.weight or 0
+    step = current_step(change.kind, new)
+    if not new.accepted.parsed_policy.capacity.forbids_surge or step is None or step.traffic is None:
+        return False
+    if (
+        not 0
+        < (old.published.weight or 0)
+        < weight
+        <= (100 if step.traffic.weight is None else step.traffic.weight)
+    ):
+        return False
+    serving = replicas_of(old, old.candidate)
+    kept = replicas_of(new, new.stable)
+    shrunk = [name for name, count in replicas_of(old, old.stable).items() if kept.get(name, 0) < count]
+    return bool(shrunk) and all(
+        weight * (serving[name] + kept.get(name, 0)) <= 100 * serving[name]
+        for name in serving.keys() & shrunk
+    )
 
 
 def _returns_traffic(change: CommitChange) -> bool:
@@ -195,6 +224,8 @@ def share_rises_by_merge(change: CommitChange) -> str:
     # The candidate was promoted, so the shares before and after are not comparable.
     if old.stable != new.stable:
         return ""
+    if change.before.has_merged_gate and _is_approved_round(change, old, new) and _evens_out_round(change):
+        return ""
     before, after = old.published, new.published
     rises = (after.weight or 0) > (before.weight or 0) or bool(after.header) > bool(before.header)
     if uses_cluster_proof(new):
@@ -269,6 +300,8 @@ def partition_falls_by_merge(change: CommitChange) -> str:
 
 def _needs_no_merge(change: CommitChange, state: State, step: Step) -> bool:
     """Return whether a step is automatic, or a user has approved it for this attempt and policy."""
+    if state.postponed is not None and (state.rollout_approval, step.name) in change.ledger.merged_steps:
+        return True
     if step.gate is GateMode.ONCE:
         return state.rollout_approval in change.ledger.approved_rollouts
     return step.gate is GateMode.AUTOMATIC

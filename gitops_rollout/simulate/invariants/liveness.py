@@ -55,7 +55,8 @@ class Liveness:
         snapshot = self.world.snapshot
         policy = snapshot.state.accepted.parsed_policy if snapshot.state is not None else BUILT_IN_POLICY
         steps = rollout_steps(snapshot.kind, snapshot.state) if snapshot.state is not None else ()
-        soak, timeouts = max((soak_seconds(step, policy.proof) for step in steps), default=0), policy.timeouts
+        soak = max((soak_seconds(step, policy.proof) for step in steps), default=0)
+        timeouts = (snapshot.state or policy).timeouts
         waits = timeouts.drain + timeouts.rollback + timeouts.progress + timeouts.settle
         return timedelta(seconds=soak + policy.retire_delay + waits) + _SLACK
 

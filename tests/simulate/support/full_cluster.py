@@ -1,6 +1,9 @@
 """Routed workloads with one GPU per worker, on a cluster with few spare GPUs."""
 
+import json
 from datetime import timedelta
+
+import yaml
 
 from gitops_rollout.api.controllers import Kthena
 from gitops_rollout.rollout.state.inputs import Command
@@ -23,12 +26,17 @@ def _manifest(kind, image, replicas):
     gpu = b"name: main, resources: {limits: {nvidia.com/gpu: 1}},"
     if kind == "serving":
         return workload(image, replicas).replace(b"name: main,", gpu)
+    if kind == "multi-node":
+        value = yaml.safe_load(_manifest("serving", image, replicas))
+        for role in value["spec"]["template"]["roles"]:
+            role |= {"workerReplicas": 1, "workerTemplate": role["entryTemplate"]}
+        return json.dumps(value).encode()
     graph = beta(image, {"Frontend": 1, "Prefill": replicas, "Decode": replicas})
     return graph.replace(b"name: main,", gpu).replace(gpu, b"name: main,", 1)
 
 
 def gpu_source(kind, capacity="", replicas=4, more_policy=CLUSTER, name="chat"):
-    policy = (PARALLEL_ROUTED if kind == "serving" else NEW_GRAPH) + more_policy
+    policy = (NEW_GRAPH if kind == "graph" else PARALLEL_ROUTED) + more_policy
     if capacity:
         policy += f"  capacity: {capacity}\n"
     manifests = {

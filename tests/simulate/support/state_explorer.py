@@ -123,6 +123,8 @@ def fork(world: World) -> World:
     other.location = replace(world.location, repository=other.branch)
     other.cluster, other.gateway = copy(world.cluster), _copy_with_containers(world.gateway)
     other.routers = copy(world.routers)
+    other.scheduler = _copy_with_containers(world.scheduler)
+    other.scheduler.pool = copy(world.scheduler.pool)
     other.controller = _copy_with_containers(world.controller)
     if isinstance(other.controller, PerObjectController):
         other.controller._each = {
