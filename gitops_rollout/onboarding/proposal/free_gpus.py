@@ -10,6 +10,7 @@ from dataclasses import dataclass
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
 from gitops_rollout.api.text.wording import plural
 from gitops_rollout.api.workload import Spec, Thresholds
+from gitops_rollout.cluster.observe.replicas.quotas import is_in_scope
 from gitops_rollout.kinds.accelerators import accelerators_by_resource, read_accelerators
 from gitops_rollout.kinds.observation.pod_labels import PodLabels
 from gitops_rollout.kinds.pod_sets import PodSet, list_pod_sets
@@ -47,7 +48,7 @@ class FreeGpus:
                 limiting = [
                     name
                     for name, quota in quotas.items()
-                    if gpus.keys() & self._quotas[name].keys() and _is_in_scope(pods, quota)
+                    if gpus.keys() & self._quotas[name].keys() and is_in_scope(quota, pods.template)
                 ]
                 self._demands.append(_Demand(pods, gpus, usable if equipped else None, limiting))
 
@@ -94,15 +95,6 @@ def _left_in(quota: Object) -> dict[str, int]:
         for name, hard in read_accelerators(at(quota, "spec", "hard")).items()
         if name.startswith("requests.")
     }
-
-
-def _is_in_scope(pods: PodSet, quota: Object) -> bool:
-    scopes: Object = {"NotTerminating": "", "NotBestEffort": ""}
-    if priority := pods.spec.get("priorityClassName"):
-        scopes["PriorityClass"] = priority
-    rules = map(mapping, sequence(at(quota, "spec", "scopeSelector", "matchExpressions")))
-    is_selected = all(_satisfies(scopes, {**rule, "key": rule.get("scopeName")}) for rule in rules)
-    return is_selected and all(scope in scopes for scope in sequence(at(quota, "spec", "scopes")))
 
 
 def _admits(node: Object, pods: PodSet) -> bool:

@@ -49,6 +49,13 @@ rules:
 - apiGroups: [""]
   resources: [resourcequotas]
   verbs: [list]
+# Optional: quote the reason why a queue of Volcano or Kueue holds a pod.
+- apiGroups: [""]
+  resources: [events]
+  verbs: [list]
+- apiGroups: [kueue.x-k8s.io]
+  resources: [workloads]
+  verbs: [list]
 # Optional: find the selectors that would lose the pods of a renamed workload.
 - apiGroups: [networking.k8s.io, policy, monitoring.coreos.com]
   resources: [networkpolicies, poddisruptionbudgets, podmonitors]

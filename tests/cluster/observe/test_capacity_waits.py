@@ -1,6 +1,6 @@
 """Test that the observer finds the pods that wait for a scheduler, a queue or a quota."""
 
-from functools import cache
+from functools import cache, partial
 from types import SimpleNamespace
 
 import pytest
@@ -8,7 +8,9 @@ import pytest
 from gitops_rollout.cluster.client.reader import _trim_pod
 from gitops_rollout.cluster.observe.observer import ClusterObserver
 from gitops_rollout.errors import NotReadable
+from gitops_rollout.rollout.state.inputs import Command
 from gitops_rollout.simulate.cluster.api_view import ApiView
+from gitops_rollout.simulate.source import AFTER, SimulatedSource
 from tests.simulate.support.full_cluster import KINDS, NO_SURGE, SURGE_ONE, gpu_source, play, prepare
 
 GPU = "requests.nvidia.com/gpu"
@@ -29,15 +31,14 @@ def full_cluster(kind):
     return simulation.world
 
 
-def candidate_wait(kind, change=lambda pod: pod, **readable):
-    """Observe with each pending pod changed or dropped. Quotas and Deployments are forbidden unless given."""
-    world = full_cluster(kind)
+def observe(world, change=lambda pod: pod, **readable):
+    """Observe with each pending pod changed or dropped. Optional kinds are forbidden unless given."""
     api = ApiView(world)
 
     def listed(version, name, namespace, labels):
         if name in readable:
             return tuple(readable[name])
-        if name in ("ResourceQuota", "Deployment"):
+        if name in ("ResourceQuota", "Deployment", "Event", "Workload"):
             raise NotReadable("forbidden")
         found = api.listed(version, name, namespace, labels)
         if name == "Pod":
@@ -48,6 +49,12 @@ def candidate_wait(kind, change=lambda pod: pod, **readable):
     published = world.location.published_state(world.branch.head)
     waits = observer.observation(world.location, published, world.now).capacity_waits
     assert not observer.failures
+    return waits
+
+
+def candidate_wait(kind, *change, **readable):
+    world = full_cluster(kind)
+    waits = observe(world, *change, **readable)
     assert world.snapshot.state.stable not in waits
     return waits.get(world.snapshot.state.candidate)
 
@@ -97,13 +104,17 @@ def test_unreadable_or_unrelated_quota_is_not_blamed(kind):
     assert candidate_wait(kind, lambda _: None) is None
 
 
-def test_deployment_reports_a_quota_that_cannot_be_read():
+def refused_deployments(world):
     refused = []
-    candidate_wait("graph", refused.append)
+    observe(world, refused.append)
     failure = {"type": "ReplicaFailure", "status": "True", "message": "forbidden: exceeded quota: team"}
-    deployment = {"spec": {"template": refused[0]}, "status": {"conditions": [failure]}}
+    return [{"spec": {"template": pod}, "status": {"conditions": [failure]}} for pod in refused]
+
+
+def test_deployment_reports_a_quota_that_cannot_be_read():
+    deployment = refused_deployments(full_cluster("graph"))[0]
     wait = candidate_wait("graph", lambda _: None, Deployment=[deployment])
-    assert (wait.pods, wait.gpus, wait.message) == (1, 1, failure["message"])
+    assert (wait.pods, wait.gpus, wait.message) == (1, 1, "forbidden: exceeded quota: team")
 
 
 @both_kinds
@@ -113,3 +124,93 @@ def test_healthy_candidate_keeps_its_weight_without_surge(kind):
     shares = [snapshot.traffic_split.plain.get(final.stable, 0) for snapshot in snapshots]
     assert (shares[0], shares[-1], final.candidate) == (0, 1, None)
     assert shares == sorted(shares)
+
+
+def unscheduled(pod, message, reason="Unschedulable"):
+    condition = {"type": "PodScheduled", "status": "False", "reason": reason, "message": message}
+    metadata = pod["metadata"] | {"annotations": {"scheduling.k8s.io/group-name": "chat-0"}}
+    return pod | {"metadata": metadata, "status": {"phase": "Pending", "conditions": [condition]}}
+
+
+def gated(pod, gate="grove.io/podgang-pending-creation"):
+    spec = pod["spec"] | {"schedulingGates": [{"name": gate}]}
+    return pod | {"metadata": pod["metadata"] | {"uid": "gated"}, "spec": spec}
+
+
+def test_volcanos_queue_is_quoted_from_the_event_of_the_pod_group():
+    gang = "pod group is not ready, 1 Pending, 1 minAvailable; Pending: 1 Unschedulable"
+    queued = partial(unscheduled, message=gang)
+    event = {
+        "involvedObject": {"kind": "PodGroup", "name": "chat-0"},
+        "type": "Normal",
+        "reason": "Unschedulable",
+        "message": "queue resource quota insufficient: insufficient nvidia.com/gpu",
+        "lastTimestamp": "2100-01-01T00:00:00Z",
+    }
+    unrelated = [
+        event | {"type": "Warning"},
+        event | {"lastTimestamp": "1999-01-01T00:00:00Z"},
+        event | {"involvedObject": {"kind": "PodGroup", "name": "code-0"}},
+    ]
+    assert candidate_wait("serving", queued, Event=[event]).message == event["message"]
+    assert candidate_wait("serving", queued, Event=unrelated).message == gang
+    assert candidate_wait("serving", queued).message == gang
+
+
+@pytest.mark.parametrize(("owner", "words"), [("gated", "1 more needed"), ("other", "the scheduling gate")])
+def test_kueue_is_quoted_from_the_pods_workload(owner, words):
+    condition = {"type": "QuotaReserved", "status": "False", "message": "insufficient quota, 1 more needed"}
+    workload = {"metadata": {"ownerReferences": [{"uid": owner}]}, "status": {"conditions": [condition]}}
+    wait = candidate_wait("serving", partial(gated, gate="kueue.x-k8s.io/admission"), Workload=[workload])
+    assert words in wait.message
+
+
+@pytest.mark.parametrize(
+    "hold", [gated, partial(unscheduled, message="can be assigned", reason="Schedulable")]
+)
+@pytest.mark.parametrize("held", ["prefill", "decode"])
+def test_gang_is_explained_by_the_pod_that_does_not_fit(hold, held):
+    wait = candidate_wait("graph", lambda pod: hold(pod) if held in pod["metadata"]["name"].lower() else pod)
+    assert (wait.gpus, "Insufficient nvidia.com/gpu" in wait.message) == (2, True)
+
+
+@pytest.mark.parametrize(("operator", "applies"), [("In", False), ("NotIn", True)])
+def test_quota_counts_only_its_priority_classes(operator, applies):
+    rule = {"scopeName": "PriorityClass", "operator": operator, "values": ["batch"]}
+    scoped = quota(GPU, "8", scopeSelector={"matchExpressions": [rule]})
+    assert bool(candidate_wait("serving", lambda _: None, ResourceQuota=[scoped])) is applies
+
+
+def assert_only_wait(world, revision, **readable):
+    """The wait is the same whether the scheduler or a quota causes it."""
+    pending = len(world.snapshot.pending_gpus)
+    for waits in (
+        observe(world),
+        observe(world, lambda _: None, ResourceQuota=[quota(GPU, "8")], **readable),
+    ):
+        assert {name: wait.pods for name, wait in waits.items()} == {revision: pending}
+
+
+@both_kinds
+def test_stable_waits_for_the_gpus_of_an_aborted_candidate(kind):
+    simulation = prepare(gpu_source(kind, NO_SURGE), 0)
+    snapshots = simulation.snapshots()
+    next(snapshot for snapshot in snapshots if len(snapshot.traffic_split.plain) == 2)
+    assert simulation.actors._ordered(Command.ABORT)
+    simulation.world.step("command", "abort")
+    waiting = next(snapshot for snapshot in snapshots if len(snapshot.pending_gpus) == WORKERS[kind])
+    assert_only_wait(simulation.world, waiting.state.stable)
+
+
+@both_kinds
+def test_update_in_place_waits_if_it_needs_more_gpus(kind):
+    source = gpu_source(kind, replicas=1)
+    larger = source.manifests[AFTER].replace(b"gpu: 1", b"gpu: 4")
+    simulation = prepare(SimulatedSource({**source.manifests, AFTER: larger}, source.file_names, {}), 0)
+    waiting = next(
+        snapshot
+        for snapshot in simulation.snapshots()
+        if len(snapshot.pending_gpus) == WORKERS[kind] and snapshot.state.candidate
+    )
+    deployments = refused_deployments(simulation.world) if kind == "graph" else []
+    assert_only_wait(simulation.world, waiting.state.candidate, Deployment=deployments)

@@ -1,24 +1,43 @@
 """Find the pods of each revision that the scheduler, a queue or a quota has no room for."""
 
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property
 from math import ceil
+from typing import NamedTuple
 
 from gitops_rollout.api.json_values import Object, at, mapping, sequence, text
 from gitops_rollout.cluster.observe.read_results import Listed, Unreadable
 from gitops_rollout.cluster.observe.replicas.from_pods import ReplicaCounter
 from gitops_rollout.cluster.observe.replicas.live import LiveReplicas, Replica
+from gitops_rollout.cluster.observe.replicas.queues import kueue_refusal, volcano_refusal
 from gitops_rollout.cluster.observe.replicas.quotas import predicted_refusal, reported_refusal
 from gitops_rollout.kinds.pod_sets import PodSet, list_pod_sets
 from gitops_rollout.kinds.values import count_pod_gpus
 from gitops_rollout.rollout.state.facts import CapacityWait, Observation, PodState
 from gitops_rollout.rollout.strategies import graphs
 
+_KUEUE_GATE = "kueue.x-k8s.io/admission"
+_VOLCANO_GANG = "pod group is "
+_VOLCANO_CAUSE = "Origin reason"
+
+
+class _Cause(NamedTuple):
+    message: str
+    names_shortage: bool = True
+    """False if the pod may only be waiting for the rest of its gang."""
+
+
+class _WaitingPods(NamedTuple):
+    pods: int
+    gpus: int
+    cause: _Cause
+    since: str = ""
+
 
 @dataclass(frozen=True)
 class CapacityWaitFinder:
-    """Finds the waits of one workload. It reads quotas and Deployments only while a rollout lacks pods."""
+    """Finds the waits of one workload. It reads quotas and queues only while pods are missing or held."""
 
     counter: ReplicaCounter
     live: LiveReplicas
@@ -44,24 +63,27 @@ class CapacityWaitFinder:
             found[revision] = CapacityWait(
                 pods=sum(wait.pods for wait in waits),
                 gpus=gpus,
-                message=max(waits, key=lambda wait: wait.gpus).message,
+                message=max(waits, key=lambda wait: (wait.cause.names_shortage, wait.gpus)).cause.message,
                 since=min((wait.since for wait in waits if wait.since), default=""),
                 starting_pods=self._count_starting(revision, replicas, needs_gpus=gpus > 0),
                 stopping_pods=states.count(PodState.TERMINATING),
             )
         return found
 
+    def _list(self, api_version: str, kind: str) -> tuple[Object, ...]:
+        return _or_empty(self.list_if_allowed(api_version, kind))
+
     @cached_property
     def _pods_by_name(self) -> dict[str, Object]:
         pods = (pod for listed in self.pods.values() for pod in _or_empty(listed))
         return {text(at(pod, "metadata", "name")): pod for pod in pods}
 
-    def _unplaced(self, replica: Replica) -> Iterator[CapacityWait]:
+    def _unplaced(self, replica: Replica) -> Iterator[_WaitingPods]:
         for name in replica.pods:
             pod = self._pods_by_name[name]
-            if message := _why_unplaced(pod):
+            if cause := _why_unplaced(pod, self._list):
                 created = text(at(pod, "metadata", "creationTimestamp"))
-                yield CapacityWait(1, count_pod_gpus(pod), message, created)
+                yield _WaitingPods(1, count_pod_gpus(pod), cause, created)
 
     def _count_starting(self, revision: str, replicas: list[Replica], *, needs_gpus: bool) -> int:
         """Count the pods that can become ready without more room.
@@ -78,34 +100,38 @@ class CapacityWaitFinder:
             for pod in self.observation.observed_pods or ()
         )
 
-    def _uncreated(self, revision: str) -> Iterator[CapacityWait]:
+    def _uncreated(self, revision: str) -> Iterator[_WaitingPods]:
         """Yield the pods of each component that do not exist because of a quota."""
         if self.live.state.candidate is None or revision in self.observation.unapplied:
             return
         for component, size in self._sizes(revision).items():
-            missing = self._count_missing(revision, component, size)
-            if missing > 0 and (message := next(filter(None, self._refusals(revision, component)), "")):
+            missing, message = self._find_refused(revision, component, size)
+            if missing:
                 pod_sets = self._pod_sets(revision, component)
                 gpus = sum(pod_set.count * count_pod_gpus(pod_set.template) for pod_set in pod_sets)
                 pods = sum(pod_set.count for pod_set in pod_sets)
-                yield CapacityWait(missing, ceil(missing * gpus / max(1, pods)), message)
+                yield _WaitingPods(missing, ceil(missing * gpus / max(1, pods)), _Cause(message))
 
-    def _count_missing(self, revision: str, component: str, size: int) -> int:
+    def _find_refused(self, revision: str, component: str, size: int) -> tuple[int, str]:
+        """Return the number of a component's missing pods, and the words of a quota that refuses them."""
         replicas = [replica for replica in self.live.replicas if replica.component == component]
         own = [replica for replica in replicas if revision in replica.serves]
+        existing = sum(len(replica.pods) for replica in own)
         wanted = self.live.published_counts.get(revision, {}).get(component, 0)
-        if self.live.one_object:  # a replica is only created once the one that it replaces has gone
+        if wanted * size <= existing:
+            return 0, ""
+        if self.live.one_object:  # a replica is usually created once the one that it replaces has gone
             others = len(replicas) - len(own)
             wanted = min(wanted, self.live.full_counts(revision).get(component, 0) - others)
-        return wanted * size - sum(len(replica.pods) for replica in own)
-
-    def _refusals(self, revision: str, component: str) -> Iterator[str]:
-        for deployment in _or_empty(self.list_if_allowed("apps/v1", "Deployment")):
+        missing = wanted * size - existing
+        for deployment in self._list("apps/v1", "Deployment"):
             if (message := reported_refusal(deployment)) and self._creates(deployment, revision, component):
-                yield message
-        for quota in _or_empty(self.list_if_allowed("v1", "ResourceQuota")):
+                return max(1, missing), message  # a Deployment also surges
+        for quota in self._list("v1", "ResourceQuota") if missing > 0 else ():
             for pod_set in self._pod_sets(revision, component):
-                yield predicted_refusal(quota, pod_set.template)
+                if message := predicted_refusal(quota, pod_set.template):
+                    return missing, message
+        return 0, ""
 
     def _creates(self, deployment: Object, revision: str, component: str) -> bool:
         """Return whether a Deployment's pods belong to this component of the revision."""
@@ -137,16 +163,24 @@ def _or_empty(listed: Listed) -> tuple[Object, ...]:
     return () if isinstance(listed, Unreadable) else listed
 
 
-def _why_unplaced(pod: Object) -> str:
-    """Explain why a pod gets no node, or return ""."""
+def _why_unplaced(pod: Object, list_objects: Callable[[str, str], Sequence[Object]]) -> _Cause | None:
+    """Explain why a pod gets no node, or return None."""
     is_pending = at(pod, "status", "phase") == "Pending" and not at(pod, "spec", "nodeName")
     if not is_pending or at(pod, "metadata", "deletionTimestamp"):
-        return ""
-    if gates := sequence(at(pod, "spec", "schedulingGates")):
-        return f"held by the scheduling gate {', '.join(text(at(gate, 'name')) for gate in gates)}"
+        return None
+    if gates := [text(at(gate, "name")) for gate in sequence(at(pod, "spec", "schedulingGates"))]:
+        refusal = kueue_refusal(pod, list_objects) if _KUEUE_GATE in gates else ""
+        return _Cause(refusal or f"held by the scheduling gate {', '.join(gates)}", bool(refusal))
     for condition in sequence(at(pod, "status", "conditions")):
         if at(condition, "type") == "PodScheduled" and at(condition, "status") == "False":
-            return text(at(condition, "message")) or text(at(condition, "reason"))
+            message = text(at(condition, "message")) or text(at(condition, "reason"))
+            if message.startswith(_VOLCANO_GANG) and _VOLCANO_CAUSE not in message:
+                refusal = volcano_refusal(pod, list_objects)
+                return _Cause(refusal or message, bool(refusal))
+            # Volcano gives this reason to the pods of a gang that would fit.
+            return _Cause(message, at(condition, "reason") != "Schedulable")
     # A batch scheduler need not write a condition while the pod's gang is queued.
     scheduler = text(at(pod, "spec", "schedulerName"))
-    return "" if scheduler in ("", "default-scheduler") else f"not yet placed by the scheduler {scheduler}"
+    if scheduler in ("", "default-scheduler"):
+        return None
+    return _Cause(f"not yet placed by the scheduler {scheduler}", names_shortage=False)

@@ -8,6 +8,7 @@ from collections import Counter
 from contextlib import suppress
 
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
+from gitops_rollout.kinds.observation.pod_labels import PodLabels
 from gitops_rollout.semantics.quantity import quantity_to_nano
 
 _SCOPES_OF_SERVERS = ("NotTerminating", "NotBestEffort")
@@ -24,9 +25,8 @@ def reported_refusal(deployment: Object) -> str:
 
 
 def predicted_refusal(quota: Object, template: Object) -> str:
-    """Describe the limit that one more pod would exceed, or return "". A narrowly scoped quota is ignored."""
-    scopes = sequence(at(quota, "spec", "scopes"))
-    if at(quota, "spec", "scopeSelector") or any(scope not in _SCOPES_OF_SERVERS for scope in scopes):
+    """Describe the limit that one more pod would exceed, or return ""."""
+    if not is_in_scope(quota, template):
         return ""
     usage = _usage(template)
     for resource, hard in sorted(mapping(at(quota, "status", "hard")).items()):
@@ -36,6 +36,19 @@ def predicted_refusal(quota: Object, template: Object) -> str:
             name = at(quota, "metadata", "name")
             return f"exceeded quota: {name}, used: {resource}={used}, limited: {resource}={hard}"
     return ""
+
+
+def is_in_scope(quota: Object, template: Object) -> bool:
+    """Return whether a quota counts the pods of a template."""
+    scopes: Object = dict.fromkeys(_SCOPES_OF_SERVERS, "")
+    if priority := at(template, "spec", "priorityClassName"):
+        scopes["PriorityClass"] = priority
+    rules: list[Json] = [
+        {"key": name, "operator": "Exists"} for name in sequence(at(quota, "spec", "scopes"))
+    ]
+    for rule in map(mapping, sequence(at(quota, "spec", "scopeSelector", "matchExpressions"))):
+        rules.append({**rule, "key": rule.get("scopeName")})
+    return PodLabels(scopes).may_match({"matchExpressions": rules})
 
 
 def _usage(template: Object) -> Counter[str]:
