@@ -94,7 +94,7 @@ class _Planner:
         for name in self.request.frontends:
             if not any(at(route.fields, "gateway", "component") == name for route in routes):
                 self.notes.found.append(f"No route leads to {name}, so --frontend {name} has no effect.")
-        self._explain_unused_spare_gpus()
+        self._explain_spare_gpus()
         settings: Object = {"interval": "30s", "pipelines": pipelines}
         read_settings(settings)
         found, assumed, to_do = (
@@ -114,7 +114,10 @@ class _Planner:
             probed_ports=self.probed_ports,
         )
 
-    def _explain_unused_spare_gpus(self) -> None:
+    def _explain_spare_gpus(self) -> None:
+        canaries = [workload.canary for workload in self.workloads if workload.canary]
+        if any(canary.surge.gpus and canary.lacks_room is None for canary in canaries):
+            self.notes.assumed.append("The GPUs that a canary adds are free. If not, add --spare-gpus N.")
         unaffected = [
             workload.key.name
             for workload in self.workloads

@@ -1,14 +1,16 @@
 """`init` proposes the capacity that fits the spare GPUs."""
 
+import json
 from contextlib import ExitStack
 
 import pytest
 import yaml
 
 from gitops_rollout.api.workload import WHOLE
-from gitops_rollout.kinds.registry import KINDS as REGISTRY
+from gitops_rollout.kinds.registry import kind_of
 from gitops_rollout.onboarding.proposal.cluster_facts import ClusterFacts
 from gitops_rollout.onboarding.proposal.free_gpus import FreeGpus
+from tests.cluster.support.installation import service_account_token
 from tests.onboarding.test_cluster import create
 from tests.onboarding.test_cluster import namespace as namespace  # noqa: PLC0414
 from tests.source.test_capacity_warnings import ENGINE, KINDS, NO_SURGE, on_nodes, workload
@@ -34,6 +36,7 @@ def test_downtime_is_suggested_and_never_written(user, kind):
     user.has({"specs/chat.yaml": yaml.dump(workload(kind, 1))})
     (proposed,) = user.init(*ROUTE, "--spare-gpus", "0")["workloads"]
     assert "capacity" not in user.policy(proposed)
+    assert "NO ROOM" in user("init", *ROUTE, "--spare-gpus", "0", "--dry-run").out
     assert "capacity: {maxSurge: 0, maxUnavailable: 1, downtime: Accepted}" in str(proposed["notes"])
 
 
@@ -72,7 +75,7 @@ def pod(phase):
 )
 def test_a_replica_needs_one_usable_node_and_quota(objects, placement, fits):
     value = workload("ModelServing", 2, containers=TWO_GPUS, **placement)
-    spec = REGISTRY["ModelServing"].check(value, "serving").spec
+    spec = kind_of(value).check(value, "serving").spec
     cluster = ClusterFacts(optional={"Node": [node(2)], "Pod": [], **objects})
     assert FreeGpus(cluster, spec).fits({WHOLE: 1}) is fits
 
@@ -91,3 +94,32 @@ def test_free_gpus_are_read_from_the_cluster(server, user, namespace):
     assert user.policy(proposed)["capacity"] == {"maxSurge": 1}
     assert "1 free GPU on 1 usable node" in str(proposed["notes"])
     assert f"fixed to node {namespace}" in str(proposed["notes"])
+
+
+@pytest.mark.parametrize("readable", [["resourcequotas"], ["nodes"], ["configmaps"]])
+def test_only_the_readable_limits_count(server, user, namespace, readable):
+    manifest = yaml.dump(workload("ModelServing", 4)).replace("namespace: serving", f"namespace: {namespace}")
+    user.has({"specs/chat.yaml": manifest})
+    rbac = "rbac.authorization.k8s.io"
+    objects = {
+        f"/api/v1/namespaces/{namespace}/resourcequotas": quota(5),
+        f"/api/v1/namespaces/{namespace}/serviceaccounts": {},
+        "/api/v1/nodes": node(8),
+        f"/apis/{rbac}/v1/clusterroles": {
+            "rules": [{"apiGroups": ["*"], "resources": ["modelservings", *readable], "verbs": ["list"]}]
+        },
+        f"/apis/{rbac}/v1/clusterrolebindings": {
+            "roleRef": {"apiGroup": rbac, "kind": "ClusterRole", "name": namespace},
+            "subjects": [{"kind": "ServiceAccount", "name": namespace, "namespace": namespace}],
+        },
+    }
+    with ExitStack() as stack:
+        for path, body in objects.items():
+            assert server.ask("POST", path, body | {"metadata": {"name": namespace}}).status == 201
+            stack.callback(server.ask, "DELETE", f"{path}/{namespace}")
+        kubeconfig = server.kubeconfig(service_account_token(server, namespace, namespace))
+        (user.folder / "kubeconfig").write_text(json.dumps(kubeconfig))
+        proposal = user.init(*ROUTE, "--kubeconfig", "../kubeconfig", "--context", "test")
+    is_known = "resourcequotas" in readable  # nodes alone do not show which GPUs are in use
+    assert proposal["workloads"][0]["capacity"] == ({"maxSurge": 1} if is_known else {})
+    assert ("--spare-gpus" in str(proposal["assumed"])) is not is_known

@@ -12,6 +12,7 @@ from gitops_rollout.service.jobs import ServiceJobs
 from gitops_rollout.service.settings_reload import ActiveSettings
 from tests import gitrepo
 from tests.cluster.conftest import canary as canary  # noqa: PLC0414
+from tests.cluster.support.stage import KthenaPlayers
 from tests.servers.api_server import wait_until
 from tests.servers.engine import Engine, Engines
 
@@ -123,6 +124,7 @@ def test_policy_without_a_probe_sends_no_request(canary):
 
 
 def start_single_replica(stage, candidate, stable, **fields):
+    stage.players[stage.players.index(stage.player)] = KthenaPlayers(stage)
     stage.change("replicas: 4", "replicas: 1")
     capacity = {"maxSurge": 0, "maxUnavailable": 1, "downtime": "Accepted"}
     check = {"requests": "extra", "onFailure": "Rollback"}

@@ -73,6 +73,8 @@ class Canary:
     merges: int | None = None
     """The merges that one new revision takes. Known once this rollout has been chosen."""
     capacity: Capacity = UNLIMITED
+    lacks_room: bool | None = None
+    """None if the spare GPUs are unknown."""
 
     @property
     def needs_policy(self) -> bool:

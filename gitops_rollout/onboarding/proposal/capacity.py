@@ -18,10 +18,7 @@ from gitops_rollout.rollout.strategies.parallel.sizing import cluster_scaled_com
 from gitops_rollout.source.lint.capacity import WITH_DOWNTIME
 from gitops_rollout.source.parsed_source import Source
 
-_UNKNOWN = (
-    "Capacity: not limited, because no node or quota that you may read shows its free GPUs. State them with "
-    "--spare-gpus N."
-)
+_UNKNOWN = "Capacity: not limited, because no node or quota that you may read shows its free GPUs."
 
 
 def fit_capacity(source: Source, cluster: ClusterFacts, canary: Canary, spare_gpus: int | None) -> Canary:
@@ -48,16 +45,18 @@ def fit_capacity(source: Source, cluster: ClusterFacts, canary: Canary, spare_gp
 
 
 def _choose(kind: Kind, spec: Spec, canary: Canary, found: str, fits: Callable[[Canary], bool]) -> Canary:
+    canary = replace(canary, lacks_room=False)
     if fits(canary):
         return _with_note(canary, f"Capacity: {found}. The canary fits without a limit.")
     least = canary
     for option in _list_limited(kind, spec, canary):
         if fits(option):
-            return _with_note(option, f"Capacity: {found}. {_describe_limit(option.capacity)}")
+            return _with_note(option, f"Capacity: {found}. {_describe_limit(option)}")
         # Stable should not give up replicas to a candidate that cannot start.
         if option.surge.gpus < least.surge.gpus and not option.capacity.forbids_surge:
             least = option
     shortage = f"Capacity: {found}. A rollout will wait until there is room for {least.surge}"
+    least = replace(least, lacks_room=True)
     return _with_note(least, f"{shortage}, because {_explain_shortage(kind, spec, canary)}")
 
 
@@ -102,11 +101,13 @@ def _added(kind: Kind, spec: Spec, canary: Canary) -> Counter[str]:
     return added
 
 
-def _describe_limit(capacity: Capacity) -> str:
+def _describe_limit(canary: Canary) -> str:
+    capacity = canary.capacity
     if capacity.forbids_surge:
+        rest = f" Workers with a single replica still add {canary.surge}." if canary.surge.gpus else ""
         return (
             "Chose maxSurge: 0 and maxUnavailable: 1. Stable gives up a replica first, so one is missing "
-            "while each new one loads."
+            f"while each new one loads.{rest}"
         )
     return f"Chose maxSurge: {capacity.max_surge}. Steps proceed in rounds, and full capacity keeps serving."
 
@@ -117,7 +118,7 @@ def _explain_shortage(kind: Kind, spec: Spec, canary: Canary) -> str:
     if undividable_workers(kind, spec):
         return (
             "a single replica cannot be divided. To stop stable first, with downtime while the model loads, "
-            f"write this under `spec` of its policy: `{WITH_DOWNTIME}`"
+            f"set this under `spec` of its policy: `{WITH_DOWNTIME}`"
         )
     return "its gateway moves all traffic at once."
 

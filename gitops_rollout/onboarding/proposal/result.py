@@ -64,6 +64,7 @@ class WorkloadProposal:
             "engine": canary.checks.engine.value if canary.checks else None,
             "surgeGpus": canary.surge.gpus,
             "capacity": canary.capacity.to_json(),
+            "lacksRoom": canary.lacks_room,
             "merges": canary.merges,
             "notes": [
                 *filter(None, (self.live, *self.objections, *canary.notes)),

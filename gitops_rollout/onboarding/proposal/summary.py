@@ -92,7 +92,8 @@ def _verdict(workload: WorkloadProposal) -> str:
     if canary.size.gpus and not canary.surge.gpus:
         return "Parallel canary, no extra GPUs"
     scale = " at its written size" if canary.is_autoscaled else ""
-    return f"Parallel canary, adds up to {canary.surge} to its {canary.size.gpus or canary.size.pods}{scale}"
+    cost = f"adds up to {canary.surge} to its {canary.size.gpus or canary.size.pods}{scale}"
+    return f"Parallel canary, {cost}{', and has NO ROOM for that' if canary.lacks_room else ''}"
 
 
 def _describe(canary: Canary) -> Iterator[str]:

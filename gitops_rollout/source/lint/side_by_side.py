@@ -61,12 +61,12 @@ def _describe_claims(pods: PodSet, claims: Mapping[str, Object]) -> Iterator[str
 def _describe_placement(pods: PodSet, renamed: Sequence[PodLabels], *, is_worker: bool) -> Iterator[str]:
     ports = _describe_host_ports(pods.spec)
     if ports:
-        yield f"use {ports}, so a new pod needs a node without stable's pods. Keep one free, or do without"
+        yield f"use {ports}, so a new pod needs a node without stable's pods. Keep one free"
     terms = [term for term in pods.anti_affinity_terms if _repels_other_revisions(term, pods, renamed)]
     for term in terms:
         yield (
             f"have a required anti-affinity, so a new pod needs a {text(at(term, 'topologyKey'))} without "
-            "stable's pods. Keep one free, or make the rule preferred"
+            "stable's pods. Make the rule preferred"
         )
     if (nodes := _find_fixed_nodes(pods)) and (is_worker or ports or terms):
         yield (

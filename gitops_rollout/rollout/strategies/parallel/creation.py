@@ -162,8 +162,17 @@ def parallel_impact(  # noqa: PLR0913, PLR0917  # the first five are released
     """
     if kind.parallel is None or impact.rejections or kind.canonical(old.text) == kind.canonical(new.text):
         return impact
+    order = _IN_PARALLEL
+    warning_text = _ADDED
+    if policy is not None and policy.capacity.forbids_surge and not router_only_components:
+        if not downtime.undividable_workers(kind, new):
+            order = "started as the old ones stop"
+            warning_text = _REPLACED
+        elif policy.capacity.accepts_downtime:
+            order = "started after the old ones stop"
+            warning_text = _STOPPED
     components = tuple(
-        replace(component, part=_IN_PARALLEL)
+        replace(component, part=order)
         if not router_only_components or component.name in router_only_components
         else ComponentImpact(component.name, _UNCHANGED)
         for component in kind.footprint(new, Verdict.RESTART)
@@ -173,7 +182,7 @@ def parallel_impact(  # noqa: PLR0913, PLR0917  # the first five are released
     else:
         surge = forecast_surge(kind, policy, old, new, router_only_components)
     subject = ", ".join(sorted(router_only_components)) or "all of it"
-    message = _ADDED.format(subject, plural(surge.pods, "pod"), plural(surge.gpus, "GPU"))
+    message = warning_text.format(subject, plural(surge.pods, "pod"), plural(surge.gpus, "GPU"))
     warnings = [warning for warning in impact.warnings if warning.code not in _IN_PLACE_WARNINGS]
     warnings.append(Problem(code="SECOND_OBJECT", message=message))
     return replace(
@@ -188,6 +197,8 @@ _ADDED = (
     "more"
 )
 """The warning about the extra capacity. Takes the components that start, and the peak pods and GPUs."""
+_REPLACED = "{} starts in rounds, as stable gives up replicas: up to {} and {} are ADDED at the peak"
+_STOPPED = "DOWNTIME: stable stops before {} starts. Up to {} and {} are ADDED"
 _IN_PLACE_WARNINGS = ("WORKERS_ROLL_TOGETHER", "NO_POD_RESTARTS", "MOVES_AS_A_WHOLE")
 """Warnings about in-place updates, which do not apply to a separate graph."""
 
