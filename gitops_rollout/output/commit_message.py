@@ -294,7 +294,7 @@ def _describe_new_verdicts(before: State, after: State) -> str:
     new = (verdict for verdict in after.verdicts if verdict not in before.verdicts)
     unknown = (f"check {found.check} unknown" for found in after.undecided if found not in before.undecided)
     recorded = (
-        f"check {answers.check} {'recorded stable' if answers.replies else 'found stable down'}"
+        f"check {answers.check} {'recorded stable' if answers.replies else 'has no record of stable'}"
         for answers in after.stableAnswers
         if answers not in before.stableAnswers
     )
@@ -402,6 +402,8 @@ def _origin_trailers(origin: CommitOrigin) -> list[str]:
 def command_trailers(key: WorkloadKey, command: Command) -> tuple[str, ...]:
     """Return the trailers that record a user's command, who issued it and why."""
     verdict, subject, reason = command.verdict, command.revision or command.step, command.reason
+    if command.force:
+        subject = "--force"
     if verdict is not None:
         subject = f"{verdict.check} {verdict.result} for {verdict.revision}, attempt {verdict.attempt}"
         reason = break_autolinks(verdict.reason)

@@ -60,8 +60,20 @@ def command_result(report: Report, key: WorkloadKey, command: Command | None, ro
     if workload.state is None:
         return CommandResult(True, headline)
     remark = _traffic_remark(workload, workload.state) if command is not None and command.immediate else ""
+    if command is not None and command.kind is CommandKind.ABORT:
+        remark = _abort_remark(workload.state)
     message = f"{headline}: {status_of(workload).message}{remark}"
     return CommandResult(True, message, key=key, headline=f"{headline}{remark}.")
+
+
+def _abort_remark(state: State) -> str:
+    """Return a sentence on the traffic that an aborted candidate keeps; "" if it has none."""
+    if state.routed is None or not state.published.weight:
+        return ""
+    kept = f". The candidate keeps {state.published.weight}% of the traffic until stable has"
+    if state.published.failing:
+        return f"{kept} a ready replica"
+    return f"{kept} more ready pods. To move it sooner, add --force"
 
 
 def _traffic_remark(workload: WorkloadReport, state: State) -> str:

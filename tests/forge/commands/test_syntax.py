@@ -56,6 +56,11 @@ def test_formatted_line_parses_to_the_same_command_and_workload():
     assert (parsed.command, parsed.workload) == (command, key())
 
 
+def test_a_forwarded_abort_stays_forced():
+    command = Command(CommandKind.ABORT, reason="wrong answers", force=True)
+    assert parse(command_line(command, key())).command == command
+
+
 def test_a_named_workload_selects_no_other():
     parsed = parse("abort ms/chat slow")
     assert (parsed.selects(key("chat")), parsed.selects(key("code"))) == (True, False)
