@@ -82,6 +82,8 @@ class Judgement(NamedTuple):
     outcome: Outcome
     pair: Pair
     reason: str = ""
+    never_served: bool = False
+    """Whether the candidate failed every attempt, rather than answering late or wrongly."""
 
 
 def run_probe(
@@ -98,7 +100,8 @@ def run_probe(
     if may_be_loading and listing.outcome is Outcome.FAILED and _looks_unloaded(candidate):
         return Finding(Answer.UNKNOWN, f"{listing.reason}; it may still be loading. Add a readinessProbe")
     if listing.outcome is not Outcome.PASSED:
-        return _conclude(listing, "repair stable, or remove the probe if it has no OpenAI-style API")
+        finding = _conclude(listing, "repair stable, or remove the probe if it has no OpenAI-style API")
+        return replace(finding, fails_most_requests=listing.never_served)
     # A stable without models is broken, and must not keep its fix from being tested.
     models = conversation.required_models(stable if stable.models else candidate)
     if not models:
@@ -116,7 +119,7 @@ def _test_models(conversation: "_Conversation", models: Sequence[str]) -> Findin
         if judgement.outcome is Outcome.PASSED:
             answered.append(model)
         elif judgement.outcome is not Outcome.BOTH_FAIL:
-            return _conclude(judgement)
+            return replace(_conclude(judgement), fails_most_requests=judgement.never_served and not answered)
         elif not all(map(_rejects_api, judgement.pair)):
             undecided.append(_conclude(judgement, "fix the engine, or list the model under ignoredModels"))
     for request in probe.requests:
@@ -145,7 +148,9 @@ def judge_request(probe: Probe, request: ProbeRequest, pairs: Sequence[Pair]) ->
     delays = [why for pair in pairs if (why := _describe_delay(probe, request, pair))]
     for reasons, needed in ((faults, _FAULTS), (misses, max(_PAIRS, len(pairs))), (delays, _SLOW_PAIRS)):
         if len(reasons) >= needed:
-            return Judgement(Outcome.FAILED, last, f"{request.name}: the candidate {reasons[-1]}")
+            never_served = all(describe_fault(pair.candidate, expect) for pair in pairs)
+            reason = f"{request.name}: the candidate {reasons[-1]}"
+            return Judgement(Outcome.FAILED, last, reason, never_served)
     if len(delays) == len(pairs) or (faults and len(pairs) < _PAIRS):
         return None
 

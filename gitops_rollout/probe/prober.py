@@ -233,7 +233,7 @@ def _probe_pods(
     lists_only = not all(target.answers_alone for target in (stable_pod, run.target) if target)
     result = _run_in_time(probe, send, lists_only=lists_only, may_be_loading=may_be_loading)
     alone = "" if stable else " (stable has no Ready pod, so only the candidate was called)"
-    return Finding(result.answer, client.mask(result.description + alone))
+    return replace(result, description=client.mask(result.description + alone))
 
 
 def _run_in_time(probe: Probe, send: Send, *, lists_only: bool, may_be_loading: bool = False) -> Finding:
