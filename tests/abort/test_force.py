@@ -15,7 +15,7 @@ kind: RevisionRollout
 metadata: {name: chat, namespace: serving}
 spec:
   workload: ModelServing/chat
-  gateway: {parentRefs: [{name: edge}], backend: Service}
+  gateway: {parentRefs: [{name: edge}], backend: Service, targetPort: 8000}
 """
 TERMS = "{strategy: Parallel, renames: Accepted, steps: [50%, 100%], capacity: {maxSurge: 2}}"
 

@@ -34,9 +34,9 @@ def test_each_run_fits_the_stated_gpus_without_a_warning(user, kind):
 @pytest.mark.parametrize("kind", KINDS)
 def test_downtime_is_suggested_and_never_written(user, kind):
     user.has({"specs/chat.yaml": yaml.dump(workload(kind, 1))})
+    assert "NO ROOM" in user("init", *ROUTE, "--spare-gpus", "0", "--dry-run").out
     (proposed,) = user.init(*ROUTE, "--spare-gpus", "0")["workloads"]
     assert "capacity" not in user.policy(proposed)
-    assert "NO ROOM" in user("init", *ROUTE, "--spare-gpus", "0", "--dry-run").out
     assert "capacity: {maxSurge: 0, maxUnavailable: 1, downtime: Accepted}" in str(proposed["notes"])
 
 
