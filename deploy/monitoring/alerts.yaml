@@ -64,6 +64,14 @@ spec:
       annotations:
         summary: "{{ $labels.namespace }}/{{ $labels.workload }} is stuck in the middle of a rollout"
         description: It has exceeded its progress deadline. `gitops-rollout status` shows the cause.
+    # A queued rollout is left out: if the queue does not move, the one at its head fires.
+    - alert: RolloutWaitsForRoom
+      expr: max by (pipeline, namespace, kind, workload, role) (rollout_room_wait_seconds{stage!="queued"}) > 900
+      for: 15m
+      labels: {severity: warning}
+      annotations:
+        summary: "{{ $labels.namespace }}/{{ $labels.workload }}: {{ $labels.role }} has lacked room for {{ $value | humanizeDuration }}"
+        description: The scheduler, a queue or a quota does not admit its pods. The revision has not failed. `gitops-rollout status` shows the missing GPUs and the remedy.
     - alert: RolloutFailed
       expr: rollout_state{state="Failed"} == 1
       for: 1m

@@ -25,6 +25,11 @@ class AttemptRecord:
     reason: str = ""
 
     @property
+    def is_postponed(self) -> bool:
+        """Return whether it was withdrawn for lack of room, so that a later attempt continues it."""
+        return self.after is not None and self.after.is_postponed
+
+    @property
     def rejection(self) -> Rejected | None:
         """Return the failure or the abort that ended it."""
         rejected = self.after.rejected if self.after is not None else None
@@ -55,4 +60,18 @@ def read_attempts(lineage: Lineage, stable: str | None = None) -> Iterator[Attem
                     reason=trailers.get("Order-Reason", ""),
                 )
             yield record
+        later = [*reversed(streak), *filter(None, [following])]
         following = streak[-1]
+        if revision is None and first.is_postponed:
+            # A postponed attempt may be aborted or replaced before it is offered again.
+            following = next((entry for entry in later if entry[1].postponed is None), following)
+
+
+def follow_attempt(lineage: Lineage, number: int) -> list[AttemptRecord]:
+    """Return an attempt, followed by those that continued it after a postponement; empty if it is unknown."""
+    chain: list[AttemptRecord] = []
+    for attempt in read_attempts(lineage):
+        chain = [attempt, *chain] if attempt.is_postponed else [attempt]
+        if attempt.last.attempt <= number:
+            return chain if attempt.last.attempt == number else []
+    return []

@@ -55,6 +55,7 @@ def summarize_transition(
     # Each row: (whether it applies, description).
     rows: tuple[tuple[bool, _Summary], ...] = (
         (before.stable != after.stable, f"complete: {after.stable} is stable"),
+        (after.is_postponed > before.is_postponed, f"postpone {before.candidate}: no room"),
         (
             before.candidate is not None and after.candidate is None,
             Wording.BACK_ON_STABLE.format(revision=after.stable),
@@ -130,6 +131,8 @@ def _describe_bookkeeping(published: PublishedState, after: State) -> _Summary:
         ),
         (len(before.baselines) < len(after.baselines), "import its history"),
         (before.baselines != after.baselines, "unpin its imported baselines"),
+        (bool(after.waiting_since) > bool(before.waiting_since), "wait for room"),
+        (before.postponed != after.postponed, "update its wait for room"),
         (before.turns != after.turns, "repeat the rollback"),
         (after.since.unsynced != before.since.unsynced, _describe_route_sync(after)),
         (after.published.failing > before.published.failing, "force the abort"),

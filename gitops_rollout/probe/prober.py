@@ -194,9 +194,7 @@ def _blank_answers(state: State, name: str, probe: Probe) -> StableAnswers:
 
 
 def _is_overdue(inputs: PlanInput, state: State) -> bool:
-    return inputs.now >= step_started(state) + timedelta(
-        seconds=state.accepted.parsed_policy.timeouts.progress
-    )
+    return inputs.now >= step_started(state) + timedelta(seconds=state.timeouts.progress)
 
 
 def _end_long_outage(result: Finding, name: str, inputs: PlanInput, state: State) -> Finding:

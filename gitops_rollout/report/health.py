@@ -19,6 +19,7 @@ from gitops_rollout.report.conditions import AWAITED_FACTS
 from gitops_rollout.report.pass_report import WorkloadReport
 from gitops_rollout.report.reasons import DISPLAYS, Health, Reason
 from gitops_rollout.report.revision_rows import RevisionRow
+from gitops_rollout.report.room_wait import RoomStage, find_room_wait
 from gitops_rollout.rollout.state.facts import LIVE, Answer, FactType, PodState
 from gitops_rollout.rollout.state.gate import COMPLETE, DRAINED
 from gitops_rollout.rollout.state.model import Rejected
@@ -68,6 +69,7 @@ class Evidence:
 def diagnose(evidence: Evidence) -> Diagnosis:
     """Return the worst health that the evidence supports, with its cause."""
     findings = (
+        *_lack_of_room(evidence),
         *_pod_faults(evidence),
         *_rollout_faults(evidence),
         *_cluster_faults(evidence),
@@ -76,9 +78,19 @@ def diagnose(evidence: Evidence) -> Diagnosis:
     return min(findings, key=lambda finding: finding.health.rank)
 
 
+def _lack_of_room(evidence: Evidence) -> Iterator[Diagnosis]:
+    room = find_room_wait(evidence.report)
+    if room is not None and room.stage is not RoomStage.QUEUED:
+        verb = "postponed" if room.stage is RoomStage.POSTPONED else "waiting for room"
+        yield Diagnosis(Health.WARNING, f"{verb}: {room.shortage}", room.since)
+
+
 def _pod_faults(evidence: Evidence) -> Iterator[Diagnosis]:
     failing = (pod for pod in evidence.report.seen.observed_pods or () if pod.state is PodState.FAILING)
+    is_room_coming = any(wait.stopping_pods for wait in evidence.report.seen.capacity_waits.values())
     for pod in sorted(failing, key=lambda pod: pod.since):
+        if pod.reason == "Unschedulable" and is_room_coming:
+            continue
         # An unschedulable pod may only be waiting for the cluster autoscaler.
         health = Health.WARNING if pod.reason == "Unschedulable" else Health.FAILED
         ready = _describe_shortfall(evidence.revisions) or "a pod is not ready"
@@ -169,6 +181,8 @@ def _phase(evidence: Evidence) -> Iterator[Diagnosis]:
         until = format_timestamp(ends) if ends is not None else ""
         verb = "queued:" if report.hold and report.hold.kind is HoldKind.QUEUE else "waiting for"
         yield Diagnosis(Health.PAUSED, f"{verb} {report.closed}", until=until)
+    elif reason == Reason.WAITING_FOR_ROOM and (room := find_room_wait(report)):
+        yield Diagnosis(Health.PAUSED, f"waiting for {room.awaited}", room.since)
     elif reason == Reason.WAITING_FOR_CHECK:
         yield _awaited_check(report)
     elif reason == Reason.SOAKING and report.gate_from is not None:
@@ -206,7 +220,7 @@ def _convergence(evidence: Evidence) -> Iterator[Diagnosis]:
     if state is None or not (is_unsynced or shortfall):
         return
     lag = "not synced to the cluster" if is_unsynced else f"waiting for pods: {shortfall}"
-    deadline = timedelta(seconds=state.accepted.parsed_policy.timeouts.progress)
+    deadline = timedelta(seconds=state.timeouts.progress)
     is_late = evidence.now - parse_timestamp(state.since.changed) > deadline
     # Under Manual proof a gate opens although the pods of the previous step are not ready.
     invites_approval = state.candidate is not None and evidence.report.gate_branch and state.offered

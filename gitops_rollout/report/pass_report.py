@@ -68,7 +68,7 @@ class WorkloadReport(Progress):
         state = self.state
         if state is None or state.withdraw is not None:
             return False
-        return state.offered is not None or state.is_superseded
+        return state.offered is not None or state.is_superseded or state.is_postponed
 
     @property
     def doubts(self) -> tuple[Problem, ...]:

@@ -19,6 +19,7 @@ class Reason(StrEnum):
     WAITING_FOR_GATE = "WaitingForGate"
     SOAKING = "Soaking"
     WAITING_FOR_PROOF = "WaitingForProof"
+    WAITING_FOR_ROOM = "WaitingForRoom"
     WAITING_FOR_CHECK = "WaitingForCheck"
     FOLLOWING = "Following"
     CLOSED = "Closed"
@@ -94,7 +95,7 @@ class Display:
     message: str
     health: tuple[Health, str] | None = None
     """The health and its cause if nothing worse is seen. None if `health.diagnose` has to work them out."""
-    wait: Wait | Literal["gate", "proof", "check", "hold"] | None = None
+    wait: Wait | Literal["gate", "proof", "check", "hold", "room"] | None = None
     """The wait, or the part of the report that describes it. None if the state is not a wait."""
     traits: Trait = Trait.NONE
 
@@ -121,6 +122,7 @@ DISPLAYS: Mapping[str, Display] = {
     Reason.WAITING_FOR_PROOF: Display(
         "{offered} waits for {missing_proof}", wait="proof", traits=Trait.SHOWS_SIZE | Trait.SILENT
     ),
+    Reason.WAITING_FOR_ROOM: Display("the rollout waits for {room}", wait="room"),
     Reason.WAITING_FOR_CHECK: Display(
         "{offered} waits for {checks}", wait="check", traits=Trait.NEEDS_USER | Trait.SHOWS_SIZE
     ),

@@ -21,6 +21,7 @@ from gitops_rollout.report.conditions import (
 )
 from gitops_rollout.report.pass_report import WorkloadReport
 from gitops_rollout.report.reasons import DISPLAYS, SERVICE, SPEC_OWNER, Reason, Trait, Wait
+from gitops_rollout.report.room_wait import RoomStage, RoomWait, find_room_wait
 from gitops_rollout.rollout.state.facts import Answer, FactType
 from gitops_rollout.rollout.state.gate import COMPLETE, REPLICAS, is_cleanup
 from gitops_rollout.rollout.state.model import State
@@ -142,6 +143,7 @@ def _published_reason(report: WorkloadReport, state: State) -> Reason:
     gate_hands_over_replicas = report.gate is not None and report.gate.step == REPLICAS
     rows = (
         (state.withdraw is not None, Reason.WITHDRAWING),  # the workload is being deleted
+        (_waits_only_for_room(report, state), Reason.WAITING_FOR_ROOM),
         (state.candidate is not None and not has_offer, Reason.ROLLING_BACK),
         (rejected is not None and rejected.why == "declined", Reason.DECLINED),
         (rejected is not None and rejected.why == "failed", Reason.FAILED),
@@ -171,6 +173,18 @@ def _published_reason(report: WorkloadReport, state: State) -> Reason:
     return next((reason for matches, reason in rows if matches), Reason.STABLE)
 
 
+def _waits_only_for_room(report: WorkloadReport, state: State) -> bool:
+    """Return whether a rollout lacks room, and no gate, other hold or troubled rollback matters more."""
+    if not (state.waiting_since or state.is_postponed) or find_room_wait(report) is None:
+        return False
+    if state.rejected or report.gate_branch or state.accepted.parsed_policy.suspend:
+        return False
+    if state.offered is None:
+        is_stuck = any(note.code == "ROLLBACK_STUCK" for note in report.notes)
+        return state.postponed is not None and not state.postponed.causedOutage and not is_stuck
+    return not state.is_postponed or report.hold is None or report.hold.kind is HoldKind.CAPACITY
+
+
 def _display_name(report: WorkloadReport, revision: str | None) -> str:
     """Return a revision's display name, or just its id if it is not recorded."""
     return report.revision_names.get(revision or "", revision or "nothing")
@@ -185,6 +199,7 @@ def _message_for_reason(reason: Reason, report: WorkloadReport, state: State) ->
     elif reason == Reason.SOAKING and gate == COMPLETE and state.cleans_up_at_deadline:
         template = "{offered} serves all traffic, and becomes stable when the old pods have had time to stop"
     is_automatic = report.follows or missing_proof
+    room = find_room_wait(report)
     message = template.format(
         stable=_display_name(report, state.stable),
         candidate=_display_name(report, state.candidate),
@@ -193,6 +208,7 @@ def _message_for_reason(reason: Reason, report: WorkloadReport, state: State) ->
         step=state.published.step,
         gate=gate,
         hold=report.closed,
+        room=f"{room.awaited}: {room.shortage} ({room.message})" if room else "",
         failure=_why_failed(state),
         checks=_describe_awaited_checks(report),
         missing_proof=missing_proof,
@@ -252,6 +268,8 @@ def _describe_wait(report: WorkloadReport, reason: Reason, options: str) -> Wait
             "resume": f"gitops-rollout resume {target}",
         }
         wait = Wait(*(text.format(**values) for text in wait))
+    elif wait == "room" and (room := find_room_wait(report)):
+        wait = _waiting_for_room(room, target)
     elif wait == "hold" or (report.gate is None and report.hold is not None):
         wait = _waiting_for_hold(report, until)
     elif wait == "check":
@@ -274,6 +292,12 @@ def _waiting_for_proof(report: WorkloadReport, abort_command: str) -> Wait:
     if report.stuck:
         return Wait(what, "the cluster's operator", "fix the cause", abort_command)
     return Wait(what, SERVICE, inspection_command(report), abort_command)
+
+
+def _waiting_for_room(room: RoomWait, command_target: str) -> Wait:
+    who = SERVICE if room.stage is RoomStage.QUEUED else "the cluster's operator"
+    retry = f"gitops-rollout gate retry {command_target}" if room.stage is RoomStage.POSTPONED else ""
+    return Wait(room.awaited, who, room.remedy, retry)
 
 
 def _waiting_for_check(report: WorkloadReport, command_target: str) -> Wait:
@@ -315,6 +339,8 @@ def _waiting_since(report: WorkloadReport, reason: Reason) -> str:
     wait_start = format_timestamp(report.waits_since) if report.waits_since is not None else ""
     if reason == Reason.CLOSED:
         return wait_start
+    if reason == Reason.WAITING_FOR_ROOM and (room := find_room_wait(report)):
+        return room.since
     if reason == Reason.WAITING_FOR_PROOF:
         return next(
             (finding.since for finding in unproven_findings(report) if finding.since), last_commit_time

@@ -22,6 +22,7 @@ from gitops_rollout.report.outline import RevisionOutline
 from gitops_rollout.report.pass_report import WorkloadReport
 from gitops_rollout.report.reasons import Health, Reason
 from gitops_rollout.report.revision_rows import RevisionRow, build_revision_rows
+from gitops_rollout.report.room_wait import RoomWait, find_room_wait
 from gitops_rollout.report.workload_status import Tense, WorkloadStatus, describe_candidate_extent, status_of
 from gitops_rollout.rollout.state.gate import TRAFFIC_SUFFIX
 from gitops_rollout.rollout.state.model import State
@@ -100,6 +101,7 @@ class WorkloadView:
     problems: tuple[Problem, ...] = ()
     """The problems that block the workload or refuse its spec."""
     targets: tuple[Target, ...] = ()
+    room: RoomWait | None = None
 
     @property
     def extent(self) -> str:
@@ -146,6 +148,7 @@ class WorkloadView:
             "position": {"number": position.number, "steps": steps} if position else None,
             "update": asdict(change) if change else None,
             "targets": [target.to_json() for target in self.targets],
+            "room": self.room.to_json() if self.room else None,
             "capacity": [
                 {
                     "role": row.role,
@@ -190,6 +193,7 @@ def view_of(
         open_gate=report.gate.step if report.gate is not None and report.gate_branch else "",
         problems=(*report.blocked, *report.problems),
         targets=report.targets,
+        room=find_room_wait(report),
     )
 
 

@@ -31,13 +31,13 @@ def site(tmp_path):
         site = Installation(tmp_path, ground)
         files = {"specs/policy.yaml": policy("steps", TERMS), "specs/route.yaml": ROUTED}
         gitrepo.commit_files(gitrepo.make_bare(site.source), "main", files)
-        for image, gates in ((STABLE, 1), (BAD, 3)):
+        for image, gates in ((STABLE, 1), (BAD, 2)):
             site.offer(image, {"chat": "steps"})
-            ran = site.serve()
-            assert ran.code == 0, ran
+            site.serve()
             for _ in range(gates):
+                assert site.serve().code == 0
                 assert site.as_service("gate", "approve", *CHAT).code == 0
-        assert weight(site) == 50
+        assert (site.serve().code, weight(site)) == (0, 50)
         yield site
 
 

@@ -16,10 +16,11 @@ from gitops_rollout.report.pass_report import WorkloadReport
 from gitops_rollout.report.reasons import Reason
 from gitops_rollout.report.status_formatter import StatusFormatter
 from gitops_rollout.report.workload_status import Tense, status_of
-from gitops_rollout.rollout.state.facts import LIVE, Fact, FactType
+from gitops_rollout.rollout.state.facts import LIVE, CapacityWait, Fact, FactType, Observation
 from gitops_rollout.rollout.state.gate import COMPLETE, REPLICAS, Gate
 from gitops_rollout.rollout.state.model import (
     Accepted,
+    Health,
     Held,
     Identity,
     Published,
@@ -70,6 +71,10 @@ REPORTS = {
     "WaitingForGate": report(ROLLING, gate=replace(GATE, step="half")),
     "Soaking": report(ROLLING, gate_from=datetime(2026, 1, 6, tzinfo=UTC)),
     "WaitingForProof": report(ROLLING, unproven=(LIVE,)),
+    "WaitingForRoom": report(
+        replace(ROLLING, health=Health(waitingSince=NOON)),
+        seen=Observation(capacity_waits={"r2": CapacityWait(1)}),
+    ),
     "WaitingForCheck": report(CHECKED, gate=GATE, unproven=(Fact(FactType.VERDICT, "evals"),)),
     "Following": report(ROLLING, gate=GATE, follows=True),
     "Closed": report(ROLLING, closed="a freeze"),

@@ -104,6 +104,12 @@ class Details:
         reason = "" if view.status.reason.lower() in cause else f" ({view.status.reason})"
         show_field("Status", f"{mark} {headline}{reason}", colour)
         is_unclear = self.report.unproven or view.status.reason in (Reason.REFUSED, Reason.BLOCKED)
+        if view.room is not None:
+            show_field("Room", f"{view.room.shortage}: {view.room.message}")
+        if view.status.reason == Reason.WAITING_FOR_ROOM:
+            is_unclear = False
+        elif view.room is not None:  # otherwise, `Next` has the remedy
+            show_field("Remedy", view.room.remedy)
         if explain or (is_unclear and view.health is not Health.NEEDS_APPROVAL):
             show_field("Detail", view.status.message)
         if view.position is not None:

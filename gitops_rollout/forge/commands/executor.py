@@ -18,6 +18,8 @@ from gitops_rollout.forge.pull_requests.gate_status import GateStatuses
 from gitops_rollout.gates.manual_edits import gate_identity
 from gitops_rollout.gates.metadata import GateBranch
 from gitops_rollout.kinds.registry import kind_named, workload_ref
+from gitops_rollout.output.attempts import follow_attempt
+from gitops_rollout.output.lineage import Lineage
 from gitops_rollout.output.workload_folder import WorkloadLocation
 from gitops_rollout.ports import Forge, Repository
 from gitops_rollout.report.command_result import command_result
@@ -133,7 +135,18 @@ class CommandExecutor:
         state = self.state_of(key)
         if state is None:
             return True  # the pass reports what is wrong with the workload
-        return attempt in (state.attempt, state.rejected.attempt if state.rejected else None)
+        current = (state.attempt, state.rejected.attempt if state.rejected else None)
+        kind = kind_named(key.kind)
+        if attempt in current or kind is None:
+            return attempt in current
+        # A postponed rollout continues in a later attempt, which may have no pull request of its own.
+        lineage = Lineage(WorkloadLocation(self.output, self.root, key, kind), self.report.output_commit)
+        attempts = follow_attempt(lineage, attempt)
+        if not attempts:
+            return False
+        latest = attempts[-1]
+        number = latest.rejection.attempt if latest.rejection else latest.last.attempt
+        return latest.is_postponed or number in current
 
     def _promote(
         self, action: UserAction, open_gate: GateBranch | None, keys: list[WorkloadKey]

@@ -22,11 +22,12 @@ from gitops_rollout.forge.results.source_commit import ResultSource
 from gitops_rollout.gates.text.message_layout import command_target, in_pipeline
 from gitops_rollout.gates.text.rollback_notice import quote
 from gitops_rollout.kinds.protocol import Kind
-from gitops_rollout.output.attempts import read_attempts
+from gitops_rollout.output.attempts import AttemptRecord, follow_attempt
 from gitops_rollout.output.lineage import Lineage
 from gitops_rollout.output.workload_folder import WorkloadLocation
 from gitops_rollout.ports import Forge, Repository
 from gitops_rollout.report.pass_report import Report
+from gitops_rollout.report.room_wait import RoomWait
 from gitops_rollout.revision.describe import describe_revision
 from gitops_rollout.rollout.state.gate import ATTACH, DELETE, DETACH, REPLICAS, TAKE_OVER, UNPROTECTED
 from gitops_rollout.rollout.state.timestamps import parse_timestamp
@@ -87,13 +88,20 @@ class ResultComments:
                 continue
             location = WorkloadLocation(self.output, self.root, key, kind)
             obstacle = wording.describe_obstacle(reports[key]) if key in reports else rollout.obstacle
+            if room := wording.find_lasting_wait(reports[key], now) if key in reports else None:
+                obstacle = wording.identify_wait(room)
             tree = str(self.output.tree(snapshot.head or "", location.folder))
             if (last := last_gates[key, rollout.attempt]) != rollout.number:
-                text = rollout.text and f"The rollout of {key.namespace}/{key.name} continued in #{last}."
-                update = _Update(replace(rollout, text=text, is_final=True))
+                update = _refer_to(rollout, last)
             elif (tree, obstacle) != (rollout.tree, rollout.obstacle):
                 lineage = Lineage(location, snapshot.head)
-                update = _describe(replace(rollout, tree=tree, obstacle=obstacle), lineage, now)
+                attempts = follow_attempt(lineage, rollout.attempt)
+                update = _describe(
+                    replace(rollout, tree=tree, obstacle=obstacle), lineage, attempts, room, now
+                )
+                for later in attempts[1:]:
+                    if number := last_gates.get((key, later.last.attempt)):
+                        update = _refer_to(rollout, number)
             else:
                 continue
             if update.rollout.text == rollout.text:
@@ -141,22 +149,40 @@ def _watch_gates(watched: dict[str, WatchedRollout], snapshot: GateSnapshot) -> 
             del watched[name]
 
 
-def _describe(rollout: WatchedRollout, lineage: Lineage, now: datetime) -> _Update:
+def _refer_to(rollout: WatchedRollout, number: int) -> _Update:
+    text = (
+        rollout.text and f"The rollout of {rollout.key.namespace}/{rollout.key.name} continued in #{number}."
+    )
+    return _Update(replace(rollout, text=text, is_final=True))
+
+
+def _describe(
+    rollout: WatchedRollout,
+    lineage: Lineage,
+    attempts: Sequence[AttemptRecord],
+    room: RoomWait | None,
+    now: datetime,
+) -> _Update:
     """Return the rollout with the text that it should have now. With nothing to report, the text stays."""
-    attempt = next((found for found in read_attempts(lineage) if found.last.attempt <= rollout.attempt), None)
-    if attempt is None or attempt.last.attempt != rollout.attempt:  # such as a gate that follows an abort
+    if not attempts:  # such as a gate that follows an abort
         return _Update(replace(rollout, is_final=True))
+    attempt = attempts[-1]
     key, state, after = rollout.key, attempt.last, attempt.after
     has_started = attempt.revision in (state.candidate, after and after.candidate, after and after.stable)
+    has_started |= state.postponed is not None
     if not has_started or (after is not None and now - parse_timestamp(after.since.changed) > _MAX_AGE):
         return _Update(replace(rollout, is_final=after is not None))
     revision = lineage.revision(attempt.revision)
     version = quote(describe_revision(revision) if revision else attempt.revision)
     subject = f"{version} of {in_pipeline(f'{key.namespace}/{key.name}', rollout.pipeline)}"
+    if attempt.is_postponed or (room is not None and after is None):
+        return _Update(replace(rollout, text=wording.describe_wait(room, subject) if room else rollout.text))
     if after is not None:
         text = wording.describe_result(attempt, after, subject, command_target(key, rollout.pipeline))
+        if room is not None and attempt.is_rolling_back:
+            text += f" However, {wording.describe_shortage(room)}"
         # No source commit causes the rollout of a `rollback` command.
-        source_head = attempt.first.accepted.commit if state.held is None else ""
+        source_head = attempts[0].first.accepted.commit if state.held is None else ""
         return _Update(replace(rollout, text=text, is_final=not attempt.is_rolling_back), source_head)
     kind = lineage.location.kind.under(state.strategy)
     if rollout.text or wording.needs_no_more_gates(kind, state):

@@ -1,6 +1,9 @@
 """Word a rollout's progress or result as one line, and place such lines in comments. Pure."""
 
+import re
 from collections.abc import Mapping, Sequence
+from datetime import datetime, timedelta
+from hashlib import sha256
 
 from gitops_rollout.api.policy.policy import Proof
 from gitops_rollout.gates.text.pull_request_body import MAX_BODY_CHARS
@@ -8,11 +11,19 @@ from gitops_rollout.gates.text.rollback_notice import describe_setback, quote
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.output.attempts import AttemptRecord
 from gitops_rollout.report.pass_report import WorkloadReport
+from gitops_rollout.report.room_wait import MAX_MESSAGE, RoomStage, RoomWait, find_room_wait
 from gitops_rollout.rollout.state.facts import Answer
 from gitops_rollout.rollout.state.gate import rollout_steps
 from gitops_rollout.rollout.state.model import State
+from gitops_rollout.rollout.state.timestamps import parse_timestamp
 
 _MARK = "<!-- rollout-result "
+_BRIEF_WAIT = timedelta(minutes=2)
+_WAIT_LABELS = {
+    RoomStage.PENDING: "Waiting for room",
+    RoomStage.POSTPONED: "Postponed",
+    RoomStage.QUEUED: "Queued",
+}
 
 
 def needs_no_more_gates(kind: Kind, state: State) -> bool:
@@ -36,6 +47,30 @@ def describe_obstacle(report: WorkloadReport) -> str:
     if report.stuck and report.unproven:
         return "its progress deadline has passed"
     return report.stuck or report.closed
+
+
+def find_lasting_wait(report: WorkloadReport, now: datetime) -> RoomWait | None:
+    """Return a wait for room once it is worth a comment, unless a failed check matters more."""
+    room = find_room_wait(report)
+    if room is None or room.stage is not RoomStage.PENDING:
+        return room
+    has_failed = any(finding.answer is Answer.NO for finding in report.checks.values())
+    return None if has_failed or now - parse_timestamp(room.since) < _BRIEF_WAIT else room
+
+
+def identify_wait(room: RoomWait) -> str:
+    """Return the parts of a wait whose change is worth an edit. The scheduler's counts of nodes are not."""
+    words = sorted(set(re.findall(r"[A-Za-z]+", room.message)))
+    return f"{room.shortage}, and waits for {room.awaited} ({sha256(str(words).encode()).hexdigest()[:8]})"
+
+
+def describe_shortage(room: RoomWait) -> str:
+    return f"{room.shortage}: {quote(room.message, MAX_MESSAGE)}. {room.remedy[0].upper()}{room.remedy[1:]}."
+
+
+def describe_wait(room: RoomWait, subject: str) -> str:
+    status = f"**{_WAIT_LABELS[room.stage]}:** {subject} has not failed, and waits for {room.awaited}"
+    return f"{status}; {describe_shortage(room)} To stop it, comment `/rollout abort`."
 
 
 def describe_progress(kind: Kind, state: State, subject: str, obstacle: str) -> str:

@@ -31,7 +31,7 @@ from gitops_rollout.gates.text.downtime_notice import (
 from gitops_rollout.gates.text.external_checks_section import external_check_lines, external_check_trailers
 from gitops_rollout.gates.text.member_summary import MemberSummary
 from gitops_rollout.gates.text.metric_checks_section import evidence_lines
-from gitops_rollout.gates.text.rollback_notice import describe_setback, is_rollback, rollback_line
+from gitops_rollout.gates.text.rollback_notice import describe_setback, is_rollback, quote, rollback_line
 from gitops_rollout.gates.text.step_gates.checklist import draft_checklist
 from gitops_rollout.gates.text.step_gates.whole_graph import mid_update_rollback_lines
 from gitops_rollout.gates.text.step_phrases import step_position, version_names
@@ -173,6 +173,9 @@ def _notices(context: GateContext, gate: Gate, wait_reason: str) -> Iterator[str
     if context.setbacks:
         latest = "; before that, it ".join(map(describe_setback, context.setbacks[:3]))
         yield f"{RETRY_PREFIX}try {len(context.setbacks) + 1} of this revision. Last time it {latest}"
+    if state.postponed is not None and state.is_postponed and state.offered is not None:
+        outage = ", and nothing served meanwhile" if state.postponed.causedOutage else ""
+        yield f"{WARNING_PREFIX}the last try found no room{outage}: {quote(state.postponed.message)}"
     if context.policy_weakenings:
         yield f"{WEAKENED_PREFIX}{'; '.join(context.policy_weakenings)}"
     if is_rollback(state):

@@ -49,6 +49,8 @@ def rollback_line(state: State, cause: RollbackCause, version: str) -> str:
         return f"{version} failed: {quote(rejected.unhealthy or rejected.said or _TOO_LATE)}"
     if cause.by or (rejected is not None and rejected.why == "aborted"):
         return f"{version} was aborted{by}{reason}"
+    if state.is_postponed:
+        return f"{version} found no room, and is postponed; it has not failed"
     return f"the source no longer specifies {version}"
 
 

@@ -47,6 +47,7 @@ from gitops_rollout.rollout.state.partition_math import build_stages
 from gitops_rollout.rollout.strategies.bounds import replica_bounds
 from gitops_rollout.rollout.strategies.candidate_size import describe_candidate_size, describe_size_at
 from gitops_rollout.rollout.strategies.parallel import sizing
+from gitops_rollout.rollout.strategies.parallel.next_gate import weight_during_round
 from gitops_rollout.rollout.strategies.traits import strategy_traits
 from gitops_rollout.rollout.traffic import routing
 
@@ -150,6 +151,10 @@ def _describe_step(key: WorkloadKey, context: GateContext, gate: Gate) -> GateEf
     if _approved_partition(context, gate) != gate.partition:
         at_once = describe_size_at(context.kind, context.state, gate.counts, gate.partition)
         on_merge += f": first {at_once}, then the rest as `capacity` allows, without another gate"
+    if context.kind.parallel is not None:
+        weight = weight_during_round(context.kind, context.history, context.state, gate)
+        if weight > context.state.published.traffic_percent:
+            on_merge += f"; its ready replicas get {weight}% of traffic at once, while the new ones load"
     return GateEffect(on_merge, describe_moved_pods(key, context, gate), follow_up)
 
 

@@ -23,7 +23,7 @@ from gitops_rollout.rollout.traffic import routing
 def stable_traffic_gate_lines(_key: WorkloadKey, context: GateContext, _gate: Gate) -> list[str]:
     """Return the body of the gate that sends the remaining traffic back to stable during a rollback."""
     state = context.state
-    limit = format_duration(state.accepted.parsed_policy.timeouts.rollback)
+    limit = format_duration(state.timeouts.rollback)
     fact = f"the restored pods of {state.stable} are ready and serving"
     otherwise = (
         "Until then it keeps serving, and the newer revision waits."

@@ -129,7 +129,8 @@ class RolloutPage:
         numbers = {step.name: index + 1 for index, step in enumerate(attempt.steps)}
         events = [(at, f"step {numbers.get(name, name)}") for at, name in attempt.step_starts]
         if attempt.ended is not None:
-            events.append((attempt.ended, "completed" if self.is_completed else "aborted"))
+            ending = "postponed" if self.row.room and self.row.room.role == "candidate" else "aborted"
+            events.append((attempt.ended, "completed" if self.is_completed else ending))
         results = {row.name: (row.result, row.detail) for row in self.row.checks}
         failed, _, measured = attempt.failed_check.partition(": ")
         results.setdefault(failed, (CheckResult.FAILED, measured))
@@ -149,7 +150,8 @@ class RolloutPage:
 
     @property
     def warnings(self) -> list[Problem]:
-        return [note for note in self.row.warning_details if note.code not in ROUTINE_NOTES]
+        shown_elsewhere = ROUTINE_NOTES | {"WAITING_FOR_ROOM"}
+        return [note for note in self.row.warning_details if note.code not in shown_elsewhere]
 
     @property
     def notes(self) -> list[Problem]:

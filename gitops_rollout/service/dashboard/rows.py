@@ -26,6 +26,7 @@ from gitops_rollout.report.health import Evidence, diagnose
 from gitops_rollout.report.pass_report import WorkloadReport
 from gitops_rollout.report.reasons import DISPLAYS, Health, Reason, Trait
 from gitops_rollout.report.revision_rows import RevisionRow
+from gitops_rollout.report.room_wait import RoomWait
 from gitops_rollout.report.workload_status import Tense, Waiting, WorkloadStatus
 from gitops_rollout.report.workload_view import Change, Position, view_of
 from gitops_rollout.rollout.state.external_checks import CheckState, ExternalCheck
@@ -115,6 +116,7 @@ class Row:
     """None if the cluster was not read. The API lists them only for a single rollout."""
     problem_details: _PageOnlyProblems = ()
     warning_details: _PageOnlyProblems = ()
+    room: RoomWait | None = None
 
     @property
     def place(self) -> str:
@@ -197,6 +199,7 @@ def build_row(
         pods=report.seen.observed_pods,
         problem_details=view.problems,
         warning_details=report.notes,
+        room=view.room,
     )
 
 

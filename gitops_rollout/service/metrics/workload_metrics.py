@@ -6,6 +6,7 @@ from datetime import UTC, datetime
 
 from gitops_rollout.report.check_rows import CheckResult
 from gitops_rollout.report.pass_report import WorkloadReport
+from gitops_rollout.report.room_wait import RoomWait
 from gitops_rollout.report.workload_view import view_of
 from gitops_rollout.rollout.phases.source_spec.respelling import Respelling
 from gitops_rollout.rollout.state.facts import Observation
@@ -37,6 +38,8 @@ WORKLOAD_GAUGES: Mapping[str, tuple[str, tuple[str, ...]]] = {
         ("revision",),
     ),
     "rollout_gate_age_seconds": ("How long the gate has been open.", ("step",)),
+    "rollout_room_wait_seconds": ("How long a rollout has lacked room for its pods.", ("role", "stage")),
+    "rollout_missing_gpus": ("GPUs that the pods without room request.", ("role", "stage")),
 }
 """Gauge name → its help text, and its labels in addition to `WORKLOAD_LABELS`."""
 
@@ -73,6 +76,7 @@ class WorkloadMetrics:
     """The recorded revision that the source asks for; empty while a `rollback` command overrides it."""
     respelling: Respelling | None = None
     """Set if the source has an equivalent rewrite of a recorded revision that would have restarted pods."""
+    room: RoomWait | None = None
 
     def samples(self, now: datetime) -> Iterator[tuple[str, tuple[str, ...], float]]:
         """Yield each gauge's name, label values (without the workload's) and value."""
@@ -90,6 +94,11 @@ class WorkloadMetrics:
         yield from (("rollout_check_passed", (name,), passed) for name, passed in self.checks)
         yield from (("rollout_route_gate", (name,), holds) for name, holds in self.conditions)
         yield from self.observed_samples
+        if self.room is not None:
+            labels = (self.room.role, self.room.stage.value)
+            waited = now - parse_timestamp(self.room.since)
+            yield "rollout_room_wait_seconds", labels, max(0.0, waited.total_seconds())
+            yield "rollout_missing_gpus", labels, self.room.gpus
         if self.gate_step and self.waiting_since:
             yield (
                 "rollout_gate_age_seconds",
@@ -130,6 +139,7 @@ def workload_metrics_of(pipeline: str, report: WorkloadReport) -> WorkloadMetric
         observed_samples=(*_observed_samples(report.seen),),
         wanted_revision=_wanted_revision(state),
         respelling=report.spelling,
+        room=None if report.is_skippable else view.room,  # no later pass would see the wait end
     )
 
 

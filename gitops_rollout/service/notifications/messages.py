@@ -51,6 +51,7 @@ class RolloutNotification:
             ("Change", row.change.summary) if row.change else ("Revision", row.stable),
             *(("Problem", problem) for problem in row.problems[:_MAX_LISTED_FAILURES]),
             ("Warning", _stuck_rollback_warning(row)),
+            ("Room", row.room.message if row.room else ""),
             ("Pull request", row.link),
             ("Next", describe_next_action(row)),
             *list_commands(row),

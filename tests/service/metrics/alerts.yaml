@@ -78,6 +78,10 @@ tests:
   - {series: 'rollout_state{workload="d",state="Failed"}', values: 1x60}
   - {series: 'rollout_check_passed{workload="e",check="ttft"}', values: 0x60}
   - {series: 'rollout_gate_age_seconds{workload="f",step="half"}', values: 90000+60x60}
+  - {series: 'rollout_room_wait_seconds{workload="g",stage="pending"}', values: 0+60x55 stale}
+  - {series: 'rollout_room_wait_seconds{workload="g",stage="postponed"}', values: _x56 3360+60x4}
+  - {series: 'rollout_room_wait_seconds{workload="in-turn",stage="queued"}', values: 0+60x60}
+  - {series: 'rollout_room_wait_seconds{workload="brief",stage="pending"}', values: _x40 0+60x20}
   promql_expr_test:
   - expr: count by (alertname, workload) (ALERTS{alertstate="firing"})
     eval_time: 60m
@@ -88,3 +92,4 @@ tests:
     - {labels: '{alertname="RolloutFailed",workload="d"}', value: 1}
     - {labels: '{alertname="RolloutCheckBad",workload="e"}', value: 1}
     - {labels: '{alertname="RolloutWaitsForSomebody",workload="f"}', value: 1}
+    - {labels: '{alertname="RolloutWaitsForRoom",workload="g"}', value: 1}

@@ -1,0 +1,112 @@
+"""Describe a wait for room once, for the status, dashboard, pull request and metrics. No I/O."""
+
+from dataclasses import dataclass
+from enum import StrEnum
+from textwrap import shorten
+
+from gitops_rollout.api.hold import HoldKind
+from gitops_rollout.api.json_values import Object
+from gitops_rollout.api.policy.strategy import is_parallel
+from gitops_rollout.api.text.wording import first_few, plural
+from gitops_rollout.report.outline import RevisionOutline
+from gitops_rollout.report.pass_report import WorkloadReport
+from gitops_rollout.rollout.state.model import State
+from gitops_rollout.rollout.state.postponement import Postponement
+from gitops_rollout.source.lint.capacity import NO_SURGE, WITH_DOWNTIME
+
+MAX_MESSAGE = 600
+"""The scheduler may list many taints before the missing resource."""
+_MAKE_ROOM = "free or add nodes that fit its pods, or raise their quota"
+
+
+class RoomStage(StrEnum):
+    """The pods are pending, withdrawn until a later try, or withdrawn until other rollouts have ended."""
+
+    PENDING = "pending"
+    POSTPONED = "postponed"
+    QUEUED = "queued"
+
+
+@dataclass(frozen=True, slots=True)
+class RoomWait:
+    """The pods of stable or the candidate that have found no room."""
+
+    role: str
+    stage: RoomStage
+    gpus: int
+    """The GPUs that these pods request."""
+    message: str
+    """The words of the scheduler, queue or quota."""
+    since: str
+    remedy: str
+    behind: tuple[str, ...] = ()
+    """The rollouts that have their turn first."""
+
+    @property
+    def awaited(self) -> str:
+        """Complete "waiting for …"."""
+        if self.stage is RoomStage.QUEUED:
+            return f"its turn after {first_few(self.behind)}" if self.behind else "its turn"
+        return "room"
+
+    @property
+    def shortage(self) -> str:
+        return f"{self.role} is short of {plural(self.gpus, 'GPU') if self.gpus else 'room'}"
+
+    def to_json(self) -> Object:
+        return {
+            "role": self.role,
+            "stage": self.stage.value,
+            "gpus": self.gpus,
+            "message": self.message,
+            "since": self.since,
+            "remedy": self.remedy,
+            "behind": [*self.behind],
+        }
+
+
+def find_room_wait(report: WorkloadReport) -> RoomWait | None:
+    """Return the wait to show. There is none while stopping pods are about to make room."""
+    state = report.state
+    if state is None:
+        return None
+    waits = {name: wait for name, wait in report.seen.capacity_waits.items() if not wait.stopping_pods}
+    record = state.postponed
+    if record is not None and state.is_postponed:
+        return _describe_postponement(report, record)
+    if state.offered is not None and (wait := waits.get(state.offered)):
+        role = "candidate"
+        since = record.since if record else state.waiting_since or wait.since
+        remedy = _MAKE_ROOM + _suggest_capacity(report, state)
+    elif (wait := waits.get(state.stable)) and not wait.starting_pods:  # an abort starts its pods in rounds
+        role = "stable"
+        since = wait.since
+        remedy = _MAKE_ROOM
+    else:
+        return None
+    message = shorten("".join(char if char.isprintable() else " " for char in wait.message), MAX_MESSAGE)
+    return RoomWait(role, RoomStage.PENDING, wait.gpus, message, since or state.since.changed, remedy)
+
+
+def _describe_postponement(report: WorkloadReport, record: Postponement) -> RoomWait:
+    behind = report.hold.subject if report.hold and report.hold.kind is HoldKind.CAPACITY else ()
+    stage = RoomStage.POSTPONED
+    if record.causedOutage:
+        remedy = f"{_MAKE_ROOM}, then merge its new gate. Nothing served during the last try"
+    elif record.retryAt and not behind:
+        remedy = f"{_MAKE_ROOM}. It tries again at {record.retryAt}, or when you retry it"
+    else:
+        stage = RoomStage.QUEUED
+        remedy = "no action is needed: it resumes when the rollouts ahead of it have ended"
+    return RoomWait("candidate", stage, record.gpus, record.message, record.since, remedy, behind)
+
+
+def _suggest_capacity(report: WorkloadReport, state: State) -> str:
+    """Suggest a `capacity` that needs fewer GPUs, if there is one."""
+    capacity = state.accepted.parsed_policy.capacity
+    if not is_parallel(state.strategy) or capacity.accepts_downtime or state.autoscaling is not None:
+        return ""
+    components = report.outline.revisions.get(state.stable, RevisionOutline()).components
+    if any(component.replicas == 1 and component.gpus_per_replica for component in components):
+        return f". Or accept downtime, with `{WITH_DOWNTIME}`"
+    return "" if capacity.forbids_surge else f". Or let stable give up a replica first, with `{NO_SURGE}`"
