@@ -113,11 +113,13 @@ def _describe_limit(canary: Canary) -> str:
 
 
 def _explain_shortage(kind: Kind, spec: Spec, canary: Canary) -> str:
-    if canary.is_autoscaled or cluster_scaled_components(kind, spec.text, spec.controls):
+    if canary.is_autoscaled or kind.adapter_components(spec.controls):
         return "an autoscaler decides when stable shrinks."
     if undividable_workers(kind, spec):
+        is_planned = cluster_scaled_components(kind, spec.text, spec.controls)
+        subject = "the workers of a planner" if is_planned else "a single replica"
         return (
-            "a single replica cannot be divided. To stop stable first, with downtime while the model loads, "
+            f"{subject} cannot be divided. To stop stable first, with downtime while the model loads, "
             f"set this under `spec` of its policy: `{WITH_DOWNTIME}`"
         )
     return "its gateway moves all traffic at once."

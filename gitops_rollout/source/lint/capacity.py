@@ -41,14 +41,14 @@ def _explain_surge(forecast: StepForecast) -> str:
     counts = forecast.kind.counts(forecast.spec.controls)
     workers = find_workers(forecast.kind, forecast.spec)
     names = [name for name in workers if counts[name] and not forecast.is_dividable(name)]
-    if scaled := [name for name in names if name not in forecast.counts]:
-        return f"the cluster scales {' and '.join(scaled)}, so a rollout still surges. Keep GPUs free for it"
-    if not names:
-        return ""
-    sizes = " and ".join(plural(counts[name], "replica") + _of(name) for name in names)
     remedy = (
         "write `downtime: Accepted` to stop stable first" if forecast.may_stop_stable else "keep GPUs free"
     )
+    if scaled := [name for name in names if name not in forecast.counts]:
+        return f"the cluster scales {' and '.join(scaled)}, so a rollout still surges; {remedy}"
+    if not names:
+        return ""
+    sizes = " and ".join(plural(counts[name], "replica") + _of(name) for name in names)
     return (
         f"with {sizes}, stable has none to give up, so a rollout still surges by "
         f"{max(map(forecast.smallest, names))}. Add replicas, or {remedy}"

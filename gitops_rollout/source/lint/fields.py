@@ -190,7 +190,7 @@ RULES: tuple[Rule, ...] = (
         "capacity.downtime",
         "capacity",
         lambda use: use.is_parallel and not any(forecast.may_stop_stable for forecast in _forecasts(use)),
-        "stable stops first only if a worker has a single replica, and nothing is autoscaled; remove it",
+        "stable stops first only if a worker has a single replica or a planner, and no autoscaler; remove it",
     ),
     Rule(
         "capacity.keepStable",

@@ -20,7 +20,7 @@ from gitops_rollout.api.text.wording import plural
 from gitops_rollout.api.workload import WHOLE, Spec, Thresholds
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.rollout.state.partition_math import ReplicaBounds, build_stages
-from gitops_rollout.rollout.strategies.parallel.downtime import undividable_workers
+from gitops_rollout.rollout.strategies.parallel.downtime import may_stop_stable
 from gitops_rollout.rollout.strategies.parallel.sizing import cluster_scaled_components
 from gitops_rollout.rollout.strategies.traits import strategy_traits
 from gitops_rollout.rollout.traffic.routing import ReplicaSplit
@@ -67,10 +67,7 @@ class StepForecast:
     @cached_property
     def may_stop_stable(self) -> bool:
         """Whether `capacity.downtime` would take effect."""
-        if self.kind.parallel is None or self.policy.replicas_from is ReplicasFrom.CLUSTER:
-            return False
-        is_scaled = cluster_scaled_components(self.kind, self.spec.text, self.spec.controls)
-        return not is_scaled and bool(undividable_workers(self.kind, self.spec))
+        return self.kind.parallel is not None and may_stop_stable(self.kind, self.policy, self.spec)
 
     @property
     def stops_stable_first(self) -> bool:

@@ -168,7 +168,7 @@ def parallel_impact(  # noqa: PLR0913, PLR0917  # the first five are released
         if not downtime.undividable_workers(kind, new):
             order = "started as the old ones stop"
             warning_text = _REPLACED
-        elif policy.capacity.accepts_downtime:
+        elif policy.capacity.accepts_downtime and downtime.may_stop_stable(kind, policy, new):
             order = "started after the old ones stop"
             warning_text = _STOPPED
     components = tuple(
