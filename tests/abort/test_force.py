@@ -31,7 +31,7 @@ def site(tmp_path):
         site = Installation(tmp_path, ground)
         files = {"specs/policy.yaml": policy("steps", TERMS), "specs/route.yaml": ROUTED}
         gitrepo.commit_files(gitrepo.make_bare(site.source), "main", files)
-        for image, gates in ((STABLE, 1), (BAD, 2)):
+        for image, gates in ((STABLE, 1), (BAD, 3)):
             site.offer(image, {"chat": "steps"})
             site.serve()
             for _ in range(gates):

@@ -136,7 +136,7 @@ def step_warnings(forecast: StepForecast) -> Iterator[Problem]:
         return
     if forecast.stops_stable_first:
         if len(steps) > 1:
-            message = f"with {size}, stable stops first, so its steps become one gate, `all`"
+            message = "stable stops first, so its steps become one gate, `all`"
             yield _warn(
                 "steps", f"{message}{describe_losses(steps[:-1], steps[-1])}. Keep only the last step"
             )

@@ -49,7 +49,7 @@ def parallel_lines(context: GateContext, gate: Gate) -> list[str]:
         f"- it has routers only: the workers of {graph_name} serve both"
         for graph_name in sorted(graphs.shared_graph_names(state, gate.revision))
     ]
-    cautions = _autoscaled_component_lines(context, gate) if is_new else []
+    cautions = _autoscaled_component_lines(context, gate) if is_new and not state.stops_stable_first else []
     lines = [STEP_HEADING if cautions else DetailHeading(STEP_HEADING)]
     lines.append(start_line if is_new else f"- {name} is scaled up")
     lines += [*shared_workers, *growth_lines, *cautions, *shrink_lines]
