@@ -294,7 +294,9 @@ def required_soak_seconds(inputs: PlanInput, builder: PlanBuilder, gate: Gate) -
     step = gates.current_step(inputs.kind, builder.state)
     # A step's own traffic gate comes before its soak: `half` starts the replicas, `half-traffic` sends them
     # requests, and only then does `half` soak.
-    if step is None or builder.rolling_back or gate.step == f"{step.name}{gates.TRAFFIC_SUFFIX}":
+    started = gates.merged_steps(builder.state, builder.approved)
+    is_own_traffic = gate.step.endswith(gates.TRAFFIC_SUFFIX) and gate.base_step in started
+    if step is None or builder.rolling_back or is_own_traffic:
         return 0
     if gates.advances_former_stable(inputs.kind, builder.state, gate):
         return 0

@@ -180,7 +180,7 @@ def test_newer_revision_waits_while_stable_loads():
     stage.no = frozenset({Fact(FactType.ROUTABLE, stage.state.stable)})
     stage.source(graph(THIRD)).run(minutes=10, times=5)
     assert (stage.state.published.weight, "ROLLBACK_STUCK" in stage.codes) == (50, False)
-    stage.run(minutes=60, times=1)
+    stage.run(minutes=120, times=1)
     assert (stage.state.published.weight, "ROLLBACK_STUCK" in stage.codes) == (50, True)
     stage.no = frozenset()
     assert wait(stage).gate.revision == stage.revision_of(THIRD)

@@ -159,8 +159,8 @@ def _lower_weight(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder | None
     published = graphs.replicas_of(state, state.candidate)
     published |= {name: split.candidate for name, split in splits.items()}
     degraded = [name for name in ready if name not in published or ready[name] < published[name]]
-    # Stable's replicas that a commit has removed may be ready until it is applied.
-    kept = graphs.replicas_of(state, state.stable)
+    # A round without surge has set the weight for stable's new size, which may not be applied yet.
+    kept = graphs.replicas_of(state, state.stable) if builder.policy.capacity.forbids_surge else {}
     stable_ready = {name: min(count, kept.get(name, count)) for name, count in stable_ready.items()}
     # Each share is the candidate's ready replicas as a percentage of the component's desired count. min()
     # covers a shortage on both sides: with 4 desired but only 1 ready on each revision, they share the

@@ -148,6 +148,13 @@ def _record_not_serving(inputs: PlanInput, builder: PlanBuilder, health: Health)
         # the future, and max() keeps the deadline from moving earlier.
         since = max(health.notServingSince, min(pods.ready_at, now))
         return replace(health, notServingSince=since, readyPods=pods.ready)
+    # After a quota has refused a pod, its controller may wait a quarter of an hour before it tries again.
+    created = max(
+        (pod.created for pod in health.watched if not pod.replacements and not pod.crash), default=""
+    )
+    late = format_timestamp(parse_timestamp(health.notServingSince) + SYNC_DELAY)
+    if late <= created <= now and _is_overdue(inputs, builder, health):
+        return replace(health, notServingSince=created)
     return health
 
 

@@ -37,7 +37,7 @@ def forecast_surge(kind: Kind, policy: Policy, old: Spec, new: Spec, routers: Co
         policy = replace(policy, gateway=route)
     texts = {_OLD: old.text, _NEW: new.text}
     history = History(tuple(Revision(name, "", 0, text, NO_INJECTION, "") for name, text in texts.items()))
-    stops_stable = policy.capacity.accepts_downtime and bool(downtime.undividable_workers(kind, new))
+    stops_stable = policy.capacity.accepts_downtime and downtime.may_stop_stable(kind, policy, new)
     candidate = Graph(_NEW, _NEW, stopsStable=stops_stable)
     if routers:
         candidate = Graph(_NEW, _NEW, workers=_OLD, holds=tuple(routers))

@@ -8,13 +8,15 @@ from gitops_rollout.api.policy.policy import GateMode, Proof, ReplicasFrom
 from gitops_rollout.cluster.observe.replicas.pod_health import summarize_pods
 from gitops_rollout.report.pass_report import WorkloadReport
 from gitops_rollout.report.workload_status import status_of
-from gitops_rollout.rollout.state.facts import LIVE, Fact, FactType, PodHealth
+from gitops_rollout.rollout.state.facts import LIVE, Fact, FactType, PodHealth, StartingPod
 from gitops_rollout.rollout.state.timestamps import format_timestamp
 from tests.rollout.phases.observation.test_clocks import DAY_AT_HALF
 from tests.rollout.support.graphs import SIZES, graph, policy
 from tests.rollout.support.observed import CLUSTER, NEW, OLD, ObservedStage, attached, mid_rollout
 from tests.rollout.support.routed import step
 
+DEADLINE_MINUTES = 130
+"""The startup probe that Dynamo's operator gives a worker, and the time for its image."""
 AUTOMATIC = policy(
     replace(step("100%", weight=100, name="all"), gate=GateMode.AUTOMATIC), proof=Proof.CLUSTER
 )
@@ -74,8 +76,11 @@ def test_policy_can_tolerate_more_restarts():
 
 
 def test_deadline_counts_from_when_the_candidate_stopped_serving():
-    stage = observe(canary_with(), 2, serving=False, minutes=120)
-    assert (stage.run(minutes=59, times=1).state.rejected, stage.last.plan.stuck) == (None, "")
+    stage = observe(canary_with(), 2, serving=False, minutes=180)
+    assert (stage.run(minutes=DEADLINE_MINUTES - 1, times=1).state.rejected, stage.last.plan.stuck) == (
+        None,
+        "",
+    )
     assert "progress deadline" in stage.run(times=1).state.rejected.unhealthy
 
 
@@ -108,7 +113,7 @@ def test_a_large_step_may_outlast_the_deadline_while_more_pods_become_ready():
     for ready in range(1, 10):
         observe(stage, ready, serving=False, minutes=20)
     assert stage.state.rejected is None
-    assert stage.run(minutes=20, times=3).state.rejected is not None
+    assert stage.run(minutes=10, times=DEADLINE_MINUTES // 10).state.rejected is not None
 
 
 def test_scaling_does_not_extend_the_deadline_of_a_candidate_that_never_serves():
@@ -170,11 +175,21 @@ def test_an_autoscalers_pending_pod_causes_no_commit_and_no_rollback():
     assert observe(stage, 4, serving=True).state == before
 
 
+def test_a_pod_that_was_created_late_has_a_whole_deadline():
+    stage = starting().run(minutes=17, times=1)
+    stage.pod_health = PodHealth(
+        starting=(StartingPod("Decode", "chat-0", "1", format_timestamp(stage.now)),)
+    )
+    assert stage.run(minutes=10, times=DEADLINE_MINUTES // 10 - 1).state.rejected is None
+    assert stage.run(minutes=10, times=1).state.rejected is not None
+
+
 def test_a_late_sync_leaves_the_candidate_its_time_to_start():
     stage = starting()
     stage.no |= {LIVE}
     stage.run(minutes=5, times=11).no -= {LIVE}
-    assert stage.run(minutes=10, times=5).state.rejected is None
+    stage.run_pass()
+    assert stage.run(minutes=DEADLINE_MINUTES - 10, times=1).state.rejected is None
     assert stage.run(minutes=10, times=2).state.rejected is not None
 
 

@@ -10,7 +10,7 @@ from gitops_rollout.api.policy.amounts import Amount
 from gitops_rollout.api.policy.policy import GateMode, Timeouts
 from gitops_rollout.api.policy.strategy import Capacity
 from gitops_rollout.rollout.state.inputs import Command
-from tests.rollout.support.gpu_pool import NEW, NO_ROOM, OLD, Pool, Worker, gpu_graph
+from tests.rollout.support.gpu_pool import NEW, NO_ROOM, OLD, STEPS, Pool, Worker, gpu_graph
 
 NO_SURGE = Capacity(Amount(0), Amount(1))
 SURGE_ONE = Capacity(Amount(1))
@@ -194,3 +194,12 @@ def test_the_deadline_allows_for_the_startup_probe_unless_the_policy_sets_it(
     chat.policy = replace(chat.policy, timeouts=timeouts)
     pool.run(5, lambda: chat.is_updated or chat.state.rejected)
     assert chat.is_updated == finishes
+
+
+@pytest.mark.parametrize(
+    ("capacity", "free", "split"), [(SURGE_ONE, 1, (2, 3, 50)), (NO_SURGE, 0, (1, 3, 66))]
+)
+def test_a_round_gets_its_traffic_before_it_soaks(capacity, free, split):
+    pool = Pool(free)
+    chat = pool.add(capacity, steps=[replace(step, soak=3600) for step in STEPS])
+    pool.run(12, lambda: chat.split == split).run(1, lambda: chat.split[2] >= 75)

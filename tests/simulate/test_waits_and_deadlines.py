@@ -1,0 +1,59 @@
+"""Waits for room and slow starts of a ModelServing, from the files that a user writes."""
+
+from datetime import timedelta
+
+import pytest
+
+from gitops_rollout.api.controllers import Kthena
+from gitops_rollout.simulate.faults import Faults
+from gitops_rollout.simulate.run import prepare_simulation
+from gitops_rollout.simulate.source import AFTER, BEFORE, SimulatedSource
+from tests.simulate.support.full_cluster import NO_SURGE, play
+from tests.simulate.support.graph_runs import CLUSTER
+from tests.simulate.support.policies import PARALLEL, PARALLEL_ROUTED, ROUTED
+from tests.simulate.support.runs import workload
+
+TWO_HOURS = "startupProbe: {tcpSocket: {port: 80}, failureThreshold: 720},"
+
+
+def simulation(policy, container="", new_gpus=1, spare_gpus=None, minutes=70):
+    manifests = {}
+    for state, image, gpus in ((BEFORE, "a", 1), (AFTER, "b", new_gpus)):
+        fields = f"name: main, resources: {{limits: {{nvidia.com/gpu: {gpus}}}}}, {container}"
+        manifests[state] = workload(image, 4).replace(b"name: main,", fields.encode())
+    paths = dict.fromkeys(manifests, "workload.yaml")
+    source = SimulatedSource(manifests, paths, {"policy.yaml": policy.encode()}, Kthena.MAIN)
+    return prepare_simulation(source, Faults(), spare_gpus=spare_gpus, load_time=timedelta(minutes=minutes))
+
+
+@pytest.mark.parametrize(
+    ("container", "timeouts", "finishes"),
+    [(TWO_HOURS, "{drain: 10m}", True), (TWO_HOURS, "{progress: 1h}", False), ("", "{drain: 10m}", False)],
+)
+def test_a_startup_probe_extends_only_a_deadline_that_is_not_written(container, timeouts, finishes):
+    state = play(simulation(f"{PARALLEL_ROUTED}{CLUSTER}  timeouts: {timeouts}\n", container))[-1].state
+    assert (bool(state.stables), state.rejected is None) == (finishes, finishes)
+
+
+def test_an_abort_without_a_cluster_allows_for_the_startup_probe():
+    run = simulation(PARALLEL_ROUTED, TWO_HOURS)
+    snapshots = play(run, abort_at=100)
+    assert not any(snapshot.ledger.forced_by_deadline for snapshot in snapshots)
+    assert (snapshots[-1].state.candidate, run.world.violations) == (None, [])
+
+
+@pytest.mark.parametrize("spare_gpus", [0, 1, 2])
+@pytest.mark.parametrize(
+    "policy",
+    [ROUTED, f"{PARALLEL}  capacity: {NO_SURGE}\n", f"{PARALLEL_ROUTED}  capacity: {NO_SURGE}\n"],
+    ids=["in place", "unrouted", "routed"],
+)
+def test_full_capacity_returns_while_a_larger_revision_waits(policy, spare_gpus):
+    run = simulation(policy + CLUSTER, new_gpus=2, spare_gpus=spare_gpus, minutes=10)
+    recovered = False
+    for snapshot in run.snapshots():
+        is_postponed = snapshot.state is not None and snapshot.state.is_postponed
+        if is_postponed and not recovered and sum(pod.ready for pod in snapshot.pods) == 4:
+            recovered = True
+            run.pool.free += 4
+    assert (recovered, bool(snapshot.state.stables), run.world.violations) == (True, True, [])
