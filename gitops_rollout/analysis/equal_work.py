@@ -24,16 +24,16 @@ from gitops_rollout.analysis.significance import MIN_REQUESTS
 from gitops_rollout.analysis.work import BLOCK_SECONDS, Work, WorkLog, add_up, divide
 from gitops_rollout.api.metrics.presets import Preset
 
-_SAME = 1.1
+SAME_WORK = 1.1
 """Work that differs by less than this factor counts as equal."""
 _PEAK = 1.03
 """Near saturation, even this much more load makes a queue grow."""
 _BUSIEST_BLOCKS = 5
 _BUSY_QUEUE = 1
 """With this many requests per pod waiting for a first token, the pods process prompts most of the time."""
-_LONG_QUEUE = 2
+LONG_QUEUE = 2
 """From this many waiting requests per pod on, a latency says more about the queue than about the engine."""
-_OVERLOAD = 5
+OVERLOAD = 5
 _KEEPS_UP = 0.95
 """The share of stable's highest load that a candidate with a long queue must get done."""
 _SAMPLE_SECONDS = 30
@@ -77,17 +77,17 @@ class EqualWork:
     @property
     def load_ratio(self) -> float:
         """Return the candidate's work per pod, as a multiple of stable's."""
-        return self._load_ratio(self.candidate.whole, self.stable.whole)
+        return self.compare_load(self.candidate.whole, self.stable.whole)
 
     @cached_property
     def candidate_works_more(self) -> bool:
         """Return whether it has more work overall, or had more in some block to which this latency reacts."""
         own, stable = self.candidate, self.stable.whole
-        if max(self._prefill_ratio(own.whole, stable), self.load_ratio) > _SAME:
+        if max(self.compare_prefill(own.whole, stable), self.load_ratio) > SAME_WORK:
             return True
         if not own.whole.pod_seconds or not stable.pod_seconds:
             return False
-        has_peak = any(self._load_ratio(own.between(*block), stable) > _PEAK for block in own.blocks())
+        has_peak = any(self.compare_load(own.between(*block), stable) > _PEAK for block in own.blocks())
         # With spare capacity, a peak hardly delays the first token.
         return has_peak and (self.preset is Preset.ITL or self._busiest.queue >= _BUSY_QUEUE)
 
@@ -96,7 +96,7 @@ class EqualWork:
         """Return whether far more requests wait at the candidate now than in stable's busiest minutes."""
         *_, latest = self.candidate.blocks()
         queue = self.candidate.between(*latest).queue
-        return queue > _OVERLOAD * _LONG_QUEUE and queue > _OVERLOAD * self._busiest.queue
+        return queue > OVERLOAD * LONG_QUEUE and queue > OVERLOAD * self._busiest.queue
 
     @cached_property
     def expectations(self) -> list[Expectation]:
@@ -112,31 +112,31 @@ class EqualWork:
             expectations.append(Expectation(start, end, stable.mean_latency, factor))
         return expectations
 
-    def _prefill_ratio(self, own: Work, stable: Work) -> float:
+    def compare_prefill(self, own: Work, stable: Work) -> float:
         """Return the candidate's uncached tokens per request, as a multiple of stable's."""
         misses = 1 - max(own.hit_rate, self.lowest_hit_rate)
         own_tokens = divide(own.prompt_tokens * misses, own.requests)
         return divide(own_tokens, divide(stable.prompt_tokens - stable.cached_tokens, stable.requests)) or 1
 
-    def _load_ratio(self, own: Work, stable: Work) -> float:
-        return _rate_ratio(own, stable) * self._prefill_ratio(own, stable)
+    def compare_load(self, own: Work, stable: Work) -> float:
+        return _rate_ratio(own, stable) * self.compare_prefill(own, stable)
 
     def _first_token_factor(self, own: Work, stable: Work) -> float:
         busiest = self._busiest
-        load = self._load_ratio(self.candidate.whole, busiest)
+        load = self.compare_load(self.candidate.whole, busiest)
         waiting = _growth_of_waiting(busiest.queue, load) if own.pod_seconds else 1
-        if own.queue > _LONG_QUEUE and max(load, self._load_ratio(own, busiest)) >= _KEEPS_UP:
+        if own.queue > LONG_QUEUE and max(load, self.compare_load(own, busiest)) >= _KEEPS_UP:
             # A new request waits for each one that it finds in the queue.
             waiting = max(waiting, (1 + _MARGIN * own.queue) / (1 + busiest.queue))
-        prefill = self._prefill_ratio(own, busiest)
+        prefill = self.compare_prefill(own, busiest)
         # In a queue, a short prompt waits as long as any other.
         when_busy = (
             busiest.mean_latency * waiting * (prefill if busiest.queue < _BUSY_QUEUE else max(1, prefill))
         )
-        return max(1, self._prefill_ratio(own, stable), divide(when_busy, stable.mean_latency))
+        return max(1, self.compare_prefill(own, stable), divide(when_busy, stable.mean_latency))
 
     def _inter_token_factor(self, own: Work, stable: Work) -> float:
-        load = _rate_ratio(own, stable) * max(1, self._prefill_ratio(own, stable))
+        load = _rate_ratio(own, stable) * max(1, self.compare_prefill(own, stable))
         added_load = stable.load * max(0, _MARGIN * load - 1)
         speed_left = 1 - self._speed_lost_per_load * added_load * stable.mean_latency
         return 1 / speed_left if speed_left > 0 else inf

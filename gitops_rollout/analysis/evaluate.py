@@ -3,8 +3,8 @@ has ended.
 """
 
 from gitops_rollout.analysis.custom_check import evaluate_query
-from gitops_rollout.analysis.preset_check import evaluate_preset
 from gitops_rollout.analysis.preset_queries import Query
+from gitops_rollout.analysis.sizing_load import evaluate_under_load
 from gitops_rollout.api.duration import format_duration
 from gitops_rollout.api.metrics.pod_selectors import find_metric_source
 from gitops_rollout.api.policy.checks import Check, why_unmeasurable
@@ -21,7 +21,7 @@ def evaluate_check(check: Check, soak: Soak, query: Query) -> Finding:
         return Finding(Answer.UNKNOWN, f"warming up for another {left}", is_measuring=True)
     source = find_metric_source(soak.subject, check.preset, check.engine)
     if check.preset is not None and source is not None:
-        finding = evaluate_preset(check, check.preset, source, soak, query)
+        finding = evaluate_under_load(check, check.preset, source, soak, query)
     else:
         finding = evaluate_query(check, source, soak, query)
     if soak.ready is None and finding.answer is Answer.UNKNOWN and not finding.is_measuring:

@@ -17,12 +17,14 @@ from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 from itertools import accumulate, pairwise
 from math import copysign, log, sqrt
+from operator import add
 from statistics import fmean
 
-from gitops_rollout.analysis.preset_queries import Counts, TimeGrid
-from gitops_rollout.analysis.significance import MIN_REQUESTS, Rules, ran_alongside
+from gitops_rollout.analysis.preset_queries import Counts, Query, TimeGrid, read_counts
+from gitops_rollout.analysis.significance import MIN_REQUESTS, MOST, Rules, ran_alongside
 from gitops_rollout.api.duration import format_duration
-from gitops_rollout.api.metrics.presets import LOST_TOLERANCE, CounterRole
+from gitops_rollout.api.metrics.pod_selectors import QuerySubject, find_metric_source
+from gitops_rollout.api.metrics.presets import COUNTERS, LOST_REQUESTS, LOST_TOLERANCE, CounterRole, Preset
 from gitops_rollout.api.policy.checks import Check
 from gitops_rollout.rollout.state.facts import Answer, Finding
 from gitops_rollout.rollout.state.metric_window import Soak
@@ -48,6 +50,14 @@ class Sides:
     seconds_per_slice_before: int
 
 
+def read_requests(check: Check, subject: QuerySubject | None, grid: TimeGrid, query: Query) -> Counts:
+    source = find_metric_source(subject, Preset.ERRORS, check.engine) if subject else None
+    if source is None:
+        return Counts([False] * grid.slice_count, {}, {})
+    counters = {**COUNTERS[Preset.ERRORS, source.engine], **LOST_REQUESTS[source.engine]}
+    return read_counts(query, source, counters, grid)
+
+
 def judge_lost_requests(
     check: Check, soak: Soak, grid: TimeGrid, rules: Rules, sides: Sides
 ) -> Iterator[Finding]:
@@ -69,6 +79,8 @@ def judge_lost_requests(
         ("unfinished requests", "streams hang or break off", _unfinished, in_flight),
         ("requests that failed at the router", "check that the pods accept connections", _routed, None),
     ):
+        if soak.is_overloaded and shares is not _refused:
+            continue  # clients leave a long queue
         baseline = shares(stable) if stable else None
         # Without a weight, the requests are those of testers, who differ from stable's clients.
         is_comparable = baseline is not None and baseline.count()[1] > 0 and soak.weighted
@@ -79,7 +91,9 @@ def judge_lost_requests(
         if lost < 1:
             continue
         if (start := test.find_failure(end)) is not None:
-            yield Finding(Answer.NO, f"{label} {test.describe(start, end, grid.step)}: {advice}")
+            described = f"{label} {test.describe(start, end, grid.step)}: {advice}"
+            share = _share(test.candidate.count(start, end) if start else (lost, total))
+            yield Finding(Answer.NO, described, fails_most_requests=share > MOST)
             continue
         described = f"{label} {test.describe(0, end, grid.step)}"
         if (
@@ -126,7 +140,11 @@ class _Shares:
 
 
 def _refused(counts: Counts) -> _Shares:
-    return _Shares(counts.growth_of(CounterRole.REFUSED), counts.answered)
+    """A refusal is counted at once, so the requests that join a queue count before they end, too."""
+    in_flight = counts.growth_of(CounterRole.IN_FLIGHT)
+    peaks = accumulate(in_flight, max, initial=next(filter(None, in_flight), 0))
+    queued = (later - earlier for earlier, later in pairwise(peaks))
+    return _Shares(counts.growth_of(CounterRole.REFUSED), list(map(add, counts.answered, queued)))
 
 
 def _unfinished(counts: Counts) -> _Shares:

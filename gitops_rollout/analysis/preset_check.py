@@ -3,7 +3,8 @@
 The requests of the candidate are counted in slices of time across the step's soak (its observation period).
 Every limit is turned into a maximum share of bad requests, which `Judge` then tests. For a latency limit, a
 bad request is one that was slower. For `maxRatio`, the allowed share is a multiple of stable's, measured at
-the same time or, failing that, just before this step.
+the same time or, failing that, just before this step. Under `maxSurge` it is the time before the rollout,
+because stable has since been overloaded or stopped.
 
 A preset whose measure has a unit is a latency. The others are shares of failed requests.
 
@@ -34,6 +35,7 @@ from gitops_rollout.analysis.preset_queries import Counts, Query, TimeGrid, read
 from gitops_rollout.analysis.significance import (
     MAX_INCONCLUSIVE_SOAKS,
     MIN_REQUESTS,
+    MOST,
     Judge,
     Judgement,
     Limit,
@@ -55,7 +57,7 @@ from gitops_rollout.rollout.state.timestamps import format_timestamp
 
 SHORT_WINDOW = 120
 """The shortest window, in seconds, in which a check can fail before its soak is over."""
-_SLICE_SECONDS, _MAX_RECENT_SECONDS, _DAY = 15, 1800, 86_400
+SLICE_SECONDS, _MAX_RECENT_SECONDS, DAY = 15, 1800, 86_400
 QUANTILE = 0.95
 _WORST_FIRST = (Answer.NO, Answer.UNKNOWN, Answer.YES)
 
@@ -75,11 +77,11 @@ def evaluate_preset(check: Check, preset: Preset, source: MetricSource, soak: So
         return Finding(Answer.UNKNOWN, "there is no data yet", is_measuring=True)
     since_warmup = _Evaluation(check, preset, source, soak, query, grid, _build_rules(check, soak, grid))
     finding = since_warmup.run()
-    if grid.step <= 2 * _SLICE_SECONDS or finding.answer is Answer.NO:
+    if grid.step <= 2 * SLICE_SECONDS or finding.answer is Answer.NO:
         return finding
     # A long span has wide slices. Judge the last minutes again in narrow ones, which can only fail the check.
     grid = TimeGrid.between(
-        soak.now - min(_MAX_RECENT_SECONDS, max(DEFAULT_SOAK_SECONDS, soak.length)), soak.now, _SLICE_SECONDS
+        soak.now - min(_MAX_RECENT_SECONDS, max(DEFAULT_SOAK_SECONDS, soak.length)), soak.now, SLICE_SECONDS
     )
     recent = replace(
         since_warmup, grid=grid, rules=replace(_build_rules(check, soak, grid), soak_slices=None)
@@ -89,8 +91,13 @@ def evaluate_preset(check: Check, preset: Preset, source: MetricSource, soak: So
 
 def grid_since_warmup(check: Check, soak: Soak) -> TimeGrid:
     """Return the slices since the warm-up, up to a horizon that bounds the cost of a long-open gate."""
-    start = max(soak.warmup_ends_at(check), soak.now - max(_DAY, (MAX_INCONCLUSIVE_SOAKS + 1) * soak.length))
-    return TimeGrid.between(start, soak.now, min(_SLICE_SECONDS, max(1, soak.length // 20)))
+    start = max(soak.warmup_ends_at(check), soak.now - max(DAY, (MAX_INCONCLUSIVE_SOAKS + 1) * soak.length))
+    return TimeGrid.between(start, soak.now, min(SLICE_SECONDS, max(1, soak.length // 20)))
+
+
+def grid_before(end: int, soak: Soak) -> TimeGrid:
+    """Return the slices of a baseline that ends at `end`."""
+    return TimeGrid.between(end - 3 * max(DEFAULT_SOAK_SECONDS, soak.length), end, SLICE_SECONDS)
 
 
 def _build_rules(check: Check, soak: Soak, grid: TimeGrid) -> Rules:
@@ -122,7 +129,9 @@ class _Evaluation:
 
     def run(self) -> Finding:
         findings = [*self._judge_outage()]
-        if any(self._candidate.total):
+        if any(self._candidate.total) and self.soak.is_overloaded and MEASURES[self.preset].unit:
+            findings.append(self._require_requests("not judged, because requests queue up"))
+        elif any(self._candidate.total):
             findings += [*self._judge_limits(self.check), *self._judge_ratio()]
         elif self._needs_no_requests:
             findings.append(Finding(Answer.YES, "not judged: this step gives the candidate no traffic"))
@@ -141,6 +150,7 @@ class _Evaluation:
             worst,
             "; ".join(finding.description for finding in deciding),
             is_measuring=all(finding.is_measuring for finding in deciding),
+            fails_most_requests=any(finding.fails_most_requests for finding in deciding),
         )
 
     @property
@@ -199,6 +209,8 @@ class _Evaluation:
 
     @property
     def _stable_now(self) -> Counts | None:
+        if self.soak.began is not None and self.soak.weight == 100:
+            return None  # at most, it works off its queue
         source = self._stable_source
         return self._read(source, self.grid) if source and not self.source.shared else None
 
@@ -209,8 +221,12 @@ class _Evaluation:
 
     @property
     def _grid_before_step(self) -> TimeGrid:
-        end = self.soak.step_started
-        return TimeGrid.between(end - 3 * max(DEFAULT_SOAK_SECONDS, self.soak.length), end, _SLICE_SECONDS)
+        if self.soak.began is not None and self._stable_source is not None:
+            grid = grid_before(self.soak.began, self.soak)
+            counts = self._read(self._stable_source, grid)
+            if max(sum(counts.total), sum(counts.growth_of(CounterRole.REQUESTS))) >= MIN_REQUESTS:
+                return grid
+        return grid_before(self.soak.step_started, self.soak)
 
     @cached_property
     def _stable_source(self) -> MetricSource | None:
@@ -237,7 +253,14 @@ class _Evaluation:
         end = format_timestamp(self.grid.time(verdict.end))
         parts = (f"{value}, {requests:.0f} requests in {length} until {end}", note, verdict.remark)
         is_measuring = round(requests) > 0 and not verdict.data_stopped
-        return Finding(verdict.answer, "; ".join(filter(None, parts)), is_measuring=is_measuring)
+        return Finding(
+            verdict.answer,
+            "; ".join(filter(None, parts)),
+            is_measuring=is_measuring,
+            fails_most_requests=self.preset is Preset.ERRORS
+            and verdict.answer is Answer.NO
+            and tally.share(verdict.start, verdict.end) > MOST,
+        )
 
     def _judge_limits(self, check: Check) -> Iterator[Finding]:
         """Judge `max` and `min`.
@@ -328,10 +351,13 @@ class _Evaluation:
             yield from self._judge_limits(
                 replace(self.check, maximum=MEASURES[Preset.ERRORS].default_max, minimum=None)
             )
-        # No share exceeds a limit of 1, so this only demands enough requests.
+        yield self._require_requests("not compared, because stable served too few requests")
+
+    def _require_requests(self, remark: str) -> Finding:
+        """Pass once there are enough requests: no share exceeds a limit of 1."""
         tally = Tally(self._candidate.bad, self._candidate.total)
         verdict = self._decide(tally, Limit(1))
-        yield self._build_finding(verdict, tally, "not compared, because stable served too few requests")
+        return self._build_finding(verdict, tally, remark)
 
     def _judge_outage(self) -> Iterator[Finding]:
         """Detect a model without workers.
@@ -344,7 +370,8 @@ class _Evaluation:
             # Reloading a model takes minutes, so a lost worker is left to the health rules.
             failed = sum(down[-slices:]) >= slices and not self.soak.interrupted
             answer = Answer.NO if failed else Answer.UNKNOWN
-            yield Finding(answer, "the frontends refuse requests, because a model has no ready workers")
+            description = "the frontends refuse requests, because a model has no ready workers"
+            yield Finding(answer, description, fails_most_requests=failed)
 
     def _judge_lost_requests(self) -> Iterator[Finding]:
         """Judge the requests that get no answer although the engine counts no failure."""

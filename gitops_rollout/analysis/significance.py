@@ -27,6 +27,8 @@ MIN_REQUESTS = 20
 """The requests that a verdict needs, unless the check sets `minRequests`."""
 MAX_INCONCLUSIVE_SOAKS = 4
 """After this many soaks, a share that stays close to its limit is taken at face value."""
+MOST = 0.5
+"""A candidate that fails more than this share of its requests does not count as capacity in an abort."""
 _Z_PASS, _Z_FAIL, _Z_OVERWHELMING = 3.2, 2.8, 5.0
 """The z-scores that are needed to pass, to fail, and to fail fast or overturn a pass."""
 _BLOCKS = 10

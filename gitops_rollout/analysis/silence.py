@@ -55,6 +55,7 @@ def judge_silence(
                 Answer.NO,
                 f"the candidate completed no request in {format_duration(seconds)}{share}, "
                 f"while stable completed {sum(stable.completed[start:end]):.0f}",
+                fails_most_requests=True,
             )
             return
 

@@ -9,11 +9,13 @@ from dataclasses import replace
 from math import isfinite
 
 from gitops_rollout.analysis.evaluate import evaluate_check
+from gitops_rollout.analysis.lost_requests import read_requests
 from gitops_rollout.analysis.preset_queries import Counts, Query, TimeGrid, read_counts, slice_ends
 from gitops_rollout.analysis.significance import MAX_INCONCLUSIVE_SOAKS, MIN_REQUESTS
 from gitops_rollout.analysis.silence import count_arrivals, expected_requests
+from gitops_rollout.analysis.sizing_load import skip_overload
 from gitops_rollout.api.metrics.pod_selectors import QuerySubject, find_metric_source
-from gitops_rollout.api.metrics.presets import COUNTERS, LOST_REQUESTS, CounterRole, Preset
+from gitops_rollout.api.metrics.presets import COUNTERS, CounterRole
 from gitops_rollout.api.policy.checks import Check, build_check_query, needs_stable, why_unmeasurable
 from gitops_rollout.rollout.state.facts import Answer
 from gitops_rollout.rollout.state.metric_window import Soak, query_window_seconds
@@ -29,7 +31,10 @@ def has_timed_out(check: Check, soak: Soak, deadline: int, query: Query) -> bool
     """Return whether a check that is undecided now has had all the time that it gets."""
     if why_unmeasurable(check, soak.subject):
         return _began_before(check, soak, soak.now - deadline)
-    return is_starved(check, soak, deadline, query) or _stayed_undecided(check, soak, deadline, query)
+    if is_starved(check, soak, deadline, query):
+        return True
+    is_late = _began_before(check, soak, soak.now - MAX_INCONCLUSIVE_SOAKS * soak.length)
+    return is_late and _stayed_undecided(check, skip_overload(check, soak, query), deadline, query)
 
 
 def is_starved(check: Check, soak: Soak, deadline: int, query: Query) -> bool:
@@ -83,7 +88,7 @@ def _last(seconds: int, soak: Soak) -> TimeGrid:
 def _count_due_requests(check: Check, soak: Soak, grid: TimeGrid, query: Query) -> float:
     """Count the requests that the candidate got or should have got; 0 unless Prometheus has worked."""
     candidate, stable = (
-        _read_requests(check, side, grid, query) for side in (soak.subject, soak.subject.stable)
+        read_requests(check, side, grid, query) for side in (soak.subject, soak.subject.stable)
     )
     if not grid.slice_count or not _is_scraped(stable if soak.stable_serves else candidate):
         return 0
@@ -101,14 +106,6 @@ def _find_values(check: Check, soak: Soak, subject: QuerySubject, grid: TimeGrid
     samples = (sample for series in query(promql, moments) for sample in series.samples)
     seconds = {round(second) for second, value in samples if isfinite(value)}
     return [moment.timestamp() in seconds for moment in moments]
-
-
-def _read_requests(check: Check, subject: QuerySubject | None, grid: TimeGrid, query: Query) -> Counts:
-    source = find_metric_source(subject, Preset.ERRORS, check.engine) if subject else None
-    if source is None:
-        return Counts([False] * grid.slice_count, {}, {})
-    counters = {**COUNTERS[Preset.ERRORS, source.engine], **LOST_REQUESTS[source.engine]}
-    return read_counts(query, source, counters, grid)
 
 
 def _is_scraped(counts: Counts) -> bool:

@@ -8,6 +8,7 @@ The clocks are timestamps in the rollout file:
     since.progress   the rollout moves on, or back                 the progress deadline
     since.drain      a wait begins: for requests to finish, or     that wait; None if there is none
                      for stable to recover after an abort
+    since.began      the first step under `maxSurge` is taken      the baseline of metric checks
     since.changed    the service commits anything                  a missing `traffic` or `progress`
 
 `start_clocks` sets `traffic` and `progress`, and clears `proven` at a new step. A commit that only records an
@@ -63,10 +64,11 @@ def is_bookkeeping(before: State, after: State) -> bool:
 def start_clocks(before: State, builder: PlanBuilder, now: datetime) -> PlanBuilder:
     """Start the clocks whose events lie between `before` and the state that is about to be committed."""
     state, stamp = builder.state, format_timestamp(now)
-    since = state.since
+    is_limited = builder.rolling_out and builder.policy.capacity.max_surge is not None
+    since = replace(state.since, began=(before.since.began or stamp) if is_limited else None)
     # No rollout is being observed, so drop the health record and the clocks that only observation needs.
     if builder.policy.proof is not Proof.CLUSTER or not (state.candidate or state.offered):
-        kept = Since(since.changed, since.proven, since.drain, unsynced=since.unsynced)
+        kept = Since(since.changed, since.proven, since.drain, unsynced=since.unsynced, began=since.began)
         return builder.with_state(since=kept, health=None)
     new_step = _begins_step(before, builder)
     if state.published != before.published or new_step:

@@ -102,7 +102,7 @@ class Finding:
     has_arrivals: bool = False
     """Whether new requests are seen to reach a draining revision. No deadline may then end its drain."""
     fails_most_requests: bool = False
-    """Whether a metric check shows that the candidate fails over half of its requests."""
+    """Whether a check shows that the candidate fails over half of its requests."""
 
     def __str__(self) -> str:
         since = f", since {self.since}" if self.since else ""

@@ -76,6 +76,12 @@ class Soak:
     """The percentage of the traffic that the live route gives a serving candidate; 0 if that is not known."""
     weight_since: int = 0
     """A time since which neither the weight nor the policy has changed."""
+    began: int | None = None
+    """When the rollout began, if `maxSurge` limits its replicas."""
+    is_partial: bool = False
+    """The candidate has only a part of the workload's replicas."""
+    is_overloaded: bool = False
+    """The rollout's sizing makes requests queue up at the candidate, so that clients may give up."""
 
     def warmup_ends_at(self, check: Check) -> int:
         """Return when the warm-up ends."""
@@ -124,6 +130,8 @@ def current_soak(kind: Kind, key: WorkloadKey, history: History, state: State, n
         now=int(now.timestamp()),
         weighted=step.traffic is None or step.traffic.weight != 0,
         splits=kind.splits,
+        began=int(parse_timestamp(state.since.began).timestamp()) if state.since.began else None,
+        is_partial=any((state.partition or {}).values()),
     )
 
 

@@ -334,6 +334,8 @@ class Since:
     pauses: int = 0
     unsynced: str | None = None
     """When a drain outlasted its deadline because the live route was not the published one."""
+    began: str | None = None
+    """When a rollout under `maxSurge` took its first step. Until then, stable had its usual load."""
 
 
 @dataclass(frozen=True, slots=True)

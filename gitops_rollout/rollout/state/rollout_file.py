@@ -71,7 +71,7 @@ _OPTIONAL_GRAPH_FIELDS = (
 _OPTIONAL_NESTED_FIELDS = {
     "rejected": ("said", "unhealthy"),
     "health": ("watched", "waitingSince"),
-    "since": ("progress", "traffic", "paused", "pausedSeconds", "pauses", "unsynced"),
+    "since": ("progress", "traffic", "paused", "pausedSeconds", "pauses", "unsynced", "began"),
     "published": ("emptied", "failing", "awaitsPods"),
     "routed": ("removed",),
 }

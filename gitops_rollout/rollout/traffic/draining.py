@@ -53,7 +53,8 @@ def drain_abandoned_candidate(inputs: PlanInput, builder: PlanBuilder) -> PlanBu
 
 def _begin_return(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
     """Move as much of the candidate's traffic as stable can take, and start the wait for the rest."""
-    if any(finding.fails_most_requests for finding in inputs.observation.findings.values()):
+    findings = (*inputs.observation.findings.values(), *inputs.probe_results.values())
+    if any(finding.fails_most_requests for finding in findings):
         builder = builder.with_published(failing=True)
     state = builder.state
     # Stable must first be able to take the traffic: it needs enough replicas, and bound routers.

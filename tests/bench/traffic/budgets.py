@@ -7,6 +7,7 @@ into its ready pods, and the production checks judge them. So every pod has the 
 import json
 import sys
 from dataclasses import replace
+from datetime import timedelta
 from itertools import product
 from statistics import median
 
@@ -14,10 +15,12 @@ import yaml
 
 from gitops_rollout.analysis.observer import MetricsObserver
 from gitops_rollout.api.metrics.engines import Engine
+from gitops_rollout.onboarding.proposal.capacity import _fit_step
 from gitops_rollout.onboarding.proposal.checks import Checks
 from gitops_rollout.onboarding.proposal.policy_file import SOAK
 from gitops_rollout.onboarding.proposal.steps import weighted_steps
 from gitops_rollout.rollout.state.facts import Answer, FactType
+from gitops_rollout.simulate.invariants.liveness import Liveness
 from gitops_rollout.simulate.world import NOON
 from tests.bench.traffic.__main__ import CANDIDATES, FIRST_SEED, list_services
 from tests.bench.traffic.rollout import Outcome, Rollout
@@ -27,6 +30,9 @@ BUDGETS = {"no spare GPU": (NO_SURGE, 0), "one spare replica": (SURGE_ONE, 1), "
 _HISTORY = 3600
 """The seconds for which stable serves alone, before the simulation."""
 _START = int(NOON.timestamp()) - _HISTORY
+PATIENCE = 600
+"""The seconds for which a client waits in a queue: the default timeout of OpenAI's library."""
+_GIVE_UP = timedelta(hours=12)
 _HEADROOM = 1.5
 """A fixed limit is this multiple of stable's p95 before the rollout."""
 
@@ -42,7 +48,7 @@ class BudgetRollout(Rollout):
         simulation.actors.observer._with_check_results = self._with_check_results
         stable = None
         step = ""
-        for snapshot in simulation.snapshots():
+        for snapshot in self._simulate(simulation):
             state = snapshot.state
             if state is None or not (stable or state.candidate):
                 continue
@@ -58,7 +64,20 @@ class BudgetRollout(Rollout):
         texts = [
             f"{fact.subject}: {found}" for fact, found in self.findings.items() if found.answer is verdict
         ]
+        texts = texts or [str(state.rejected)]
         return Outcome(verdict, step, 0, tuple(texts), self.now - _HISTORY)
+
+    def _simulate(self, simulation):
+        """Yield the snapshots. The simulator's own bound on time does not allow for an extended soak."""
+        yield from simulation.begin()
+        world = self.world
+        liveness = Liveness(world)
+        while world.now < NOON + _GIVE_UP:
+            tick = world.tick
+            yield from simulation.take_turns(liveness)
+            if world.tick == tick:
+                poll = timedelta(minutes=5 if world.loading.ready_at else 2)
+                world.now = min([world.now + poll, *simulation.list_due_times()])
 
     def _source(self, capacity, has_fixed_limits):
         source = gpu_source("serving", capacity, self.service.replicas)
@@ -66,7 +85,9 @@ class BudgetRollout(Rollout):
         for check in checks:
             if has_fixed_limits and check.pop("maxRatio", None):
                 check["max"] = round(_HEADROOM * self.old.p95(check["preset"]), 3)
-        steps = [step.to_json() for step in weighted_steps(self.service.replicas)]
+        replicas = self.service.replicas
+        surge = yaml.safe_load(capacity)["maxSurge"]
+        steps = [_fit_step(step, {"": replicas}, surge).to_json() for step in weighted_steps(replicas)]
         policy = yaml.safe_load(source.attachments["policy.yaml"])
         policy["spec"] |= {"steps": steps, "soak": SOAK, "checks": checks}
         return replace(source, attachments={"policy.yaml": json.dumps(policy).encode()}, states={})
@@ -75,6 +96,8 @@ class BudgetRollout(Rollout):
         self._serve(int(self.world.now.timestamp()) - _START - self.now)
 
     def _route(self, request):
+        for pod in (*self.stable_pods, *self.candidate_pods):
+            pod.abandon(self.now - PATIENCE)
         if self.stable_pods or self.weight:  # otherwise this is the downtime
             super()._route(request)
 
@@ -83,7 +106,11 @@ class BudgetRollout(Rollout):
         if world.snapshot.state is None or world.snapshot.state.candidate is None:
             return observation
         self._catch_up()
-        moment = (world.branch.head, self.now // 60, observation.answers)
+        moment = (
+            world.branch.head,
+            self.now // 60,
+            observation.answers,
+        )
         if moment != self._evaluated:
             self._evaluated = moment
             inputs = world.services[0]._plan_input(world.source_state, world.now, None, observation)

@@ -88,6 +88,12 @@ class Pod:
             while running and running[0][0] <= self.steps:
                 recorder.end(is_finished=not heappop(running)[1])
 
+    def abandon(self, arrived_before):
+        """Drop the requests whose clients have given up waiting for a first token."""
+        while self.waiting and self.waiting[0][0] < arrived_before:
+            self.backlog -= self.waiting.popleft()[1]
+            self.recorder.end(is_finished=False)
+
     def _take_prompts(self):
         """Process one chunk. Return its tokens, and the requests whose prompts it completes."""
         chunk = left = int(CHUNK_SECONDS / self.speed.token)
