@@ -2,6 +2,7 @@
 
 import json
 import re
+from datetime import datetime, timedelta
 from pathlib import Path
 from xml.etree import ElementTree
 
@@ -16,6 +17,7 @@ from gitops_rollout.simulate.invariants.catalog import INVARIANTS, PASS_AND_RUN_
 from gitops_rollout.simulate.invariants.excuses import Excuse
 from tests.project.checkout import ROOT
 from tests.rollout.support.routed import ALL_GATES
+from tests.simulate.support.full_cluster import NO_SURGE, SURGE_ONE, gpu_source
 from tests.simulate.support.policies import PLAIN, ROUTED
 from tests.simulate.support.runs import workload
 
@@ -148,3 +150,34 @@ def test_relative_paths_and_hidden_folders_are_accepted(files: Path, monkeypatch
 def test_missing_file_or_unknown_fault_is_a_usage_error(files: Path) -> None:
     assert isinstance(simulate(files, after="nothing.yaml").exception, BadSettings)
     assert isinstance(simulate(files, "--faults", "typo").exception, BadSettings)
+
+
+def simulate_with_gpus(files, capacity, *words):
+    source = gpu_source("serving", capacity, replicas=2)
+    for name, manifest in source.manifests.items():
+        (files / f"{name}.yaml").write_bytes(manifest)
+    (files / "policy.yaml").write_bytes(source.attachments["policy.yaml"])
+    return simulate(files, "--policy", str(files / "policy.yaml"), *words)
+
+
+def test_without_a_spare_gpu_each_replica_takes_one_load(files: Path) -> None:
+    result = simulate_with_gpus(files, NO_SURGE, "--spare-gpus", "0", "--load-time", "40m", "-o", "json")
+    assert result.exit_code == 0
+    first, *_, last = (datetime.fromisoformat(row["time"]) for row in json.loads(result.stdout)["timeline"])
+    assert (last - first) // timedelta(minutes=40) == 2
+
+
+def test_a_policy_that_needs_a_spare_gpu_fails_and_names_the_shortage(files: Path) -> None:
+    result = simulate_with_gpus(files, SURGE_ONE, "--spare-gpus", "0")
+    assert result.exit_code == 1
+    assert "waits for room for 1 GPU" in " ".join(result.output.split())
+
+
+@pytest.mark.parametrize(
+    "option", ["--spare-gpus=1", "--spare-gpus=-1", "--load-time=soon", "--load-time=25h"]
+)
+def test_unusable_gpu_options_are_refused(files: Path, option: str) -> None:
+    """The workload requests no GPU."""
+    result = simulate(files, option)
+    assert result.exit_code == 2 or isinstance(result.exception, BadSettings)
+    assert option.partition("=")[0] in f"{result.output}{result.exception}"

@@ -234,14 +234,15 @@ def _goes_with_its_graph(snapshot: WorldSnapshot, pod: Pod) -> bool:
 def nothing_in_flight_is_cut(before: WorldSnapshot, after: WorldSnapshot) -> str:
     """Check that no pod is deleted while its revision has requests in flight from an earlier route.
 
-    A pod of a single object, of the revision that is being replaced, or one that users scale away may stop
+    A pod of a single object, of a replaced or postponed revision, or one that users scale away may stop
     while its revision still receives traffic: it finishes its own requests as it terminates. Pod deaths and
     restarts by a controller upgrade are excused.
     """
     still_routed = before.traffic_split.revisions
     if before.kind.parallel is not None and not after.ledger.replicas_changed:
         state = before.state
-        still_routed &= {state.stable, state.candidate} - {state.offered} if state else set()
+        growing = state.offered if state and not state.is_postponed else None
+        still_routed &= {state.stable, state.candidate} - {growing} if state else set()
     involuntary = {DeathCause.DIED, DeathCause.RENAMED}
     gone = [before.revision_of(death.pod) for death in after.deaths if death.cause not in involuntary]
     cut = [revision for revision in gone if revision in before.draining - still_routed]

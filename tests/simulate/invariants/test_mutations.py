@@ -227,7 +227,6 @@ def test_mutation_names_are_unique() -> None:
     assert len(ALL_MUTATIONS) == sum(map(len, TABLES))
 
 
-@pytest.mark.xfail(strict=True, reason="the planner still violates waiting-is-not-failing without a mutation")
 def test_every_invariant_of_traffic_capacity_or_approval_has_a_mutation() -> None:
     caught = {sentence for mutation in ALL_MUTATIONS.values() for sentence in mutation.expected}
     without = {name for name, sentence in SENTENCES.items() if sentence not in caught}

@@ -1,6 +1,7 @@
 """Planner bugs that only show on a full cluster, with models that load slowly."""
 
-from gitops_rollout.rollout.strategies.parallel import no_surge
+from gitops_rollout.rollout.phases.observation import health
+from gitops_rollout.rollout.strategies.parallel import next_gate, no_surge
 from gitops_rollout.rollout.traffic import stepwise_return
 from tests.simulate.support.full_cluster import NO_SURGE, SURGE_ONE, gpu_source, play, prepare
 from tests.simulate.support.mutations import SENTENCES, Mutation
@@ -31,6 +32,22 @@ CAPACITY_MUTATIONS = {
         SENTENCES["abort-frees-gpus"],
         policy="init",
         script=_script(SURGE_ONE, 1, abort_at=50),
+    ),
+    "the progress deadline runs while pods wait for room": Mutation(
+        health,
+        "_find_wait",
+        lambda _real: lambda _inputs, _builder: None,
+        SENTENCES["waiting-is-not-failing"],
+        policy="init",
+        script=_script(SURGE_ONE, 0),
+    ),
+    "a round gives the candidate more than its serving share": Mutation(
+        next_gate,
+        "weight_during_round",
+        lambda real: lambda *arguments: min(100, real(*arguments) * 11 // 10),
+        SENTENCES["workload-and-route-change-separately"],
+        policy="init",
+        script=_script(NO_SURGE, 0),
     ),
     "a routed workload surges despite maxSurge 0": Mutation(
         no_surge,

@@ -1,0 +1,154 @@
+"""Rollouts that share few GPUs with each other and with foreign pods."""
+
+from dataclasses import replace
+from itertools import pairwise
+
+import pytest
+import yaml
+
+from gitops_rollout.api.policy.probe import Api, Probe
+from gitops_rollout.probe.judge import Pair, run_probe
+from gitops_rollout.probe.replies import Reply
+from gitops_rollout.reconcile.rules import turns
+from gitops_rollout.rollout.state.external_checks import CheckState
+from gitops_rollout.simulate.cluster.scheduler import GpuPool
+from gitops_rollout.simulate.faults import Faults
+from tests.drawn import LONG
+from tests.simulate.support.fleet import Fleet
+from tests.simulate.support.full_cluster import (
+    DOWNTIME,
+    KEEP_STABLE,
+    KINDS,
+    NO_SURGE,
+    SURGE_ONE,
+    gpu_source,
+    play,
+    prepare,
+)
+from tests.simulate.support.graph_runs import CLUSTER
+
+ONCE = CLUSTER + "  gate: Once\n"
+CHECKED = CLUSTER + "  checks: [{name: errors, query: 'errors{{pods}}', max: 1, onFailure: Rollback}]\n"
+WORKLOADS = 20 if LONG else 2
+
+
+def start_fleet(count, kind, capacity, replicas, pool):
+    return Fleet([gpu_source(kind, capacity, replicas, ONCE, f"m{index}") for index in range(count)], pool)
+
+
+def assert_finished_unaided(fleet):
+    assert fleet.violations == []
+    for member in fleet.members:
+        assert member.is_updated
+        assert sum(snapshot.actor == "people" for snapshot in member.snapshots) == 1
+
+
+@pytest.mark.timeout(1800)
+@pytest.mark.parametrize(
+    ("count", "kind", "capacity", "replicas", "spare_gpus"),
+    [
+        (20, "serving", "", 1, 1),
+        (WORKLOADS, "multi-node", "", 1, 2),
+        (WORKLOADS, "graph", SURGE_ONE, 2, 2),
+        (WORKLOADS, "multi-node", NO_SURGE, 2, 0),
+    ],
+)
+def test_one_commit_updates_all_workloads_with_room_for_one_canary(
+    count, kind, capacity, replicas, spare_gpus
+):
+    pool = GpuPool(spare_gpus, places_gangs=False)
+    fleet = start_fleet(count, kind, capacity, replicas, pool)
+    fleet.run(hours=2 * count * replicas)
+    assert_finished_unaided(fleet)
+    assert pool.free == spare_gpus
+
+
+def test_partly_placed_candidates_deadlock_without_turns(monkeypatch):
+    monkeypatch.setattr(turns, "assign_turns", lambda _contenders, _now: {})
+    fleet = start_fleet(2, "multi-node", "", 1, GpuPool(2, places_gangs=False))
+    fleet.run(hours=4)
+    assert [len(member.world.scheduler.partly_placed) for member in fleet.members] == [1, 1]
+
+
+@pytest.mark.parametrize("kind", KINDS if LONG else KINDS[:1])
+@pytest.mark.parametrize("replaced", range(3) if LONG else [1])
+@pytest.mark.parametrize("capacity", [NO_SURGE, SURGE_ONE])
+def test_rollout_outlasts_a_foreign_pod_that_takes_its_gpu(capacity, replaced, kind):
+    workers = 2 if kind == "graph" else 1
+    pool = GpuPool(workers if capacity == SURGE_ONE else 0)
+    fleet = start_fleet(1, kind, capacity, 3, pool)
+    (member,) = fleet.members
+    original = set(member.world.scheduler.placed)
+    fleet.run(
+        hours=4, until=lambda: len(member.world.scheduler.placed.keys() - original) >= replaced * workers
+    )
+    pool.free -= 1  # it is first in line for the next free GPU
+    fleet.run(hours=5)
+    assert any(snapshot.state.waiting_since for snapshot in member.snapshots)
+    pool.free += 1
+    fleet.run(hours=12)
+    assert_finished_unaided(fleet)
+
+
+@pytest.mark.parametrize(("fault", "weight"), [("failing_requests", 0), ("bad_answers", 50)])
+def test_only_a_candidate_that_fails_most_requests_loses_all_traffic_at_once(fault, weight):
+    simulation = prepare(gpu_source("serving", SURGE_ONE, more_policy=CHECKED), 1)
+    weights = []
+    for snapshot in simulation.snapshots():
+        if snapshot.state and snapshot.state.published.weight == 75:
+            simulation.world.faults = Faults(**{fault: 1})
+        if snapshot.state and snapshot.state.rejected:
+            weights.append(snapshot.state.published.traffic_percent)
+    assert (weights[0], weights[-1]) == (weight, 0)
+    assert simulation.world.violations == []
+
+
+@pytest.mark.parametrize("seed", range(4 if LONG else 1))
+@pytest.mark.parametrize("kind", KINDS if LONG else KINDS[:1])
+@pytest.mark.parametrize(
+    ("capacity", "replicas", "spare_replicas"),
+    [(NO_SURGE, 3, 0), (SURGE_ONE, 3, 1), (DOWNTIME, 1, 0), (KEEP_STABLE, 2, 2)],
+)
+def test_invariants_hold_under_faults(capacity, replicas, spare_replicas, kind, seed):
+    faults = (
+        "lag,skip,reorder,partial,crash,two-services,late-people,orders,changes,stale-facts,failing-requests"
+    )
+    spare_gpus = spare_replicas * (2 if kind == "graph" else 1)
+    simulation = prepare(gpu_source(kind, capacity, replicas, CHECKED), spare_gpus, faults, seed)
+    play(simulation)
+    assert [
+        (found.tick, found.invariant.id, found.description) for found in simulation.world.violations
+    ] == []
+
+
+@pytest.mark.parametrize(
+    ("reply", "keeps_traffic"), [(Reply(status=500), False), (Reply(seconds=60, tokens=1), True)]
+)
+def test_a_late_probe_takes_all_traffic_only_if_its_requests_fail(reply, keeps_traffic):
+    def send(call, _):
+        listing = Reply(models=("chat",))
+        return Pair(listing, listing) if call.api is Api.MODELS else Pair(Reply(seconds=1, tokens=1), reply)
+
+    source = gpu_source("serving", SURGE_ONE)
+    policy = yaml.safe_load(source.attachments["policy.yaml"])
+    last_step = {"replicas": "100%", "checks": [{"preset": "probe", "onFailure": "Rollback"}]}
+    policy["spec"]["steps"] = ["50%", last_step]
+    simulation = prepare(
+        replace(source, attachments={"policy.yaml": yaml.dump(policy).encode()}, states={}), 1
+    )
+    service = simulation.world.services[0]
+    build_input = service._plan_input
+
+    def with_probe(*arguments):
+        due = service.report.external_checks if service.report else ()
+        results = {
+            check.name: run_probe(Probe(), send) for check in due if check.state is not CheckState.EARLY
+        }
+        return replace(build_input(*arguments), probe_results=results)
+
+    service._plan_input = with_probe
+    simulation.actors.report_check = lambda: ""
+    states = (snapshot.state for snapshot in simulation.snapshots() if snapshot.state)
+    before, after = next(pair for pair in pairwise(states) if pair[1].rejected)
+    assert before.published.traffic_percent >= 50
+    assert bool(after.published.traffic_percent) is keeps_traffic
