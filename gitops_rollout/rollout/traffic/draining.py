@@ -60,7 +60,10 @@ def _begin_return(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
     # Stable must first be able to take the traffic: it needs enough replicas, and bound routers.
     if strategy_traits(inputs.kind).object_per_revision:
         return _restore_stable_graph(inputs, builder)
-    if builder.rolling_back and routing.is_stable_undersized(inputs.kind, builder.history, state):
+    is_undersized = builder.rolling_back and routing.is_stable_undersized(inputs.kind, builder.history, state)
+    # A single ready replica cannot both keep serving and return to stable.
+    is_last = 1 in stable_capacity.count_ready_beside_pending(inputs, builder).values()
+    if is_undersized and (not is_last or stable_capacity.why_stable_cannot_serve(inputs, builder)):
         return _wait_for_replicas(inputs, builder, stable_capacity.restore_replicas(inputs, builder))
     if router_policy.is_stable_unbound(state):
         return wait_for_stable_binding(inputs, builder)

@@ -10,6 +10,7 @@ from gitops_rollout.api.workload import Thresholds
 from gitops_rollout.rollout.state.builder import PlanBuilder
 from gitops_rollout.rollout.state.facts import Answer, Fact, FactType
 from gitops_rollout.rollout.state.inputs import PlanInput
+from gitops_rollout.rollout.state.ready_replicas import ready_units
 from gitops_rollout.rollout.strategies import graphs, live_ordinals
 from gitops_rollout.rollout.strategies.parallel import sizing
 from gitops_rollout.rollout.strategies.traits import strategy_traits
@@ -66,7 +67,11 @@ def _revert_upper_half(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
     before_merge = (
         routing.component_splits(kind, builder.history, previous) if previous and was_rolling_out else splits
     )
-    observed = live_ordinals.first_candidates(inputs, builder)
+    observed = dict(live_ordinals.first_candidates(inputs, builder))
+    # The replicas that wait for room are the lowest of the candidate, and cannot serve meanwhile.
+    for name, ready in count_ready_beside_pending(inputs, builder).items():
+        if name in splits and name in observed:
+            observed[name] = max(observed[name], splits[name].total - ready)
     return _with_partition(
         builder,
         {
@@ -74,6 +79,14 @@ def _revert_upper_half(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
             for name, split in splits.items()
         },
     )
+
+
+def count_ready_beside_pending(inputs: PlanInput, builder: PlanBuilder) -> Thresholds:
+    """Count the candidate's ready replicas if its others wait for room. Otherwise return nothing."""
+    candidate = builder.state.candidate or ""
+    if candidate not in inputs.observation.capacity_waits:
+        return {}
+    return ready_units(inputs.kind, builder.state.accepted.controls, inputs.observation, candidate)
 
 
 def _with_partition(builder: PlanBuilder, changed: Thresholds) -> PlanBuilder:

@@ -54,9 +54,26 @@ def next_weight(inputs: PlanInput, builder: PlanBuilder) -> int:
     """Return the candidate's weight for the replicas of stable that are ready now."""
     published = builder.state.published
     if is_stable_observed(inputs, builder):
-        return _weight_left(inputs, builder, _count_ready(inputs, builder, builder.state.stable))
+        ready = _count_ready(inputs, builder, builder.state.stable)
+        return 0 if _has_all_it_can_get(inputs, builder, ready) else _weight_left(inputs, builder, ready)
     # Stable has traffic already, so it is known to serve.
     return 0 if published.failing and published.traffic_percent < 100 else published.traffic_percent
+
+
+def _has_all_it_can_get(inputs: PlanInput, builder: PlanBuilder, ready: Thresholds) -> bool:
+    """Return whether a shared object's partition protects every replica that the candidate still has."""
+    state = builder.state
+    if (
+        not strategy_traits(inputs.kind).rolls_back_by_template
+        or state.stable in inputs.observation.unreachable
+    ):
+        return False
+    kept = state.lowest_partition or {}
+    # With stable's template published, the replicas above the partition are those that return.
+    return all(
+        split.candidate and ready.get(name, 0) >= kept.get(name, 0) + split.candidate
+        for name, split in routing.component_splits(inputs.kind, builder.history, state).items()
+    )
 
 
 def is_stable_observed(inputs: PlanInput, builder: PlanBuilder) -> bool:

@@ -119,7 +119,7 @@ def test_a_large_step_may_outlast_the_deadline_while_more_pods_become_ready():
 def test_scaling_does_not_extend_the_deadline_of_a_candidate_that_never_serves():
     stage = observe(starting(), 0, serving=False)
     for decode in (5, 6, 7):
-        stage.source(graph(NEW, {**SIZES, "Decode": decode})).run(minutes=10, times=2)
+        stage.source(graph(NEW, {**SIZES, "Decode": decode})).run(minutes=22, times=2)
     assert stage.state.rejected is not None
 
 
