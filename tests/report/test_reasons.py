@@ -6,11 +6,13 @@ from datetime import UTC, datetime
 import pytest
 import yaml
 
+from gitops_rollout.api.hold import Hold, HoldKind
 from gitops_rollout.api.policy.checks import Check
 from gitops_rollout.api.policy.policy import BUILT_IN_POLICY, STEP_ALL
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.cluster.status.revision_rollout import build_rollout_status
+from gitops_rollout.forge.results.wording import describe_wait
 from gitops_rollout.report.json_output import workload_json
 from gitops_rollout.report.pass_report import WorkloadReport
 from gitops_rollout.report.reasons import Reason
@@ -29,6 +31,7 @@ from gitops_rollout.rollout.state.model import (
     State,
     Withdraw,
 )
+from gitops_rollout.rollout.state.postponement import Postponement
 from gitops_rollout.service.dashboard.rows import build_row
 from gitops_rollout.service.metrics.workload_metrics import workload_metrics_of
 
@@ -118,3 +121,27 @@ def test_every_display_has_the_state_as_a_plain_string(reason):
 def test_braces_in_a_users_text_are_not_placeholders():
     assert "freeze {stable} {" in status_of(report(ROLLING, closed="freeze {stable} {")).message
     assert status_of(REPORTS["Held"], options=" -c {x}").waiting.command.endswith(" -c {x}")
+
+
+POSTPONED = Postponement(revision="r2", attempt=1, since=NOON, queuedAt=NOON, gpus=8, message="no node fits")
+
+
+def test_queued_rollout_names_the_one_ahead_and_is_no_warning():
+    hold = Hold(HoldKind.CAPACITY, "its turn", ("ms/code",))
+    row = build_row("prod", report(replace(STABLE, offered="r2", postponed=POSTPONED), hold=hold))
+    assert (row.state, row.health) == ("WaitingForRoom", "paused")
+    assert row.cause == "waiting for its turn after ms/code"
+    assert "its turn after ms/code; candidate is short of 8 GPUs" in describe_wait(row.room, "r2")
+
+
+@pytest.mark.parametrize(("is_down", "reason"), [(False, "WaitingForRoom"), (True, "RollingBack")])
+def test_withdrawal_is_as_urgent_as_a_rollback_only_if_nothing_serves(is_down, reason):
+    state = replace(ROLLING, offered=None, postponed=replace(POSTPONED, causedOutage=is_down))
+    assert status_of(report(state)).reason == reason
+
+
+@pytest.mark.parametrize("progress", [{}, {"starting_pods": 1}, {"stopping_pods": 1}])
+def test_abort_shows_stables_wait_unless_pods_are_moving(progress):
+    seen = Observation(capacity_waits={"r1": CapacityWait(1, 1, **progress)})
+    row = build_row("prod", replace(REPORTS["RollingBack"], seen=seen))
+    assert row.cause == ("returning to stable" if progress else "waiting for room: stable is short of 1 GPU")
