@@ -62,6 +62,8 @@ def command_result(report: Report, key: WorkloadKey, command: Command | None, ro
     remark = _traffic_remark(workload, workload.state) if command is not None and command.immediate else ""
     if command is not None and command.kind is CommandKind.ABORT:
         remark = _abort_remark(workload.state)
+    elif command is not None and command.verdict and command.verdict.passed and _awaits_first_gate(workload):
+        remark = ". It only lets stable stop unrecorded: the candidate will still be probed"
     message = f"{headline}: {status_of(workload).message}{remark}"
     return CommandResult(True, message, key=key, headline=f"{headline}{remark}.")
 

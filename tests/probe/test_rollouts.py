@@ -1,5 +1,6 @@
 """Roll out example 05 with a probe. The API server is real, and the pods answer on loopback."""
 
+from dataclasses import replace
 from datetime import timedelta
 
 import pytest
@@ -8,6 +9,8 @@ import yaml
 from gitops_rollout.api.settings.schema import read_settings
 from gitops_rollout.probe import client
 from gitops_rollout.report.workload_status import status_of
+from gitops_rollout.rollout.state.check_verdict import CheckVerdict
+from gitops_rollout.rollout.state.inputs import Command, CommandKind
 from gitops_rollout.service.jobs import ServiceJobs
 from gitops_rollout.service.settings_reload import ActiveSettings
 from tests import gitrepo
@@ -156,3 +159,12 @@ def test_broken_single_replica_is_repaired_through_a_gate_that_states_the_downti
     assert "not automatic" in first
     canary.until("WaitingForGate", merges=1)
     assert (canary.images(), canary.stands().external_checks[0].state) == ({NEW: 1}, "passed")
+
+
+def test_passing_the_check_before_stable_stops_does_not_skip_the_candidates_probe(canary):
+    start_single_replica(canary, Engine(fault=500), Engine(key="s3cret"))
+    report = canary.until("WaitingForCheck", merges=0)
+    verdict = CheckVerdict("probe", report.state.offered, report.state.attempt, passed=True)
+    replace(canary, engines=None).once({report.key: Command(CommandKind.CHECK, verdict=verdict)})
+    canary.pace = 600
+    assert "status 500" in status_of(canary.until("Failed", merges=0)).message

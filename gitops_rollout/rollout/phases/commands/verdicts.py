@@ -19,6 +19,7 @@ from gitops_rollout.rollout.state.builder import PlanBuilder
 from gitops_rollout.rollout.state.check_verdict import CheckVerdict, single_line
 from gitops_rollout.rollout.state.external_checks import (
     CheckState,
+    current_stable_answers,
     definition_of,
     external_checks,
     verdict_of,
@@ -26,6 +27,7 @@ from gitops_rollout.rollout.state.external_checks import (
 from gitops_rollout.rollout.state.facts import Answer
 from gitops_rollout.rollout.state.inputs import Command, PlanInput, PublishedPlanInput
 from gitops_rollout.rollout.state.model import State
+from gitops_rollout.rollout.state.stable_answers import StableAnswers, fingerprint
 from gitops_rollout.rollout.state.timestamps import format_timestamp
 
 
@@ -63,6 +65,13 @@ def record_verdict(inputs: PlanInput, builder: PlanBuilder, command: Command) ->
     verdict, before = command.verdict, builder.previous
     if verdict is None:
         return builder
+    state = builder.state
+    check = definition_of(state, verdict.check)
+    if verdict.passed and state.candidate is None and check is not None and check.probe is not None:
+        # There is no candidate to pass yet. This only lets stable stop without a record of its answers.
+        others = tuple(other for other in state.verdicts if other.check != check.name)
+        blank = StableAnswers(check.name, state.attempt, fingerprint(check.probe.to_json()))
+        return _store_answers(builder.with_state(verdicts=others), blank)
     if (
         not verdict.passed
         and before is not None
@@ -102,11 +111,10 @@ def record_probe_results(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder
     if probed is None or state.offered is None or state.attempt != probed.attempt:
         return builder
     for answers in inputs.stable_answers:
-        others = [other for other in builder.state.stableAnswers if other.check != answers.check]
-        undecided = _undecided_besides(builder.state, answers.check)
-        builder = builder.with_state(stableAnswers=(*others, answers), undecided=undecided)
+        builder = _store_answers(builder, answers)
+    waived = [answers.check for answers in current_stable_answers(state)] if probed.candidate is None else []
     for name, result in inputs.probe_results.items():
-        if verdict_of(state, name) is not None:
+        if verdict_of(state, name) is not None or name in waived:
             continue
         passed = result.answer is Answer.YES
         verdict = CheckVerdict(name, state.offered, state.attempt, passed, reason=result.description)
@@ -131,6 +139,12 @@ def forget_outdated_failures(builder: PlanBuilder, before: State) -> PlanBuilder
 
 def _undecided_besides(state: State, name: str) -> tuple[CheckVerdict, ...]:
     return tuple(found for found in state.undecided if found.attempt == state.attempt and found.check != name)
+
+
+def _store_answers(builder: PlanBuilder, answers: StableAnswers) -> PlanBuilder:
+    others = [other for other in builder.state.stableAnswers if other.check != answers.check]
+    undecided = _undecided_besides(builder.state, answers.check)
+    return builder.with_state(stableAnswers=(*others, answers), undecided=undecided)
 
 
 def _store(inputs: PlanInput, builder: PlanBuilder, verdict: CheckVerdict) -> PlanBuilder:
