@@ -115,7 +115,7 @@ def _find_waits(rivals: Sequence[Contender], now: datetime) -> Iterator[tuple[Co
             continue
         waited = _idle_time(rival, now)
         is_alone = len(started if rival.state.published.traffic_percent else active) == 1
-        if position and (waited >= _PATIENCE or is_aborting):
+        if any(map(_needs_more, active[:position])) and (waited >= _PATIENCE or is_aborting):
             yield rival, running or active[:1]
         elif queue and is_alone and is_settled and waited >= 1:
             yield rival, queue[:1]
@@ -124,6 +124,13 @@ def _find_waits(rivals: Sequence[Contender], now: datetime) -> Iterator[tuple[Co
         slots = rival.state.postponed.slots if rival.state.postponed else 1
         if position or is_aborting or len(running) < len(active) or len(active) >= slots:
             yield rival, running or active[:1] or queue[:1]
+
+
+def _needs_more(contender: Contender) -> bool:
+    """Return False for a rollout that has all of its pods, and so can only free GPUs."""
+    state = contender.state
+    has_all_pods = state.offered is not None and not any((state.partition or {}).values())
+    return not has_all_pods or state.waiting_since is not None or not is_parallel(state.strategy)
 
 
 def _idle_time(contender: Contender, now: datetime) -> float:

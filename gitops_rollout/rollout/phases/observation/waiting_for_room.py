@@ -9,11 +9,11 @@ it no replica, or it shares one object with stable, it is rolled back and offere
 
 from dataclasses import replace
 from datetime import timedelta
+from textwrap import shorten
 
 from gitops_rollout.api.hold import Hold, HoldKind
 from gitops_rollout.rollout.state import gate as gates
 from gitops_rollout.rollout.state.builder import PlanBuilder, end_attempt
-from gitops_rollout.rollout.state.check_verdict import single_line
 from gitops_rollout.rollout.state.facts import CapacityWait
 from gitops_rollout.rollout.state.inputs import PlanInput
 from gitops_rollout.rollout.state.postponement import Postponement
@@ -24,6 +24,7 @@ from gitops_rollout.rollout.strategies.traits import strategy_traits
 from gitops_rollout.rollout.traffic import step_back
 
 _MAX_RETRY_DELAY = timedelta(hours=24)
+_MAX_MESSAGE_LENGTH = 600
 
 
 def postpone_if_harmful(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder | None:
@@ -101,7 +102,7 @@ def _build_record(
         since=earlier.since if earlier else state.waiting_since or now,
         queuedAt=now,
         gpus=wait.gpus,
-        message=single_line(wait.message),
+        message=shorten(wait.message, _MAX_MESSAGE_LENGTH),
         slots=max(1, len(turn.subject)) if turn else 1,
         retries=earlier.retries if earlier else 0,
         policy=state.accepted.policy_digest,

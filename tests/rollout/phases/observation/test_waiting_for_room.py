@@ -140,6 +140,13 @@ def test_competing_rollouts_all_finish_on_their_first_approval(capacity, replica
     assert [workload.merges for workload in workloads] == [1, 1, 1]
 
 
+def test_none_gives_way_to_a_rollout_that_has_all_of_its_pods():
+    pool = Pool(1)
+    workloads = [pool.add(replicas=1) for _ in range(3)]
+    pool.finish(6)
+    assert [workload.state.attempt for workload in workloads[:2]] == [1, 1]
+
+
 def test_rollouts_with_room_run_together():
     pool = Pool(6)
     workloads = [pool.add() for _ in range(3)]
