@@ -168,6 +168,7 @@ def _published_reason(report: WorkloadReport, state: State) -> Reason:
         (bool(report.problems), Reason.REFUSED),
         ("DELETION_HELD" in note_codes, Reason.DELETION_HELD),
         ("KEPT" in note_codes, Reason.KEPT),  # its spec was removed, but its policy keeps it running
+        (state.is_postponed, Reason.WAITING_FOR_ROOM),  # the next pass offers it again
         (state.held is not None, Reason.HELD),  # a rollback command overrides the source
     )
     return next((reason for matches, reason in rows if matches), Reason.STABLE)
@@ -177,12 +178,13 @@ def _waits_only_for_room(report: WorkloadReport, state: State) -> bool:
     """Return whether a rollout lacks room, and no gate, other hold or troubled rollback matters more."""
     if not (state.waiting_since or state.is_postponed) or find_room_wait(report) is None:
         return False
-    if state.rejected or report.gate_branch or state.accepted.parsed_policy.suspend:
+    if state.rejected or report.gate_branch or report.stuck or state.accepted.parsed_policy.suspend:
         return False
-    if state.offered is None:
-        is_stuck = any(note.code == "ROLLBACK_STUCK" for note in report.notes)
-        return state.postponed is not None and not state.postponed.causedOutage and not is_stuck
-    return not state.is_postponed or report.hold is None or report.hold.kind is HoldKind.CAPACITY
+    if state.postponed is None or not state.is_postponed:
+        return state.offered is not None
+    if state.postponed.causedOutage or any(note.code == "ROLLBACK_STUCK" for note in report.notes):
+        return False
+    return report.hold.kind is HoldKind.CAPACITY if report.hold else not report.awaited_checks
 
 
 def _display_name(report: WorkloadReport, revision: str | None) -> str:

@@ -1,4 +1,4 @@
-"""`abort --force`, typed on the command line and as a comment, when stable has shrunk."""
+"""`abort --force`, typed on the command line and as a comment, and the gate of a shrunken stable."""
 
 import pytest
 
@@ -46,6 +46,14 @@ def test_abort_names_the_kept_traffic_and_force_moves_it(site):
     assert (weight(site), "keeps 50% of the traffic" in printed, "--force" in printed) == (50, True, True)
     assert (site.as_service("abort", *CHAT, "--force").code, weight(site)) == (0, 0)
     assert "--force" in site.as_service("history", *CHAT).out
+
+
+def test_gate_without_surge_states_the_traffic_while_its_replicas_load(site):
+    terms = TERMS.replace("maxSurge: 2", "maxSurge: 0, maxUnavailable: 1")
+    gitrepo.commit_files(site.source, "main", {"specs/policy.yaml": policy("steps", terms)})
+    site.serve()
+    body = site.gates("chat")[0].content.body
+    assert ("get 66% of traffic at once" in body, "in parallel" in body) == (True, False)
 
 
 def test_comment_forces_an_abort(site):

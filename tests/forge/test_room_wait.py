@@ -119,6 +119,7 @@ def test_every_display_shows_the_wait_and_one_comment_follows_it_to_the_end(full
         assert (row.state, "**Postponed:**" in full.comment) == ("WaitingForRoom", True)
     full.words = ""
     full.ground.comment(MEL, full.gate.number, "/rollout retry")
+    stage.pace = 600
     stage.until("Stable", merges=0)
     assert "**Completed:**" in full.comment
 

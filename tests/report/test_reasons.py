@@ -138,6 +138,7 @@ def test_queued_rollout_names_the_one_ahead_and_is_no_warning():
 def test_withdrawal_is_as_urgent_as_a_rollback_only_if_nothing_serves(is_down, reason):
     state = replace(ROLLING, offered=None, postponed=replace(POSTPONED, causedOutage=is_down))
     assert status_of(report(state)).reason == reason
+    assert status_of(report(replace(state, candidate=None))).reason == "WaitingForRoom"  # not yet Stable
 
 
 @pytest.mark.parametrize("progress", [{}, {"starting_pods": 1}, {"stopping_pods": 1}])

@@ -64,6 +64,18 @@ CASES = [
         f"{PARALLEL}, capacity: {{maxUnavailable: 1}}",
         f"{PARALLEL}, capacity: {{maxUnavailable: 1, maxSurge: 0}}",
     ),
+    (
+        "capacity.downtime",
+        CHAT,
+        f"{PARALLEL}, capacity: {{maxUnavailable: 1, maxSurge: 0, downtime: Accepted}}",
+        f"{PARALLEL}, capacity: {{maxUnavailable: 1, maxSurge: 0}}",
+    ),
+    (
+        "capacity.keepStable",
+        CHAT,
+        f"{PARALLEL}, {ROUTE}, capacity: {{keepStable: true}}",
+        f"{PARALLEL}, {ROUTE}, capacity: {{keepStable: true}}, steps: [50%, 100%]",
+    ),
     ("renames", GRAPH, "renames: Accepted", NEW_GRAPH),
     ("renamesGraph", GRAPH, "renamesGraph: Accepted", NEW_GRAPH.replace("renames", "renamesGraph")),
     ("retireDelay", GRAPH, "retireDelay: 5m", f"retireDelay: 5m, {NEW_GRAPH}"),

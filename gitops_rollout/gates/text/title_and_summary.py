@@ -132,7 +132,8 @@ def summary_items(
 def _describe_abort_cost(context: GateContext) -> str:
     if context.state.stops_stable_first:
         return "; once stable has stopped, nothing serves until it has loaded again"
-    if context.kind.parallel is not None and context.state.accepted.parsed_policy.capacity.forbids_surge:
+    capacity = context.state.accepted.parsed_policy.capacity
+    if strategy_traits(context.kind).object_per_revision and capacity.forbids_surge:
         return "; traffic and replicas then return in rounds, as stable's pods load"
     return ""
 
@@ -151,7 +152,7 @@ def _describe_step(key: WorkloadKey, context: GateContext, gate: Gate) -> GateEf
     if _approved_partition(context, gate) != gate.partition:
         at_once = describe_size_at(context.kind, context.state, gate.counts, gate.partition)
         on_merge += f": first {at_once}, then the rest as `capacity` allows, without another gate"
-    if context.kind.parallel is not None:
+    if strategy_traits(context.kind).object_per_revision:
         weight = weight_during_round(context.kind, context.history, context.state, gate)
         if weight > context.state.published.traffic_percent:
             on_merge += f"; its ready replicas get {weight}% of traffic at once, while the new ones load"

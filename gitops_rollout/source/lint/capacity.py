@@ -7,6 +7,7 @@ from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.text.wording import plural
 from gitops_rollout.api.workload import WHOLE
 from gitops_rollout.rollout.strategies.parallel.downtime import find_workers
+from gitops_rollout.rollout.strategies.traits import strategy_traits
 from gitops_rollout.source.lint.fields import FIELD_INEFFECTIVE
 from gitops_rollout.source.lint.steps import StepForecast
 
@@ -15,7 +16,7 @@ WITH_DOWNTIME = "capacity: {maxSurge: 0, maxUnavailable: 1, downtime: Accepted}"
 
 
 def capacity_warnings(forecast: StepForecast) -> Iterator[Problem]:
-    if forecast.kind.parallel is None or forecast.stops_stable_first:
+    if not strategy_traits(forecast.kind).object_per_revision or forecast.stops_stable_first:
         return
     if forecast.policy.capacity.forbids_surge and (message := _explain_surge(forecast)):
         yield Problem(path="capacity.maxSurge", code=FIELD_INEFFECTIVE, message=message)

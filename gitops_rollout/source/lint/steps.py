@@ -67,7 +67,8 @@ class StepForecast:
     @cached_property
     def may_stop_stable(self) -> bool:
         """Whether `capacity.downtime` would take effect."""
-        return self.kind.parallel is not None and may_stop_stable(self.kind, self.policy, self.spec)
+        is_parallel = strategy_traits(self.kind).object_per_revision
+        return is_parallel and may_stop_stable(self.kind, self.policy, self.spec)
 
     @property
     def stops_stable_first(self) -> bool:
