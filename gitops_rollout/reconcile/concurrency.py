@@ -19,7 +19,7 @@ from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.kinds.registry import workload_ref
 from gitops_rollout.output.workload_folder import WorkloadLocation
 from gitops_rollout.reconcile.rendered_plan import RenderedPlan
-from gitops_rollout.reconcile.rules.turns import Contender, assign_turns, find_demands
+from gitops_rollout.reconcile.rules.turns import Contender, assign_turns, find_demands, find_slot_hold
 from gitops_rollout.reconcile.snapshot import Snapshot
 from gitops_rollout.reconcile.waiting_rollouts import WaitingRollout
 from gitops_rollout.report.pass_report import WorkloadReport
@@ -55,7 +55,9 @@ def decide_within_limit(
         elif limit is not None and snapshot.gates_of(key):
             # An unchanged workload can only have its first gate open, and that occupies a slot.
             in_progress.append(key)
-    for key, (location, decision) in _take_turns(snapshot, sorted(changed), decide, now or datetime.now(UTC)):
+    for key, (location, decision) in _take_turns(
+        snapshot, sorted(changed), limit, decide, now or datetime.now(UTC)
+    ):
         if limit is not None and isinstance(decision, RenderedPlan) and _starts_rollout(decision):
             queue.append((not snapshot.gates_of(key), decision.state.since.changed, key))
             continue
@@ -70,25 +72,31 @@ def decide_within_limit(
 
 
 def _take_turns(
-    snapshot: Snapshot, keys: Sequence[WorkloadKey], decide: PlanWorkload, now: datetime
+    snapshot: Snapshot, keys: Sequence[WorkloadKey], limit: int | None, decide: PlanWorkload, now: datetime
 ) -> Iterator[tuple[WorkloadKey, WorkloadDecision]]:
     """Plan the workloads. Those that wait for GPUs come last, when their competitors are known."""
     contenders = []
     deferred = []
+    slots_wanted = 0
     for key in keys:
         location, decision = decide(key, "")
+        slots_wanted += _is_in_progress(decision) or (
+            isinstance(decision, RenderedPlan) and _starts_rollout(decision)
+        )
         contender = _as_contender(key, decision)
         contenders += [contender] if contender else []
         if contender and contender.needs_turn:
-            deferred.append(key)
+            deferred.append(contender)
         else:
             yield key, (location, decision)
     if deferred:
         specs = snapshot.source.specs
         rivals = [replace(rival, demands=find_demands(specs.get(rival.key))) for rival in contenders]
         holds = assign_turns(rivals, now)
-        for key in deferred:
-            yield key, decide(key, holds.get(key, ""))
+        lacks_slots = limit is not None and slots_wanted > limit
+        for contender in deferred:
+            slot_hold = find_slot_hold(contender, now) if lacks_slots else None
+            yield contender.key, decide(contender.key, holds.get(contender.key) or slot_hold or "")
 
 
 def _as_contender(

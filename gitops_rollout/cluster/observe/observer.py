@@ -197,6 +197,7 @@ class ClusterObserver:
                 workloads,
                 pods,
                 partial(self.list_if_allowed, namespace=namespace),
+                now,
             )
             observation = replace(observation, capacity_waits=finder.find())
         return add_autoscaling(observation, kind, published, object_pairs, self._list)

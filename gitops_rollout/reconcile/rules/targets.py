@@ -21,6 +21,7 @@ from gitops_rollout.revision.record import Revision
 from gitops_rollout.rollout.plan import Plan
 from gitops_rollout.rollout.strategies import graphs
 from gitops_rollout.rollout.strategies.parallel import sizing
+from gitops_rollout.rollout.traffic.own_routes import takes_last_replicas
 from gitops_rollout.source.parsed_source import ObjectKey
 from gitops_rollout.traffic.gateway_api.ownership import BackendName
 from gitops_rollout.traffic.pools import Pool
@@ -132,6 +133,8 @@ class RevisionTargets:
         for way in ways.values():
             confirmed = sizing.with_confirmed_split(self.kind, self.plan.history, state)
             limit = 100 - confirmed.published.traffic_percent if state.offered else 0
+            if state.candidate and takes_last_replicas(self.kind, state, self.plan.gate):
+                limit = 0
             remedy = self._describe_edit(way, outgoing, limit)
             message = f"a change of {way.name}, which {way.action}. {remedy}"
             hold = Hold(HoldKind.STABLE_NEEDED, message, (way.name,), remedy=remedy)

@@ -5,7 +5,7 @@ cluster with enough GPUs runs all rollouts at once.
 
 1. A rollout that waits for room gives way to the competitors that are ahead of it, and joins a queue.
 2. The first of the queue resumes when one of them has ended.
-3. A rollout that finds no room even alone goes to the end of the queue.
+3. A rollout that finds no room even alone moves to the back of the queue.
 
 The result is a CAPACITY hold for each rollout that must give way or stay queued. The planner acts on it.
 """
@@ -100,6 +100,15 @@ def assign_turns(contenders: Sequence[Contender], now: datetime) -> dict[Workloa
     return holds
 
 
+def find_slot_hold(contender: Contender, now: datetime) -> Hold | None:
+    """Return the hold that takes a `maxConcurrent` slot from a rollout whose first pods find no room."""
+    state = contender.state
+    is_stalled = state.waiting_since is not None and _idle_time(contender, now) >= 1
+    if not is_stalled or state.published.traffic_percent or not _can_give_way(state):
+        return None
+    return Hold(HoldKind.CAPACITY, "its turn: other rollouts need its slot (maxConcurrent)")
+
+
 def _find_waits(rivals: Sequence[Contender], now: datetime) -> Iterator[tuple[Contender, list[Contender]]]:
     """Yield each rollout that must wait, with those that it waits for."""
     started = [rival for rival in rivals if rival.state.candidate and not rival.state.is_postponed]
@@ -107,17 +116,16 @@ def _find_waits(rivals: Sequence[Contender], now: datetime) -> Iterator[tuple[Co
     running = [rival for rival in active if rival.state.waiting_since is None]
     queue = sorted((rival for rival in rivals if rival.would_resume), key=_queue_order)
     is_aborting = any(rival.state.offered is None for rival in active)
-    # GPUs may be about to come free: an idle rollout holds some, or a postponed one is returning them.
+    # A rollout that has just moved may be about to free GPUs.
     is_settled = all(_idle_time(rival, now) >= _PATIENCE for rival in rivals)
 
     for position, rival in enumerate(active):
         if rival.state.waiting_since is None or not _can_give_way(rival.state):
             continue
         waited = _idle_time(rival, now)
-        is_alone = len(started if rival.state.published.traffic_percent else active) == 1
         if any(map(_needs_more, active[:position])) and (waited >= _PATIENCE or is_aborting):
             yield rival, running or active[:1]
-        elif queue and is_alone and is_settled and waited >= 1:
+        elif queue and len(active) == 1 and is_settled and waited >= 1:
             yield rival, queue[:1]
 
     for position, rival in enumerate(queue):

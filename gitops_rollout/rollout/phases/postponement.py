@@ -26,9 +26,10 @@ def update_postponement(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
         return builder.with_state(postponed=None)
     if state.offered is None or builder.previous is None or builder.previous.attempt == state.attempt:
         return builder
+    verdicts = record.verdicts if record.policy == state.accepted.policy_digest else ()
     return builder.with_state(
         approvedOnce=RolloutApproval(state.attempt, record.revision, record.policy) if record.once else None,
-        verdicts=tuple(replace(verdict, attempt=state.attempt) for verdict in record.verdicts),
+        verdicts=tuple(replace(verdict, attempt=state.attempt) for verdict in verdicts),
         rewound=None if record.steps else state.attempt,
     )
 

@@ -37,7 +37,7 @@ from gitops_rollout.rollout.state.timestamps import parse_timestamp, soak_ends_a
 from gitops_rollout.rollout.strategies import graphs
 from gitops_rollout.rollout.strategies.registry import strategy_of
 from gitops_rollout.rollout.traffic import draining
-from gitops_rollout.rollout.traffic.own_routes import find_route_hold
+from gitops_rollout.rollout.traffic.own_routes import find_route_hold, takes_last_replicas
 
 SOURCE_UNREADABLE = unattended.SOURCE_UNREADABLE
 
@@ -152,7 +152,11 @@ def find_awaited_fix(inputs: PlanInput, builder: PlanBuilder, gate: Gate | None)
     if gate is None or state.offered is None or gate.route_digest or not waits_for_freezes(gate):
         return None
     leaves_stable = not strategy_of(inputs.kind).one_object and gate.stable_replicas is None
-    if leaves_stable and gates.targets_former_stable(state):
+    if (
+        leaves_stable
+        and gates.targets_former_stable(state)
+        and not takes_last_replicas(inputs.kind, state, gate)
+    ):
         return None
     return inputs.desired.find_hold(HoldKind.STABLE_NEEDED)
 

@@ -176,8 +176,9 @@ def _moves_forward(state: State, gate: Gate) -> bool:
 def _is_target_unconfirmed(inputs: PlanInput, builder: PlanBuilder, gate: Gate) -> bool:
     """Return whether a `rollback --now` would stop pods although its own are not known to serve."""
     state = builder.state
-    # Without a route, each step of a Parallel rollout also shrinks stable.
-    stops_pods = gate.step == gates.DRAINED or (gate.partition is not None and not state.has_route)
+    # Without a route or without surge, each step of a Parallel rollout also shrinks stable.
+    shrinks_stable = not state.has_route or builder.policy.capacity.forbids_surge
+    stops_pods = gate.step == gates.DRAINED or (gate.partition is not None and shrinks_stable)
     if state.immediate != state.attempt or not stops_pods:
         return False
     # A gate that passed at its deadline has no base.

@@ -254,6 +254,8 @@ def is_automatic(kind: Kind, state: State, gate: Gate) -> bool:
 
 def is_preapproved(kind: Kind, state: State, gate: Gate) -> bool:
     """Return whether this gate was approved earlier, through `gate: Once` or before a postponement."""
+    if state.stops_stable_first and state.candidate is None:
+        return False  # no earlier gate has stated this downtime
     if gate.base_step in state.reapproved_steps and not gate.renumbered:
         return True
     return state.is_approved_once and gate_mode(kind, state, gate) is GateMode.ONCE

@@ -500,6 +500,10 @@ class State:
         return self.postponed is not None and self.postponed.queuedAt is not None
 
     @property
+    def lacks_room(self) -> bool:
+        return self.is_postponed or self.waiting_since is not None
+
+    @property
     def reapproved_steps(self) -> tuple[str, ...]:
         """Return the steps that were approved before the rollout was postponed, under the same policy."""
         record = self.postponed

@@ -1,9 +1,13 @@
 """Keep the pods that a user's own route needs. The service never edits that route, so it waits."""
 
+from dataclasses import replace
+
 from gitops_rollout.api.hold import Hold, HoldKind
+from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.rollout.state.builder import PlanBuilder
 from gitops_rollout.rollout.state.gate import Gate
 from gitops_rollout.rollout.state.inputs import PlanInput
+from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.strategies.parallel import no_surge, sizing
 
 
@@ -16,11 +20,23 @@ def find_route_hold(inputs: PlanInput, builder: PlanBuilder, gate: Gate | None) 
     if not uses or gate is None or (gate.partition is None and gate.stable_replicas is None):
         return None
     replaced = sizing.with_confirmed_split(inputs.kind, builder.history, state).published.traffic_percent
-    if no_surge.needs_last_replicas(inputs.kind, state, gate.partition or {}):
+    if takes_last_replicas(inputs.kind, state, gate):
         replaced = 100
-    return next(
+    hold = next(
         (use.hold for use in uses if use.revision == state.stable and use.percent > 100 - replaced), None
     )
+    if hold is None or state.candidate is not None or not state.stops_stable_first:
+        return hold
+    remedy = "Write `route` in the policy, or let it use a Service that selects both revisions"
+    message = f"a change of {', '.join(hold.subject)}, which would reach no pod after the downtime. {remedy}"
+    return replace(hold, message=message, remedy=remedy)
+
+
+def takes_last_replicas(kind: Kind, state: State, gate: Gate | None) -> bool:
+    """Return whether a step's own commit leaves stable without replicas."""
+    if gate is None or gate.partition is None:
+        return False
+    return state.stops_stable_first or no_surge.needs_last_replicas(kind, state, gate.partition)
 
 
 def keeps_candidate(inputs: PlanInput, builder: PlanBuilder) -> bool:

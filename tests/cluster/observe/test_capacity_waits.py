@@ -1,5 +1,6 @@
 """Test that the observer finds the pods that wait for a scheduler, a queue or a quota."""
 
+from datetime import timedelta
 from functools import cache, partial
 from types import SimpleNamespace
 
@@ -214,3 +215,13 @@ def test_update_in_place_waits_if_it_needs_more_gpus(kind):
     )
     deployments = refused_deployments(simulation.world) if kind == "graph" else []
     assert_only_wait(simulation.world, waiting.state.candidate, Deployment=deployments)
+
+
+def test_a_pod_that_is_stuck_terminating_promises_no_room():
+    simulation = prepare(gpu_source("serving", NO_SURGE), 0)
+    world = simulation.world
+    next(found for found in simulation.snapshots() if found.pending_gpus and found.state.candidate)
+    candidate = world.snapshot.state.candidate
+    assert observe(world)[candidate].stopping_pods == 1
+    world.now += timedelta(minutes=10)
+    assert observe(world)[candidate].stopping_pods == 0

@@ -2,6 +2,7 @@
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
+from datetime import datetime, timedelta
 from functools import cached_property
 from math import ceil
 from typing import NamedTuple
@@ -15,8 +16,11 @@ from gitops_rollout.cluster.observe.replicas.quotas import predicted_refusal, re
 from gitops_rollout.kinds.pod_sets import PodSet, list_pod_sets
 from gitops_rollout.kinds.values import count_pod_gpus
 from gitops_rollout.rollout.state.facts import CapacityWait, Observation, PodState
+from gitops_rollout.rollout.state.timestamps import format_timestamp
 from gitops_rollout.rollout.strategies import graphs
 
+_STUCK_AFTER = timedelta(minutes=5)
+"""A pod that outlasts its grace period by this much, as on a dead node, is not about to make room."""
 _KUEUE_GATE = "kueue.x-k8s.io/admission"
 _VOLCANO_GANG = "pod group is "
 _VOLCANO_CAUSE = "Origin reason"
@@ -48,11 +52,11 @@ class CapacityWaitFinder:
     """The pods of each of them."""
     list_if_allowed: Callable[[str, str], Listed]
     """Lists an API version and kind in the workload's namespace."""
+    now: datetime
 
     def find(self) -> dict[str, CapacityWait]:
         """Return the wait of each revision that has one."""
         found = {}
-        states = [pod.state for pod in self.observation.observed_pods or ()]
         for revision in filter(None, (self.live.state.stable, self.live.state.candidate)):
             replicas = [replica for replica in self.live.replicas if revision in replica.serves]
             waits = [wait for replica in replicas for wait in self._unplaced(replica)]
@@ -66,7 +70,7 @@ class CapacityWaitFinder:
                 message=max(waits, key=lambda wait: (wait.cause.names_shortage, wait.gpus)).cause.message,
                 since=min((wait.since for wait in waits if wait.since), default=""),
                 starting_pods=self._count_starting(revision, replicas, needs_gpus=gpus > 0),
-                stopping_pods=states.count(PodState.TERMINATING),
+                stopping_pods=self._count_stopping(),
             )
         return found
 
@@ -84,6 +88,11 @@ class CapacityWaitFinder:
             if cause := _why_unplaced(pod, self._list):
                 created = text(at(pod, "metadata", "creationTimestamp"))
                 yield _WaitingPods(1, count_pod_gpus(pod), cause, created)
+
+    def _count_stopping(self) -> int:
+        oldest = format_timestamp(self.now - _STUCK_AFTER)
+        ends = (text(at(pod, "metadata", "deletionTimestamp")) for pod in self._pods_by_name.values())
+        return sum(end >= oldest for end in ends)
 
     def _count_starting(self, revision: str, replicas: list[Replica], *, needs_gpus: bool) -> int:
         """Count the pods that can become ready without more room.

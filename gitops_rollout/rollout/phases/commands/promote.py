@@ -62,7 +62,7 @@ def promote(inputs: PlanInput, builder: PlanBuilder, command: Command) -> PlanBu
     active = [freeze.name for freeze in inputs.desired.freezes if freeze.is_active(inputs.now)]
     promoted = Promotion(state.attempt, target, command.override, tuple(active) if command.override else ())
     builder = verdicts.waive_checks(inputs, builder, bypassed_checks(state, due, target), command.reason)
-    builder = builder.with_state(promoted=promoted, rewound=None)
+    builder = builder.with_state(promoted=promoted, rewound=None).with_postponement(retryAt=None)
 
     message = "to the end by command" if target == COMPLETE else f"to step {target} by command"
     message += f", over {hold}" if hold else ""

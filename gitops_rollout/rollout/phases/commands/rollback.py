@@ -39,7 +39,7 @@ def _previous_stable(state: State) -> str | None:
     """
     if gates.targets_former_stable(state) and state.offered is not None:
         return state.offered
-    if state.offered is not None or state.candidate is not None:
+    if state.offered is not None or state.candidate is not None or state.is_postponed:
         return state.stable
     return next(iter(state.stables), None)
 
@@ -50,7 +50,7 @@ def hold_target(inputs: PlanInput, builder: PlanBuilder, command: Command) -> Pl
     if target is None:
         return builder
     # The revision that the source wants needs no hold, and ends the one before it.
-    return builder.with_state(
+    return builder.with_postponement(retryAt=None).with_state(
         held=None if target.digest == source_digest else Held(target.id, source_digest),
         rejected=None,
         superseded=None,
@@ -65,7 +65,8 @@ def _source_digest(inputs: PlanInput, builder: PlanBuilder) -> str:
     if state.held is not None:
         return state.held.insteadOf
     rejected = state.rejected.revision if state.rejected is not None else None
-    return builder.history[state.offered or rejected or state.stable].digest
+    postponed = state.postponed.revision if state.postponed is not None else None
+    return builder.history[state.offered or rejected or postponed or state.stable].digest
 
 
 def publish_now(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
@@ -151,7 +152,12 @@ def why_refused(inputs: PlanInput, builder: PlanBuilder, command: Command) -> st
         return "its spec is gone from the source: put it back, then roll back"
     if target is None:
         return _why_not_found(builder, command.revision.strip())
-    if target.id == state.stable and state.offered is None and not state.is_superseded:
+    if (
+        target.id == state.stable
+        and state.offered is None
+        and not state.is_superseded
+        and not state.is_postponed
+    ):
         if builder.rolling_back:
             return f"it is rolling back to {target.id} already"
         return f"{target.id} is stable, and no rollout is in progress"

@@ -23,7 +23,7 @@ from gitops_rollout.rollout.strategies import graphs
 from gitops_rollout.rollout.strategies.traits import strategy_traits
 from gitops_rollout.rollout.traffic import step_back
 
-_MAX_RETRY_DELAY = timedelta(hours=24)
+_MAX_RETRY_DELAY = timedelta(days=7)
 _MAX_MESSAGE_LENGTH = 600
 
 
@@ -94,6 +94,8 @@ def _build_record(
     now = format_timestamp(inputs.now)
     names = [step.name for step in gates.rollout_steps(inputs.kind, state)]
     approved = gates.merged_steps(state, builder.approved).union(state.reapproved_steps)
+    if state.promoted is not None and state.promoted.attempt == state.attempt:
+        approved |= {names[-1] if state.promoted.step == gates.COMPLETE else state.promoted.step}
     last = max((index for index, name in enumerate(names) if name in approved), default=-1)
     probes = {check.name for step in builder.policy.steps for check in step.checks if check.probe}
     return Postponement(

@@ -46,6 +46,9 @@ def accept_policy(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
             message = "changed in mid-rollout: this rollout keeps its steps and its route"
             builder = builder.note("POLICY_FROZEN", message)
         new = allowed
+        if builder.state.stops_stable_first and new.capacity != old.capacity:
+            new = replace(new, capacity=old.capacity)
+            builder = builder.note("POLICY_FROZEN", "stable has stopped: this rollout keeps its `capacity`")
     elif new.strategy != old.strategy and graphs.stable_borrows_workers(builder.state):
         # An earlier rollout changed only the routers, so stable's object (graph) has no workers of its own.
         message = (

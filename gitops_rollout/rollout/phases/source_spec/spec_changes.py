@@ -270,7 +270,8 @@ def _why_rollout_ends_first(inputs: PlanInput, builder: PlanBuilder, state: Stat
 def _is_stable_unavailable(inputs: PlanInput, builder: PlanBuilder, state: State) -> bool:
     """Return whether replacing the candidate would leave its traffic without enough pods."""
     kind = inputs.kind
-    if not state.published.has_traffic:
+    has_stopped = state.candidate is not None and state.stops_stable_first and not state.lacks_room
+    if not state.published.has_traffic and not has_stopped:
         return False
     one_object = strategy_of(kind).one_object
     if one_object and routing.is_stable_undersized(kind, builder.history, state):
@@ -282,22 +283,24 @@ def _is_stable_unavailable(inputs: PlanInput, builder: PlanBuilder, state: State
     is_down = is_short and stable_capacity.why_stable_cannot_serve(inputs, builder)
     if is_down and stable_capacity.is_candidate_needed(inputs, builder):
         return True
-    return not one_object and (
-        stable_capacity.is_published_empty(inputs, builder) or stable_capacity.cannot_grow(inputs, builder)
-    )
+    if one_object:
+        return False
+    # A candidate that lacks room may never finish, and the new revision may be its correction.
+    is_cramped = stable_capacity.cannot_grow(inputs, builder) and not state.lacks_room
+    return is_cramped or stable_capacity.is_published_empty(inputs, builder)
 
 
 def _has_to_wait(builder: PlanBuilder, state: State, wanted: Revision) -> bool:
     """Return whether a new revision must wait for the current rollout to end (`onNewRevision: Wait`).
 
     Rollbacks do not wait, whether by command or to a former stable revision. Nothing waits for a declined
-    rollout, which would never end.
+    rollout or one that lacks room, which may never end.
     """
     rolling_out = state.candidate is not None and state.offered == state.candidate
     # A `rollback` command has chosen a target that is not offered yet.
     commanded = state.held is not None and state.held.revision != state.offered
     waits = builder.policy.on_new_revision is OnNewRevision.WAIT and wanted.id not in state.stables
-    return waits and rolling_out and not commanded and state.rejected is None
+    return waits and rolling_out and not commanded and state.rejected is None and not state.lacks_room
 
 
 def offer_revision(builder: PlanBuilder, revision: Revision) -> PlanBuilder:

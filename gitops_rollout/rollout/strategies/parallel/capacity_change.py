@@ -12,11 +12,10 @@ def apply_capacity(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
     graph = state.graph(state.candidate)
     if not builder.rolling_out or graph is None or state.published.traffic_percent == 100:
         return builder
-    if not state.published.weight and graph.stopsStable != downtime.must_stop_stable(inputs, builder, graph):
-        message = "`capacity.downtime` has changed: the candidate stops, then a new gate opens"
+    # A candidate that has traffic has found room beside stable.
+    if not state.published.traffic_percent and downtime.must_stop_stable(inputs, builder, graph):
+        message = "downtime is now accepted: the candidate stops, then a new gate opens"
         return end_attempt(builder).note("DRAINS_FIRST", message)
-    if graph.stopsStable:
-        return builder
     return _shrink_candidate(inputs, _restore_stable(inputs, builder))
 
 

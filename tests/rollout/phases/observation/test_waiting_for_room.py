@@ -7,9 +7,9 @@ import pytest
 
 from gitops_rollout.api.hold import HoldKind
 from gitops_rollout.api.policy.amounts import Amount
-from gitops_rollout.api.policy.policy import GateMode, Timeouts
+from gitops_rollout.api.policy.policy import GateMode, OnNewRevision, Timeouts
 from gitops_rollout.api.policy.strategy import Capacity
-from gitops_rollout.rollout.state.inputs import Command
+from gitops_rollout.rollout.state.inputs import Command, CommandKind
 from tests.rollout.support.gpu_pool import NEW, NO_ROOM, OLD, STEPS, Pool, Worker, gpu_graph
 
 NO_SURGE = Capacity(Amount(0), Amount(1))
@@ -210,3 +210,45 @@ def test_a_round_gets_its_traffic_before_it_soaks(capacity, free, split):
     pool = Pool(free)
     chat = pool.add(capacity, steps=[replace(step, soak=3600) for step in STEPS])
     pool.run(12, lambda: chat.split == split).run(1, lambda: chat.split[2] >= 75)
+
+
+def test_a_rollout_that_never_fits_gives_up_its_slot():
+    pool = Pool(2, max_concurrent=1)
+    pool.add(gpus=8, nodes="b")
+    small = pool.add()
+    pool.run(8, lambda: small.is_updated)
+
+
+@pytest.mark.parametrize(("capacity", "free"), [(SURGE_ONE, 1), (NO_SURGE, 2)])
+def test_a_corrected_revision_does_not_wait_for_one_without_room(capacity, free):
+    pool = Pool(free)
+    chat = pool.add(capacity, gpus=2)
+    chat.policy = replace(chat.policy, on_new_revision=OnNewRevision.WAIT)
+    pool.run(8, lambda: chat.state.waiting_since)
+    chat.source(gpu_graph("engine:3.0.0"))
+    pool.finish(12)
+    assert list(chat.sizes) == ["engine:3.0.0"]
+
+
+def test_rollback_keeps_a_withdrawn_revision_from_returning():
+    pool, chat = postponed()
+    assert not chat.refusal(Command(CommandKind.ROLLBACK))
+    chat.run_pass(Command(CommandKind.ROLLBACK))
+    pool.run(4)
+    assert (chat.split, chat.state.offered, chat.state.postponed) == ((4, 0, 0), None, None)
+
+
+def test_promote_lifts_the_delay():
+    pool = Pool(2)
+    chat = pool.add(NO_SURGE, gpus=2)
+    pool.run(8, lambda: chat.state.is_postponed).run(0.25)
+    pool.free += 2
+    chat.run_pass(Command(CommandKind.PROMOTE, step="complete", override=True, skip_soak=True, reason="now"))
+    pool.run(1, lambda: not chat.state.is_postponed)
+
+
+def test_the_approval_covers_no_downtime_that_its_gate_did_not_state():
+    pool, chat = postponed(DOWNTIME, replicas=2)
+    chat.source(gpu_graph(NEW, 1, gpus=2))
+    pool.run(3, merges=False)
+    assert (chat.split, chat.gate.step) == ((1, 0, 0), "all")

@@ -1,14 +1,16 @@
 """The sizes and weights of a routed rollout, and of its abort, under each `capacity`."""
 
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 
 import pytest
 from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
+from gitops_rollout.api.hold import Hold, HoldKind
 from gitops_rollout.api.policy.amounts import Amount
 from gitops_rollout.api.policy.policy import Timeouts
 from gitops_rollout.api.policy.strategy import Capacity
+from gitops_rollout.api.targets import TargetUse
 from gitops_rollout.rollout.state.facts import (
     EMPTY_OBSERVATION,
     Answer,
@@ -29,15 +31,18 @@ NO_SURGE = Capacity(Amount(0), Amount(1))
 SURGE_ONE = Capacity(Amount(1))
 DOWNTIME = replace(NO_SURGE, accepts_downtime=True)
 STEPS = (step(1, name="canary"), step("50%", name="half"), step("100%", name="all"))
+NEEDED = Hold(HoldKind.STABLE_NEEDED, "a change of a route", ("HTTPRoute/chat",))
 FORCE = Command(CommandKind.ABORT, force=True)
 
 
 @dataclass
 class Rollout(GraphStage):
     observation: Observation = EMPTY_OBSERVATION
+    desired: dict = field(default_factory=dict)
 
     def plan_input(self, command=None):
-        return replace(super().plan_input(command), observation=self.observation)
+        inputs = super().plan_input(command)
+        return replace(inputs, observation=self.observation, desired=replace(inputs.desired, **self.desired))
 
     @property
     def split(self):
@@ -227,3 +232,32 @@ def test_the_candidate_makes_room_but_keeps_the_last_replica_that_serves():
     assert splits == [(4, 3, 100), (4, 2, 100), (4, 1, 100), (4, 1, 100)]
     assert "ROLLBACK_STUCK" in stage.codes
     assert stage.run_command(FORCE).split == (4, 1, 0)
+
+
+def test_rollback_now_takes_no_second_replica_without_confirmation():
+    stage = offered(NO_SURGE).until(0, 4, 100).merge()
+    stage.run_command(Command(CommandKind.ROLLBACK, immediate=True))
+    for _ in range(6):
+        stage.later(minutes=11).settle()
+    assert (stage.sizes[NEW]["Decode"], "CLEANUP_HELD" in stage.codes) == (3, True)
+
+
+def test_a_routine_commit_does_not_stop_the_only_replica():
+    stage = offered(DOWNTIME, Decode=1).merge()
+    assert stage.limit(SURGE_ONE).split == (0, 1, 0)
+    assert stage.source(graph("engine:3.0.0", {"Frontend": 1, "Decode": 1})).settle().split == (0, 1, 0)
+    assert {"POLICY_FROZEN", "WAITING_FOR_ROLLOUT"} <= set(stage.codes)
+
+
+def test_a_route_that_names_only_stable_holds_the_downtime():
+    stage = offered(DOWNTIME, Decode=1)
+    stage.desired = {"target_uses": (TargetUse(stage.state.stable, 100, NEEDED),)}
+    assert stage.settle().gate is None
+    assert "HTTPRoute/chat" in stage.last.plan.closed
+
+
+def test_a_rollback_does_not_stop_a_stable_that_is_needed():
+    stage = offered(DOWNTIME, Decode=1)
+    list(stage.merges())
+    stage.merge().desired = {"holds": (NEEDED,)}
+    assert stage.run_command(Command(CommandKind.ROLLBACK)).gate is None
