@@ -14,6 +14,7 @@ from gitops_rollout.api.failures import Component, Failure
 from gitops_rollout.api.hold import HoldKind
 from gitops_rollout.api.policy.policy import STEP_ALL
 from gitops_rollout.api.text.wording import plural
+from gitops_rollout.gates.text.downtime_notice import begins_downtime
 from gitops_rollout.report.check_rows import CheckResult, CheckRow
 from gitops_rollout.report.conditions import AWAITED_FACTS
 from gitops_rollout.report.pass_report import WorkloadReport
@@ -75,7 +76,23 @@ def diagnose(evidence: Evidence) -> Diagnosis:
         *_cluster_faults(evidence),
         *_phase(evidence),
     )
-    return min(findings, key=lambda finding: finding.health.rank)
+    worst = min(findings, key=lambda finding: finding.health.rank)
+    return worst._replace(cause=f"nothing serves; {worst.cause}") if _is_in_downtime(evidence) else worst
+
+
+def _is_in_downtime(evidence: Evidence) -> bool:
+    """Return whether accepted downtime has left no revision that has traffic and can answer it."""
+    state = evidence.report.state
+    if state is None or not state.accepted.parsed_policy.capacity.accepts_downtime or not evidence.revisions:
+        return False
+    if not state.graphs or (state.candidate is None and state.rejected is None):
+        return False
+    return all(
+        row.traffic == 0
+        or row.pods == 0
+        or any(part.desired and part.routable == 0 for part in row.components)
+        for row in evidence.revisions
+    )
 
 
 def _lack_of_room(evidence: Evidence) -> Iterator[Diagnosis]:
@@ -173,6 +190,8 @@ def _phase(evidence: Evidence) -> Iterator[Diagnosis]:
         if reason == Reason.ROLLING_BACK:
             yield Diagnosis(Health.WARNING, f"returning to stable; approve {gate if number else 'its gate'}")
         need = "deletion needs approval" if reason == Reason.WITHDRAWING else "needs approval"
+        if report.state is not None and begins_downtime(report.state, report.gate):
+            need = "downtime needs approval"
         yield Diagnosis(Health.NEEDS_APPROVAL, f"{need}: {gate}")
     if reason == Reason.PASS_DUE:
         yield _due_pass(report)

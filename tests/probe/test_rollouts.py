@@ -157,7 +157,10 @@ def test_broken_single_replica_is_repaired_through_a_gate_that_states_the_downti
     assert title.startswith("Downtime: ")
     assert first.startswith("- Downtime: ")
     assert "not automatic" in first
+    assert "downtime needs approval" in canary.typed("status").out
+    assert "nothing serves" not in canary.typed("status").out
     canary.until("WaitingForGate", merges=1)
+    assert "nothing serves" in canary.typed("status").out
     assert (canary.images(), canary.stands().external_checks[0].state) == ({NEW: 1}, "passed")
 
 

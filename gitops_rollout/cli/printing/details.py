@@ -19,6 +19,7 @@ from gitops_rollout.cli.printing.layout import (
     show_line,
     width,
 )
+from gitops_rollout.gates.text.downtime_notice import begins_downtime
 from gitops_rollout.gates.text.external_checks_section import report_command
 from gitops_rollout.gates.text.step_phrases import format_pods_and_gpus
 from gitops_rollout.kinds.registry import workload_ref
@@ -265,6 +266,8 @@ def describe_cost(report: WorkloadReport) -> str:
     affected = [part for part in components if part.verdict in (Verdict.RESTART, Verdict.TOPOLOGY)]
     pods, gpus = sum(abs(part.pods) for part in affected), sum(abs(part.gpus) for part in affected)
     verb = "replaces" if all(part.verdict is Verdict.RESTART for part in affected) else "changes"
+    if report.state is not None and report.gate is not None and begins_downtime(report.state, report.gate):
+        verb = f"stops stable first, with downtime while the model loads, and {verb}"
     return f"{verb} {format_pods_and_gpus(pods, gpus)}" if pods else ""
 
 
