@@ -10,10 +10,12 @@ empty string. The tables at the end group the checks by when they run.
 from collections.abc import Callable, Iterator, Mapping
 from datetime import timedelta
 
+from gitops_rollout.api.policy.policy import Step
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.rollout.state import gate as gates
 from gitops_rollout.rollout.state.facts import Fact, FactType
 from gitops_rollout.rollout.state.model import State
+from gitops_rollout.rollout.state.partition_math import is_lower
 from gitops_rollout.rollout.state.rollout_file import NAME
 from gitops_rollout.rollout.state.timestamps import parse_timestamp
 from gitops_rollout.simulate.actors.review import facts_required_for_repair
@@ -62,7 +64,14 @@ def checks_have_passed(service: SimulatedService) -> str:
     next_step = rendered.plan.state.published.step if taken else gate_step
     steps = {known.name for known in gates.rollout_steps(_kind(service, state), state)}
     # Only a move to another policy step waits for checks: a rollback or a gate of this step does not.
-    if step is None or state.offered != state.candidate or next_step not in steps - {step.name}:
+    if step is None or state.offered != state.candidate:
+        return ""
+    # Under `maxSurge`, a step's first round can start before that step counts as published. The checks must
+    # hold that round. Its traffic then follows as that of any step does.
+    has_grown = is_lower(rendered.plan.state.partition or {}, state.partition or {})
+    if taken and has_grown and _exceeds_step(service, rendered.plan.state, step):
+        next_step = "a round of the next step"
+    elif next_step not in steps - {step.name} or (taken and _exceeds_step(service, state, step)):
         return ""
     attempt = state.candidate, state.attempt
     passed = {
@@ -74,6 +83,19 @@ def checks_have_passed(service: SimulatedService) -> str:
         tuple(Fact(FactType.PASSED, check.name) for check in step.checks if check.name not in passed)
     )
     return f"{next_step} follows {step.name} without proof of: {missing[0]}" if missing else ""
+
+
+def _exceeds_step(service: SimulatedService, state: State, step: Step) -> bool:
+    """Return whether a candidate under `maxSurge` has more replicas than a step gives it."""
+    if state.accepted.parsed_policy.capacity.max_surge is None:
+        return False
+    kind = _kind(service, state)
+    minimums = kind.guarantees(state.accepted.controls).min_replicas
+    partition = state.partition or {}
+    return any(
+        count - partition.get(name, count) > max(step.replicas.count_out_of(count), minimums.get(name, 1))
+        for name, count in kind.counts(state.accepted.controls).items()
+    )
 
 
 def _kind(service: SimulatedService, state: State) -> Kind:

@@ -1,9 +1,11 @@
 """Planner bugs that only show on a full cluster, with models that load slowly."""
 
-from gitops_rollout.rollout.phases.observation import health
+from gitops_rollout.rollout.phases.observation import checks, health
 from gitops_rollout.rollout.strategies.parallel import next_gate, no_surge
 from gitops_rollout.rollout.traffic import stepwise_return
+from gitops_rollout.simulate.faults import Faults
 from tests.simulate.support.full_cluster import NO_SURGE, SURGE_ONE, gpu_source, play, prepare
+from tests.simulate.support.graph_runs import CLUSTER
 from tests.simulate.support.mutations import SENTENCES, Mutation
 
 
@@ -16,7 +18,27 @@ def _script(capacity, spare_gpus, abort_at=None):
     return run
 
 
+def _run_checked_rounds(_policy):
+    """The checks begin to fail at 50 %. Stop before the next step's first replica is ready."""
+    policy = CLUSTER + "  gate: Automatic\n  checks: [{name: errors, query: 'errors{{pods}}', max: 1}]\n"
+    simulation = prepare(gpu_source("serving", SURGE_ONE, more_policy=policy), 1)
+    for snapshot in simulation.snapshots():
+        if snapshot.state and snapshot.state.published.weight == 50:
+            simulation.world.faults = Faults(bad_answers=1)
+            if snapshot.count(snapshot.state.candidate).existing > 2:
+                break
+    return simulation.world
+
+
 CAPACITY_MUTATIONS = {
+    "the next step's first round ignores the checks": Mutation(
+        checks,
+        "unpassed_checks",
+        lambda _real: lambda _inputs, _builder: (),
+        SENTENCES["checks-hold-steps"],
+        policy="init",
+        script=_run_checked_rounds,
+    ),
     "an abort moves all traffic or none": Mutation(
         stepwise_return,
         "_weight_left",

@@ -181,7 +181,7 @@ def state_key(world: World) -> tuple[object, ...]:
         _without_seq(programmed) if programmed is not None else "",
         world.gateway.in_flight,
         world.gateway.draining,
-        repr(replace(world.ledger, highest_seq=0)),
+        repr(replace(world.ledger, highest_seq=0, merged_steps=frozenset())),  # they name attempts
     )
 
 

@@ -86,8 +86,8 @@ VERSION_MUTATIONS = {
     ),
     "no room is made where there is none": Mutation(
         sizing,
-        "stable_replicas_after_step",
-        lambda _real: lambda *_args: {},
+        "_stable_minimum",
+        lambda _real: lambda _kind, _history, _state, _name, budget: budget.count,
         _ENDS,
         policy="no-room-v1.0",
         faults="none",

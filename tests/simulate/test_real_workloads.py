@@ -1,0 +1,100 @@
+"""Every real workload that gets a canary from `init` finishes and aborts on a full cluster."""
+
+from collections import Counter
+from datetime import timedelta
+
+import pytest
+import yaml
+
+from gitops_rollout.simulate import engine
+from tests.drawn import LONG
+from tests.simulate.support.abort_sweep import start_abort
+from tests.simulate.support.full_cluster import DOWNTIME, prepare
+from tests.simulate.support.real_workloads import build_source, propose_canary, read_workloads
+from tests.simulate.support.state_explorer import fork
+
+WORKLOADS = read_workloads("ModelServing") | read_workloads("DynamoGraphDeployment")
+SAMPLE = (
+    "docs/kthena/docs/assets/examples/model-serving/data-parallel-deployment.yaml:0",
+    "dgd/deploy__utils__tests__fixtures__v1alpha1__disagg_planner.yaml:0",
+    "dgd/examples__backends__vllm__deploy__agg_router.yaml:0",
+)
+PLANNED = "dgd/examples__backends__sglang__deploy__disagg_planner.yaml:0"
+"""It has two replicas of each worker, which a Dynamo planner scales."""
+_UNDIVIDED = pytest.mark.xfail(strict=True, reason="steps do not divide the workers of a planner")
+ALL = [pytest.param(name, marks=_UNDIVIDED if name == PLANNED else ()) for name in WORKLOADS]
+
+
+@pytest.fixture(autouse=True)
+def _poll_rarely(monkeypatch):
+    """Most passes would only find that the model still loads."""
+    monkeypatch.setattr(engine, "POLL_INTERVAL", timedelta(minutes=20))
+
+
+def measure_workers(source):
+    """Return the replicas of each component with GPUs, and the GPUs of one replica of each together."""
+    simulation = prepare(source, 0)
+    list(simulation.begin())
+    placed = simulation.world.scheduler.placed
+    pods = [pod for pod in simulation.world.pods if pod.uid in placed]
+    one_of_each = {pod.component: pod.uid for pod in pods}
+    return Counter(pod.component for pod in pods), sum(placed[uid].gpus for uid in {*one_of_each.values()})
+
+
+def assert_serves(snapshot, minimums):
+    ready = Counter()
+    for revision, counts in snapshot.serving_counts.items():
+        has_traffic = revision in snapshot.traffic_split.plain or snapshot.programmed_route is None
+        if has_traffic and all(count.ready for count in counts.values()):
+            ready.update({name: count.ready for name, count in counts.items()})
+    assert not Counter(minimums) - ready, f"tick {snapshot.tick}: {snapshot.description}"
+
+
+def assert_finishes_and_aborts(source, spare_gpus, minimums):
+    """Abort while the first replica loads, in the middle, and at the end. `minimums` must always serve."""
+    simulation = prepare(source, spare_gpus)
+    *_, start = simulation.begin()
+    moments = {}
+    for snapshot in simulation._calm():
+        assert_serves(snapshot, minimums)
+        state = snapshot.state
+        position = (snapshot.count(state.candidate).existing, state.published.traffic_percent)
+        if any(position) and state.candidate and position not in moments:
+            moments[position] = fork(simulation.world)
+    assert_ends_on(simulation, next(iter(moments.values())).snapshot.state.candidate)
+    for index in sorted({0, len(moments) // 2, len(moments) - 1}):
+        abort = start_abort(list(moments.values())[index])
+        for snapshot in abort._calm():
+            assert_serves(snapshot, minimums)
+        assert_ends_on(abort, start.state.stable)
+
+
+def assert_ends_on(simulation, revision):
+    simulation.judge_end()
+    world = simulation.world
+    assert [(found.invariant.id, found.description) for found in world.violations] == []
+    assert world.snapshot.state.stable == revision
+    assert world.snapshot.are_pods_ready
+
+
+def test_workers_of_a_planner_are_replaced_with_downtime_whatever_their_number():
+    workload = WORKLOADS[PLANNED]
+    source = build_source(workload, propose_canary(workload, 0), capacity=yaml.safe_load(DOWNTIME))
+    assert_finishes_and_aborts(source, 0, {})
+
+
+@pytest.mark.parametrize("has_spare_replica", [False, True])
+@pytest.mark.parametrize("name", ALL if LONG else SAMPLE)
+def test_finishes_and_aborts(name, has_spare_replica):
+    workload = WORKLOADS[name]
+    files = propose_canary(workload, spare_gpus=0)
+    if files is None and name not in SAMPLE:
+        pytest.skip("it is invalid, has no GPUs or gets no canary")
+    source = build_source(workload, files)
+    replicas, gpus = measure_workers(source)
+    if has_spare_replica:
+        assert_finishes_and_aborts(build_source(workload, propose_canary(workload, gpus)), gpus, replicas)
+    elif min(replicas.values()) > 1:
+        assert_finishes_and_aborts(source, 0, dict.fromkeys(replicas, 1))
+    else:
+        assert_finishes_and_aborts(build_source(workload, files, capacity=yaml.safe_load(DOWNTIME)), 0, {})
