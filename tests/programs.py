@@ -22,6 +22,7 @@ PACKAGES = {
     "helm3": "kubernetes-helm=3.19.0",
     "kube-apiserver": "kubernetes-server=1.34.3",
     "kube-controller-manager": "kubernetes-server=1.34.3",
+    "kube-scheduler": "kubernetes-server=1.34.3",
     "etcd": "etcd=3.4.16",
     "gitea": "gitea=1.25.5",
     "traefik": "traefik=3.7.1",

@@ -41,7 +41,7 @@ def _target_labels(pod):
 
 def _increments(pod, behaviour):
     total = 0 if behaviour == "idle" else REQUESTS_PER_SCRAPE
-    failed = total // 2 if behaviour == "erroring" else 0
+    failed = {"erroring": total // 2, "flaky": total // 5, "failing": total}.get(behaviour, 0)
     if "frontend" in pod["metadata"]["name"]:
         prefix, name = "dynamo_frontend_", "dynamo_frontend_requests_total"
         yield (name, ("status", "success")), total - failed

@@ -4,11 +4,13 @@ import asyncio
 from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass, field
+from itertools import count
 from typing import Any
 
 from aiohttp import web
 
 DEFAULT_PORT = 8000
+FAULT = "engine fault"
 
 
 @dataclass(frozen=True)
@@ -29,6 +31,8 @@ class Engines:
     """The text that every engine serves at /metrics."""
     served: list[Served] = field(default_factory=list)
     models: tuple[str, ...] = ()
+    failing: dict[str, int] = field(default_factory=dict)
+    """For a faulty image, every how many streams one reports an error."""
 
     @contextmanager
     def __call__(self, pod: Any, address: str) -> Iterator[None]:
@@ -41,12 +45,14 @@ class Engines:
     async def _start(self, pod: Any, address: str) -> web.AppRunner:
         name, container = pod["metadata"]["name"], pod["spec"]["containers"][0]
         image = container["image"]
+        numbers = count()
 
         async def complete(request: web.Request) -> web.StreamResponse:
             body = await request.json()
             self.served.append(Served(name, image, body))
             if body.get("stream"):
-                return await _stream(request, body["max_tokens"])
+                fails = image in self.failing and next(numbers) % self.failing[image] == 0
+                return await _stream(request, body["max_tokens"], fails=fails)
             await asyncio.sleep(self.latency_seconds)
             choice = {"text": image, "message": {"role": "assistant", "content": image}}
             usage = {"prompt_tokens": 1, "completion_tokens": 1, "total_tokens": 2}
@@ -73,12 +79,14 @@ class Engines:
         return runner
 
 
-async def _stream(request: web.Request, tokens: int) -> web.StreamResponse:
+async def _stream(request: web.Request, tokens: int, *, fails: bool) -> web.StreamResponse:
     """Send ten tokens a second."""
     response = web.StreamResponse(headers={"Content-Type": "text/event-stream"})
     await response.prepare(request)
     for _ in range(tokens):
         await response.write(b'data: {"choices": [{"text": "word"}]}\n\n')
         await asyncio.sleep(0.1)
+    if fails:
+        await response.write(b'data: {"error": {"message": "%s"}}\n\n' % FAULT.encode())
     await response.write(b"data: [DONE]\n\n")
     return response

@@ -85,7 +85,9 @@ class Environment:
 
 
 @contextmanager
-def open_environment(kthena: Kthena, folder: Path) -> Iterator[Environment]:
+def open_environment(
+    kthena: Kthena, folder: Path, kubelet_type: type[Kubelet] = Kubelet
+) -> Iterator[Environment]:
     server, namespace = kthena.server, f"rolled-{secrets.token_hex(4)}"
     server.ask("POST", "/api/v1/namespaces", {"metadata": {"name": namespace}})
     team, kubeconfig = create_team(folder), folder / "kubeconfig"
@@ -101,7 +103,7 @@ def open_environment(kthena: Kthena, folder: Path) -> Iterator[Environment]:
     with background_loop() as loop:
         engines = Engines(loop)
         try:
-            with running(Kubelet(server, namespace, engines)) as kubelet:
+            with running(kubelet_type(server, namespace, engines)) as kubelet:
                 stage = Stage(team, server, namespace, settings, [RealController(server, namespace, kubelet)])
                 yield Environment(kthena, stage, kubelet, engines)
         finally:

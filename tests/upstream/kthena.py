@@ -172,14 +172,14 @@ class RealController:
 
 
 @contextmanager
-def serve_kthena(folder: Path, release: Release) -> Iterator[Kthena]:
-    """Run an API server with its garbage collector, and Kthena on it. The logs are in `folder`."""
+def serve_kthena(folder: Path, release: Release, *controllers: str) -> Iterator[Kthena]:
+    """Run an API server with Kthena, the garbage collector and these controllers. Logs are in `folder`."""
     require_isolation()
     with ExitStack() as stack:
         kthena = Kthena(stack.enter_context(serve(folder)), folder)
         stack.callback(kthena.stop)
         kthena.install(release)
-        stack.enter_context(kthena.server.collecting(folder))
+        stack.enter_context(kthena.server.collecting(folder, *controllers))
         yield kthena
 
 

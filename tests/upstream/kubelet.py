@@ -31,6 +31,8 @@ Runtime = Callable[[Any, str], AbstractContextManager[object]]
 class RunningPod:
     manifest: Any
     address: str
+    placed: datetime
+    """By the kubelet's clock."""
     started: float = field(default_factory=time.monotonic)
     ready: bool | None = None
     """The readiness last reported."""
@@ -67,6 +69,7 @@ class Kubelet:
     """Every pod so far, in the order of their start."""
     ready_history: list[list[RunningPod]] = field(default_factory=list)
     """The pods that were Ready and not terminating, after each change."""
+    clock: Callable[[], datetime] = lambda: datetime.now(UTC)
     error: Exception | None = None
 
     def __post_init__(self) -> None:
@@ -85,7 +88,7 @@ class Kubelet:
         for uid in self.pods.keys() - listed.keys():
             self.pods.pop(uid).containers.close()
         for uid, manifest in listed.items():
-            if manifest["spec"].get("schedulingGates"):
+            if not self._place(manifest):
                 continue
             pod = self.pods.get(uid) or self._start(manifest)
             pod.manifest = manifest
@@ -106,14 +109,22 @@ class Kubelet:
     def _can_be_ready(self, pod: RunningPod) -> bool:
         return not {pod.image, pod.name} & (self.never_ready | self.crashing)
 
+    def _place(self, manifest: Any) -> bool:
+        """Bind a new pod, unless a scheduling gate holds it. Return whether it has a node."""
+        if manifest["spec"].get("schedulingGates"):
+            return False
+        if not manifest["spec"].get("nodeName"):
+            metadata = {key: manifest["metadata"][key] for key in ("name", "uid")}
+            binding = {"metadata": metadata, "target": {"kind": "Node", "name": "node"}}
+            self._send("POST", f"{metadata['name']}/binding", binding)
+        return True
+
     def _start(self, manifest: Any) -> RunningPod:
         taken = {pod.address for pod in self.pods.values()}
-        pod = RunningPod(manifest, next(address for address in self._addresses if address not in taken))
-        metadata = {"name": pod.name, "uid": manifest["metadata"]["uid"]}
-        binding = {"metadata": metadata, "target": {"kind": "Node", "name": "node"}}
-        self._send("POST", f"{pod.name}/binding", binding)
+        address = next(address for address in self._addresses if address not in taken)
+        pod = RunningPod(manifest, address, self.clock())
         pod.containers.enter_context(self.runtime(manifest, pod.address))
-        self.pods[metadata["uid"]] = pod
+        self.pods[manifest["metadata"]["uid"]] = pod
         self.started.append(pod)
         return pod
 
@@ -124,19 +135,21 @@ class Kubelet:
         seconds = min(sleep + self.shutdown_seconds, metadata["deletionGracePeriodSeconds"])
         if time.monotonic() >= pod.deleted + seconds:
             pod.containers.close()
-            self._send(
-                "DELETE", pod.name, {"gracePeriodSeconds": 0, "preconditions": {"uid": metadata["uid"]}}
-            )
+            self._remove(pod)
+
+    def _remove(self, pod: RunningPod) -> None:
+        uid = pod.manifest["metadata"]["uid"]
+        self._send("DELETE", pod.name, {"gracePeriodSeconds": 0, "preconditions": {"uid": uid}})
 
     def _report(self, pod: RunningPod, *, ready: bool) -> None:
-        now, metadata = format_timestamp(datetime.now(UTC)), pod.manifest["metadata"]
-        running = {"running": {"startedAt": metadata["creationTimestamp"]}}
+        now, metadata = format_timestamp(self.clock()), pod.manifest["metadata"]
+        running = {"running": {"startedAt": format_timestamp(pod.placed)}}
         common = {"imageID": "", "ready": ready, "restartCount": pod.restarts, "state": running}
         if pod.restarts:
             common["lastState"] = {"terminated": {"exitCode": 3, "reason": "Error", "finishedAt": now}}
         status = {
             "phase": "Running",
-            "startTime": metadata["creationTimestamp"],
+            "startTime": format_timestamp(pod.placed),
             "podIP": pod.address,
             "podIPs": [{"ip": pod.address}],
             "conditions": [

@@ -1,43 +1,14 @@
 """Pods that the real Kthena stops: when stable shrinks while it serves, and when they crash."""
 
-import threading
 import time
-from collections import Counter
-from contextlib import contextmanager
 
 import pytest
-import requests
 import yaml
 
 from tests.servers.api_server import wait_until
 from tests.traffic.kthena.files import EXAMPLE, NEW, OLD, with_spec
+from tests.upstream.clients import constant_streams
 from tests.upstream.test_model_route import IMAGE, deploy
-
-
-@contextmanager
-def constant_streams(kthena):
-    """Keep 24 streams of three seconds open, and count them by whether they reached their end."""
-    ended, stopped = Counter(), threading.Event()
-    body = {"model": "chat", "prompt": "Hello", "stream": True, "max_tokens": 30}
-
-    def send(delay):
-        stopped.wait(delay)
-        while not stopped.is_set():
-            try:
-                answer = requests.post(f"{kthena.router_url}/v1/completions", json=body, timeout=60).text
-            except requests.RequestException:
-                answer = ""
-            ended["whole" if "[DONE]" in answer else "cut"] += 1
-
-    threads = [threading.Thread(target=send, args=(number / 8,)) for number in range(24)]
-    for thread in threads:
-        thread.start()
-    try:
-        yield ended
-    finally:
-        stopped.set()
-        for thread in threads:
-            thread.join()
 
 
 @pytest.mark.parametrize("sleeps", [True, False])
@@ -58,7 +29,7 @@ def test_partial_shrink_cuts_streams_only_without_pre_stop(environment, sleeps):
         environment.settle()
         assert stage.images() == {IMAGE + OLD: 2, IMAGE + NEW: 2}
     assert ended["whole"] > 24
-    assert (ended["cut"] == 0) is sleeps, ended
+    assert (set(ended) == {"whole"}) is sleeps, ended
 
 
 @pytest.mark.parametrize("recovery", ["RoleRecreate", "ServingGroupRecreate"])

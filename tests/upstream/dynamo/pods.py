@@ -7,6 +7,7 @@ from typing import Any
 from tests.servers.api_server import ApiServer
 from tests.servers.dynamo import MODEL
 from tests.servers.frontend import Frontend, Worker
+from tests.servers.gateways import GATEWAY
 from tests.upstream.kthena import RealController
 from tests.upstream.kubelet import Kubelet, running
 
@@ -56,6 +57,31 @@ def operating(server: ApiServer, namespace: str, kubelet_type: Any = Kubelet) ->
             yield RealOperator(server, namespace, kubelet)
     finally:
         server.ask("DELETE", f"{GRAPHS}/namespaces/{namespace}/dynamographdeployments")
+
+
+def weights(operator):
+    """Return the route's weights by the image of the Ready pods that each backend selects."""
+    ready = operator.kubelet.ready_history[-1]
+    selectors = {
+        value["metadata"]["name"]: value["spec"]["selector"] for value in operator.list("/api/v1", "services")
+    }
+    by_image = {}
+    for route in operator.list(GATEWAY, "httproutes"):
+        for backend in route["spec"]["rules"][-1]["backendRefs"]:
+            if backend["weight"]:
+                selector = selectors[backend["name"]].items()
+                (image,) = {
+                    pod.image for pod in ready if selector <= pod.manifest["metadata"]["labels"].items()
+                }
+                by_image[image.rpartition(":")[2]] = backend["weight"]
+    return by_image
+
+
+class RouteWatcher:
+    """Fails as soon as a backend with traffic selects no Ready pod, or those of two revisions."""
+
+    def __init__(self, operator):
+        self.tick = lambda: weights(operator)
 
 
 def _discover(kubelet: Kubelet) -> list[Worker]:

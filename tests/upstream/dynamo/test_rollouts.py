@@ -5,8 +5,7 @@ import yaml
 
 from gitops_rollout.revision.release_groups import RELEASE_GROUP_LABEL
 from tests import gitrepo
-from tests.servers.gateways import GATEWAY
-from tests.upstream.dynamo.pods import GRAPHS, TYPE_LABEL
+from tests.upstream.dynamo.pods import GRAPHS, TYPE_LABEL, RouteWatcher, weights
 
 pytestmark = pytest.mark.slow
 
@@ -20,31 +19,6 @@ def uids(operator, *types):
     return {
         pod["metadata"]["uid"] for pod in pods if pod["metadata"]["labels"][TYPE_LABEL] in (types or SIZES)
     }
-
-
-def weights(operator):
-    """Return the route's weights by the image of the Ready pods that each backend selects."""
-    ready = operator.kubelet.ready_history[-1]
-    selectors = {
-        value["metadata"]["name"]: value["spec"]["selector"] for value in operator.list("/api/v1", "services")
-    }
-    by_image = {}
-    for route in operator.list(GATEWAY, "httproutes"):
-        for backend in route["spec"]["rules"][-1]["backendRefs"]:
-            if backend["weight"]:
-                selector = selectors[backend["name"]].items()
-                (image,) = {
-                    pod.image for pod in ready if selector <= pod.manifest["metadata"]["labels"].items()
-                }
-                by_image[image.removeprefix(IMAGE)] = backend["weight"]
-    return by_image
-
-
-class RouteWatcher:
-    """Fails as soon as a backend with traffic selects no Ready pod, or those of two revisions."""
-
-    def __init__(self, operator):
-        self.tick = lambda: weights(operator)
 
 
 def edit(stage, file, change):
