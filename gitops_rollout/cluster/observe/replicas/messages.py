@@ -35,7 +35,7 @@ class ReplicaExplainer:
             for name, count in published.items()
             if live_counts[name].ready < count
         ]
-        trouble, since = next(self._pod_problems(), ("", ""))
+        trouble, since = next(self._pod_problems(revision), ("", ""))
         message = (
             "; ".join([*shortfalls, *([trouble] if trouble else [])]) or f"{revision} has no desired replicas"
         )
@@ -51,7 +51,7 @@ class ReplicaExplainer:
         ]
         others = sum(revision not in replica.matching_revisions for replica in self.live.replicas)
         more = [f"{others} replicas run something else"] if others else []
-        unready = [trouble for trouble, _ in islice(self._pod_problems(), 1)]
+        unready = [trouble for trouble, _ in islice(self._pod_problems(revision), 1)]
         return Finding(Answer.NO, "; ".join([*shortfalls, *more, *unready]), "", self.list_command)
 
     def not_gone(self, revision: str) -> Finding:
@@ -70,16 +70,25 @@ class ReplicaExplainer:
             delete,
         )
 
-    def _pod_problems(self) -> Iterator[tuple[str, str]]:
+    def _pod_problems(self, revision: str) -> Iterator[tuple[str, str]]:
         """Yield a message and a start time for each pod that is not serving, the longest unready first."""
+        # Within one object, a pod of the other revision can hold up the controller.
+        replicas = () if self.live.one_object else self.live.replicas
+        unrelated = {
+            name
+            for replica in replicas
+            if replica.serves and revision not in replica.serves
+            for name in replica.pods
+        }
+        pods = [pod for pod in self.pods if text(at(pod, "metadata", "name")) not in unrelated]
         unready = [
             (readiness_changed(pod), text(at(pod, "metadata", "name")), waiting_reason(pod))
-            for pod in self.pods
+            for pod in pods
             if not is_ready(pod)
         ]
         for since, name, why in sorted(unready):
             yield f"{name} is not ready{f' ({why})' if why else ''}", since
-        for pod in self.pods:
+        for pod in pods:
             if reason := self.not_serving.get(text(at(pod, "metadata", "uid"))):
                 yield f"{text(at(pod, 'metadata', 'name'))} is Ready but not serving: {reason}", ""
 
