@@ -12,8 +12,8 @@ from gitops_rollout.kinds.registry import exposure_of
 from gitops_rollout.revision.record import NO_INJECTION
 from tests.servers.api_server import wait_until
 from tests.upstream.dynamo.installation import serve_dynamo
-from tests.upstream.dynamo.pods import GRAPHS
-from tests.upstream.dynamo.test_rollouts import IMAGE, RouteWatcher, edit, roll_out, uids, weights
+from tests.upstream.dynamo.pods import GRAPHS, RouteWatcher, weights
+from tests.upstream.dynamo.test_rollouts import IMAGE, edit, roll_out, uids
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(600)]
 

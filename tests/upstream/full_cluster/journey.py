@@ -22,6 +22,7 @@ class Journey:
         self.kubelet = kubelet
         self.nodes = nodes
         self.reports = {}
+        self.is_merging = True
         self._messages = {}
         self._start = stage.now
         stage.pace = 30
@@ -45,7 +46,7 @@ class Journey:
         """Run a pass, and let the cluster follow. The clock runs faster while nothing changes."""
         stage = self.stage
         before = self._progress()
-        for gate in stage.gates():
+        for gate in stage.gates() if self.is_merging else ():
             gitrepo.merge(stage.team.output, "main", gate)
             stage.merged.append(gate)
         report = stage.once()
@@ -65,7 +66,10 @@ class Journey:
         remaining = [
             (pod.placed + self.kubelet.load_time - self.stage.now).total_seconds() for pod in loading
         ]
-        return max(30, min(10 * self.stage.pace, 1200 if loading else 600, *remaining))
+        remaining = [seconds for seconds in remaining if seconds > 0]
+        return max(
+            30, min(10 * self.stage.pace, 1200 if loading or self.state.waiting_since else 600, *remaining)
+        )
 
     def _print_changes(self, report):
         for workload in report.workloads:

@@ -2,6 +2,7 @@
 
 from collections import Counter
 from contextlib import nullcontext
+from copy import deepcopy
 from datetime import timedelta
 from types import SimpleNamespace
 
@@ -18,11 +19,13 @@ _CHECKS = [{"preset": preset, "onFailure": "Rollback"} for preset in ("probe", "
 _STREAMS_PER_ERROR = {"flaky": 5, "failing": 1}
 
 
-def source_files(capacity, replicas=4, name="chat", **container):
+def source_files(capacity, replicas=4, name="chat", workers=0, **container):
     template = yaml.safe_load(EXAMPLE["chat.yaml"])["spec"]["template"]
     pod = template["roles"][0]["entryTemplate"]
     pod["metadata"] = {"labels": {"app": "chat"}}
     pod["spec"]["containers"][0].update(container, lifecycle={"preStop": {"sleep": {"seconds": 3}}})
+    if workers:
+        template["roles"][0].update(workerReplicas=workers, workerTemplate=deepcopy(pod))
     files = with_spec(
         EXAMPLE, "chat.yaml", replicas=replicas, template=template, schedulerName="default-scheduler"
     )

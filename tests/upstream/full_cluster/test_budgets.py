@@ -5,6 +5,7 @@ from datetime import timedelta
 import pytest
 
 from tests.traffic.kthena.files import NEW, OLD
+from tests.upstream.clients import IMAGE
 from tests.upstream.full_cluster.journey import DOWNTIME, LOAD_TIME, NO_SPARE, ONE_SPARE
 from tests.upstream.full_cluster.serving import source_files
 
@@ -63,6 +64,30 @@ def test_candidate_that_fails_every_request_loses_its_traffic_at_once(journey, c
         assert journey.weights() == {OLD: 100}
         journey.until(lambda: journey.ready() == {OLD: 4}, hours=1.25)
     assert set(ended) == {"whole", "faulty"}, ended
+
+
+def test_late_abort_restores_groups_of_two_pods_without_a_gang_scheduler(journey):
+    journey.deploy(source_files(NO_SPARE, replicas=3, workers=1), gpus=6)
+    with journey.streams() as ended:
+        journey.update()
+        journey.until(lambda: journey.ready() == {NEW: 6})
+        journey.stage.run_command("abort")
+        journey.until_all("Aborted")
+    assert journey.ready() == {OLD: 6}
+    assert journey.started() == {NEW: 6, OLD: 6}
+    assert journey.fewest_ready("app", "chat") == 4
+    assert set(ended) == {"whole"}, ended
+
+
+def test_candidate_that_never_loads_returns_its_gpu(journey):
+    journey.deploy(source_files(NO_SPARE, replicas=2), gpus=2)
+    journey.kubelet.never_ready.add(IMAGE + NEW)
+    with journey.streams() as ended:
+        journey.update()
+        journey.until_all("Failed")
+    assert journey.ready() == {OLD: 2}
+    assert journey.started() == {NEW: 1, OLD: 1}
+    assert set(ended) == {"whole"}, ended
 
 
 def test_single_replica_is_down_for_one_load(journey):

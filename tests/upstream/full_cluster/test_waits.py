@@ -2,6 +2,7 @@
 
 import pytest
 
+from tests.servers.api_server import wait_until
 from tests.traffic.kthena.files import NEW, OLD
 from tests.upstream.full_cluster.journey import DOWNTIME, LOAD_TIME, NO_SPARE, ONE_SPARE
 from tests.upstream.full_cluster.serving import source_files
@@ -18,7 +19,7 @@ def test_two_workloads_with_room_for_one_canary_both_finish(journey, capacity, r
     with journey.streams("chat") as chat, journey.streams("code") as code:
         journey.update()
         journey.until_all("Stable")
-    assert journey.ready() == {NEW: 2 * replicas}
+    assert journey.ready() == journey.started() == {NEW: 2 * replicas}
     assert journey.fewest_ready("app", "chat") == journey.fewest_ready("app", "code") == replicas
     assert len(journey.stage.merged) == 2
     assert set(chat) == set(code) == {"whole"}, (chat, code)
@@ -27,11 +28,11 @@ def test_two_workloads_with_room_for_one_canary_both_finish(journey, capacity, r
 @pytest.mark.parametrize("limit", ["nodes", "quota"])
 def test_candidate_waits_for_room_and_then_finishes(journey, limit):
     namespace = journey.stage.namespace
-    journey.nodes.set_quota(namespace, 1 if limit == "quota" else 2)
     journey.deploy(source_files(ONE_SPARE, replicas=1), gpus=1 if limit == "nodes" else 2)
+    journey.nodes.set_quota(namespace, 1 if limit == "quota" else 2)
     with journey.streams() as ended:
         journey.update()
-        journey.wait(hours=3)
+        journey.wait(hours=2)
         status = journey.status()
         assert {"nodes": "1 Insufficient nvidia.com/gpu", "quota": "exceeded quota: gpus"}[limit] in status
         assert "1 GPU" in status
@@ -39,6 +40,7 @@ def test_candidate_waits_for_room_and_then_finishes(journey, limit):
 
         journey.nodes.add(1)
         journey.nodes.set_quota(namespace, 2)
+        wait_until(journey.started)  # Kthena retries a refused pod after a backoff, in real time
         journey.until_all("Stable")
     assert journey.ready() == journey.started() == {NEW: 1}
     assert len(journey.stage.merged) == 1
@@ -56,19 +58,19 @@ def test_rollout_without_surge_fits_a_full_quota(journey):
 
 
 def test_freed_gpu_that_a_foreign_pod_takes_costs_no_further_replica(journey):
-    journey.deploy(source_files(NO_SPARE, replicas=3), gpus=3)
+    journey.deploy(source_files(NO_SPARE, replicas=2), gpus=2)
     journey.nodes.queue_foreign_pod()
     with journey.streams() as ended:
         journey.update()
-        journey.wait(hours=3)
+        journey.wait(hours=2)
         assert "Insufficient nvidia.com/gpu" in journey.status()
         assert journey.state.rejected is None
         assert not journey.started()
 
         journey.nodes.delete_foreign_pods()
         journey.until_all("Stable")
-    assert journey.ready() == {NEW: 3}
-    assert journey.fewest_ready("app", "chat") == 2
+    assert journey.ready() == {NEW: 2}
+    assert journey.fewest_ready("app", "chat") == 1
     assert set(ended) == {"whole"}, ended
 
 
@@ -79,9 +81,10 @@ def test_candidate_that_fits_no_node_gives_stable_its_replica_back(journey, capa
     journey.deploy(source_files(capacity, replicas), gpus=replicas)
     journey.stage.change("nvidia.com/gpu: 1", "nvidia.com/gpu: 2", "chat/chat.yaml")
     journey.until(lambda: journey.ready()[OLD] < replicas)
+    journey.is_merging = False
     journey.until(lambda: journey.ready()[OLD] == replicas, hours=2.5)
     with journey.streams() as ended:
-        journey.wait(hours=3)
+        journey.wait(hours=1)
     assert "Insufficient nvidia.com/gpu" in journey.status()
     assert journey.started() == {OLD: 1}
     assert set(ended) == {"whole"}, ended
