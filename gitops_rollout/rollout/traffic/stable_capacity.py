@@ -158,8 +158,12 @@ def _ready_share(inputs: PlanInput, builder: PlanBuilder, revision: str) -> floa
         return None
     # Other components, such as a planner, or those of another release group, may be down without harm.
     serving = inputs.kind.roles(recorded.text) or ready
+    # In the rounds of an abort, neither revision has the workload's full size.
+    full_size = sizing.full_replicas(inputs.kind, builder.history, builder.state, builder.state.stable)
     sizes = {
-        name: max((counts.get(name, 0) for counts in desired.values()), default=1)
+        name: max(
+            full_size.get(name, 0), max((counts.get(name, 0) for counts in desired.values()), default=1)
+        )
         for name in ready
         if name in serving and (not group or name in group)
     }
