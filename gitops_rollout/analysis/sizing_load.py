@@ -143,11 +143,12 @@ class _Load:
         return max(demands)
 
     def _are_waits_falling(self) -> bool:
-        """Compare the two halves of the time since the soak began."""
+        """Compare the second half of the soak so far with its first eighth. A queue shrinks unevenly."""
         end = self.grid.slice_count
-        half = min(end, (self.soak.now - self.soak.warmup_ends_at(self.check)) // self.grid.step) // 2
-        earlier = self.work.candidate.between(end - 2 * half, end - half)
-        return self.work.candidate.between(end - half, end).mean_latency * SAME_WORK < earlier.mean_latency
+        length = min(end, (self.soak.now - self.soak.warmup_ends_at(self.check)) // self.grid.step)
+        earlier = self.work.candidate.between(end - length, end - length * 7 // 8)
+        later = self.work.candidate.between(end - length // 2, end)
+        return later.mean_latency * SAME_WORK < earlier.mean_latency
 
     def _time(self, slices: int) -> int:
         return self.grid.start + slices * self.grid.step

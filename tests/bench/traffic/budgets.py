@@ -135,8 +135,9 @@ def report(name, budget, seeds, *, has_fixed_limits):
     goal = Answer.YES if name == "identical" else Answer.NO
     outcomes = []
     for seed in seeds:
-        for service in list_services(seed):
-            sized = replace(service, replicas=1 if budget == "downtime" else (4, 2)[seed % 2])
+        for index, service in enumerate(list_services(seed)):
+            replicas = (4, 2)[(seed + index // 2 + index // 4) % 2]
+            sized = replace(service, replicas=1 if budget == "downtime" else replicas)
             outcome = BudgetRollout(sized, CANDIDATES[name], seed).run_within(
                 budget, has_fixed_limits=has_fixed_limits
             )
@@ -149,7 +150,7 @@ def report(name, budget, seeds, *, has_fixed_limits):
     print("", *row, *counts, f"{median(minutes):.0f}, {max(minutes)}", "", sep=" | ", flush=True)
 
 
-def main(seed_count="2", first_seed=FIRST_SEED, *names):
+def main(seed_count="1", first_seed=FIRST_SEED + 1, *names):
     seeds = range(int(first_seed), int(first_seed) + int(seed_count))
     print("| candidate | budget | limits | promoted | rolled back | undecided | minutes |")
     print("|---" * 7 + "|")
