@@ -72,9 +72,7 @@ def find_room_wait(report: WorkloadReport) -> RoomWait | None:
         return None
     waits = {name: wait for name, wait in report.seen.capacity_waits.items() if not wait.stopping_pods}
     record = state.postponed
-    if record is not None and state.is_postponed:
-        return _describe_postponement(report, record)
-    if state.offered is not None and (wait := waits.get(state.offered)):
+    if state.offered is not None and not state.is_postponed and (wait := waits.get(state.offered)):
         role = "candidate"
         since = record.since if record else state.waiting_since or wait.since
         remedy = _MAKE_ROOM + _suggest_capacity(report, state)
@@ -82,6 +80,8 @@ def find_room_wait(report: WorkloadReport) -> RoomWait | None:
         role = "stable"
         since = wait.since
         remedy = _MAKE_ROOM
+    elif record is not None and state.is_postponed:
+        return _describe_postponement(report, record)
     else:
         return None
     message = shorten("".join(char if char.isprintable() else " " for char in wait.message), MAX_MESSAGE)

@@ -146,3 +146,9 @@ def test_abort_shows_stables_wait_unless_pods_are_moving(progress):
     seen = Observation(capacity_waits={"r1": CapacityWait(1, 1, **progress)})
     row = build_row("prod", replace(REPORTS["RollingBack"], seen=seen))
     assert row.cause == ("returning to stable" if progress else "waiting for room: stable is short of 1 GPU")
+
+
+def test_stables_wait_comes_before_the_postponement():
+    seen = Observation(capacity_waits={"r1": CapacityWait(1, 1)})
+    row = build_row("prod", report(replace(STABLE, offered="r2", postponed=POSTPONED), seen=seen))
+    assert row.cause == "waiting for room: stable is short of 1 GPU"
