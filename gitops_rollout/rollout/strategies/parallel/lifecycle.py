@@ -69,8 +69,9 @@ def _shrink_to_approved(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
     names = [step.name for step in steps]
     approved = builder.approved.step.removesuffix(gates.TRAFFIC_SUFFIX) if builder.approved else None
     approved_indexes = [names.index(name) for name in (state.published.step, approved) if name in names]
-    # The gate that shrinks stable is not a step of the policy, so it gives no size to shrink to.
-    if builder.approved is not None and "stable" in builder.approved.allows:
+    # `drained` gives no size to shrink to. If it ended the candidate's drain, the published step may.
+    shrank_stable = builder.approved is not None and "stable" in builder.approved.allows
+    if approved == gates.DRAINED and (shrank_stable or not approved_indexes):
         return builder
     bounds = replica_bounds(inputs.kind, builder.history, state)
     # Find the partition of the published or the approved step, whichever is later. With neither, the
