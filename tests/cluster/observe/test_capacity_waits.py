@@ -99,10 +99,18 @@ def test_missing_pods_wait_for_a_full_quota(kind, resource):
 
 
 @both_kinds
-def test_unreadable_or_unrelated_quota_is_not_blamed(kind):
+def test_unreadable_or_unrelated_quota_is_not_blamed_at_once(kind):
     quotas = [quota(GPU, "9"), quota("secrets", "1"), quota(GPU, "8", scopes=["Terminating"])]
     assert candidate_wait(kind, lambda _: None, ResourceQuota=quotas) is None
     assert candidate_wait(kind, lambda _: None) is None
+
+
+@both_kinds
+def test_pods_that_stay_missing_wait_if_a_quota_cannot_be_ruled_out(kind, monkeypatch):
+    world = full_cluster(kind)
+    monkeypatch.setattr(world, "now", world.now + timedelta(minutes=6))
+    assert "may not list resourcequotas" in candidate_wait(kind, lambda _: None).message
+    assert candidate_wait(kind, lambda _: None, ResourceQuota=[]) is None
 
 
 def refused_deployments(world):

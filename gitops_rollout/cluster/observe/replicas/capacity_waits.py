@@ -15,12 +15,18 @@ from gitops_rollout.cluster.observe.replicas.queues import kueue_refusal, volcan
 from gitops_rollout.cluster.observe.replicas.quotas import predicted_refusal, reported_refusal
 from gitops_rollout.kinds.pod_sets import PodSet, list_pod_sets
 from gitops_rollout.kinds.values import count_pod_gpus
+from gitops_rollout.rollout.state.clocks import last_progress
 from gitops_rollout.rollout.state.facts import CapacityWait, Observation, PodState
 from gitops_rollout.rollout.state.timestamps import format_timestamp
 from gitops_rollout.rollout.strategies import graphs
 
 _STUCK_AFTER = timedelta(minutes=5)
 """A pod that outlasts its grace period by this much, as on a dead node, is not about to make room."""
+_CREATION_TIME = timedelta(minutes=5)
+_QUOTA_UNKNOWN = (
+    "its pods are not created, perhaps because of a quota. This account may not list resourcequotas, so see "
+    "the controller's log"
+)
 _KUEUE_GATE = "kueue.x-k8s.io/admission"
 _VOLCANO_GANG = "pod group is "
 _VOLCANO_CAUSE = "Origin reason"
@@ -140,7 +146,16 @@ class CapacityWaitFinder:
             for pod_set in self._pod_sets(revision, component):
                 if message := predicted_refusal(quota, pod_set.template):
                     return missing, message
-        return 0, ""
+        return (missing, _QUOTA_UNKNOWN) if missing > 0 and self._may_hide_quota() else (0, "")
+
+    def _may_hide_quota(self) -> bool:
+        """Return whether quotas are unreadable, and no recent commit or crash explains a missing pod."""
+        state = self.live.state
+        watched = state.health.watched if state.health else ()
+        is_recent = last_progress(state) > format_timestamp(self.now - _CREATION_TIME)
+        if is_recent or any(pod.crash or pod.replacements for pod in watched):
+            return False
+        return isinstance(self.list_if_allowed("v1", "ResourceQuota"), Unreadable)
 
     def _creates(self, deployment: Object, revision: str, component: str) -> bool:
         """Return whether a Deployment's pods belong to this component of the revision."""
