@@ -1,16 +1,16 @@
 """One pod of a model server with continuous batching, chunked prefill and a prefix cache of unlimited size.
 
-Each step generates one token for every running request, and processes waiting prompts in order of arrival. A
+Each step generates tokens for every running request, and processes waiting prompts in order of arrival. A
 step takes a fixed time, plus a time for each running request and for each uncached prompt token. So prompts
 queue, and they slow the streams beside them. The pod's series have vLLM's names and bucket edges.
 """
 
-from bisect import bisect_left
 from collections import deque
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from heapq import heappop, heappush
+from math import ceil
+from random import Random
 
-from tests.bench.traffic import series
 from tests.bench.traffic.requests import BLOCK
 
 CHUNK_SECONDS, MAX_RUNNING = 0.2, 256
@@ -26,14 +26,43 @@ class Speed:
     token: float
 
 
+@dataclass(frozen=True)
+class Model:
+    """The options of a pod. The defaults are a sound chat model without speculation."""
+
+    base_latency: float = 1
+    """A factor for the fixed time of a step. It moves the latencies, but not the utilisation."""
+    step_cost: float = 1
+    """The factor by which drafting lengthens a decode step."""
+    tokens_per_step: float = 1
+    """Above 1 if drafts are accepted."""
+    inputs: int = 0
+    """If set, each request asks for this many embeddings. The engine counts each as a request."""
+    refused: float = 0
+    failed: float = 0
+    """The shares of the requests that get 4xx and 5xx."""
+    token_limit: int = 4096
+    broken_answer: int = 0
+    """If set, the tokens of each answer that begins beside at least `breaks_beside` running requests."""
+    breaks_beside: int = 2
+
+
 class Pod:
-    def __init__(self, speed, recorder, now, *, caches=True):
-        self.speed, self.recorder, self.caches = speed, recorder, caches
+    def __init__(self, speed, recorder, now, *, caches=True, model=None, random=None):
+        self.model = model = model or Model()
+        self.speed = replace(
+            speed,
+            step=speed.step * model.base_latency * model.step_cost,
+            stream=speed.stream * model.step_cost,
+        )
+        self.recorder = recorder
+        self.caches = caches and not model.inputs
+        self.random = random or Random(0)
         self.clock, self.steps, self.cache = now, 0, set()
         self.waiting = deque()
         """[arrival, uncached tokens left, request, cached tokens] of each request without a first token."""
         self.running = []
-        """A heap of the steps at which the generating requests end, and whether they are cancelled."""
+        """A heap of the generating requests: (last step, is cancelled, tokens, time of the first token)."""
         self.hung = deque()
         """The times at which the clients of hung requests leave."""
         self.backlog = 0
@@ -41,7 +70,7 @@ class Pod:
 
     @property
     def in_flight(self):
-        return len(self.waiting) + len(self.running) + len(self.hung)
+        return (len(self.waiting) + len(self.running) + len(self.hung)) * (self.model.inputs or 1)
 
     def cached_tokens(self, request):
         hits = 0
@@ -53,6 +82,10 @@ class Pod:
 
     def accept(self, request):
         self.advance(request.at)
+        faulty = self.model.refused + self.model.failed
+        if faulty and (draw := self.random.random()) < faulty:
+            self.recorder.counts["refused" if draw < self.model.refused else "http_bad"] += 1
+            return
         hits = self.cached_tokens(request)
         if self.caches:
             self.cache.update(request.blocks)
@@ -78,15 +111,29 @@ class Pod:
                 return
             self.clock += seconds * steps
             self.steps += steps
-            recorder.itl[bisect_left(series.ITL_EDGES, seconds)] += streams * steps
-            recorder.itl_sum += seconds * streams * steps
+            recorder.decode(seconds, streams * steps, self.model.tokens_per_step)
             for arrival, _, request, hits in started:
-                recorder.first_token(
-                    self.clock - arrival, *((request.prompt, hits) if self.caches else (0, 0))
-                )
-                heappush(running, (self.steps + request.answer - 1, request.is_cancelled))
+                self._begin_answer(arrival, request, hits)
             while running and running[0][0] <= self.steps:
-                recorder.end(is_finished=not heappop(running)[1])
+                self._end_answer(*heappop(running)[1:])
+
+    def _begin_answer(self, arrival, request, hits):
+        model = self.model
+        cache = (request.prompt, hits) if self.caches else (0, 0)
+        self.recorder.first_token(self.clock - arrival, *cache, inputs=model.inputs)
+        if model.inputs:
+            self.recorder.embed(model.inputs)
+            return
+        is_broken = model.broken_answer and len(self.running) >= model.breaks_beside
+        tokens = min(model.token_limit, model.broken_answer if is_broken else request.answer)
+        steps = ceil((tokens - 1) / model.tokens_per_step)
+        heappush(self.running, (self.steps + steps, request.is_cancelled, tokens, self.clock))
+
+    def _end_answer(self, is_cancelled, tokens, began):
+        self.recorder.end(is_finished=not is_cancelled)
+        if not is_cancelled:
+            reason = "length" if tokens == self.model.token_limit else "stop"
+            self.recorder.finish(reason, tokens, self.clock - began)
 
     def abandon(self, arrived_before):
         """Drop the requests whose clients have given up waiting for a first token."""

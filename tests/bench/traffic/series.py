@@ -3,6 +3,7 @@
 import re
 from bisect import bisect_left
 from collections import Counter
+from functools import lru_cache
 from itertools import accumulate
 from math import inf
 
@@ -13,6 +14,25 @@ SCRAPE = 15
 TTFT_EDGES = (0.001, 0.005, 0.01, 0.02, 0.04, 0.06, 0.08, 0.1, 0.25, 0.5, 0.75, 1, 2.5, 5, 7.5, 10, 20, 40)
 TTFT_EDGES += (80, 160, 640, 2560)
 ITL_EDGES = (0.01, 0.025, 0.05, 0.075, 0.1, 0.15, 0.2, 0.3, 0.4, 0.5, 0.75, 1, 2.5, 5, 7.5, 10, 20, 40, 80)
+_TOKEN_EDGES = (1, 2, 5, 10, 20, 50, 100, 200, 500, 1000, 2000, 5000)
+_EDGES = {"ttft": TTFT_EDGES, "itl": ITL_EDGES, "per_token": ITL_EDGES, "tokens": _TOKEN_EDGES}
+_HISTOGRAMS = {
+    "vllm:time_to_first_token_seconds": "ttft",
+    "vllm:inter_token_latency_seconds": "itl",
+    "vllm:request_time_per_output_token_seconds": "per_token",
+    "vllm:request_generation_tokens": "tokens",
+}
+
+
+@lru_cache(256)
+def _list_parts(query):
+    """Return each part of a query, with the histogram and the finish reason that it selects, if any."""
+    parts = []
+    for term, part in re.findall(r'(.*?)"part", "(\w+)"', query):
+        histogram = re.search("|".join(_HISTOGRAMS), term)
+        reason = re.search('finished_reason="(stop|length)"', term)
+        parts.append((part, histogram and _HISTOGRAMS[histogram[0]], reason and reason[1]))
+    return parts
 
 
 class Recorder:
@@ -25,15 +45,34 @@ class Recorder:
         self._reset()
 
     def _reset(self):
-        self.ttft, self.ttft_sum = [0] * (len(TTFT_EDGES) + 1), 0
-        self.itl, self.itl_sum = [0] * (len(ITL_EDGES) + 1), 0
+        self._buckets = {name: [0] * (len(edges) + 1) for name, edges in _EDGES.items()}
+        self._sums = Counter()
         self.counts = Counter()
 
-    def first_token(self, seconds, prompt_tokens, cached_tokens):
-        self.ttft[bisect_left(TTFT_EDGES, seconds)] += 1
-        self.ttft_sum += seconds
+    def _observe(self, histogram, value, times=1):
+        self._buckets[histogram][bisect_left(_EDGES[histogram], value)] += times
+        self._sums[histogram] += value * times
+
+    def first_token(self, seconds, prompt_tokens, cached_tokens, *, inputs=0):
+        self._observe("ttft", seconds, inputs or 1)
+        self.counts["generated_tokens"] += not inputs
         self.counts["prompt_tokens"] += prompt_tokens
         self.counts["cached_tokens"] += cached_tokens
+
+    def decode(self, seconds, steps, tokens_per_step):
+        """Observe each step of each request once, however many tokens it yields."""
+        self._observe("itl", seconds, steps)
+        self.counts["generated_tokens"] += steps * tokens_per_step
+        self.counts["draft_tokens"] += steps * (tokens_per_step - 1)
+
+    def finish(self, reason, tokens, decode_seconds, times=1):
+        self.counts[reason] += times
+        self._observe("tokens", tokens, times)
+        self._observe("per_token", decode_seconds / max(1, tokens - 1), times)
+
+    def embed(self, inputs):
+        self.counts.update(accepted=1, good=inputs, finished=inputs)
+        self.finish("stop", 0, 0, inputs)
 
     def end(self, *, is_finished):
         """Count a request that was accepted. vLLM's engine counts only those that it finishes."""
@@ -44,17 +83,18 @@ class Recorder:
     def scrape(self, second, pods):
         if pods:
             in_flight = sum(pod.in_flight for pod in pods)
-            self.counts.update(requests=sum(self.ttft), pods=len(pods), in_flight=in_flight, sampled=1)
+            self.counts.update(
+                requests=sum(self._buckets["ttft"]), pods=len(pods), in_flight=in_flight, sampled=1
+            )
             self.scrapes[second] = {
                 "counts": self.counts,
-                "ttft": (list(accumulate(self.ttft)), self.ttft_sum),
-                "itl": (list(accumulate(self.itl)), self.itl_sum),
+                **{name: (list(accumulate(self._buckets[name])), self._sums[name]) for name in _EDGES},
             }
         self._reset()
 
     def p95(self, histogram):
         """Return the 95th percentile of all latencies so far."""
-        edges = (*(ITL_EDGES if histogram == "itl" else TTFT_EDGES), inf)
+        edges = (*_EDGES[histogram], inf)
         columns = zip(*(scrape[histogram][0] for scrape in self.scrapes.values()), strict=True)
         return Counts([], {}, dict(zip(edges, columns, strict=True))).quantile(0.95, 0, len(self.scrapes))
 
@@ -67,7 +107,7 @@ class Recorder:
             total = {"counts": sum((scrape["counts"] for scrape in scrapes), Counter())}
             for gauge in ("pods", "in_flight", "sampled"):
                 total["counts"][gauge] = self.scrapes[end]["counts"][gauge]
-            for name in ("ttft", "itl"):
+            for name in _EDGES:
                 buckets, sums = zip(*(scrape[name] for scrape in scrapes), strict=True)
                 total[name] = (list(map(sum, zip(*buckets, strict=True))), sum(sums))
             self._slices[end, length] = total
@@ -83,15 +123,15 @@ class Recorder:
         ]
         scrapes = [self._slice(at - origin, step) for at in seconds]
         result = []
-        histogram, edges = ("itl", ITL_EDGES) if "inter_token" in query else ("ttft", TTFT_EDGES)
-        for part in re.findall(r'"part", "(\w+)"', query) if seconds else ():
+        for part, histogram, reason in _list_parts(query) if seconds else ():
             if part == "buckets":
+                edges = _EDGES[histogram]
                 columns = zip(*(scrape[histogram][0] for scrape in scrapes), strict=True)
                 rows = {str(edge): column for edge, column in zip((*edges, "+Inf"), columns, strict=True)}
             elif part == "latency_sum":
                 rows = {"": [scrape[histogram][1] for scrape in scrapes]}
             else:
-                rows = {"": [scrape["counts"][part] for scrape in scrapes]}
+                rows = {"": [scrape["counts"][reason or part] for scrape in scrapes]}
             for edge, values in rows.items():
                 result.append(Series({"part": part, "le": edge}, tuple(zip(seconds, values, strict=True))))
         return result
