@@ -33,7 +33,7 @@ help:
 	@echo "make test-upstream test with the real Kthena, Dynamo, Flux and Argo CD; see CONTRIBUTING.md"
 	@echo "make canary       roll out a good and a slow revision of real Dynamo under load; needs Linux"
 	@echo "make programs     cache kubectl, kustomize, helm, the API server, Gitea, Traefik, llama.cpp and actionlint; needs micromamba"
-	@echo "make prometheus   cache Debian's Prometheus"
+	@echo "make prometheus   cache Debian's Prometheus and VictoriaMetrics"
 	@echo "make browser      install Debian's Chromium for the dashboard tests"
 	@echo "make base         build the Debian root in which the Dockerfile's steps are tested; needs root"
 	@echo "make bench        measure every performance goal"
@@ -89,6 +89,7 @@ programs apiserver forge gateway actionlint: $(INSTALLED)
 
 prometheus: $(INSTALLED)
 	$(BIN)/python -m tests.servers.prometheus
+	$(BIN)/python -m tests.servers.victoria_metrics
 
 python:
 	@test -x "$(PYTHON_HOME)/bin/python" || \

@@ -74,8 +74,8 @@ class StepChecks:
 class MetricsObserver:
     """Runs the metric queries of one pass.
 
-    Once a check finds the server unavailable, no more queries are sent. A failed drain query is only
-    recorded.
+    Once a check finds the server unavailable, no more queries are sent. A refused query affects only
+    its own check or drain, and a failed drain query is only recorded.
     """
 
     metrics: Metrics | None = None
@@ -140,7 +140,7 @@ class MetricsObserver:
         try:
             finding, count = self._measure_drain(published, subject, replicas, settled, inputs.now)
         except MetricsUnavailable as error:  # the other queries alone could look idle
-            self._record_failure(f"Prometheus: {error}")
+            self._record_failure(f"Prometheus: {error}", inputs.key if isinstance(error, NoAnswer) else None)
             finding = Finding(Answer.UNKNOWN, "its requests cannot be counted")
             count = None
         if finding.has_arrivals and fact.subject == state.stable and state.published.traffic_percent < 100:

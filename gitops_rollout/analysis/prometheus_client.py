@@ -6,6 +6,7 @@ cannot pass a check.
 """
 
 import base64
+import re
 import string
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
@@ -36,6 +37,14 @@ from gitops_rollout.ports import Series
 
 _QUERY_ERROR_TYPES = {"bad_data", "execution", "timeout", "canceled", "unprocessable"}
 """The `errorType` values that concern only one query, so that other queries may still succeed."""
+_QUERY_ERROR_STATUSES = {400, 413, 414, 422, 500}
+"""The same for statuses, whatever the body. Query frontends report some exceeded limits with 500."""
+_VICTORIA_PREAMBLE = re.compile(r'\Aerror when executing query="(?:[^"\\]|\\.)*+"[^:]*: ')
+_QUOTED = re.compile(r'(?<!\\)"(?:[^"\\]|\\.)*+"')
+_MAX_QUOTED = 60
+_HEAD = 100
+_TAIL = 100
+"""The characters kept from each end of a long message. Servers put the cause first or last."""
 _NOT_PROMETHEUS = "its response is not from Prometheus"
 _UNRESERVED = f"{string.ascii_letters}{string.digits}_.-~".encode()
 PAUSES = Pauses()
@@ -114,13 +123,19 @@ class PrometheusClient:
         except (CredentialsRefused, Unanswered) as error:
             raise MetricsUnavailable(str(error)) from None
         except ValueError:
+            if response.status in _QUERY_ERROR_STATUSES:  # from a proxy or a query frontend
+                page = re.sub(r"<[^<>]*>", " ", response.body.decode(errors="replace"))
+                cause = self._sanitize(page) or "no reason is given"
+                raise NoAnswer(f"it answers with {response.status}: {cause}") from None
             raise MetricsUnavailable(
                 f"it answers with {response.status}, and not as Prometheus does"
             ) from None
         body = parsed.model_extra or {}
         if body.get("status") != "success":
             message = self._sanitize(body.get("error")) or f"it answers with {response.status}"
-            raise (NoAnswer if body.get("errorType") in _QUERY_ERROR_TYPES else MetricsUnavailable)(message)
+            if response.status in _QUERY_ERROR_STATUSES or text(body.get("errorType")) in _QUERY_ERROR_TYPES:
+                raise NoAnswer(message)
+            raise MetricsUnavailable(message)
         if body.get("isPartial") is True:  # VictoriaMetrics
             raise NoAnswer("it gives a partial result")
         for warning in sequence(body.get("warnings")):
@@ -152,11 +167,16 @@ class PrometheusClient:
         return headers
 
     def _sanitize(self, message: Json) -> str:
-        """Sanitize a message from the server, masking our credentials."""
-        secrets = (self._settings.token, self._settings.password)
-        return sanitize_server_text(
-            text(message), [_read_secret(secret) for secret in secrets if secret is not None]
-        )
+        """Shorten a message from the server to its cause, without our credentials or an echoed query."""
+        cause = text(message)
+        for secret in (self._settings.token, self._settings.password):
+            if secret is not None:  # before any cut, which could leave a part of it
+                cause = cause.replace(_read_secret(secret), "***")
+        cause = _VICTORIA_PREAMBLE.sub("", cause)
+        cause = _QUOTED.sub(lambda quoted: quoted[0] if len(quoted[0]) <= _MAX_QUOTED else '"..."', cause)
+        cause = " ".join(cause.split())
+        parts = [cause] if len(cause) <= _HEAD + _TAIL else [cause[:_HEAD], cause[-_TAIL:]]
+        return " ... ".join(sanitize_server_text(part, ()) for part in parts)
 
 
 def _to_series(matrix: _Matrix | Json) -> Iterator[Series]:

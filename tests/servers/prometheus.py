@@ -39,7 +39,7 @@ def program(name: str) -> str:
     return path
 
 
-def fetch(target: Path) -> None:
+def fetch(target: Path, name: str = PACKAGE) -> None:
     """Unpack Debian's package into a folder, without installing it or starting a service."""
     if shutil.which("apt-get") is None:
         sys.exit(
@@ -49,7 +49,7 @@ def fetch(target: Path) -> None:
     with tempfile.TemporaryDirectory(dir=target.parent) as folder:
         if os.geteuid() == 0:
             subprocess.run(["apt-get", "update", "-qq"], check=True)
-        subprocess.run(["apt-get", "download", "-qq", PACKAGE], cwd=folder, check=True)
+        subprocess.run(["apt-get", "download", "-qq", name], cwd=folder, check=True)
         (package,) = Path(folder).glob("*.deb")
         subprocess.run(["dpkg-deb", "--extract", package, Path(folder) / "new"], check=True)
         (Path(folder) / "new").rename(target)
