@@ -119,6 +119,7 @@ def evaluate_query(check: Check, source: MetricSource | None, soak: Soak, query:
                 Answer.UNKNOWN,
                 f"{requests:.0f} requests so far; waiting for {check.min_requests}",
                 is_measuring=round(requests) > 0,
+                lacks_requests=round(requests) > 0 and counts.scraped[-1],
             )
         # Widen the window until it holds `minRequests` requests on average.
         if not evaluation.grows_with_window:

@@ -21,7 +21,14 @@ from operator import add
 from statistics import fmean
 
 from gitops_rollout.analysis.preset_queries import Counts, Query, TimeGrid, read_counts
-from gitops_rollout.analysis.significance import MIN_REQUESTS, MOST, Rules, ran_alongside
+from gitops_rollout.analysis.significance import (
+    FEW_REQUESTS_REMARK,
+    MIN_REQUESTS,
+    MOST,
+    Z_DOUBT,
+    Rules,
+    ran_alongside,
+)
 from gitops_rollout.api.duration import format_duration
 from gitops_rollout.api.metrics.pod_selectors import QuerySubject, find_metric_source
 from gitops_rollout.api.metrics.presets import COUNTERS, LOST_REQUESTS, LOST_TOLERANCE, CounterRole, Preset
@@ -33,6 +40,8 @@ _MARGIN = 0.04
 """A pass rules out an excess of this much more than the tolerance."""
 _WITHOUT_BASELINE = 0.5
 """The tolerance if nothing shows how many mistakes the clients make."""
+_USUAL_MISTAKES = 0.15
+"""Without a baseline, a small sample with a clearly higher share does not pass."""
 _Z_PASS, _Z_FAIL, _Z_FAIL_FAST = 2.5, 3.5, 4.5
 _PASS_DISPERSION = 3
 """The largest discount for bursts when passing."""
@@ -67,6 +76,9 @@ def judge_lost_requests(
     if not any(map(any, arrivals)):
         return
     stable, is_concurrent = _choose_baseline(sides)
+    if stable is None and rules.is_small_sample and sides.stable and any(sides.stable.answered):
+        stable = sides.stable
+        is_concurrent = True
     stable_step = grid.step if is_concurrent else sides.seconds_per_slice_before
     in_flight = _Backlog.of(candidate, grid.step, stable, stable_step)
     # A stable that serves but is not scraped is taken for flawless: that can prove a pass, but no failure.
@@ -102,6 +114,8 @@ def judge_lost_requests(
             and _z_score((lost, total), (0, 0), LOST_TOLERANCE + _MARGIN) > -_Z_PASS
         ):
             yield Finding(Answer.UNKNOWN, f"{described}; stable has no metrics; run `gitops-rollout doctor`")
+        elif rules.is_small_sample:
+            yield test.judge_small_sample(end, described)
         elif floor >= _WITHOUT_BASELINE or test.has_passed(end):
             yield Finding(Answer.YES, described)
         else:
@@ -240,6 +254,18 @@ class _Comparison:
             if excess < clear_excess and _z_score(own, other, clear_excess) <= -_Z_PASS * sqrt(dispersion):
                 return True
         return False
+
+    def judge_small_sample(self, end: int, described: str) -> Finding:
+        """Pass unless the requests suggest an excess. One or two may be mistakes, or long answers."""
+        if self.least_tolerance < _WITHOUT_BASELINE and self.has_passed(end):
+            return Finding(Answer.YES, described)
+        own = self.estimate(end)
+        tolerance = min(_USUAL_MISTAKES, self._tolerance(0, end))
+        if round(own[0]) < 3 or _z_score(own, self._baseline(0, end), tolerance) < Z_DOUBT:
+            return Finding(Answer.YES, described)
+        is_chance = self.backlog is None or self.backlog.likely_stuck(end) < 3
+        description = f"{described}; {FEW_REQUESTS_REMARK}"
+        return Finding(Answer.UNKNOWN, description, is_measuring=True, lacks_requests=is_chance)
 
     def find_failure(self, end: int) -> int | None:
         """Return the start of a window up to `end` with a significant excess; the windows keep doubling."""

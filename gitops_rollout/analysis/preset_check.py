@@ -77,7 +77,7 @@ def evaluate_preset(check: Check, preset: Preset, source: MetricSource, soak: So
         return Finding(Answer.UNKNOWN, "there is no data yet", is_measuring=True)
     since_warmup = _Evaluation(check, preset, source, soak, query, grid, _build_rules(check, soak, grid))
     finding = since_warmup.run()
-    if grid.step <= 2 * SLICE_SECONDS or finding.answer is Answer.NO:
+    if grid.step <= 2 * SLICE_SECONDS or finding.answer is Answer.NO or soak.small_sample is not None:
         return finding
     # A long span has wide slices. Judge the last minutes again in narrow ones, which can only fail the check.
     grid = TimeGrid.between(
@@ -110,6 +110,7 @@ def _build_rules(check: Check, soak: Soak, grid: TimeGrid) -> Rules:
         min_requests=check.min_requests,
         expects_traffic=soak.weighted,
         history_truncated=truncated,
+        is_small_sample=soak.small_sample is not None,
     )
 
 
@@ -139,6 +140,8 @@ class _Evaluation:
             findings.append(
                 Finding(Answer.YES, "not compared: both revisions serve, but report no second token")
             )
+        elif self._has_few_requests and self._candidate.scraped[-1]:
+            findings.append(Finding(Answer.YES, "nothing was measured"))
         elif any(self._candidate.scraped):
             findings.append(Finding(Answer.UNKNOWN, "the candidate has served no request"))
         else:
@@ -151,7 +154,12 @@ class _Evaluation:
             "; ".join(finding.description for finding in deciding),
             is_measuring=all(finding.is_measuring for finding in deciding),
             fails_most_requests=any(finding.fails_most_requests for finding in deciding),
+            lacks_requests=all(finding.lacks_requests for finding in deciding),
         )
+
+    @property
+    def _has_few_requests(self) -> bool:
+        return self.soak.small_sample is not None and self.soak.small_sample < MIN_REQUESTS
 
     @property
     def _needs_no_requests(self) -> bool:
@@ -172,7 +180,7 @@ class _Evaluation:
         if not serves(self._candidate):
             return False
         stable = self._stable_now if serves(self._stable_now) else self._stable_before
-        return stable is not None and serves(stable) and not any(stable.total)
+        return stable is not None and (serves(stable) or self.rules.is_small_sample) and not any(stable.total)
 
     def _read(self, source: MetricSource, grid: TimeGrid) -> Counts:
         key = source is self.source, grid
@@ -203,6 +211,8 @@ class _Evaluation:
         """Return stable's counts, and whether they are concurrent rather than from before this step."""
         if self._stable_now and ran_alongside(self._stable_now.total, self._candidate.total):
             return self._stable_now, True
+        if self._has_few_requests:
+            return None, False  # on so quiet a service, the earlier requests may be those of the first probe
         # Stable has no separate traffic to compare with now, so use the time before this step.
         counts = self._stable_before
         return counts if counts and sum(counts.total) >= MIN_REQUESTS else None, False
@@ -257,6 +267,7 @@ class _Evaluation:
             verdict.answer,
             "; ".join(filter(None, parts)),
             is_measuring=is_measuring,
+            lacks_requests=verdict.lacks_requests,
             fails_most_requests=self.preset is Preset.ERRORS
             and verdict.answer is Answer.NO
             and tally.share(verdict.start, verdict.end) > MOST,
@@ -331,7 +342,7 @@ class _Evaluation:
         """Judge a comparison with stable. If it does not pass, judge it again without the `cold_slices`."""
         tally, limit = comparison.tally, comparison.limit
         verdict = self._decide(tally, limit)
-        if verdict.answer is not Answer.YES and cold_slices:
+        if verdict.answer is not Answer.YES and cold_slices and not self.rules.is_small_sample:
             warm_verdict = self._decide(tally, limit, cold_slices)
             waiting = verdict._replace(
                 answer=Answer.UNKNOWN, remark="waiting for a soak with a warm prefix cache"

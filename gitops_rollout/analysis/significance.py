@@ -31,6 +31,11 @@ MOST = 0.5
 """A candidate that fails more than this share of its requests does not count as capacity in an abort."""
 _Z_PASS, _Z_FAIL, _Z_OVERWHELMING = 3.2, 2.8, 5.0
 """The z-scores that are needed to pass, to fail, and to fail fast or overturn a pass."""
+Z_DOUBT = 1.0
+"""The z-score from which an excess keeps a small sample from passing."""
+_Z_DOUBT_SINGLE = 2.5
+"""The same for a single bad request, which a quiet service would need hours to outweigh."""
+FEW_REQUESTS_REMARK = "too few requests to tell that from chance, so it waits for more"
 _BLOCKS = 10
 _PASS_DISPERSION = 5
 """The largest discount for bursts when passing, so that one blip within the limit does not delay a busy
@@ -109,6 +114,8 @@ class Rules:
 
     The rounds before them cannot be replayed, so the test starts as if one of them had passed.
     """
+    is_small_sample: bool = False
+    """Whether to judge all slices as one round, however few requests they have."""
 
 
 class Judgement(NamedTuple):
@@ -120,6 +127,8 @@ class Judgement(NamedTuple):
     remark: str = ""
     data_stopped: bool = False
     """Whether it is undecided because scrapes or finished requests have stopped."""
+    lacks_requests: bool = False
+    """Whether a small sample is undecided because chance could explain its excess."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -141,6 +150,8 @@ class Judge:
         """
         slice_count = len(self.scraped)
         soak = self.rules.soak_slices
+        if self.rules.is_small_sample and soak is not None:
+            return self._judge_small_sample(soak)
         has_passed = self.rules.history_truncated
         last_conclusive = last_round = None
         first_slice = start
@@ -176,6 +187,23 @@ class Judge:
     @property
     def _required_requests(self) -> int:
         return MIN_REQUESTS if self.rules.min_requests is None else max(1, self.rules.min_requests)
+
+    def _judge_small_sample(self, soak: int) -> Judgement:
+        """Pass unless the requests suggest an excess. Fail on a clear one at three separate times."""
+        end = len(self.scraped)
+        if not self.scraped[-1] or 2 * sum(self.scraped) < soak:
+            return Judgement(Answer.UNKNOWN, 0, end, "there is no recent data", data_stopped=True)
+        bad, total = self.tally.count()
+        allowed = self.limit.allowed_share(0, end)
+        if bad <= total * allowed + _EPSILON:
+            return Judgement(Answer.YES, 0, end)
+        score = _z_score(bad / total, allowed, total / self.limit.uncertainty(0, end, total))
+        occasions = sum(self.tally.bad(index, index + 1) > 0 for index in range(end))
+        if score >= _Z_FAIL and occasions >= 3 and round(total) < self._required_requests:
+            return Judgement(Answer.NO, 0, end)
+        if bad < MIN_REQUESTS and score < (Z_DOUBT if round(bad) > 1 else _Z_DOUBT_SINGLE):
+            return Judgement(Answer.YES, 0, end, "chance explains the excess")
+        return Judgement(Answer.UNKNOWN, 0, end, FEW_REQUESTS_REMARK, lacks_requests=bad < MIN_REQUESTS)
 
     def _fail_fast(self, first_slice: int, end: int) -> Judgement | None:
         """Fail at once if a window that ends at `end` has an overwhelming excess; else return None.

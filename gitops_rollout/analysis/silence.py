@@ -38,10 +38,10 @@ def judge_silence(
     # A first token is due at once, however long the answers are.
     for start, stable_events in (
         (
-            max(first, _after_last(completed), _after_last(first_tokens)),
+            max(first, slice_after_last(completed), slice_after_last(first_tokens)),
             stable.growth_of(CounterRole.REQUESTS),
         ),
-        (max(first, _after_last(completed), due), stable.completed),
+        (max(first, slice_after_last(completed), due), stable.completed),
     ):
         seconds = (end - start) * grid.step
         served = sum(stable_events[start:end])
@@ -74,7 +74,17 @@ def count_arrivals(candidate: Counts, start: int, end: int) -> float:
     return sum(candidate.ended[start:end]) + max(0, in_flight[end - 1] - in_flight[start])
 
 
-def _after_last(counts: Sequence[float]) -> int:
+def is_scraped(counts: Counts) -> bool:
+    sampled = map(bool, counts.growth_of(CounterRole.SAMPLED))
+    return is_mostly_present(list(map(max, counts.scraped, sampled)))
+
+
+def is_mostly_present(has_data: list[bool]) -> bool:
+    """Return whether the latest slice has data, and most others do too."""
+    return has_data[-1] and 2 * sum(has_data) > len(has_data)
+
+
+def slice_after_last(counts: Sequence[float]) -> int:
     return next((index + 1 for index in reversed(range(len(counts))) if counts[index]), 0)
 
 

@@ -2,7 +2,7 @@
 
 It gets the progress deadline. While it is measuring, it gets at least the soaks that a verdict can take.
 Time counts only with proof that Prometheus works and that the service has requests: an outage, missing
-scrapes of both revisions and an idle service say nothing about the candidate.
+scrapes of both revisions and a quiet service say nothing about the candidate.
 """
 
 from dataclasses import replace
@@ -10,19 +10,19 @@ from math import isfinite
 
 from gitops_rollout.analysis.evaluate import evaluate_check
 from gitops_rollout.analysis.lost_requests import read_requests
-from gitops_rollout.analysis.preset_queries import Counts, Query, TimeGrid, read_counts, slice_ends
+from gitops_rollout.analysis.preset_queries import Query, TimeGrid, read_counts, slice_ends
 from gitops_rollout.analysis.significance import MAX_INCONCLUSIVE_SOAKS, MIN_REQUESTS
-from gitops_rollout.analysis.silence import count_arrivals, expected_requests
+from gitops_rollout.analysis.silence import count_arrivals, expected_requests, is_mostly_present, is_scraped
 from gitops_rollout.analysis.sizing_load import skip_overload
 from gitops_rollout.api.metrics.pod_selectors import QuerySubject, find_metric_source
-from gitops_rollout.api.metrics.presets import COUNTERS, CounterRole
+from gitops_rollout.api.metrics.presets import COUNTERS
 from gitops_rollout.api.policy.checks import Check, build_check_query, needs_stable, why_unmeasurable
 from gitops_rollout.rollout.state.facts import Answer
 from gitops_rollout.rollout.state.metric_window import Soak, query_window_seconds
 
 _SLICES = 60
 _ASSUMED_WEIGHT = 0.1
-"""Without a route, the candidate is taken to be due this share of stable's requests."""
+"""Without a route, the candidate is taken to be due at most this share of stable's requests."""
 _TRICKLE = 0.05
 """A preset that sees no more than this share of the requests that are due is not measuring them."""
 
@@ -32,7 +32,7 @@ def has_timed_out(check: Check, soak: Soak, deadline: int, query: Query) -> bool
     if why_unmeasurable(check, soak.subject):
         return _began_before(check, soak, soak.now - deadline)
     if is_starved(check, soak, deadline, query):
-        return True
+        return not evaluate_check(check, soak, query).lacks_requests
     is_late = _began_before(check, soak, soak.now - MAX_INCONCLUSIVE_SOAKS * soak.length)
     return is_late and _stayed_undecided(check, skip_overload(check, soak, query), deadline, query)
 
@@ -49,7 +49,7 @@ def is_starved(check: Check, soak: Soak, deadline: int, query: Query) -> bool:
             stable is not None
             and not needs_stable(check)
             and not any(_find_values(check, soak, soak.subject, grid, query))
-            and _is_mostly_present(_find_values(check, soak, stable, grid, query))
+            and is_mostly_present(_find_values(check, soak, stable, grid, query))
         )
     due = _count_due_requests(check, soak, grid, query)
     if due < MIN_REQUESTS:
@@ -67,9 +67,11 @@ def _stayed_undecided(check: Check, soak: Soak, deadline: int, query: Query) -> 
         return False
     for index in range(MAX_INCONCLUSIVE_SOAKS):
         earlier = replace(soak, now=soak.now - index * period)
-        if _count_due_requests(check, earlier, _last(period, earlier), query) < 1:
+        if _count_due_requests(check, earlier, _last(period, earlier), query) < MIN_REQUESTS:
             return False
         finding = evaluate_check(check, earlier, query)
+        if finding.lacks_requests:
+            return False
         # A preset that has passed is undecided too between rare requests, but then it is not measuring.
         if finding.answer is Answer.YES or (check.preset is not None and not finding.is_measuring):
             return False
@@ -90,12 +92,12 @@ def _count_due_requests(check: Check, soak: Soak, grid: TimeGrid, query: Query) 
     candidate, stable = (
         read_requests(check, side, grid, query) for side in (soak.subject, soak.subject.stable)
     )
-    if not grid.slice_count or not _is_scraped(stable if soak.stable_serves else candidate):
+    if not grid.slice_count or not is_scraped(stable if soak.stable_serves else candidate):
         return 0
     served = sum(stable.completed)
     return max(
         count_arrivals(candidate, 0, grid.slice_count),
-        expected_requests(soak, served) if soak.weight else served * _ASSUMED_WEIGHT,
+        expected_requests(soak, served) if soak.weight else served * min(_ASSUMED_WEIGHT, soak.replica_share),
     )
 
 
@@ -106,13 +108,3 @@ def _find_values(check: Check, soak: Soak, subject: QuerySubject, grid: TimeGrid
     samples = (sample for series in query(promql, moments) for sample in series.samples)
     seconds = {round(second) for second, value in samples if isfinite(value)}
     return [moment.timestamp() in seconds for moment in moments]
-
-
-def _is_scraped(counts: Counts) -> bool:
-    sampled = map(bool, counts.growth_of(CounterRole.SAMPLED))
-    return _is_mostly_present(list(map(max, counts.scraped, sampled)))
-
-
-def _is_mostly_present(has_data: list[bool]) -> bool:
-    """Return whether the latest slice has data, and most others do too."""
-    return has_data[-1] and 2 * sum(has_data) > len(has_data)

@@ -33,6 +33,7 @@ from gitops_rollout.output.change_summary import RESTART_SUFFIX, ChangeSummary, 
 from gitops_rollout.output.render.diff_text import component_display_name
 from gitops_rollout.rollout.state.inputs import Command, PublishedState
 from gitops_rollout.rollout.state.model import Health, State, encode_partition
+from gitops_rollout.rollout.state.quiet_steps import describe_quiet_steps
 
 _Summary = ChangeSummary | Wording | str
 
@@ -80,6 +81,7 @@ def summarize_transition(
         (before.rejected != after.rejected and after.rejected is not None, _describe_rejection(after)),
         (before.rejected != after.rejected, Wording.RETRY),
         (bool(_describe_new_verdicts(before, after)), _describe_new_verdicts(before, after)),
+        (after.quietSteps not in ((), before.quietSteps), describe_quiet_steps(after.quietSteps[-1:])),
         (
             after.promoted not in (None, before.promoted),
             f"promote to {after.promoted and after.promoted.step}",

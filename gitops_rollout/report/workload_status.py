@@ -25,6 +25,7 @@ from gitops_rollout.report.room_wait import RoomStage, RoomWait, find_room_wait
 from gitops_rollout.rollout.state.facts import Answer, FactType
 from gitops_rollout.rollout.state.gate import COMPLETE, REPLICAS, is_cleanup
 from gitops_rollout.rollout.state.model import State
+from gitops_rollout.rollout.state.quiet_steps import describe_quiet_steps
 from gitops_rollout.rollout.state.timestamps import format_timestamp
 from gitops_rollout.rollout.strategies.candidate_size import describe_candidate_size
 
@@ -176,7 +177,7 @@ def _published_reason(report: WorkloadReport, state: State) -> Reason:
 
 def _waits_only_for_room(report: WorkloadReport, state: State) -> bool:
     """Return whether a rollout lacks room, and no gate, other hold or troubled rollback matters more."""
-    if not (state.waiting_since or state.is_postponed) or find_room_wait(report) is None:
+    if not state.lacks_room or find_room_wait(report) is None:
         return False
     if state.rejected or report.gate_branch or report.stuck or state.accepted.parsed_policy.suspend:
         return False
@@ -217,6 +218,8 @@ def _message_for_reason(reason: Reason, report: WorkloadReport, state: State) ->
         obstacle=f"; waiting for {missing_proof}" if missing_proof else "",
         route_trigger="the cluster is ready for it" if is_automatic else "its gate is approved",
     )
+    if reason == Reason.STABLE and state.quietSteps:
+        return f"{message} ({describe_quiet_steps(state.quietSteps)})"
     return message + _candidate_size_suffix(report, state) if Trait.SHOWS_SIZE in display.traits else message
 
 

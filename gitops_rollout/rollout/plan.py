@@ -39,6 +39,7 @@ from gitops_rollout.rollout.phases import (
 from gitops_rollout.rollout.phases.blocked import apply_safe_changes
 from gitops_rollout.rollout.phases.commands import baselines, dispatch, rollback
 from gitops_rollout.rollout.phases.observation import advance, autoscaler, stuck_rollback
+from gitops_rollout.rollout.phases.observation.checks import warn_of_low_traffic
 from gitops_rollout.rollout.phases.output_branch.manual_edits import handle_manual_edits
 from gitops_rollout.rollout.phases.output_branch.merges import apply_merges
 from gitops_rollout.rollout.phases.output_branch.orphans import retire_orphans
@@ -319,6 +320,7 @@ def _finish_plan(inputs: PlanInput, builder: PlanBuilder) -> Plan:
     removing = state.withdraw is not None and state.withdraw.stage == "remove"  # the last stage of a deletion
     gate = None if gate is None or advance.is_gate_suppressed(inputs, builder, gate) else gate
     builder = stuck_rollback.warn_if_stuck(inputs, notes.warn_of_downtime(inputs, builder, gate), gate)
+    builder = warn_of_low_traffic(inputs, builder)
     if objection := unattended.decide_unattended(inputs, builder, gate).objection:
         builder = builder.note(objection.code, objection.message)
     gate_timing = timing.gate_timing(inputs, builder, gate)

@@ -63,6 +63,13 @@ class NoData(StrEnum):
     HOLD = "Hold"
 
 
+class LowTraffic(StrEnum):
+    """The reaction to too few requests for a verdict: wait for more, or pass if they show no fault."""
+
+    HOLD = "Hold"
+    PASS = "Pass"  # noqa: S105  # not a password
+
+
 class OnFailure(StrEnum):
     """The reaction to a failed check: wait for a person, or roll back to stable."""
 
@@ -95,6 +102,7 @@ class Check:
     """Whether an external check must pass before the candidate gets any traffic."""
     probe: Probe | None = None
     """Set for the probe, an external check before traffic that the service reports itself."""
+    low_traffic: LowTraffic = LowTraffic.HOLD
 
     def __post_init__(self) -> None:
         fault = next(self._faults(), "")
@@ -131,6 +139,8 @@ class Check:
             yield fault
         if self.max_ratio is not None and self.preset is None:
             yield "maxRatio applies only to a preset; in a query, divide by the same expression over {stable}"
+        if self.low_traffic is LowTraffic.PASS and self.preset is None:
+            yield "lowTraffic applies only to a preset, whose requests can be counted; remove it"
         if self.max_ratio is not None and not 1 < self.max_ratio < inf:
             yield "write a maxRatio above 1, such as 1.5: otherwise a candidate equal to stable cannot pass"
         yield from self._limit_faults()
@@ -155,6 +165,7 @@ class Check:
             "onFailure": self.on_failure.value,
             "warmup": self.warmup,
             "minRequests": self.min_requests,
+            "lowTraffic": None if self.low_traffic is LowTraffic.HOLD else self.low_traffic.value,
             "maxRatio": self.max_ratio,
             "external": self.external or None,
             "beforeTraffic": self.before_traffic or None,
@@ -177,6 +188,7 @@ class Check:
             on_failure=OnFailure(json_values.text(fields.get("onFailure"))),
             warmup=_parse_count(fields.get("warmup")),
             min_requests=_parse_count(fields.get("minRequests")),
+            low_traffic=LowTraffic(json_values.text(fields.get("lowTraffic", "Hold"))),
             max_ratio=_parse_limit(fields.get("maxRatio")),
             external=fields.get("external") is True,
             before_traffic=fields.get("beforeTraffic") is True,

@@ -23,7 +23,7 @@ from gitops_rollout.api.base_model import ANY_FORM, DocumentModel, Duration
 from gitops_rollout.api.duration import format_duration, parse_seconds
 from gitops_rollout.api.metrics.engines import Engine, parse_engine
 from gitops_rollout.api.metrics.presets import MEASURES, Preset
-from gitops_rollout.api.policy.checks import Check, OnFailure, check_query
+from gitops_rollout.api.policy.checks import Check, LowTraffic, OnFailure, check_query
 from gitops_rollout.api.policy.probe import DEFAULT_RATIO, DEFAULT_TIMEOUT, MAX_TIMEOUT, PROBE, Probe
 from gitops_rollout.api.spelling.numbers import match_percentage
 
@@ -126,6 +126,13 @@ class CheckModel(DocumentModel):
     min_requests: Annotated[int, Field(ge=0, le=10**12)] | None = Field(
         None, description="How many requests the candidate must serve before the check has a verdict."
     )
+    low_traffic: Literal["Hold", "Pass"] | None = Field(
+        None,
+        description=(
+            "What a preset does with too few requests for a verdict. Hold (default): wait for more. "
+            "Pass: after a longer soak, pass if they show no fault, and repeat the probe."
+        ),
+    )
     max_ratio: Annotated[Limit, BeforeValidator(_parse_ratio)] | None = Field(
         None,
         description=(
@@ -193,6 +200,7 @@ def check_from_model(model: CheckModel) -> Check:
         on_failure=OnFailure(model.on_failure) if model.on_failure else OnFailure.HOLD,
         warmup=model.warmup,
         min_requests=model.min_requests,
+        low_traffic=LowTraffic(model.low_traffic or LowTraffic.HOLD),
         max_ratio=None if probe else model.max_ratio,
         external=bool(model.external or probe),
         before_traffic=bool(model.before_traffic or probe),

@@ -19,7 +19,7 @@ from typing import Any
 
 from gitops_rollout.api.duration import format_duration
 from gitops_rollout.api.policy.calendar import Window
-from gitops_rollout.api.policy.checks import Check, OnFailure
+from gitops_rollout.api.policy.checks import Check, LowTraffic, OnFailure
 from gitops_rollout.api.policy.fields import Fields, Weaker, reorder
 from gitops_rollout.api.policy.policy import POLICY_FIELDS, TIMEOUT_FIELDS, Policy, Step
 from gitops_rollout.api.policy.probe import Probe
@@ -136,8 +136,14 @@ def _compare_check(old: Check, new: Check) -> Iterator[str]:
             yield f"{name} removed"
         elif before is not None and after is not None and (after - before) * looser_sign > 0:
             yield f"{name} {before:g} → {after:g}"
+    yield from _compare_check_options(old, new)
+
+
+def _compare_check_options(old: Check, new: Check) -> Iterator[str]:
     if old.on_failure is OnFailure.ROLLBACK and new.on_failure is OnFailure.HOLD:
         yield "onFailure Rollback → Hold"
+    if old.low_traffic is LowTraffic.HOLD and new.low_traffic is LowTraffic.PASS:
+        yield "lowTraffic Hold → Pass"
     if old.before_traffic and not new.before_traffic:
         yield "beforeTraffic removed"
     if _warmup(new) > _warmup(old):

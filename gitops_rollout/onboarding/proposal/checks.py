@@ -33,7 +33,7 @@ class Checks:
         limits: Object = {"ttft": "2s", "itl": "200ms"}
         common: Object = {
             **({"engine": self.engine.value} if self.names_engine else {}),
-            **({"onFailure": "Rollback"} if self.rolls_back else {}),
+            **({"lowTraffic": "Pass", "onFailure": "Rollback"} if self.rolls_back else {}),
         }
         checks: list[Object] = [{"preset": "errors", "max": "1%", **common}]
         for preset, limit in limits.items():

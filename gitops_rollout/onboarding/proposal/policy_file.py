@@ -91,6 +91,8 @@ def _step_and_check_lines(canary: Canary) -> Iterator[str]:
         yield from _comment(f"These have no data until you {checks.remedy}. Set max to your own objective.")
     else:
         yield from _comment("maxRatio limits a latency relative to stable's, at equal load and cache hits.")
+    if checks.rolls_back:
+        yield from _comment("With lowTraffic: Hold, a quiet service would wait for enough requests instead.")
     yield "checks:"
     yield from (f"- {_flow(check)}" for check in checks.to_json())
 

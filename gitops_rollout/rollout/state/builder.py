@@ -72,6 +72,7 @@ class PlanBuilder:
             offered=None,
             verdicts=verdicts,
             stableAnswers=(),
+            quietSteps=self.state.current_quiet_steps if self.rolling_out else (),
             resumed=None,
             immediate=None,
             promoted=None,

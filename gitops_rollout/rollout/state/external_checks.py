@@ -126,6 +126,18 @@ def due_probes(state: State, find_gate: Callable[[], Gate | None]) -> dict[str, 
     return {check.name: check.probe for check in checks if check is not None and check.probe is not None}
 
 
+def passed_probes(state: State) -> list[CheckVerdict]:
+    """Return the verdicts of the probes that have passed in this attempt, without those that were skipped."""
+    verdicts = (verdict_of(state, name) for name in dict.fromkeys(_reached_probes(state)))
+    return [verdict for verdict in verdicts if verdict and verdict.passed and not verdict.skipped]
+
+
+def has_probe(state: State) -> bool:
+    """Return whether a probe applies to the current step, and was not skipped."""
+    verdicts = (verdict_of(state, name) for name in _reached_probes(state))
+    return any(verdict is None or not verdict.skipped for verdict in verdicts)
+
+
 def current_stable_answers(state: State) -> list[StableAnswers]:
     """Return the records that were taken in this attempt, with the probes' present settings."""
     current = []

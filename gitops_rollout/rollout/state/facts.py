@@ -103,6 +103,10 @@ class Finding:
     """Whether new requests are seen to reach a draining revision. No deadline may then end its drain."""
     fails_most_requests: bool = False
     """Whether a check shows that the candidate fails over half of its requests."""
+    lacks_requests: bool = False
+    """Whether a metric check has too few requests for a full verdict, through no fault of the candidate."""
+    requests: int = field(default=0, compare=False)
+    """The requests on which such a check has passed."""
 
     def __str__(self) -> str:
         since = f", since {self.since}" if self.since else ""

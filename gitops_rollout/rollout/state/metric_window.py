@@ -14,9 +14,11 @@ from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.revision.history import History
 from gitops_rollout.rollout.state.clocks import step_started
+from gitops_rollout.rollout.state.external_checks import has_probe
 from gitops_rollout.rollout.state.gate import current_step
 from gitops_rollout.rollout.state.metric_subjects import subject_of
 from gitops_rollout.rollout.state.model import State
+from gitops_rollout.rollout.state.quiet_steps import QuietStep
 from gitops_rollout.rollout.state.timestamps import parse_timestamp
 
 DEFAULT_SOAK_SECONDS = 300
@@ -25,6 +27,9 @@ _WARMUP = 60
 """The longest default warm-up, in seconds, of a preset (built-in) check."""
 _QUERY_INTERVAL, _MAX_EVALUATIONS = 30, 120
 """The usual interval in seconds between evaluations of a custom query, and their maximum number."""
+_SCRAPE_DELAY = 60
+_LONGEST_PROBE = 900
+"""A probe that stays undecided must not blind the metric checks for more seconds than this."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -82,6 +87,13 @@ class Soak:
     """The candidate has only a part of the workload's replicas."""
     is_overloaded: bool = False
     """The rollout's sizing makes requests queue up at the candidate, so that clients may give up."""
+    replica_share: float = 1
+    """The candidate's share of the replicas. Without a route, that is about its share of the traffic."""
+    has_probe: bool = False
+    probe_spans: tuple[tuple[int, int], ...] = ()
+    """The starts and ends of the times in which the engines counted the requests of repeated probes."""
+    small_sample: int | None = None
+    """If set, the candidate had only this many requests, and they are judged without waiting for more."""
 
     def warmup_ends_at(self, check: Check) -> int:
         """Return when the warm-up ends."""
@@ -132,7 +144,27 @@ def current_soak(kind: Kind, key: WorkloadKey, history: History, state: State, n
         splits=kind.splits,
         began=int(parse_timestamp(state.since.began).timestamp()) if state.since.began else None,
         is_partial=any((state.partition or {}).values()),
+        replica_share=_replica_share(kind, state),
+        has_probe=has_probe(state),
+        probe_spans=tuple(_probe_span(quiet) for quiet in state.current_quiet_steps if quiet.repeatsProbe),
     )
+
+
+def _replica_share(kind: Kind, state: State) -> float:
+    counts = kind.counts(state.accepted.controls)
+    kept = state.partition or {}
+    return min(
+        (1 - kept.get(name, 0) / count for name, count in counts.items() if count > kept.get(name, 0)),
+        default=1,
+    )
+
+
+def _probe_span(quiet: QuietStep) -> tuple[int, int]:
+    start = int(parse_timestamp(quiet.at).timestamp())
+    end = start + _LONGEST_PROBE
+    if quiet.probed:
+        end = min(end, int(parse_timestamp(quiet.probed).timestamp()) + _SCRAPE_DELAY)
+    return start, end
 
 
 def current_query_schedule(

@@ -20,6 +20,7 @@ from gitops_rollout.api.workload import WHOLE, Thresholds, WorkloadKey
 from gitops_rollout.rollout.state.autoscaling import Autoscaling
 from gitops_rollout.rollout.state.check_verdict import CheckVerdict
 from gitops_rollout.rollout.state.postponement import Postponement
+from gitops_rollout.rollout.state.quiet_steps import QuietStep
 from gitops_rollout.rollout.state.router_bindings import Bindings, RouterPolicy
 from gitops_rollout.rollout.state.stable_answers import StableAnswers
 from gitops_rollout.semantics.canonical import canonical_bytes
@@ -467,6 +468,8 @@ class State:
     promoted: Promotion | None = None
     stableAnswers: tuple[StableAnswers, ...] = field(default=(), kw_only=True)  # noqa: N815
     """Stable's answers to the probes, if it stops before the candidate starts."""
+    quietSteps: tuple[QuietStep, ...] = field(default=(), kw_only=True)  # noqa: N815
+    """The steps that passed on low traffic. They are kept once their revision is stable."""
     undecided: tuple[CheckVerdict, ...] = ()
     """Why probes have reached no verdict yet. Only reports read it."""
     approvedOnce: RolloutApproval | None = None  # noqa: N815  # a key of the rollout file
@@ -493,6 +496,10 @@ class State:
     def waiting_since(self) -> str | None:
         """Return since when the candidate has lacked nothing but room, or None if it does not wait."""
         return self.health.waitingSince if self.health is not None else None
+
+    @property
+    def current_quiet_steps(self) -> tuple[QuietStep, ...]:
+        return tuple(step for step in self.quietSteps if step.attempt == self.attempt)
 
     @property
     def is_postponed(self) -> bool:

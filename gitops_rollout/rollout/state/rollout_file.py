@@ -50,6 +50,7 @@ _OPTIONAL_FIELDS = {
     "immediate",
     "promoted",
     "stableAnswers",
+    "quietSteps",
     "undecided",
     "approvedOnce",
     "superseded",

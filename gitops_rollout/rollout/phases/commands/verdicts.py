@@ -154,6 +154,10 @@ def _store(inputs: PlanInput, builder: PlanBuilder, verdict: CheckVerdict) -> Pl
     others = [
         other for other in builder.state.verdicts if other.attempt == verdict.attempt and other != earlier
     ]
+    check = definition_of(builder.state, verdict.check)
+    if earlier is None and check and check.probe and builder.state.current_quiet_steps:
+        *before, last = builder.state.current_quiet_steps
+        builder = builder.with_state(quietSteps=(*before, replace(last, probed=format_timestamp(inputs.now))))
     return builder.with_state(
         verdicts=(*others, replace(verdict, at=verdict.at or format_timestamp(inputs.now))),
         undecided=_undecided_besides(builder.state, verdict.check),

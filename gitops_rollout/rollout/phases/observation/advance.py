@@ -78,6 +78,7 @@ def _apply_observation(inputs: PlanInput, published: PublishedState, builder: Pl
         or checks.reject_on_timed_out_check(inputs, builder, _overdue_facts(inputs, builder, gate))
         or waiting_for_room.postpone_if_harmful(inputs, builder)
         or router_updates.reissue_if_overtaken(inputs, builder)
+        or _end_quiet_step(inputs, builder, gate)
         or _take_gate_if_ready(inputs, builder, gate)
     )
 
@@ -89,6 +90,15 @@ def _handle_recreation(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder |
         return None
     builder = _reset_soak(builder.with_state(workload=replace(builder.state.workload, uid=live_uid)))
     return builder.note("MADE_AGAIN", "it was deleted and re-created in the cluster: its soak restarts")
+
+
+def _end_quiet_step(inputs: PlanInput, builder: PlanBuilder, gate: Gate | None) -> PlanBuilder | None:
+    """Record a pass on low traffic just before the gate would open, so that the repeated probe is recent."""
+    recorded = checks.record_quiet_step(inputs, builder)
+    if recorded is None or gate is None or not timing.required_soak_seconds(inputs, builder, gate):
+        return None
+    is_due = not missing_facts(inputs, builder, gate) and timing.gate_timing(inputs, builder, gate).may_open
+    return recorded if is_due else None
 
 
 def _take_gate_if_ready(inputs: PlanInput, builder: PlanBuilder, gate: Gate | None) -> PlanBuilder:

@@ -5,14 +5,16 @@ the candidate, and so does one that has run out of time after the progress deadl
 queried elsewhere and arrive here as facts, each answered yes, no or unknown.
 """
 
-from gitops_rollout.api.policy.checks import Check, OnFailure
+from gitops_rollout.api.policy.checks import Check, LowTraffic, OnFailure
 from gitops_rollout.rollout.state.builder import PlanBuilder, end_attempt
-from gitops_rollout.rollout.state.external_checks import blocking_checks
-from gitops_rollout.rollout.state.facts import Answer, Fact, FactType
+from gitops_rollout.rollout.state.external_checks import blocking_checks, passed_probes
+from gitops_rollout.rollout.state.facts import Answer, Fact, FactType, Finding
 from gitops_rollout.rollout.state.gate import Gate, current_step
 from gitops_rollout.rollout.state.inputs import PlanInput
 from gitops_rollout.rollout.state.metric_window import metric_checks
 from gitops_rollout.rollout.state.model import Rejected
+from gitops_rollout.rollout.state.quiet_steps import QuietStep, describe_quiet_steps
+from gitops_rollout.rollout.state.timestamps import format_timestamp
 
 
 def unpassed_checks(inputs: PlanInput, builder: PlanBuilder) -> tuple[Fact, ...]:
@@ -54,6 +56,48 @@ def reject_on_timed_out_check(
         if check.on_failure is OnFailure.ROLLBACK and fact in overdue and finding and finding.has_timed_out:
             return reject_for_check(builder, f"{check.name}: undecided at the progress deadline: {finding}")
     return None
+
+
+def record_quiet_step(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder | None:
+    """Record that the step's checks have passed on low traffic, and run its probes again; else None.
+
+    A probe without a verdict is due, and blocks the next gate. So dropping its verdict repeats it.
+    """
+    state = builder.state
+    counts = [finding.requests for finding in _find_low_traffic(inputs, builder).values()]
+    soak = state.since.proven
+    if not counts or soak is None or any(step.soak == soak for step in state.current_quiet_steps):
+        return None
+    repeated = passed_probes(state)
+    now = format_timestamp(inputs.now)
+    step = QuietStep(state.published.step or "", state.attempt, soak, max(counts), now, bool(repeated))
+    return builder.with_state(
+        quietSteps=(*state.current_quiet_steps, step),
+        verdicts=tuple(verdict for verdict in state.verdicts if verdict not in repeated),
+    ).note("LOW_TRAFFIC", describe_quiet_steps([step]) + ("; the probe runs again" if repeated else ""))
+
+
+def warn_of_low_traffic(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
+    """Report the checks that the step's traffic cannot decide. The figures are in their results."""
+    findings = _find_low_traffic(inputs, builder)
+    undecided = [check for check, finding in findings.items() if finding.answer is Answer.UNKNOWN]
+    if not undecided:
+        return builder
+    names = ", ".join(check.name for check in undecided)
+    outcome = "its soak is extended"
+    if any(check.low_traffic is LowTraffic.HOLD for check in undecided):
+        outcome = "it waits for more; send some, or write lowTraffic: Pass on its presets"
+    step = builder.state.published.step
+    return builder.note("LOW_TRAFFIC", f"step {step} has too few requests to decide {names}, so {outcome}")
+
+
+def _find_low_traffic(inputs: PlanInput, builder: PlanBuilder) -> dict[Check, Finding]:
+    found = {}
+    for check in _current_metric_checks(inputs, builder) if builder.rolling_out else ():
+        finding = inputs.observation.findings.get(_passed_fact(check))
+        if finding is not None and finding.lacks_requests:
+            found[check] = finding
+    return found
 
 
 def missing_verdicts(builder: PlanBuilder, gate: Gate | None) -> tuple[Fact, ...]:

@@ -1,0 +1,163 @@
+"""Judge a preset whose candidate has too few requests for the usual verdict.
+
+The requests that it did have are judged again, as one small sample. Clear failures fail `errors`. Otherwise
+the result is marked `lacks_requests`, which stops its deadline, and under `lowTraffic: Pass` a sample without
+a fault passes after a longer soak.
+
+Few requests in the metrics are not yet a quiet service. Both revisions must be scraped, and the candidate
+must have completed the requests that were due.
+"""
+
+from collections.abc import Sequence
+from dataclasses import replace
+from datetime import UTC, datetime
+
+from gitops_rollout.analysis.lost_requests import read_requests
+from gitops_rollout.analysis.preset_check import SLICE_SECONDS, grid_before, grid_since_warmup
+from gitops_rollout.analysis.preset_queries import Counts, Query, TimeGrid
+from gitops_rollout.analysis.significance import MIN_REQUESTS
+from gitops_rollout.analysis.silence import expected_requests, is_scraped, slice_after_last
+from gitops_rollout.analysis.sizing_load import evaluate_under_load
+from gitops_rollout.api.duration import format_duration
+from gitops_rollout.api.metrics.pod_selectors import MetricSource
+from gitops_rollout.api.metrics.presets import CounterRole, Preset
+from gitops_rollout.api.policy.checks import Check, LowTraffic
+from gitops_rollout.api.text.wording import plural
+from gitops_rollout.ports import Series
+from gitops_rollout.rollout.state.facts import Answer, Finding
+from gitops_rollout.rollout.state.metric_window import DEFAULT_SOAK_SECONDS, Soak
+from gitops_rollout.rollout.state.timestamps import format_timestamp
+
+_USUAL_REQUESTS = 100
+"""The requests without a failure that a pass needs at a limit of 1 %."""
+_LONGEST_EXTENSION = 1800
+_MISSED_REQUESTS = 5
+"""A candidate that completed none of this many requests in a row is not just quiet."""
+_GAUGES = (CounterRole.IN_FLIGHT, CounterRole.SAMPLED, CounterRole.PODS, CounterRole.OUTAGE)
+
+
+def without_probe_requests(query: Query, soak: Soak) -> Query:
+    """Ignore the requests during repeated probes, which on a quiet service outnumber those of its users."""
+
+    def run(promql: str, moments: Sequence[datetime]) -> Sequence[Series]:
+        step = (moments[1] - moments[0]).total_seconds() if len(moments) > 1 else SLICE_SECONDS
+        result = []
+        for series in query(promql, moments):
+            spans = () if series.labels.get("part") in _GAUGES else soak.probe_spans
+            samples = tuple(
+                (at, 0 if any(start < at < end + step for start, end in spans) else value)
+                for at, value in series.samples
+            )
+            result.append(replace(series, samples=samples))
+        return result
+
+    return run if soak.probe_spans else query
+
+
+def forecast_low_traffic(check: Check, soak: Soak, query: Query, undecided: Finding) -> Finding:
+    """Add to the result of an unfinished soak that the service's recent traffic cannot decide it."""
+    grid = grid_before(soak.now, soak)
+    candidate = read_requests(check, soak.subject, grid, query)
+    stable = read_requests(check, soak.subject.stable, grid, query)
+    slices = sum(map(max, candidate.scraped, stable.scraped))
+    if not slices or (soak.stable_serves and not stable.scraped[-1]):
+        return undecided
+    rate = (sum(candidate.answered) + sum(stable.answered)) / (slices * grid.step)
+    expected = round(rate * soak.length * (soak.weight / 100 or soak.replica_share))
+    needed = _USUAL_REQUESTS if check.min_requests is None else max(1, check.min_requests)
+    if expected >= needed:
+        return undecided
+    forecast = f"low traffic: expect about {plural(expected, 'request')} in this soak, too few for a verdict"
+    description = f"{undecided}; {forecast}; {_describe_wait(check, soak, expected)}"
+    is_measuring = undecided.is_measuring or candidate.scraped[-1]
+    return replace(undecided, description=description, is_measuring=is_measuring, lacks_requests=True)
+
+
+def judge_low_traffic(
+    check: Check, source: MetricSource, soak: Soak, query: Query, undecided: Finding
+) -> Finding:
+    """Judge a preset that is undecided after its soak. Return `undecided` if traffic is not the cause."""
+    grid = grid_since_warmup(check, soak)
+    if check.preset is None or not grid.slice_count:
+        return undecided
+    candidate = read_requests(check, soak.subject, grid, query)
+    stable = read_requests(check, soak.subject.stable, grid, query)
+    if not is_scraped(candidate):
+        return undecided
+    if soak.stable_serves and not is_scraped(stable):
+        cause = "without stable's metrics, the service's traffic is unknown"
+        return replace(undecided, description=f"{undecided}; {cause}")
+    requests = round(sum(candidate.answered))
+    sample = evaluate_under_load(check, check.preset, source, replace(soak, small_sample=requests), query)
+    if sample.answer is not Answer.YES:
+        return _weigh_excess(check, requests, sample, undecided)
+    if _misses_requests(soak, grid, candidate, stable):
+        return undecided
+    measured = (
+        f"low traffic: {plural(requests, 'request')} in {format_duration(grid.slice_count * grid.step)}"
+    )
+    wait = _describe_wait(check, soak, round(sum(candidate.completed)))
+    if not wait and _has_traffic_stopped(check, soak, query, candidate):
+        wait = "its requests have stopped, so it waits for more; check the route"
+    return Finding(
+        Answer.UNKNOWN if wait else Answer.YES,
+        f"{measured}, too few for a full verdict; {wait or sample}",
+        is_measuring=True,
+        lacks_requests=True,
+        requests=requests,
+    )
+
+
+def _weigh_excess(check: Check, requests: int, sample: Finding, undecided: Finding) -> Finding:
+    """Return the result for a small sample that did not pass."""
+    if sample.answer is Answer.UNKNOWN:
+        return sample if sample.lacks_requests else undecided
+    # A few slow or long answers may come from their prompts, so only failures are conclusive.
+    if check.preset is not Preset.ERRORS:
+        return replace(undecided, lacks_requests=requests < _USUAL_REQUESTS)
+    return undecided if requests < (check.min_requests or 0) else sample
+
+
+def _describe_wait(check: Check, soak: Soak, requests: int) -> str:
+    """Explain why a small sample without a fault does not pass yet; empty if it does."""
+    if requests < (check.min_requests or 0):
+        return f"waiting for {check.min_requests} requests, as minRequests demands"
+    if check.low_traffic is LowTraffic.HOLD:
+        return "it waits for more; send some, write lowTraffic: Pass, or promote with --skip-soak"
+    if not requests and not soak.has_probe:
+        return "without a probe it waits for one answer; send a request, or promote with --skip-soak"
+    end = soak.ends_at(check) + min(2 * soak.length, _LONGEST_EXTENSION)
+    if soak.now < end:
+        return f"it collects requests until {format_timestamp(datetime.fromtimestamp(end, UTC))} at most"
+    return ""
+
+
+def _misses_requests(soak: Soak, grid: TimeGrid, candidate: Counts, stable: Counts) -> bool:
+    """Return whether requests were due or have hung since the candidate's last answer."""
+    start = slice_after_last(candidate.completed)
+    served = sum(stable.ended[start:])
+    due = expected_requests(soak, served) if soak.weight else served * soak.replica_share
+    if soak.weight == 100:  # stable's drain ends early, but an outdated route does not
+        due = sum(stable.ended[max(start, grid.slice_count // 2) :])
+    arrived = max(sum(candidate.answered[start:]), sum(candidate.growth_of(CounterRole.ROUTED)[start:]))
+    recent = max(0, grid.slice_count - max(1, DEFAULT_SOAK_SECONDS // grid.step))
+    is_hung = start <= recent and all(candidate.growth_of(CounterRole.IN_FLIGHT)[recent:])
+    return is_hung or max(due, arrived) >= _MISSED_REQUESTS
+
+
+def _has_traffic_stopped(check: Check, soak: Soak, query: Query, candidate: Counts) -> bool:
+    """Return whether steady traffic has ended in a way that the candidate may have caused.
+
+    A probe shows that the pods still answer, but not that the route has ever led to them. Slices are counted
+    instead of requests, so that a burst does not look like steady traffic.
+    """
+    last = slice_after_last(candidate.completed)
+    if last:
+        missed = sum(map(bool, candidate.completed)) * (len(candidate.completed) - last) / last
+        return not soak.has_probe and min(missed, sum(map(bool, candidate.completed))) >= MIN_REQUESTS
+    if soak.weight < 100:
+        return False
+    before = read_requests(
+        check, soak.subject.stable, grid_before(soak.began or soak.step_started, soak), query
+    )
+    return sum(map(bool, before.completed)) >= MIN_REQUESTS
