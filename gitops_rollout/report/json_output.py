@@ -137,6 +137,7 @@ def external_check_json(check: ExternalCheck) -> Object:
         "commitStatus": "" if check.is_probe else status_name(check.name),
         "link": verdict.link if verdict else "",
         "reason": check.reason,
+        **({"samples": [*check.samples]} if check.samples else {}),
     }
 
 

@@ -17,11 +17,13 @@ class CheckVerdict:
     link: str = ""
     reason: str = ""
     at: str = ""
-    """When it was reported, RFC 3339 in UTC."""
+    """When it was reported, RFC 3339 in UTC. For an undecided probe, when a young pod first failed it."""
     commit: str = ""
     """The gate commit whose status reported it; empty for a command."""
     skipped: bool = False
     """No evaluation passed: `promote --skip-soak` waived the check."""
+    samples: tuple[str, ...] = ()
+    """Both revisions' answers to some of the probe's built-in questions, as lines of plain text."""
 
     @property
     def result(self) -> str:

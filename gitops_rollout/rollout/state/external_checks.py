@@ -57,6 +57,11 @@ class ExternalCheck:
     """Why a probe's result is unknown, with the remedy."""
     records_stable: bool = False
     """Whether a probe still has to take stable's answers, before stable stops."""
+    undecided_samples: tuple[str, ...] = ()
+
+    @property
+    def samples(self) -> tuple[str, ...]:
+        return self.verdict.samples if self.verdict else self.undecided_samples
 
     @property
     def is_running(self) -> bool:
@@ -104,11 +109,18 @@ def external_checks(
 
 
 def _as_probe(state: State, check: ExternalCheck) -> ExternalCheck:
-    key, check = (check.name, check.attempt), replace(check, header=None, is_probe=True)
-    obstacle = next((found.reason for found in state.undecided if (found.check, found.attempt) == key), "")
-    check = replace(check, records_stable=check.state is CheckState.READY and _is_before_stop(state))
-    is_unknown = obstacle and check.state is CheckState.READY
-    return replace(check, state=CheckState.UNKNOWN, obstacle=obstacle) if is_unknown else check
+    is_ready = check.state is CheckState.READY
+    check = replace(check, header=None, is_probe=True, records_stable=is_ready and _is_before_stop(state))
+    found = undecided_result(state, check.name)
+    if found is None or not is_ready:
+        return check
+    return replace(check, state=CheckState.UNKNOWN, obstacle=found.reason, undecided_samples=found.samples)
+
+
+def undecided_result(state: State, name: str) -> CheckVerdict | None:
+    """Return a probe's latest unknown result in this attempt."""
+    key = (name, state.attempt)
+    return next((found for found in state.undecided if (found.check, found.attempt) == key), None)
 
 
 def due_probes(state: State, find_gate: Callable[[], Gate | None]) -> dict[str, Probe]:

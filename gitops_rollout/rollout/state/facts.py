@@ -107,6 +107,8 @@ class Finding:
     """Whether a metric check has too few requests for a full verdict, through no fault of the candidate."""
     requests: int = field(default=0, compare=False)
     """The requests on which such a check has passed."""
+    samples: tuple[str, ...] = ()
+    """Both revisions' answers to some of the probe's built-in questions, as lines of plain text."""
 
     def __str__(self) -> str:
         since = f", since {self.since}" if self.since else ""

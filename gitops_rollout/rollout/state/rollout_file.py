@@ -69,6 +69,7 @@ _OPTIONAL_GRAPH_FIELDS = (
     "standsFor",
     "stopsStable",
 )
+_OPTIONAL_PROBE_FIELDS = ("samples", "readings", "sound", "grades", "vectors")
 _OPTIONAL_NESTED_FIELDS = {
     "rejected": ("said", "unhealthy"),
     "health": ("watched", "waitingSince"),
@@ -241,7 +242,8 @@ def _to_json(value: object) -> Json:
         return {name: _to_json(value[name]) for name in sorted(value)}
     if isinstance(value, (list, tuple)):
         return [_to_json(member) for member in value]
-    return {name: _to_json(getattr(value, name)) for name in sorted(_field_names(value))}
+    fields = {name: _to_json(getattr(value, name)) for name in sorted(_field_names(value))}
+    return _omit_empty(fields, _OPTIONAL_PROBE_FIELDS)
 
 
 def _field_names(value: object) -> list[str]:

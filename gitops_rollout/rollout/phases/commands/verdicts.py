@@ -22,6 +22,7 @@ from gitops_rollout.rollout.state.external_checks import (
     current_stable_answers,
     definition_of,
     external_checks,
+    undecided_result,
     verdict_of,
 )
 from gitops_rollout.rollout.state.facts import Answer
@@ -118,9 +119,12 @@ def record_probe_results(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder
             continue
         passed = result.answer is Answer.YES
         verdict = CheckVerdict(name, state.offered, state.attempt, passed, reason=result.description)
+        verdict = replace(verdict, samples=result.samples)
+        earlier = undecided_result(state, name)
         if result.answer is not Answer.UNKNOWN:
             builder = _store(inputs, builder, verdict)
-        elif verdict not in builder.state.undecided:
+        elif earlier is None or earlier.reason != verdict.reason:
+            verdict = replace(verdict, at=(earlier.at if earlier else "") or result.since)
             builder = builder.with_state(undecided=(*_undecided_besides(builder.state, name), verdict))
     return builder
 
