@@ -18,7 +18,7 @@ from gitops_rollout.analysis.preset_queries import Counts, Query, TimeGrid, read
 from gitops_rollout.analysis.significance import Limit, Tally
 from gitops_rollout.analysis.work import WorkLog, read_work
 from gitops_rollout.api.metrics.pod_selectors import QuerySubject, find_metric_source
-from gitops_rollout.api.metrics.presets import COUNTERS, MEASURES, Preset
+from gitops_rollout.api.metrics.presets import COUNTERS, MEASURES, CounterRole, Preset
 from gitops_rollout.api.policy.checks import Check, build_check_query, needs_stable
 from gitops_rollout.rollout.state.metric_window import query_window_seconds
 
@@ -44,7 +44,7 @@ class Point:
 class Plot:
     """One quantity of a check over time. Each point covers the `window` seconds before it.
 
-    `unit` is `seconds`, `fraction` (of all requests), or empty for a custom query.
+    `unit` is `seconds`, `fraction` (of all requests), or empty for a plain number.
     """
 
     measure: str
@@ -95,6 +95,8 @@ def measure_check(run: CheckRun, now: int, query: Query) -> tuple[Plot, ...]:
         return ()
     if preset is None:
         return (_plot_custom_query(run, grid, query),)
+    if preset is Preset.ANSWERS:
+        return tuple(_plot_answers(run, grid, query))
     return tuple(_plot_preset(run, preset, grid, query))
 
 
@@ -169,6 +171,25 @@ def _plot_preset(run: CheckRun, preset: Preset, grid: TimeGrid, query: Query) ->
         lambda counts: shares(counts.slower_than(edge), counts),
         relative_limits(stable.slower_than(edge)),
     )
+
+
+def _plot_answers(run: CheckRun, grid: TimeGrid, query: Query) -> Iterator[Plot]:
+    candidate, stable = _read_both(run, Preset.ANSWERS, grid, query)
+    size = max(1, min(SHORT_WINDOW, run.soak) // grid.step)
+    windows = [slice(max(0, end - size), end) for end in range(1, grid.slice_count + 1)]
+
+    def per_answer(counts: Counts, role: CounterRole) -> _Values:
+        values = counts.growth_of(role)
+        answers = counts.total
+        return [sum(values[span]) / sum(answers[span]) if any(answers[span]) else None for span in windows]
+
+    for role, name, unit in (
+        (CounterRole.BAD, MEASURES[Preset.TRUNCATED].description, FRACTION),
+        (CounterRole.ANSWER_TOKENS, "mean tokens of an answer", ""),
+    ):
+        if role in candidate.by_role or role in stable.by_role:
+            sides = per_answer(candidate, role), per_answer(stable, role)
+            yield Plot(name, unit, size * grid.step, _points(run, _moments(grid), sides))
 
 
 def _plot_means(

@@ -119,8 +119,7 @@ def judge_lost_requests(
         elif floor >= _WITHOUT_BASELINE or test.has_passed(end):
             yield Finding(Answer.YES, described)
         else:
-            remark = "too few to rule out an excess, so the soak is extended"
-            yield Finding(Answer.UNKNOWN, f"{described}; {remark}", is_measuring=True)
+            yield Finding(Answer.UNKNOWN, f"{described}; {FEW_REQUESTS_REMARK}", is_measuring=True)
 
 
 def _choose_baseline(sides: Sides) -> tuple[Counts | None, bool]:

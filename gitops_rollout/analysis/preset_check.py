@@ -21,6 +21,7 @@ from dataclasses import dataclass, field, replace
 from functools import cached_property
 from math import inf
 
+from gitops_rollout.analysis.answer_endings import compare_endings, judge_lengths
 from gitops_rollout.analysis.comparisons import (
     Comparison,
     compare_latencies,
@@ -307,9 +308,22 @@ class _Evaluation:
             yield from self._judge_latency(stable, self.check.max_ratio)
             return
         ratio, paired = self.check.max_ratio, self._stable_baseline[1]
+        if self.preset is Preset.ANSWERS:
+            yield from self._judge_answers(stable, ratio)
+            return
         limit = Limit(tolerated_share(self.preset), ratio, Tally(stable.bad, stable.total), paired)
         tally = Tally(counts.bad, counts.total)
         yield self._compare(compare_shares(MEASURES[self.preset].description, tally, limit))
+
+    def _judge_answers(self, stable: Counts, ratio: float) -> Iterator[Finding]:
+        endings = compare_endings(self._candidate, stable, ratio, is_concurrent=self._stable_baseline[1])
+        findings = [*map(self._compare, endings)] or [self._require_requests("no finish reasons")]
+        yield min(findings, key=lambda finding: _WORST_FIRST.index(finding.answer))
+        if self.rules.soak_slices is not None:
+            lengths = judge_lengths(self._candidate, stable, ratio)
+            # Short answers end first, so the mean of a young soak is too low.
+            if lengths.answer is Answer.YES or self.grid.slice_count >= self.rules.soak_slices:
+                yield lengths
 
     def _judge_latency(self, stable: Counts, ratio: float) -> Iterator[Finding]:
         """Compare a latency with stable's at equal work."""

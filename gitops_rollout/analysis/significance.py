@@ -35,7 +35,7 @@ Z_DOUBT = 1.0
 """The z-score from which an excess keeps a small sample from passing."""
 _Z_DOUBT_SINGLE = 2.5
 """The same for a single bad request, which a quiet service would need hours to outweigh."""
-FEW_REQUESTS_REMARK = "too few requests to tell that from chance, so it waits for more"
+FEW_REQUESTS_REMARK = "too few to rule out an excess, so the soak is extended"
 _BLOCKS = 10
 _PASS_DISPERSION = 5
 """The largest discount for bursts when passing, so that one blip within the limit does not delay a busy

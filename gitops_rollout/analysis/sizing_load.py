@@ -157,7 +157,7 @@ class _Load:
 def _read_load(check: Check, soak: Soak, query: Query) -> _Load | None:
     """Return None if the sizing can excuse nothing, or if the load of either revision is unknown."""
     stable = soak.subject.stable
-    if soak.began is None or stable is None or check.preset in (None, Preset.TRUNCATED):
+    if soak.began is None or stable is None or check.preset in (None, Preset.TRUNCATED, Preset.ANSWERS):
         return None
     own_source = find_metric_source(soak.subject, Preset.TTFT, check.engine)
     stable_source = find_metric_source(stable, Preset.TTFT, check.engine)

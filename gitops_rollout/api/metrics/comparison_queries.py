@@ -56,7 +56,11 @@ def comparison_queries(
     least = f"{MEASURES[preset].tolerated_share / ratio:.2g}"  # any multiple of zero is zero
     if not MEASURES[preset].unit:
         own, other = _value(preset, candidate), _value(preset, stable)
-        yield f"{MEASURES[preset].description} {limit}", f"({own}) / clamp_min({other}, {least})"
+        measure = MEASURES[Preset.TRUNCATED if preset is Preset.ANSWERS else preset].description
+        if CounterRole.BAD not in COUNTERS[preset, candidate.source.engine]:
+            measure = "mean length of answers"
+            limit += f" and at least {1 / ratio:.2g}"
+        yield f"{measure} {limit}", f"({own}) / clamp_min({other}, {least})"
         return
     yield f"mean {limit}", both(lambda side: _mean(preset, side), "/")
     own, other = _slow_shares(preset, candidate), _slow_shares(preset, stable)

@@ -46,7 +46,7 @@ class Exporter:
         if preset is Preset.ERRORS and not self.has_http_server:
             return engine is Engine.VLLM  # the others count failures only in their HTTP server
         # Prefill ends every request after one token, with the reason "length".
-        if self.prefill and preset in (Preset.ITL, Preset.TRUNCATED):
+        if self.prefill and preset in (Preset.ITL, Preset.TRUNCATED, Preset.ANSWERS):
             return False
         return preset is None or (preset, engine) in COUNTERS
 

@@ -8,6 +8,7 @@ matchers of the revision under test.
 from collections.abc import Mapping
 from dataclasses import dataclass
 from enum import StrEnum
+from math import inf
 
 from gitops_rollout.api.metrics.engines import Engine
 
@@ -22,6 +23,8 @@ class Preset(StrEnum):
     """Inter-token latency."""
     TRUNCATED = "truncated"
     """Answers that were cut off at the token limit."""
+    ANSWERS = "answers"
+    """How answers end and how long they are, compared with stable's."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -40,7 +43,10 @@ MEASURES: Mapping[Preset, Measure] = {
     Preset.TTFT: Measure("p95 time to first token", " s", 2.0),
     Preset.ITL: Measure("p95 inter-token latency", " s", 0.2),
     Preset.TRUNCATED: Measure("share of truncated answers", "", 0.05),
+    Preset.ANSWERS: Measure("endings and mean length of answers", "", inf, tolerated_share=0.05),
 }
+ANSWERS_RATIO = 3
+"""The default `maxRatio` of `answers`, which has no absolute limit."""
 SLOW_SHARE = 0.2
 """Slow means above the lowest bucket edge that at most this share of stable's requests exceeds."""
 
@@ -70,6 +76,10 @@ class CounterRole(StrEnum):
     """Not a counter: positive if the engine was scraped within a slice."""
     NOT_FOUND = "not_found"
     """No longer read: `REFUSED` includes it."""
+    ANSWER_TOKENS = "answer_tokens"
+    """The tokens of the answers that have ended."""
+    EMPTY = "empty"
+    """The answers of at most two tokens, one of which marks the end."""
     OUTAGE = "outage"
     BUCKETS = "buckets"
     REQUESTS = "requests"
@@ -149,6 +159,23 @@ _TRUNCATED = {
     }
     for engine, finished in ((Engine.VLLM, _VLLM), (Engine.TRTLLM, _TRTLLM))
 }
+_ANSWERS = {
+    Engine.VLLM: {
+        CounterRole.GOOD: _VLLM.where('finished_reason="stop"'),
+        CounterRole.BAD: _VLLM.where('finished_reason=~"length|repetition"'),
+        CounterRole.EMPTY: _counter("vllm:request_generation_tokens_bucket").where('le=~"2|2[.]0"'),
+        CounterRole.ANSWER_TOKENS: _counter("vllm:request_generation_tokens_sum"),
+    },
+    Engine.SGLANG: {
+        CounterRole.GOOD: _sglang("num_requests_total"),
+        CounterRole.ANSWER_TOKENS: _sglang("generation_tokens_total"),
+    },
+    Engine.TRTLLM: _TRUNCATED[Engine.TRTLLM],
+    Engine.DYNAMO: {
+        CounterRole.GOOD: _ERRORS[Engine.DYNAMO][CounterRole.GOOD],
+        CounterRole.ANSWER_TOKENS: _counter("dynamo_frontend_output_sequence_tokens_sum"),
+    },
+}
 _TTFT = {
     Engine.VLLM: _counter("vllm:time_to_first_token_seconds_bucket"),
     Engine.SGLANG: _sglang("time_to_first_token_seconds_bucket"),
@@ -176,6 +203,7 @@ REQUEST_COUNTERS: Mapping[Engine, tuple[Counter, ...]] = {
 
 COUNTERS: Mapping[tuple[Preset, Engine], Mapping[CounterRole, Counter]] = {
     **{(Preset.ERRORS, engine): parts for engine, parts in _ERRORS.items()},
+    **{(Preset.ANSWERS, engine): parts for engine, parts in _ANSWERS.items()},
     **{(Preset.TRUNCATED, engine): parts for engine, parts in _TRUNCATED.items()},
     **{(Preset.TTFT, engine): {CounterRole.BUCKETS: buckets} for engine, buckets in _TTFT.items()},
     **{
@@ -257,6 +285,8 @@ def in_flight_total(engine: Engine, pods: str = "{pods}") -> str:
 
 
 def _value_query(counters: Mapping[CounterRole, Counter]) -> str:
+    if CounterRole.ANSWER_TOKENS in counters and CounterRole.BAD not in counters:
+        return f"({_rate(counters[CounterRole.ANSWER_TOKENS])}) / ({_rate(counters[CounterRole.GOOD])})"
     if CounterRole.BUCKETS in counters:
         return f"histogram_quantile(0.95, {_rate(counters[CounterRole.BUCKETS], ' by (le) ')})"
     good, bad = _rate(counters[CounterRole.GOOD]), _rate(counters[CounterRole.BAD])

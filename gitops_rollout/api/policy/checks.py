@@ -149,6 +149,8 @@ class Check:
         limits = [limit for limit in (self.minimum, self.maximum) if limit is not None]
         if not (limits or self.max_ratio) or not all(map(isfinite, limits)):
             yield "write max, min or both, each a number"
+        if limits and self.preset is Preset.ANSWERS:
+            yield "answers only compares with stable; write maxRatio, or use the preset truncated"
         if limits != sorted(limits):
             yield "min is above max, so the check can never pass"
 
@@ -281,6 +283,8 @@ def describe_measure(check: Check) -> str:
 
 def describe_limits(check: Check) -> str:
     """Describe the values that pass a check: `at most 2 s`."""
+    if check.preset is Preset.ANSWERS:
+        return f"within {check.max_ratio:g} times stable's"
     unit = MEASURES[check.preset].unit if check.preset else ""
     bounds = (("at least", check.minimum), ("at most", check.maximum))
     parts = [f"{word} {limit:.12g}{unit}" for word, limit in bounds if limit is not None]

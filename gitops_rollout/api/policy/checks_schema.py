@@ -22,7 +22,7 @@ from pydantic.alias_generators import to_camel
 from gitops_rollout.api.base_model import ANY_FORM, DocumentModel, Duration
 from gitops_rollout.api.duration import format_duration, parse_seconds
 from gitops_rollout.api.metrics.engines import Engine, parse_engine
-from gitops_rollout.api.metrics.presets import MEASURES, Preset
+from gitops_rollout.api.metrics.presets import ANSWERS_RATIO, MEASURES, Preset
 from gitops_rollout.api.policy.checks import Check, LowTraffic, OnFailure, check_query
 from gitops_rollout.api.policy.probe import DEFAULT_RATIO, DEFAULT_TIMEOUT, MAX_TIMEOUT, PROBE, Probe
 from gitops_rollout.api.spelling.numbers import match_percentage
@@ -61,7 +61,7 @@ def _parse_number(value: object, units: tuple[_Unit, ...], example: str) -> obje
 
 def _parse_limit(value: object, info: ValidationInfo) -> object:
     preset = info.data.get("preset")
-    if preset in (None, PROBE):
+    if preset in (None, PROBE, Preset.ANSWERS):
         # The unit of a query is unknown, and Kubernetes writes thousandths as `500m`.
         is_milli = isinstance(value, str) and _NUMBER.fullmatch(value.strip().removesuffix("m").strip())
         units = () if is_milli else (_from_percentage, _from_duration)
@@ -100,10 +100,11 @@ class CheckModel(DocumentModel):
             "{stable} (the matchers of the candidate's and of stable's pods) are filled in."
         ),
     )
-    preset: Literal["errors", "ttft", "itl", "truncated", "probe"] | None = Field(
+    preset: Literal["errors", "ttft", "itl", "truncated", "answers", "probe"] | None = Field(
         None,
         description="errors: share of failed requests. ttft: p95 time to first token. itl: p95 inter-token"
         " latency. truncated: share of answers cut off at the token limit. Defaults: 1%, 2s, 200ms, 5%."
+        " answers: a gross change from stable in how answers end and how long they are."
         " probe: the same few requests to stable and the candidate, before the candidate gets traffic.",
     )
     engine: (
@@ -188,7 +189,10 @@ def check_from_model(model: CheckModel) -> Check:
     probe = _probe_from_model(model)
     preset = Preset(model.preset) if model.preset and not probe else None
     maximum = model.maximum
-    if preset is not None and model.maximum is None and model.minimum is None and model.max_ratio is None:
+    ratio = model.max_ratio
+    if preset is Preset.ANSWERS:
+        ratio = float(ANSWERS_RATIO) if ratio is None else ratio
+    elif preset is not None and model.maximum is None and model.minimum is None and model.max_ratio is None:
         maximum = MEASURES[preset].default_max
     return Check(
         name=model.name if model.name is not None else model.preset or "",
@@ -201,7 +205,7 @@ def check_from_model(model: CheckModel) -> Check:
         warmup=model.warmup,
         min_requests=model.min_requests,
         low_traffic=LowTraffic(model.low_traffic or LowTraffic.HOLD),
-        max_ratio=None if probe else model.max_ratio,
+        max_ratio=None if probe else ratio,
         external=bool(model.external or probe),
         before_traffic=bool(model.before_traffic or probe),
         probe=probe,

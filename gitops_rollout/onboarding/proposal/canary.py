@@ -109,7 +109,7 @@ def list_options(finder: RouteFinder, key: WorkloadKey, capabilities: Capabiliti
     options = [parallel(steps.weighted_steps(count), route) for route in routes]
     options += [parallel(steps.header_steps(count), route) for route in routes]
     if options and capabilities.observes and probe.can_answer_probe(finder, spec):
-        notes = (*single.notes, *probe.advise_on_key(spec))
+        notes = (*single.notes, *probe.advise_on_key(spec), *probe.advise_on_adapters(spec))
         options = [replace(option, has_probe=True, notes=notes) for option in options]
     if kind.splits:
         own_count = None if single.is_autoscaled else max(kind.counts(spec.controls).values(), default=0)

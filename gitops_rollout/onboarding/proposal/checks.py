@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from gitops_rollout.api.json_values import Object
 from gitops_rollout.api.metrics.engines import Engine, parse_engine
 from gitops_rollout.api.metrics.pod_selectors import QuerySubject, find_metric_source
-from gitops_rollout.api.metrics.presets import Preset
+from gitops_rollout.api.metrics.presets import ANSWERS_RATIO, Preset
 from gitops_rollout.api.workload import Spec
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.kinds.registry import list_exporters
@@ -18,7 +18,7 @@ EQUAL_LOAD_RATIO = 1.5
 
 @dataclass(frozen=True, slots=True)
 class Checks:
-    """The error and latency checks of one workload."""
+    """The metric checks of one workload."""
 
     engine: Engine
     names_engine: bool = False
@@ -39,6 +39,8 @@ class Checks:
         for preset, limit in limits.items():
             latency: Object = {"max": limit} if self.remedy else {"maxRatio": ratio}
             checks.append({"preset": preset, **latency, "warmup": "2m", **common})
+        if not self.remedy:
+            checks.append({"preset": "answers", "maxRatio": ANSWERS_RATIO, "warmup": "2m", **common})
         return checks
 
 

@@ -93,6 +93,8 @@ def _step_and_check_lines(canary: Canary) -> Iterator[str]:
         yield from _comment("maxRatio limits a latency relative to stable's, at equal load and cache hits.")
     if checks.rolls_back:
         yield from _comment("With lowTraffic: Hold, a quiet service would wait for enough requests instead.")
+    if checks.rolls_back and not canary.has_probe:
+        yield from _comment("Without a probe, each step still waits for one answered request.")
     yield "checks:"
     yield from (f"- {_flow(check)}" for check in checks.to_json())
 

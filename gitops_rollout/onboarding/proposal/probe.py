@@ -31,6 +31,12 @@ def advise_on_key(spec: Spec) -> tuple[str, ...]:
     return (note,) if _API_KEY.search(json.dumps(spec.text)) else ()
 
 
+def advise_on_adapters(spec: Spec) -> tuple[str, ...]:
+    """Return a note if stable may serve adapters that a new pod has not loaded."""
+    note = "Its engine loads LoRA adapters at run time. List them in the probe's ignoredModels, or it fails."
+    return (note,) if "VLLM_ALLOW_RUNTIME_LORA_UPDATING" in json.dumps(spec.text) else ()
+
+
 def probed_ports(kind: Kind, spec: Spec, policy: Policy) -> frozenset[int]:
     """Return the ports that a policy's probe may call; none if it has no probe."""
     if not any(check.probe for step in policy.steps for check in step.checks):

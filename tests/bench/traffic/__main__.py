@@ -4,13 +4,15 @@ Each seed runs every combination of traffic, routing and utilisation. Misses are
 """
 
 import sys
+from dataclasses import replace
 from itertools import product
 from statistics import median
 
 from gitops_rollout.rollout.state.facts import Answer
+from tests.bench.traffic.engine import Model
 from tests.bench.traffic.rollout import Candidate, Fault, Rollout, Service
 
-FIRST_SEED = 3000
+FIRST_SEED = 5000
 """The rules were developed on lower seeds."""
 REPLICAS = (4, 2, 10)
 _FAULTS = {
@@ -19,8 +21,27 @@ _FAULTS = {
     "hang": Fault.HANG,
     "endless-hang": Fault.ENDLESS_HANG,
 }
+_SPECULATION = Model(step_cost=1.6, tokens_per_step=3)
+_BASE_LATENCIES = (0.5, 0.8, 1, 1.4, 2.5)
+_QUIET = {"idle": 0, "1-a-minute": 1, "10-a-minute": 10, "quiet-half-5xx": 1, "quiet-half-4xx": 1}
+"""The requests a minute. Their traffic is single requests in place of the recording, and conversations."""
+_STABLE_MODELS = {
+    "lost-speculation": _SPECULATION,
+    **dict.fromkeys(("batches", "batches-4xx", "batches-5xx"), Model(inputs=32)),
+}
+GOOD = {
+    **dict.fromkeys(("identical", "idle", "1-a-minute", "10-a-minute", "batches"), Candidate()),
+    **{f"{factor}-times": Candidate(prefill=factor, decode=factor) for factor in (1.1, 1.25)},
+    "speculation": Candidate(model=_SPECULATION),
+}
 CANDIDATES = {
-    "identical": Candidate(),
+    **GOOD,
+    "endless-under-load": Candidate(model=Model(broken_answer=4096)),
+    "empty-under-load": Candidate(model=Model(broken_answer=1)),
+    "lost-speculation": Candidate(model=replace(_SPECULATION, tokens_per_step=1)),
+    "batches-4xx": Candidate(model=Model(inputs=32, refused=0.05)),
+    "batches-5xx": Candidate(model=Model(inputs=32, failed=0.05)),
+    **{f"quiet-half-{name}": Candidate(fault=_FAULTS[name], share=0.5) for name in ("5xx", "4xx")},
     "slow-prefill": Candidate(prefill=2),
     "slow-decode": Candidate(decode=2),
     "no-cache": Candidate(caches=False),
@@ -30,15 +51,21 @@ CANDIDATES = {
 }
 
 
-def list_services(seed):
+def list_services(seed, name=""):
+    model = _STABLE_MODELS.get(name, Model())
+    if name.endswith("-times"):
+        model = Model(base_latency=_BASE_LATENCIES[seed % len(_BASE_LATENCIES)])
     combinations = product(("recorded", "chat"), ("random", "cache-aware"), (0.3, 0.8))
-    return [Service(*combination, REPLICAS[seed % len(REPLICAS)]) for combination in combinations]
+    return [
+        Service(*combination, REPLICAS[seed % len(REPLICAS)], model, _QUIET.get(name))
+        for combination in combinations
+    ]
 
 
 def report(name, seeds, *, has_probe):
-    outcomes, goal = [], Answer.YES if name == "identical" else Answer.NO
+    outcomes, goal = [], Answer.YES if name in GOOD else Answer.NO
     for seed in seeds:
-        for service in list_services(seed):
+        for service in list_services(seed, name):
             outcomes.append(Rollout(service, CANDIDATES[name], seed).run(has_probe=has_probe))
             if outcomes[-1].verdict is not goal:
                 print(f"{name}, seed {seed}, {service}: {outcomes[-1]}", file=sys.stderr, flush=True)
@@ -55,7 +82,8 @@ def main(seed_count="25", *names):
     print("| candidate | runs | promoted | rolled back | undecided | stopped at the first step | minutes |")
     print("|---" * 7 + "|")
     for name in names or CANDIDATES:
-        report(name, seeds, has_probe=True)
+        # The probe would stop half of these, and the row is about the requests of users.
+        report(name, seeds, has_probe=not name.startswith("quiet-half"))
         if CANDIDATES[name].share == 1:
             report(name, seeds, has_probe=False)
 

@@ -4,7 +4,7 @@ The checks are evaluated every 30 seconds, by the production code. New pods are 
 shrinks after each soak. On both revisions, some requests are the client's mistake, and some are cancelled.
 """
 
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from enum import Enum, auto
 from functools import cache
 from itertools import islice
@@ -12,9 +12,11 @@ from math import inf
 from random import Random
 
 from gitops_rollout.analysis.evaluate import evaluate_check
+from gitops_rollout.analysis.starvation import has_timed_out
 from gitops_rollout.api.duration import parse_seconds
 from gitops_rollout.api.metrics.engines import Engine
 from gitops_rollout.api.policy.checks_schema import CheckModel, check_from_model
+from gitops_rollout.api.policy.policy import BUILT_IN_POLICY
 from gitops_rollout.api.policy.probe import Api, Probe
 from gitops_rollout.onboarding.proposal.checks import Checks
 from gitops_rollout.onboarding.proposal.policy_file import SOAK
@@ -25,15 +27,18 @@ from gitops_rollout.rollout.state.facts import Answer
 from gitops_rollout.rollout.state.metric_window import Soak
 from tests.bench.checks import SUBJECT
 from tests.bench.traffic import requests
-from tests.bench.traffic.engine import Pod, Speed
+from tests.bench.traffic.engine import Model, Pod, Speed
 from tests.bench.traffic.series import SCRAPE, Recorder
 from tests.shared import SHARED
 
 INTERVAL = 30
+QUIET_INTERVAL = 240
+"""A quiet rollout takes hours, so it is evaluated less often. An evaluation replays the time before it."""
 BEFORE = 900
 """The seconds for which stable serves alone, before the rollout."""
-GIVE_UP_SECONDS = 3600
-"""A step that has no verdict after this time counts as undecided."""
+GIVE_UP_SECONDS = 4 * 3600
+"""A rollout that has not ended after this time counts as undecided."""
+DEADLINE = BUILT_IN_POLICY.timeouts.progress
 MISTAKES, CANCELLED, CLIENT_TIMEOUT = 0.02, 0.03, 120
 STEP_SECONDS, PREFILL_SHARE = 0.015, 0.7
 """The fixed time of an engine's step, and the share of stable's work that is prefill."""
@@ -69,6 +74,8 @@ class Candidate:
     fault: Fault | None = None
     share: float = 0
     """The share of the requests that meet the fault."""
+    model: Model | None = None
+    """By default that of the service."""
 
 
 @dataclass(frozen=True)
@@ -79,8 +86,15 @@ class Service:
     routing: str
     utilisation: float
     replicas: int
+    model: Model = field(default=Model(), repr=False)
+    per_minute: float | None = field(default=None, repr=False)
+    """If set, the same pods get only this many requests a minute."""
 
     def requests(self, random):
+        if self.per_minute == 0:
+            return iter([requests.Request(inf, 0, 0, [])])
+        if self.per_minute:
+            return requests.conversations(random, self.per_minute / 60, 6 if self.traffic == "chat" else 1)
         if self.traffic == "recorded":
             return requests.recorded(SHARED / requests.TRACE, random)
         return requests.conversations(random)
@@ -114,6 +128,8 @@ class Outcome:
 @cache
 def calibrate(service):
     """Return the speed at which tokens take the given share of stable's time, before a rollout."""
+    if service.per_minute is not None:
+        return calibrate(replace(service, per_minute=None))
     random, speed = Random(0), Speed(STEP_SECONDS, 1e-4, 1e-5)
     for _ in range(2):  # Under cache-aware routing the hits depend on the speed.
         recorder, answers = Recorder(), 0
@@ -134,7 +150,12 @@ class Rollout:
         self.requests = service.requests(Random(self.random.random()))
         self.next_request, self.now, self.weight = next(self.requests), 0, 0
         self.old, self.new = Recorder(), Recorder()
-        self.stable_pods = [Pod(calibrate(service), self.old, 0) for _ in range(service.replicas)]
+        self.speed = calibrate(replace(service, model=Model()))
+        if service.model.inputs:  # without a prefix cache, prompts take several times the work
+            self.speed = replace(self.speed, token=self.speed.token / 6)
+        self.stable_pods = [
+            Pod(self.speed, self.old, 0, model=service.model) for _ in range(service.replicas)
+        ]
         self.candidate_pods = []
 
     def run(self, *, has_probe=True):
@@ -154,12 +175,15 @@ class Rollout:
         return replace(outcome, total_seconds=self.now - BEFORE)
 
     def _grow(self, replicas):
-        stable, candidate = calibrate(self.service), self.candidate
+        stable, candidate = self.speed, self.candidate
         speed = Speed(
             stable.step * candidate.decode, stable.stream * candidate.decode, stable.token * candidate.prefill
         )
         while len(self.candidate_pods) < replicas:
-            self.candidate_pods.append(Pod(speed, self.new, self.now, caches=candidate.caches))
+            model = candidate.model or self.service.model
+            self.candidate_pods.append(
+                Pod(speed, self.new, self.now, caches=candidate.caches, model=model, random=self.random)
+            )
 
     def _send_probe(self, call, _):
         if call.api is Api.MODELS:
@@ -182,23 +206,35 @@ class Rollout:
         start, length = self.now, int(parse_seconds(SOAK))
         end = start + length + max(check.warmup or 0 for check in checks)
         while True:
-            self._serve(INTERVAL)
+            self._serve(INTERVAL if self.service.per_minute is None else QUIET_INTERVAL)
             soak = Soak(SUBJECT, tuple(checks), length, start, start, self.now)
-            soak = replace(soak, stable_serves=bool(self.stable_pods), weight=self.weight, weight_since=start)
+            soak = replace(
+                soak,
+                stable_serves=bool(self.stable_pods),
+                weight=self.weight,
+                weight_since=start,
+                has_probe=True,
+            )
             findings = {check.name: evaluate_check(check, soak, self._query) for check in checks}
             answers = {finding.answer for finding in findings.values()}
-            if Answer.NO in answers:
+            if Answer.NO in answers or (self.now >= end + DEADLINE and self._has_timed_out(soak, findings)):
                 verdict = Answer.NO
             elif answers == {Answer.YES} and self.now >= end:
                 verdict = Answer.YES
-            elif self.now >= start + GIVE_UP_SECONDS:
+            elif self.now >= BEFORE + GIVE_UP_SECONDS:
                 verdict = Answer.UNKNOWN
             else:
                 continue
             texts = [
-                f"{name}: {found.description}" for name, found in findings.items() if found.answer is verdict
+                f"{name}: {found.description}"
+                for name, found in findings.items()
+                if found.answer is verdict or (verdict not in answers and found.answer is Answer.UNKNOWN)
             ]
             return Outcome(verdict, name, self.now - start, tuple(texts))
+
+    def _has_timed_out(self, soak, findings):
+        undecided = [check for check in soak.checks if findings[check.name].answer is Answer.UNKNOWN]
+        return any(has_timed_out(check, soak, DEADLINE, self._query) for check in undecided)
 
     def _query(self, query, moments):
         return (self.old if '"old"' in query else self.new).answer(query, moments)

@@ -30,7 +30,7 @@ def _list_parts(query):
     parts = []
     for term, part in re.findall(r'(.*?)"part", "(\w+)"', query):
         histogram = re.search("|".join(_HISTOGRAMS), term)
-        reason = re.search('finished_reason="(stop|length)"', term)
+        reason = re.search('finished_reason=~?"(stop|length)', term)
         parts.append((part, histogram and _HISTOGRAMS[histogram[0]], reason and reason[1]))
     return parts
 
@@ -128,7 +128,9 @@ class Recorder:
                 edges = _EDGES[histogram]
                 columns = zip(*(scrape[histogram][0] for scrape in scrapes), strict=True)
                 rows = {str(edge): column for edge, column in zip((*edges, "+Inf"), columns, strict=True)}
-            elif part == "latency_sum":
+            elif part == "empty":
+                rows = {"2.0": [scrape[histogram][0][_TOKEN_EDGES.index(2)] for scrape in scrapes]}
+            elif part in ("latency_sum", "answer_tokens"):
                 rows = {"": [scrape[histogram][1] for scrape in scrapes]}
             else:
                 rows = {"": [scrape["counts"][reason or part] for scrape in scrapes]}
