@@ -1,8 +1,8 @@
 """Measure a metric check over time, for the candidate and for stable, so that it can be plotted.
 
 A preset is computed from the same counters as its verdict, in a short moving window. The verdict also tests
-for statistical significance, so a single point beyond a limit need not fail the check. A check costs at most
-two range queries of at most `MAX_POINTS` moments each.
+for statistical significance, so a single point beyond a limit need not fail the check. A check reads each
+revision once, at no more than `MAX_POINTS` moments.
 """
 
 from collections.abc import Callable, Iterator, Sequence
@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from functools import partial
 from math import inf, isfinite
 
-from gitops_rollout.analysis.comparisons import allowed_means, slow_edges
+from gitops_rollout.analysis.comparisons import allowed_means, find_tails
 from gitops_rollout.analysis.custom_check import excess_over_limits
 from gitops_rollout.analysis.equal_work import EqualWork
 from gitops_rollout.analysis.preset_check import QUANTILE, SHORT_WINDOW, tolerated_share
@@ -143,17 +143,17 @@ def _plot_preset(run: CheckRun, preset: Preset, grid: TimeGrid, query: Query) ->
         total = counts.total
         return [counts.quantile(QUANTILE, *span) if any(total[slice(*span)]) else None for span in windows]
 
-    def relative_limits(stable_bad: Sequence[float]) -> _Values:
-        if check.max_ratio is None or not any(stable.total):
+    def relative_limits(stable_bad: Sequence[float], ratio: float | None) -> _Values:
+        if ratio is None or not any(stable.total):
             return ()
         baseline = Tally(stable_bad, stable.total)
-        limit = Limit(tolerated_share(preset), check.max_ratio, baseline, stable_is_concurrent=True)
+        limit = Limit(tolerated_share(preset), ratio, baseline, stable_is_concurrent=True)
         # Like the verdict, take stable's share over a whole soak.
         return [limit.allowed_share(max(0, end - run.soak // grid.step), end) for _, end in windows]
 
     own_unit = SECONDS if measure.unit else FRACTION
     if own_unit == FRACTION:
-        limits = relative_limits(stable.bad)
+        limits = relative_limits(stable.bad, check.max_ratio)
         yield plot(measure.description, FRACTION, lambda counts: shares(counts.bad, counts), limits)
         return
     yield plot(measure.description, SECONDS, latencies)
@@ -161,15 +161,15 @@ def _plot_preset(run: CheckRun, preset: Preset, grid: TimeGrid, query: Query) ->
         return
     logs = WorkLog(candidate, grid.step), WorkLog(stable, grid.step)
     work = EqualWork(preset, *logs, concurrent=True, read_earlier=lambda: None)
-    if work.candidate_works_more:
+    tail = next(find_tails(work, check.max_ratio), None)
+    if work.candidate_works_more or tail is None:
         yield _plot_means(run, work, check.max_ratio, grid, windows)
         return
-    edge = slow_edges(candidate, stable)[0]
     yield plot(
-        f"share of requests slower than {edge:g} s",
+        f"share of requests slower than {tail.threshold}",
         FRACTION,
-        lambda counts: shares(counts.slower_than(edge), counts),
-        relative_limits(stable.slower_than(edge)),
+        lambda counts: shares(tail.own if counts is candidate else tail.stable, counts),
+        relative_limits(tail.stable, tail.ratio),
     )
 
 
@@ -235,6 +235,7 @@ def _only(counts: Counts, kept: Sequence[bool]) -> Counts:
         counts.scraped,
         {role: masked(values) for role, values in counts.by_role.items()},
         {edge: masked(values) for edge, values in counts.buckets.items()},
+        counts.tokens_per_step,
     )
 
 

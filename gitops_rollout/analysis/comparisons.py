@@ -3,9 +3,13 @@
 A latency is compared in two ways. Its mean shows a slowdown of all requests, even within one histogram
 bucket. Its share of slow requests shows a longer tail. If the candidate has more work than stable, both allow
 for the latency that `equal_work` attributes to that.
+
+A histogram does not show where in its bucket a latency lies. So the candidate's requests count as slow only
+from a bucket edge that is at least `maxRatio` times the edge for stable's.
 """
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
+from functools import cache
 from math import inf
 from typing import NamedTuple
 
@@ -19,6 +23,7 @@ from gitops_rollout.api.metrics.pod_selectors import MetricSource
 from gitops_rollout.api.metrics.presets import SLOW_SHARE, CounterRole, Preset
 
 _ALMOST_NONE = 0.01
+_SLOWEST_SHARE = 0.05
 _MEAN_SHARE = 1 / 3
 """The share that stands for a mean at its limit. A slice then counts with at most three times the limit."""
 _USEFUL_HIT_RATE, _MISSING_HITS = 0.03, 10
@@ -31,6 +36,16 @@ class Comparison(NamedTuple):
     tally: Tally
     limit: Limit
     describe: Callable[[int, int], str]
+
+
+class Tail(NamedTuple):
+    """The slow requests of each revision per slice, and the allowed ratio of their shares."""
+
+    own: Sequence[float]
+    stable: Sequence[float]
+    ratio: float
+    threshold: str
+    """The latencies from which they count as slow, for users."""
 
 
 def compare_shares(label: str, tally: Tally, limit: Limit) -> Comparison:
@@ -47,7 +62,14 @@ def compare_shares(label: str, tally: Tally, limit: Limit) -> Comparison:
 
 def compare_latencies(work: EqualWork, ratio: float, tolerated_share: float) -> list[Comparison]:
     """Return the comparisons of a latency, the most telling one first."""
-    mean, tails = _compare_means(work, ratio), _compare_tails(work, ratio, tolerated_share)
+    tails = []
+    for tail in find_tails(work, ratio):
+        limit = Limit(tolerated_share, tail.ratio, Tally(tail.stable, work.stable.requests), work.concurrent)
+        tally = Tally(tail.own, work.candidate.requests)
+        tails.append(compare_shares(f"share slower than {tail.threshold}:", tally, limit))
+    if not _has_exact_means(work):
+        return tails
+    mean = _compare_means(work, ratio)
     if not work.candidate_works_more:
         return [*tails, mean]
     # The slowest tokens are those that wait for a prompt, so their share only measures the load.
@@ -63,7 +85,7 @@ def allowed_means(work: EqualWork, ratio: float) -> list[float]:
 def _compare_means(work: EqualWork, ratio: float) -> Comparison:
     """Express each slice's latency as a share of its requests, so that the same statistical test applies."""
     log, allowed = work.candidate, allowed_means(work, ratio)
-    observations = log.counts.buckets.get(inf, allowed)
+    observations = log.observations
     shares = [
         _MEAN_SHARE * requests * divide(divide(total, count), limit)
         for requests, total, count, limit in zip(
@@ -86,24 +108,39 @@ def _compare_means(work: EqualWork, ratio: float) -> Comparison:
     return Comparison(Tally(shares, log.requests), Limit(_MEAN_SHARE), describe)
 
 
-def _compare_tails(work: EqualWork, ratio: float, tolerated_share: float) -> Iterator[Comparison]:
-    counts, stable = work.candidate.counts, work.stable.counts
-    for edge in slow_edges(counts, stable):
-        limit = Limit(tolerated_share, ratio, Tally(stable.slower_than(edge), stable.total), work.concurrent)
-        label, own_edge = f"share slower than {edge:g} s:", edge
+def _has_exact_means(work: EqualWork) -> bool:
+    """Return whether the histograms' sums are stored. A mean from the buckets can double at an edge."""
+    return all(CounterRole.LATENCY_SUM in log.counts.by_role for log in (work.candidate, work.stable))
+
+
+def find_tails(work: EqualWork, ratio: float) -> Iterator[Tail]:
+    """Yield the slow requests at each of `slow_edges`, unless the candidate's buckets end too early."""
+    own = work.candidate.counts.steps
+    stable = work.stable.counts.steps
+    own_tokens = work.candidate.counts.mean_tokens_per_step()
+    stable_tokens = work.stable.counts.mean_tokens_per_step()
+    longer = own_tokens / stable_tokens
+    edges = sorted(own.buckets.keys() - {inf})
+    for edge in slow_edges(own, stable):
+        allowed = round(ratio * edge * longer, 9)
+        own_edge = next((end for end in edges if end >= allowed), allowed)
+        if own_edge not in edges and _has_exact_means(work):
+            continue
         if work.candidate_works_more:
-            explained = edge * max(block.factor for block in work.expectations)
-            # The share of a tail is too sensitive for an estimate, so the ratio stretches the edge as well.
-            own_edge = ratio * explained
+            explained = edge * longer * max(block.factor for block in work.expectations)
             # All requests in the bucket of `explained` may be on time, so it must not be interpolated.
-            bucket_end = min((end for end in counts.buckets if explained < end < inf), default=0)
-            own_edge = max(own_edge, bucket_end)
-            label = f"share slower than {own_edge:.3g} s, which is {edge:g} s at stable's work:"
-        yield compare_shares(label, Tally(counts.slower_than(own_edge), counts.total), limit)
+            own_edge = max(own_edge, ratio * explained, next((end for end in edges if end > explained), 0))
+        yield Tail(
+            own=own.slower_than(own_edge),
+            stable=stable.slower_than(edge),
+            # The same stalls are a larger share of fewer steps.
+            ratio=ratio * max(1, longer),
+            threshold=f"{own_edge / own_tokens:.3g} s, or {edge / stable_tokens:.3g} s on stable",
+        )
 
 
 def slow_edges(candidate: Counts, stable: Counts) -> list[float]:
-    """Choose the one or two latencies above which a request counts as slow.
+    """Choose the latencies above which a request of stable counts as slow.
 
     They are histogram bucket edges, if possible ones that both revisions have, so that nothing is
     interpolated.
@@ -111,16 +148,13 @@ def slow_edges(candidate: Counts, stable: Counts) -> list[float]:
     common = (candidate.buckets.keys() & stable.buckets.keys()) - {0, inf}
     edges = sorted(common or stable.buckets.keys() - {inf}) or [0]
     total = sum(stable.total)
-    shares: list[float] = []
-    for edge in edges:
-        shares.append(sum(stable.slower_than(edge)) / total)
-        if shares[-1] <= SLOW_SHARE:
-            break
-    index = len(shares) - 1
-    # Where stable's slow requests all lie just below that edge, more of them show only at the one before.
-    if index and shares[index] < _ALMOST_NONE and shares[index - 1] <= 0.5:
-        return edges[index - 1 : index + 1]
-    return [edges[index]]
+    shares = cache(lambda edge: sum(stable.slower_than(edge)) / total)
+    median, slow, slowest = (
+        next((edge for edge in edges if shares(edge) <= share), edges[-1])
+        for share in (0.5, SLOW_SHARE, _SLOWEST_SHARE)
+    )
+    # Where stable's slow requests all lie just below that edge, more of them show only at an earlier one.
+    return sorted({slow, median if shares(slow) < _ALMOST_NONE else slowest})
 
 
 def count_cold_slices(work: EqualWork, deadline: int) -> int:

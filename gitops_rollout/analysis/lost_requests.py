@@ -86,13 +86,21 @@ def judge_lost_requests(
         stable is None and soak.stable_serves and bool(sides.stable and not any(sides.stable.scraped))
     )
     usual_floor = max(LOST_TOLERANCE if is_concurrent else 2 * LOST_TOLERANCE, check.maximum or 0)
+    has_first_tokens = CounterRole.REQUESTS in (stable or candidate).by_role
     for label, advice, shares, backlog in (
         ("refused requests (4xx)", "check the served model's name and limits", _refused, None),
         ("unfinished requests", "streams hang or break off", _unfinished, in_flight),
+        (
+            "rejected streams",
+            "they end without a token; check the queue's limit and KV transfers",
+            _rejected,
+            None,
+        ),
         ("requests that failed at the router", "check that the pods accept connections", _routed, None),
     ):
-        if soak.is_overloaded and shares is not _refused:
-            continue  # clients leave a long queue
+        is_excused = soak.is_overloaded and shares is not _refused  # clients leave a long queue
+        if is_excused or (shares is _rejected and not has_first_tokens):
+            continue
         baseline = shares(stable) if stable else None
         # Without a weight, the requests are those of testers, who differ from stable's clients.
         is_comparable = baseline is not None and baseline.count()[1] > 0 and soak.weighted
@@ -162,6 +170,10 @@ def _refused(counts: Counts) -> _Shares:
 
 def _unfinished(counts: Counts) -> _Shares:
     return _Shares(counts.unfinished, counts.ended)
+
+
+def _rejected(counts: Counts) -> _Shares:
+    return _Shares(counts.growth_of(CounterRole.REJECTED), counts.growth_of(CounterRole.DECODED))
 
 
 def _routed(counts: Counts) -> _Shares:

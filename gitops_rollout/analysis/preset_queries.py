@@ -5,17 +5,21 @@ value of a new series, although most engines create an error series only with it
 names of each inference engine are in the `COUNTERS` table of the `api` package.
 """
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from datetime import UTC, datetime
 from functools import lru_cache
-from math import inf, isfinite
-from operator import add, sub
+from math import isfinite
+from operator import add
 
+from gitops_rollout.analysis.counts import Counts as Counts  # noqa: PLC0414
+from gitops_rollout.analysis.units import convert_units
 from gitops_rollout.api.metrics.engines import Engine
 from gitops_rollout.api.metrics.pod_selectors import MetricSource
 from gitops_rollout.api.metrics.presets import (
     ALWAYS_EXPORTED,
+    BATCH_SIZE,
+    IN_FLIGHT,
     MODEL_READY,
     VLLM_FAILURES,
     Counter,
@@ -28,6 +32,8 @@ Query = Callable[[str, Sequence[datetime]], Sequence[Series]]
 """Evaluates PromQL at evenly spaced moments."""
 
 _MAX_SLICES = 480
+_MAX_QUERY_BYTES = 12_000
+"""Longer queries are split. VictoriaMetrics refuses more than 16,384 by default, and proxies add matchers."""
 FRESH_SECONDS = 120
 """A series counts as scraped for this many seconds after its last sample."""
 _SHOW_NO_FAILURES = (
@@ -35,6 +41,7 @@ _SHOW_NO_FAILURES = (
     CounterRole.ABANDONED,
     CounterRole.REQUESTS,
     CounterRole.LATENCY_SUM,
+    CounterRole.GENERATED_TOKENS,
 )
 """Series that do not make a slice count as scraped, because no verdict can rest on them alone."""
 
@@ -66,102 +73,6 @@ def slice_ends(grid: TimeGrid) -> tuple[datetime, ...]:
     return tuple(grid.time(index + 1) for index in range(grid.slice_count))
 
 
-@dataclass(frozen=True, slots=True)
-class Counts:
-    """A check's counter growth in each slice of a grid."""
-
-    scraped: Sequence[bool]
-    """Whether each slice has any data."""
-    by_role: Mapping[str, Sequence[float]]
-    """The growth of each counter, keyed by its role in the check, such as good or bad requests."""
-    buckets: Mapping[float, Sequence[float]]
-    """The growth of each histogram bucket, keyed by its upper edge."""
-
-    def growth_of(self, role: CounterRole) -> Sequence[float]:
-        """Return one counter's growth in each slice; zeros if it has no series."""
-        return self.by_role.get(role) or [0.0] * len(self.scraped)
-
-    @property
-    def bad(self) -> Sequence[float]:
-        """Return the bad requests per slice, by the engine's or the HTTP server's count, whichever
-        is higher.
-        """
-        return list(map(max, self.growth_of(CounterRole.BAD), self.growth_of(CounterRole.HTTP_BAD)))
-
-    @property
-    def total(self) -> Sequence[float]:
-        """Return all requests per slice."""
-        if inf in self.buckets:
-            return self._as_requests(self.buckets[inf])
-        return [good + bad for good, bad in zip(self.growth_of(CounterRole.GOOD), self.bad, strict=True)]
-
-    @property
-    def ended(self) -> Sequence[float]:
-        """Return the requests per slice that were not refused and have ended, in whatever way."""
-        if any(accepted := self.growth_of(CounterRole.ACCEPTED)):
-            return accepted
-        return list(map(add, self.total, self.growth_of(CounterRole.ABANDONED)))
-
-    @property
-    def answered(self) -> Sequence[float]:
-        """Return the requests per slice that were refused or have ended."""
-        return list(map(add, self.ended, self.growth_of(CounterRole.REFUSED)))
-
-    @property
-    def unfinished(self) -> Sequence[float]:
-        """Return the requests per slice that ended without a whole answer.
-
-        A value can be negative, because the engine finishes each prompt of a batch separately.
-        """
-        abandoned, accepted = self.growth_of(CounterRole.ABANDONED), self.growth_of(CounterRole.ACCEPTED)
-        if CounterRole.FINISHED not in self.by_role or not any(accepted):
-            return abandoned
-        return list(map(add, abandoned, map(sub, accepted, self.by_role[CounterRole.FINISHED])))
-
-    @property
-    def completed(self) -> Sequence[float]:
-        """Return the answers per slice that the engine has completed."""
-        finished = map(sub, self.growth_of(CounterRole.FINISHED), self.growth_of(CounterRole.BAD))
-        served = map(max, self.growth_of(CounterRole.GOOD), finished)
-        return [max(0, count) for count in map(sub, served, self.growth_of(CounterRole.ABANDONED))]
-
-    @property
-    def slices_per_request(self) -> float | None:
-        """Return the mean duration of a request, by Little's law; None without the series for it."""
-        ended = sum(self.ended)
-        gauge = self.by_role.get(CounterRole.IN_FLIGHT)
-        return sum(gauge) / ended if gauge and ended else None
-
-    def slower_than(self, seconds: float) -> Sequence[float]:
-        """Count the requests above a latency, interpolating within a bucket as Prometheus does."""
-        zeros = [0.0] * len(self.scraped)
-        low = max((edge for edge in self.buckets if edge <= seconds), default=0)
-        high = min((edge for edge in self.buckets if edge > max(0, seconds)), default=inf)
-        weight = max(0, seconds - low) / (high - low)
-        rows = zip(*(self.buckets.get(edge, zeros) for edge in (low, high, inf)), strict=True)
-        return self._as_requests(
-            [max(0, total - lower - weight * (upper - lower)) for lower, upper, total in rows]
-        )
-
-    def quantile(self, share: float, start: int, end: int) -> float:
-        """Return a latency quantile over a range of slices."""
-        rank, low, below = share * sum(self.buckets.get(inf, ())[start:end]), 0.0, 0.0
-        for edge in sorted(self.buckets.keys() - {inf}):
-            count = sum(self.buckets[edge][start:end])
-            if count >= rank > below:
-                return low + (edge - low) * (rank - below) / (count - below)
-            low, below = edge, count
-        return low
-
-    def _as_requests(self, observations: Sequence[float]) -> Sequence[float]:
-        """Scale tokens down to requests: the tokens of one answer are not independent evidence."""
-        tokens = sum(self.buckets.get(inf, ()))
-        if CounterRole.REQUESTS not in self.by_role or not tokens:
-            return observations
-        scale = min(1, sum(self.by_role[CounterRole.REQUESTS]) / tokens)
-        return [count * scale for count in observations]
-
-
 def read_counts(
     query: Query,
     source: MetricSource,
@@ -169,15 +80,15 @@ def read_counts(
     grid: TimeGrid,
     pods_query: str = "",
 ) -> Counts:
-    """Fetch all counters of a check in one request, and the number of pods if there is a query for it."""
-    promql = _counts_query(source, counters, grid.step)
+    """Fetch all counters of a check, and the number of pods if there is a query for it."""
+    terms = _build_terms(source, {**counters, **BATCH_SIZE.get(source.engine, {})}, grid.step)
     if pods_query:
-        promql += f" or {_label_part(pods_query, CounterRole.PODS)}"
+        terms[CounterRole.PODS] = pods_query
     scraped: set[int] = set()
     by_role: dict[str, list[float]] = {}
     buckets: dict[float, list[float]] = {}
     ends = tuple(float(grid.start + grid.step * (index + 1)) for index in range(grid.slice_count))
-    for series in query(promql, slice_ends(grid)) if ends else ():
+    for series in _fetch(query, terms, grid) if ends else ():
         values, filled = _by_slice(series, grid, ends)
         role = series.labels.get("part", "")
         # One edge can have two spellings, such as 1 and 1.0.
@@ -187,7 +98,21 @@ def read_counts(
             by_role[role] = list(map(add, by_role[role], values)) if role in by_role else values
         if len(scraped) < len(ends) and role in counters and role not in _SHOW_NO_FAILURES:
             scraped.update(filled)
-    return Counts([index in scraped for index in range(grid.slice_count)], by_role, buckets)
+    raw = Counts([index in scraped for index in range(grid.slice_count)], by_role, buckets)
+    return convert_units(raw, source.engine, counts_failures=CounterRole.HTTP_BAD in counters)
+
+
+def _fetch(query: Query, terms: Mapping[CounterRole, str], grid: TimeGrid) -> Iterator[Series]:
+    """Join the terms into few queries, and run those. The label `part` tells their results apart."""
+    queries: list[str] = []
+    for role, term in terms.items():
+        part = f'label_replace({term}, "part", "{role}", "", "")'
+        if queries and len(joined := f"{queries[-1]} or {part}") <= _MAX_QUERY_BYTES:
+            queries[-1] = joined
+        else:
+            queries.append(part)
+    for promql in queries:
+        yield from query(promql, slice_ends(grid))
 
 
 def _by_slice(series: Series, grid: TimeGrid, ends: tuple[float, ...]) -> tuple[list[float], Sequence[int]]:
@@ -213,8 +138,9 @@ def _bucket_edge(series: Series) -> float | None:
         return None
 
 
-def _counts_query(source: MetricSource, counters: Mapping[CounterRole, Counter], step: int) -> str:
-    """Build one query for all counters. The label `part` tells their results apart."""
+def _build_terms(
+    source: MetricSource, counters: Mapping[CounterRole, Counter], step: int
+) -> dict[CounterRole, str]:
     pod_matchers = source.matchers
     terms = {role: _growth_query(counter, pod_matchers, step) for role, counter in counters.items()}
     if source.engine is Engine.VLLM and CounterRole.HTTP_BAD in counters:
@@ -229,6 +155,12 @@ def _counts_query(source: MetricSource, counters: Mapping[CounterRole, Counter],
             f"group(count_over_time({selector}[{step}s]))"
             for selector in ALWAYS_EXPORTED[source.engine].selectors(pod_matchers)
         )
+        if source.engine is Engine.VLLM:
+            terms[CounterRole.RUNNING] = f"sum({IN_FLIGHT[Engine.VLLM][0].selectors(pod_matchers)[0]})"
+        if source.engine is Engine.SGLANG and source.decode_matchers:
+            terms[CounterRole.DECODED] = _growth_query(
+                counters[CounterRole.ACCEPTED], source.decode_matchers, step
+            )
     if CounterRole.REFUSED in counters and (router := source.backend) is not None:
         routed = Counter((router.name,))
         terms[CounterRole.ROUTED] = _growth_query(routed, router.matchers, step)
@@ -241,11 +173,7 @@ def _counts_query(source: MetricSource, counters: Mapping[CounterRole, Counter],
         served = counters[CounterRole.GOOD].selectors(pod_matchers)[0]
         gone = f"group({served}) and group(last_over_time({gauge}[1d]))"
         terms[CounterRole.OUTAGE] = f"1 - min(max by (model) ({gauge})) or {gone}"
-    return " or ".join(_label_part(term, role) for role, term in terms.items())
-
-
-def _label_part(term: str, role: CounterRole) -> str:
-    return f'label_replace({term}, "part", "{role}", "", "")'
+    return terms
 
 
 def _latest_query(selector: str, step: int) -> str:

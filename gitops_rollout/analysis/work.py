@@ -89,6 +89,10 @@ class WorkLog:
         return self.counts.total
 
     @cached_property
+    def observations(self) -> Sequence[float]:
+        return self.counts.observations
+
+    @cached_property
     def whole(self) -> Work:
         return self.between(0, len(self.counts.scraped))
 
@@ -98,7 +102,7 @@ class WorkLog:
 
         return Work(
             requests=sum(self.requests[start:end]),
-            observations=sum(self.counts.buckets.get(inf, ())[start:end]),
+            observations=sum(self.observations[start:end]),
             latency_sum=sum(self.latency_sums[start:end]),
             prompt_tokens=total(CounterRole.PROMPT_TOKENS),
             cached_tokens=total(CounterRole.CACHED_TOKENS),
@@ -116,7 +120,7 @@ class WorkLog:
 def read_work(
     query: Query, revision: QuerySubject, preset: Preset, source: MetricSource, grid: TimeGrid
 ) -> Counts:
-    """Fetch a latency preset's counters, and those of the work, in one request."""
+    """Fetch a latency preset's counters, and those of the work."""
     counters = {**COUNTERS[preset, source.engine], **PREFIX_CACHE.get(source.engine, {})}
     counters[CounterRole.LATENCY_SUM] = counters[CounterRole.BUCKETS].histogram_sum
     return read_counts(query, source, counters, grid, _pods_query(revision, preset, source))

@@ -36,7 +36,7 @@ REVISIONS = {
     "quick": (9, 9, 0.6, {0.068: 1}),
     "pastedge": (1.3, 1, 0.6, {0.068: 0.55, 0.102: 0.45}),
     "uncached": (1, 1, 0, {0.2: 0.95, 0.4: 0.05}),
-    "tail": (1, 1, 0.6, {0.15: 0.7, 0.45: 0.3}),
+    "tail": (1, 1, 0.6, {0.15: 0.7, 0.55: 0.3}),
     "coldtail": (1, 1, 0.15, {0.2: 0.7, 1.3: 0.3}),
 }
 
@@ -92,10 +92,10 @@ def subject(engine, name):
     [
         ("cold", "yes", "at equal work"),
         ("coldslow", "no", "prefix cache hits 15%, stable's 60%"),
-        ("warmslow", "no", "% (stable "),
+        ("warmslow", "no", " (stable 0"),
         ("loaded", "yes", "2 times stable's load per pod"),
         ("uncached", "no", "prefix cache is off"),
-        ("tail", "no", "share slower than 0.25 s: 30%"),
+        ("tail", "no", "share slower than 0.5 s, or 0.25 s on stable: 30%"),
         ("coldtail", "no", "share slower than"),
     ],
 )

@@ -256,7 +256,7 @@ def test_a_router_shows_failures_that_the_engine_does_not_count(
         ("errors", "DYNAMO-hanging", "DYNAMO-good", ["unfinished"]),
         ("errors", "SGLANG-refusing", "SGLANG-good", ["refused"]),
         ("errors", "TRTLLM-bad", "TRTLLM-good", ["failed"]),
-        *(("ttft", f"{engine}-bad", f"{engine}-good", ["mean", "slow"]) for engine in ENGINES),
+        *(("ttft", f"{engine}-bad", f"{engine}-good", ["mean", "p95"]) for engine in ENGINES),
         ("itl", "VLLM-good", "VLLM-good", []),
     ],
 )

@@ -106,7 +106,8 @@ def answer_query(requests, query, moments):
     bad, total = zip(*(requests.between(second - step, second) for second in seconds), strict=True)
     good = [count - failed for failed, count in zip(bad, total, strict=True)]
     if '"part", "buckets"' in query:
-        rows = [({"part": "buckets", "le": "1"}, good), ({"part": "buckets", "le": "+Inf"}, total)]
+        rows = [({"part": "buckets", "le": edge}, good) for edge in ("1", "2.5")]
+        rows.append(({"part": "buckets", "le": "+Inf"}, total))
     else:
         rows = [({"part": "good"}, good), ({"part": "bad"}, bad)]
     return [Series(labels, tuple(zip(seconds, values, strict=True))) for labels, values in rows]

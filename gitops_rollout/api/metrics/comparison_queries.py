@@ -10,16 +10,18 @@ from dataclasses import dataclass
 from gitops_rollout.api.metrics.engines import Engine
 from gitops_rollout.api.metrics.pod_selectors import MetricSource
 from gitops_rollout.api.metrics.presets import (
+    BATCH_SIZE,
     COUNTERS,
     IN_FLIGHT,
     LOST_REQUESTS,
     MEASURES,
     PREFIX_CACHE,
     QUERIES,
-    SLOW_SHARE,
     Counter,
     CounterRole,
     Preset,
+    per_token,
+    share_query,
 )
 
 
@@ -33,6 +35,9 @@ class Side:
     def rate(self, counter: Counter, by: str = "") -> str:
         rates = [f"sum{by}(rate({name}{self.span}))" for name in counter.selectors(self.source.matchers)]
         return rates[0] if len(rates) == 1 else f"({' or '.join(rates)})"
+
+    def fill(self, query: str) -> str:
+        return query.replace("[{window}]", self.span).replace("{pods}", self.source.matchers)
 
 
 def comparison_queries(
@@ -50,6 +55,8 @@ def comparison_queries(
                 f"share of unfinished requests minus stable's, at most {tolerance:g}",
                 both(_unfinished, "-"),
             )
+        if candidate.source.engine is stable.source.engine is Engine.SGLANG:
+            yield f"share of rejected streams minus stable's, at most {tolerance:g}", both(_rejected, "-")
     if ratio is None:
         return
     limit = f"divided by stable's, at most {ratio:g}"
@@ -63,10 +70,12 @@ def comparison_queries(
         yield f"{measure} {limit}", f"({own}) / clamp_min({other}, {least})"
         return
     yield f"mean {limit}", both(lambda side: _mean(preset, side), "/")
-    own, other = _slow_shares(preset, candidate), _slow_shares(preset, stable)
-    # The largest of stable's shares that is at most a fifth chooses the bucket edge. Several may tie.
-    baseline = f"{other} == scalar(max({other} <= {SLOW_SHARE}))"
-    yield f"share of slow requests {limit}", f"max(({own}) / clamp_min({baseline}, {least}))"
+    own = _p95_within_bucket(preset, candidate, 1e-9)
+    other = _p95_within_bucket(preset, stable, 1)
+    yield (
+        f"p95 (start of its bucket) divided by stable's (end of its bucket), at most {ratio:g}",
+        f"({own}) / ({other})",
+    )
     yield from _work_queries(preset, {"candidate": candidate, "stable": stable})
 
 
@@ -100,38 +109,45 @@ def _running_per_pod(side: Side) -> str:
 
 
 def _value(preset: Preset, side: Side) -> str:
-    query = QUERIES[preset, side.source.engine]
-    return query.replace("[{window}]", side.span).replace("{pods}", side.source.matchers)
-
-
-def _share(side: Side, part: Counter, rest: Counter) -> str:
-    """Return part / (part + rest), which is not a number without requests."""
-    return f"1 / (1 + ({side.rate(rest)} or vector(0)) / ({side.rate(part)} or vector(0)))"
+    return side.fill(QUERIES[preset, side.source.engine])
 
 
 def _refused(side: Side) -> str:
     engine = side.source.engine
-    refused, served = LOST_REQUESTS[engine][CounterRole.REFUSED], COUNTERS[Preset.ERRORS, engine]
-    return _share(side, refused, served[CounterRole.GOOD])
+    served = side.rate(COUNTERS[Preset.ERRORS, engine][CounterRole.GOOD])
+    if engine is Engine.VLLM:
+        served = f"{side.rate(LOST_REQUESTS[engine][CounterRole.ACCEPTED])} or {served}"
+    return share_query(side.rate(LOST_REQUESTS[engine][CounterRole.REFUSED]), served)
+
+
+def _rejected(side: Side) -> str:
+    counters = BATCH_SIZE[side.source.engine]
+    answers = side.rate(counters[CounterRole.ANSWERS])
+    return f"clamp_min(1 - ({answers} or vector(0)) / {side.rate(counters[CounterRole.ACCEPTED])}, 0)"
 
 
 def _unfinished(side: Side) -> str:
     counters = {**COUNTERS[Preset.ERRORS, side.source.engine], **LOST_REQUESTS[side.source.engine]}
     if CounterRole.FINISHED not in counters:
-        return _share(side, counters[CounterRole.ABANDONED], counters[CounterRole.GOOD])
+        return share_query(side.rate(counters[CounterRole.ABANDONED]), side.rate(counters[CounterRole.GOOD]))
     finished, accepted = (side.rate(counters[role]) for role in (CounterRole.FINISHED, CounterRole.ACCEPTED))
     return f"clamp_min(1 - {finished} / {accepted}, 0)"
 
 
 def _mean(preset: Preset, side: Side) -> str:
-    names = COUNTERS[preset, side.source.engine][CounterRole.BUCKETS].names
-    return " / ".join(
+    counters = COUNTERS[preset, side.source.engine]
+    names = counters[CounterRole.BUCKETS].names
+    mean = " / ".join(
         side.rate(Counter(tuple(name.removesuffix("bucket") + suffix for name in names)))
         for suffix in ("sum", "count")
     )
+    return side.fill(per_token(mean, counters))
 
 
-def _slow_shares(preset: Preset, side: Side) -> str:
-    buckets = COUNTERS[preset, side.source.engine][CounterRole.BUCKETS]
+def _p95_within_bucket(preset: Preset, side: Side, position: float) -> str:
+    """Return a point in the bucket that holds the p95, from its lower edge (near 0) to its upper (1)."""
+    counters = COUNTERS[preset, side.source.engine]
+    buckets = counters[CounterRole.BUCKETS]
     everything = side.rate(buckets.where('le="+Inf"'))
-    return f"1 - {side.rate(buckets, ' by (le) ')} / scalar({everything})"
+    only_that_bucket = f"{side.rate(buckets, ' by (le) ')} > bool 0.95 * scalar({everything})"
+    return side.fill(per_token(f"histogram_quantile({position:g}, {only_that_bucket})", counters))

@@ -80,6 +80,8 @@ class MetricSource:
     shared: bool = False
     """Whether all selected pods serve both stable and the candidate."""
     backend: RouterCounter | None = None
+    decode_matchers: str = ""
+    """The same without the prefill pods; empty if that leaves none."""
 
 
 def find_metric_source(
@@ -91,17 +93,21 @@ def find_metric_source(
         if tried_engine is None:
             continue
         if not subject.exporters and Exporter("").measures(preset, tried_engine):
-            return MetricSource(tried_engine, pod_matchers(subject), backend=subject.backend)
+            matchers = pod_matchers(subject)
+            return MetricSource(tried_engine, matchers, backend=subject.backend, decode_matchers=matchers)
         if measuring := [
             exporter
             for exporter in _exporters_running(serving, tried_engine)
             if exporter.measures(preset, tried_engine)
         ]:
+            selected = [exporter for exporter in measuring if not exporter.shared] or measuring
+            decoding = [exporter for exporter in selected if not exporter.prefill]
             return MetricSource(
                 tried_engine,
                 pod_matchers(subject, measuring),
                 all(exporter.shared for exporter in measuring),
                 subject.backend,
+                pod_matchers(subject, decoding) if decoding else "",
             )
     return None
 

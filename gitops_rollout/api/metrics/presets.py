@@ -20,7 +20,7 @@ class Preset(StrEnum):
     TTFT = "ttft"
     """Time to first token."""
     ITL = "itl"
-    """Inter-token latency."""
+    """Inter-token latency: the time per token after the first."""
     TRUNCATED = "truncated"
     """Answers that were cut off at the token limit."""
     ANSWERS = "answers"
@@ -61,7 +61,17 @@ class CounterRole(StrEnum):
     REFUSED = "refused"
     """Requests answered with 4xx. Only a comparison with stable tells whose mistake they are."""
     ACCEPTED = "accepted"
-    """Generation requests that got a 2xx and have ended, in whatever way."""
+    """Inference requests that got a 2xx and have ended, in whatever way."""
+    DECODED = "decoded"
+    """Those of them that were due a first token, unlike those of prefill pods."""
+    REJECTED = "rejected"
+    """Derived: those of them that got none."""
+    ANSWERS = "answers"
+    """The answers that the engine has ended: one for each input of a batch, and for each of `n` choices."""
+    BROKEN = "broken"
+    """Derived: the accepted requests that the engine did not finish, if some had several prompts."""
+    RUNNING = "running"
+    """Not a counter: the answers that are being generated at the end of a slice."""
     FINISHED = "finished"
     """Requests that the engine has ended itself, for an engine that does not count the others."""
     ABANDONED = "abandoned"
@@ -85,6 +95,7 @@ class CounterRole(StrEnum):
     REQUESTS = "requests"
     CACHED_TOKENS = "cached_tokens"
     PROMPT_TOKENS = "prompt_tokens"
+    GENERATED_TOKENS = "generated_tokens"
     LATENCY_SUM = "latency_sum"
     """The seconds of all observations of a latency. For `errors`, that is the time to the first token."""
     PODS = "pods"
@@ -127,7 +138,27 @@ _SGLANG = _sglang("http_responses_total").where('method="POST"')  # probes and s
 _TRTLLM = _counter("trtllm_request_success_total")
 _DYNAMO = _counter("dynamo_frontend_requests_total")
 
-_GENERATING = ".*/(completions|responses|messages|generate|transcriptions|translations)"
+_INFERENCE = (
+    ".*/(completions|batch|responses|messages|chat|generate|transcriptions|translations"
+    "|embeddings|embed|pooling|classify|score|generative_scoring|rerank|decisions|systemone|invocations)"
+)
+_VLLM_ACCEPTED = _VLLM_HTTP.where(f'status=~"2..",handler=~"{_INFERENCE}"')
+_AUXILIARY = "/.*(token|parse_|reasoning|abort|cancel|show|session|cache|lora|weight).*"
+# The Prometheus Operator sets `endpoint` to the port's name, which renames SGLang's label.
+_SGLANG_ACCEPTED = _SGLANG.where(
+    f'status_code=~"2..",endpoint!~"{_AUXILIARY}",exported_endpoint!~"{_AUXILIARY}"'
+)
+
+BATCH_SIZE: Mapping[Engine, Mapping[CounterRole, Counter]] = {
+    Engine.VLLM: {CounterRole.ANSWERS: _VLLM, CounterRole.ACCEPTED: _VLLM_ACCEPTED},
+    Engine.SGLANG: {
+        CounterRole.ANSWERS: _sglang("num_requests_total"),
+        CounterRole.ACCEPTED: _SGLANG_ACCEPTED,
+    },
+}
+"""The counters whose quotient is the answers per request. Dynamo's frontend counts only requests, and
+TensorRT-LLM only answers.
+"""
 
 MODEL_READY = "dynamo_frontend_model_ready"
 VLLM_FAILURES = (_VLLM.where('finished_reason="error"'), _VLLM_HTTP)
@@ -140,7 +171,7 @@ _ERRORS = {
         CounterRole.HTTP_BAD: _VLLM_HTTP.where('status=~"5.."'),
     },
     Engine.SGLANG: {
-        CounterRole.GOOD: _SGLANG.where('status_code=~"2.."'),
+        CounterRole.GOOD: _SGLANG_ACCEPTED,
         CounterRole.BAD: _SGLANG.where('status_code=~"5.."'),
     },
     Engine.TRTLLM: {
@@ -194,8 +225,8 @@ _ITL = {
 REQUESTS: Mapping[Engine, Counter] = {engine: buckets.where('le="+Inf"') for engine, buckets in _TTFT.items()}
 """The counter of requests that received a first token, by engine."""
 REQUEST_COUNTERS: Mapping[Engine, tuple[Counter, ...]] = {
-    Engine.VLLM: (_VLLM, REQUESTS[Engine.VLLM]),
-    Engine.SGLANG: (_sglang("num_requests_total"), REQUESTS[Engine.SGLANG]),
+    Engine.VLLM: (_VLLM, REQUESTS[Engine.VLLM], _VLLM_ACCEPTED),
+    Engine.SGLANG: (_sglang("num_requests_total"), REQUESTS[Engine.SGLANG], _SGLANG_ACCEPTED),
     Engine.TRTLLM: (_TRTLLM,),
     Engine.DYNAMO: (_DYNAMO, _counter("dynamo_frontend_requests_started_total")),
 }
@@ -210,12 +241,18 @@ COUNTERS: Mapping[tuple[Preset, Engine], Mapping[CounterRole, Counter]] = {
         (Preset.ITL, engine): {CounterRole.BUCKETS: buckets, CounterRole.REQUESTS: REQUESTS[engine]}
         for engine, buckets in _ITL.items()
     },
+    # vLLM observes each step once, however many tokens it yields. The other engines divide by the tokens.
+    (Preset.ITL, Engine.VLLM): {
+        CounterRole.BUCKETS: _ITL[Engine.VLLM],
+        CounterRole.REQUESTS: REQUESTS[Engine.VLLM],
+        CounterRole.GENERATED_TOKENS: _counter("vllm:generation_tokens_total"),
+    },
 }
 
 LOST_REQUESTS: Mapping[Engine, Mapping[CounterRole, Counter]] = {
     Engine.VLLM: {
         CounterRole.REFUSED: _VLLM_HTTP.where('status=~"4.."'),
-        CounterRole.ACCEPTED: _VLLM_HTTP.where(f'status=~"2..",handler=~"{_GENERATING}"'),
+        CounterRole.ACCEPTED: _VLLM_ACCEPTED,
         # The first counts a request with `n` answers once.
         CounterRole.FINISHED: _counter("vllm:request_params_n_count", *_VLLM.names),
         CounterRole.ABANDONED: _VLLM.where('finished_reason="abort"'),
@@ -224,7 +261,7 @@ LOST_REQUESTS: Mapping[Engine, Mapping[CounterRole, Counter]] = {
     },
     Engine.SGLANG: {
         CounterRole.REFUSED: _SGLANG.where('status_code=~"4.."'),
-        CounterRole.ACCEPTED: _SGLANG.where(f'status_code=~"2..",endpoint=~"{_GENERATING}"'),
+        CounterRole.ACCEPTED: _SGLANG_ACCEPTED,
         CounterRole.ABANDONED: _sglang("num_aborted_requests_total"),
         CounterRole.REQUESTS: REQUESTS[Engine.SGLANG],
         CounterRole.LATENCY_SUM: _TTFT[Engine.SGLANG].histogram_sum,
@@ -284,17 +321,32 @@ def in_flight_total(engine: Engine, pods: str = "{pods}") -> str:
     return " + ".join(f"sum({gauge})" for gauge in gauges)
 
 
+def per_token(latency: str, counters: Mapping[CounterRole, Counter]) -> str:
+    """Divide the query for a latency by the tokens of a step, if the histogram holds steps."""
+    if CounterRole.GENERATED_TOKENS not in counters:
+        return latency
+    tokens = f"{_rate(counters[CounterRole.GENERATED_TOKENS])} - {_rate(counters[CounterRole.REQUESTS])}"
+    steps = _rate(counters[CounterRole.BUCKETS].where('le="+Inf"'))
+    return f"{latency} / (({tokens}) / ({steps}) > 1 or vector(1))"
+
+
+def share_query(part: str, rest: str) -> str:
+    """Return part / (part + rest), naming each once. Without requests it is not a number."""
+    return f"1 / (1 + ({rest} or vector(0)) / ({part} or vector(0)))"
+
+
 def _value_query(counters: Mapping[CounterRole, Counter]) -> str:
     if CounterRole.ANSWER_TOKENS in counters and CounterRole.BAD not in counters:
         return f"({_rate(counters[CounterRole.ANSWER_TOKENS])}) / ({_rate(counters[CounterRole.GOOD])})"
     if CounterRole.BUCKETS in counters:
-        return f"histogram_quantile(0.95, {_rate(counters[CounterRole.BUCKETS], ' by (le) ')})"
-    good, bad = _rate(counters[CounterRole.GOOD]), _rate(counters[CounterRole.BAD])
-    if CounterRole.HTTP_BAD in counters:
-        http = _rate(counters[CounterRole.HTTP_BAD])
-        bad = f"{http} > {bad} or {bad} or {http}"
-    # Equal to bad / (good + bad), but names each side once. Without requests it is not a number.
-    return f"1 / (1 + ({good} or vector(0)) / ({bad} or vector(0)))"
+        buckets = _rate(counters[CounterRole.BUCKETS], " by (le) ")
+        return per_token(f"histogram_quantile(0.95, {buckets})", counters)
+    good = _rate(counters[CounterRole.GOOD])
+    share = share_query(_rate(counters[CounterRole.BAD]), good)
+    if CounterRole.HTTP_BAD not in counters:
+        return share
+    http = share_query(_rate(counters[CounterRole.HTTP_BAD]), f"{_rate(_VLLM_ACCEPTED)} or {good}")
+    return f'max({share} or label_replace({http}, "unit", "requests", "", ""))'
 
 
 QUERIES: Mapping[tuple[Preset, Engine], str] = {key: _value_query(parts) for key, parts in COUNTERS.items()}

@@ -32,6 +32,8 @@ class Model:
 
     base_latency: float = 1
     """A factor for the fixed time of a step. It moves the latencies, but not the utilisation."""
+    stretch: float = 1
+    """A factor for every measured latency. Unlike a slower `Speed`, it does not lengthen the queue."""
     step_cost: float = 1
     """The factor by which drafting lengthens a decode step."""
     tokens_per_step: float = 1
@@ -111,7 +113,7 @@ class Pod:
                 return
             self.clock += seconds * steps
             self.steps += steps
-            recorder.decode(seconds, streams * steps, self.model.tokens_per_step)
+            recorder.decode(seconds * self.model.stretch, streams * steps, self.model.tokens_per_step)
             for arrival, _, request, hits in started:
                 self._begin_answer(arrival, request, hits)
             while running and running[0][0] <= self.steps:
@@ -120,7 +122,7 @@ class Pod:
     def _begin_answer(self, arrival, request, hits):
         model = self.model
         cache = (request.prompt, hits) if self.caches else (0, 0)
-        self.recorder.first_token(self.clock - arrival, *cache, inputs=model.inputs)
+        self.recorder.first_token((self.clock - arrival) * model.stretch, *cache, inputs=model.inputs)
         if model.inputs:
             self.recorder.embed(model.inputs)
             return
@@ -133,7 +135,7 @@ class Pod:
         self.recorder.end(is_finished=not is_cancelled)
         if not is_cancelled:
             reason = "length" if tokens == self.model.token_limit else "stop"
-            self.recorder.finish(reason, tokens, self.clock - began)
+            self.recorder.finish(reason, tokens, (self.clock - began) * self.model.stretch)
 
     def abandon(self, arrived_before):
         """Drop the requests whose clients have given up waiting for a first token."""

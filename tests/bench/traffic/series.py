@@ -63,7 +63,6 @@ class Recorder:
         """Observe each step of each request once, however many tokens it yields."""
         self._observe("itl", seconds, steps)
         self.counts["generated_tokens"] += steps * tokens_per_step
-        self.counts["draft_tokens"] += steps * (tokens_per_step - 1)
 
     def finish(self, reason, tokens, decode_seconds, times=1):
         self.counts[reason] += times
@@ -86,6 +85,7 @@ class Recorder:
             self.counts.update(
                 requests=sum(self._buckets["ttft"]), pods=len(pods), in_flight=in_flight, sampled=1
             )
+            self.counts.update(answers=self.counts["good"], running=sum(len(pod.running) for pod in pods))
             self.scrapes[second] = {
                 "counts": self.counts,
                 **{name: (list(accumulate(self._buckets[name])), self._sums[name]) for name in _EDGES},
@@ -105,7 +105,7 @@ class Recorder:
         if (end, length) not in self._slices:
             scrapes = [self.scrapes[at] for at in range(end, end - length, -SCRAPE) if at in self.scrapes]
             total = {"counts": sum((scrape["counts"] for scrape in scrapes), Counter())}
-            for gauge in ("pods", "in_flight", "sampled"):
+            for gauge in ("pods", "in_flight", "running", "sampled"):
                 total["counts"][gauge] = self.scrapes[end]["counts"][gauge]
             for name in _EDGES:
                 buckets, sums = zip(*(scrape[name] for scrape in scrapes), strict=True)
