@@ -65,6 +65,7 @@ class Faults:
     lost_branch: float = _fault(0.02, "the output branch is deleted, and the cache is empty")
     slow_load: float = _fault(0.5, "new pods load their model for up to two hours")
     failing_requests: float = _fault(0.5, "the candidate's checks show that it fails most requests")
+    low_traffic: float = _fault(0.5, "the candidate's checks pass on too few requests for a full verdict")
 
     @property
     def pod_fault_rates(self) -> Mapping[str, float]:

@@ -59,20 +59,21 @@ def test_only_a_candidate_that_was_due_requests_starves_a_check(query, check, so
 @pytest.mark.parametrize(
     ("check", "soak", "minute", "expected"),
     [
-        (ENDLESS, soak_of("good", "good"), 25, True),
-        (ENDLESS, soak_of("good", "good"), 24, False),
-        (ENDLESS, soak_of("good", "good", length=60), 7, True),
-        (ENDLESS, soak_of("good", "good", length=60), 6, False),
-        (ENDLESS, soak_of("good", "good", weight_since=START + 11 * 60), 30, False),
+        (ENDLESS, soak_of("broken", "good"), 25, True),
+        (ENDLESS, soak_of("broken", "good"), 24, False),
+        (ENDLESS, soak_of("broken", "good", length=60), 7, True),
+        (ENDLESS, soak_of("broken", "good", length=60), 6, False),
+        (ENDLESS, soak_of("broken", "good", weight_since=START + 11 * 60), 30, False),
         (ENDLESS, soak_of("quiet", "quiet"), 34, False),
         (ENDLESS, soak_of("unseen", "unseen"), 34, False),
-        (ENDLESS, soak_of("quiet", "quiet"), 50, True),
+        (ENDLESS, soak_of("quiet", "quiet"), 50, False),
+        (ENDLESS, soak_of("good", "good"), 50, False),
         ("errors", soak_of("good", "good"), 50, False),
         ("errors", soak_of("good", "good", engine=None), 12, True),
         ("errors", soak_of("good", "good", engine=None), 10, False),
     ],
 )
-def test_no_check_stays_undecided_for_ever_while_requests_are_measured(query, check, soak, minute, expected):
+def test_an_undecided_check_times_out_unless_it_only_lacks_requests(query, check, soak, minute, expected):
     soak = replace(soak, now=START + minute * 60)
     assert has_timed_out(parse_check(check), soak, DEADLINE, query) is expected
 

@@ -90,6 +90,15 @@ def test_rollout_outlasts_a_foreign_pod_that_takes_its_gpu(capacity, replaced, k
     assert_finished_unaided(fleet)
 
 
+@pytest.mark.parametrize(("capacity", "replicas"), [(SURGE_ONE, 3), (NO_SURGE, 3), (DOWNTIME, 1)])
+def test_a_quiet_service_finishes_and_keeps_the_record(capacity, replicas):
+    simulation = prepare(gpu_source("serving", capacity, replicas=replicas, more_policy=CHECKED), 1)
+    simulation.world.faults = Faults(low_traffic=1)
+    *_, last = simulation.snapshots()
+    assert (last.state.candidate, last.state.rejected, simulation.world.violations) == (None, None, [])
+    assert last.state.quietSteps[-1].step == "all"
+
+
 @pytest.mark.parametrize(("fault", "weight"), [("failing_requests", 0), ("bad_answers", 50)])
 def test_only_a_candidate_that_fails_most_requests_loses_all_traffic_at_once(fault, weight):
     simulation = prepare(gpu_source("serving", SURGE_ONE, more_policy=CHECKED), 1)

@@ -205,6 +205,10 @@ class SimulatedObserver:
         draw = Random(f"requests {self.world.seed} {revision}").random()  # noqa: S311  # runs are reproducible
         return draw < self.world.faults.failing_requests
 
+    def _has_low_traffic(self, revision: str | None) -> bool:
+        draw = Random(f"traffic {self.world.seed} {revision}").random()  # noqa: S311  # runs are reproducible
+        return draw < self.world.faults.low_traffic
+
     def _uses_cluster_proof(self) -> bool:
         """Return whether the published policy or the one in the source uses Cluster proof."""
         head = self.world.snapshot.head
@@ -226,8 +230,12 @@ class SimulatedObserver:
             return observation
         answer = Answer.YES if self.passes_checks(state.candidate) else Answer.NO
         passed = {Fact(FactType.PASSED, check.name): answer for check in schedule.checks}
+        finding = None
         if self._fails_most_requests(state.candidate):
             finding = Finding(answer, "most requests fail", fails_most_requests=True)
+        elif answer is Answer.YES and self._has_low_traffic(state.candidate):
+            finding = Finding(answer, "low traffic", lacks_requests=True)
+        if finding is not None:
             observation = replace(
                 observation, findings={**observation.findings, **dict.fromkeys(passed, finding)}
             )

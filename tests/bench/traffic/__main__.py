@@ -31,7 +31,7 @@ _STABLE_MODELS = {
 }
 GOOD = {
     **dict.fromkeys(("identical", "idle", "1-a-minute", "10-a-minute", "batches"), Candidate()),
-    **{f"{factor}-times": Candidate(prefill=factor, decode=factor) for factor in (1.1, 1.25)},
+    **{f"{factor}-times": Candidate(stretch=factor) for factor in (1.1, 1.25)},
     "speculation": Candidate(model=_SPECULATION),
 }
 CANDIDATES = {

@@ -74,6 +74,8 @@ class Candidate:
     fault: Fault | None = None
     share: float = 0
     """The share of the requests that meet the fault."""
+    stretch: float = 1
+    """A factor for all latencies. Unlike `prefill` and `decode`, it adds no load."""
     model: Model | None = None
     """By default that of the service."""
 
@@ -180,7 +182,7 @@ class Rollout:
             stable.step * candidate.decode, stable.stream * candidate.decode, stable.token * candidate.prefill
         )
         while len(self.candidate_pods) < replicas:
-            model = candidate.model or self.service.model
+            model = candidate.model or replace(self.service.model, stretch=candidate.stretch)
             self.candidate_pods.append(
                 Pod(speed, self.new, self.now, caches=candidate.caches, model=model, random=self.random)
             )
