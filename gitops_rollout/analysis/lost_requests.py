@@ -40,6 +40,7 @@ _MARGIN = 0.04
 """A pass rules out an excess of this much more than the tolerance."""
 _WITHOUT_BASELINE = 0.5
 """The tolerance if nothing shows how many mistakes the clients make."""
+_SEVERAL = 3
 _USUAL_MISTAKES = 0.15
 """Without a baseline, a small sample with a clearly higher share does not pass."""
 _Z_PASS, _Z_FAIL, _Z_FAIL_FAST = 2.5, 3.5, 4.5
@@ -272,9 +273,10 @@ class _Comparison:
             return Finding(Answer.YES, described)
         own = self.estimate(end)
         tolerance = min(_USUAL_MISTAKES, self._tolerance(0, end))
-        if round(own[0]) < 3 or _z_score(own, self._baseline(0, end), tolerance) < Z_DOUBT:
+        is_chance = self.backlog is None or self.backlog.likely_stuck(end) < _SEVERAL
+        is_excess = round(own[0]) >= _SEVERAL and _z_score(own, self._baseline(0, end), tolerance) >= Z_DOUBT
+        if is_chance and not is_excess:
             return Finding(Answer.YES, described)
-        is_chance = self.backlog is None or self.backlog.likely_stuck(end) < 3
         description = f"{described}; {FEW_REQUESTS_REMARK}"
         return Finding(Answer.UNKNOWN, description, is_measuring=True, lacks_requests=is_chance)
 

@@ -33,7 +33,13 @@ _USUAL_REQUESTS = 100
 _LONGEST_EXTENSION = 1800
 _MISSED_REQUESTS = 5
 """A candidate that completed none of this many requests in a row is not just quiet."""
-_GAUGES = (CounterRole.IN_FLIGHT, CounterRole.SAMPLED, CounterRole.PODS, CounterRole.OUTAGE)
+_GAUGES = (
+    CounterRole.IN_FLIGHT,
+    CounterRole.RUNNING,
+    CounterRole.SAMPLED,
+    CounterRole.PODS,
+    CounterRole.OUTAGE,
+)
 
 
 def without_probe_requests(query: Query, soak: Soak) -> Query:

@@ -21,6 +21,8 @@ _PER_ANSWER: Mapping[Engine, tuple[CounterRole, ...]] = {
         CounterRole.BAD,
         CounterRole.ABANDONED,
         CounterRole.IN_FLIGHT,
+        CounterRole.EMPTY,
+        CounterRole.ANSWER_TOKENS,
     ),
     Engine.SGLANG: (*_HISTOGRAM_ROLES, CounterRole.ABANDONED),
 }

@@ -70,4 +70,4 @@ def test_full_verdict_needs_no_second_probe():
 def test_low_traffic_is_reported_during_the_soak():
     stage = soaking()
     stage.errors = Finding(Answer.UNKNOWN, lacks_requests=True)
-    assert "LOW_TRAFFIC" in [note.code for note in stage.run(minutes=0.1).plan.notes]
+    assert "LOW_TRAFFIC" in stage.run(minutes=0.1).codes
