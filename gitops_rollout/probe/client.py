@@ -7,14 +7,14 @@ from the environment is used, and the API key is removed from whatever comes bac
 import asyncio
 import json
 import time
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from threading import Event
 
 from aiohttp import ClientConnectorError, ClientError, ClientSession, ClientTimeout, ConnectionTimeoutError
 from yarl import URL
 
-from gitops_rollout.probe.judge import Call, Pair
-from gitops_rollout.probe.replies import Ending, Reply, parse_reply
+from gitops_rollout.probe.judge import MIN_KEY_LENGTH, Call, Stopped
+from gitops_rollout.probe.replies import Ending, Pair, Reply, parse_reply
 from gitops_rollout.probe.targets import Target
 
 MAX_RESPONSE_BYTES, MAX_RESPONSE_LINES = 4 * 2**20, 50_000
@@ -24,10 +24,8 @@ MAX_SECONDS = 600
 _CONNECT_SECONDS = 5
 _PAUSE_SECONDS = 1
 """The pause after the candidate alone has failed, so that one short outage is not counted several times."""
-
-
-class Stopped(Exception):
-    """The probe was cancelled, or has used up its time."""
+_SERVER_ERROR_PAUSES = 4
+"""A frontend may report server errors for several seconds after it has listed a model."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -48,7 +46,8 @@ class PodClient:
         pair = asyncio.run(self._send_both(stable_call, candidate_call))
         fails_alone = self.stable is None and not 0 < pair.candidate.status < 429
         if fails_alone or pair.stable.status == 200 != pair.candidate.status:
-            self.cancelled.wait(_PAUSE_SECONDS)
+            may_be_starting = pair.candidate.status >= 500 and not fails_alone
+            self.cancelled.wait(_PAUSE_SECONDS * (_SERVER_ERROR_PAUSES if may_be_starting else 1))
         return pair
 
     async def _send_both(self, stable_call: Call, candidate_call: Call) -> Pair:
@@ -61,7 +60,7 @@ class PodClient:
         ) as session:
             calls = ((self.stable, stable_call), (self.candidate, candidate_call))
             replies = await asyncio.gather(*(self._call(session, pod, call) for pod, call in calls if pod))
-        return Pair(replies[0], replies[-1])
+        return Pair(replace(replies[0], is_stand_in=self.stable is None), replies[-1])
 
     async def _call(self, session: ClientSession, target: Target, call: Call) -> Reply:
         url = URL.build(scheme="http", host=target.address, port=target.port, path=call.api.value)
@@ -82,7 +81,10 @@ class PodClient:
         if status != 200 or '"error"' in text:
             text = self.mask(text)
         lines = list(zip([*arrivals, seconds], text.split("\n"), strict=True))
-        return parse_reply(call.api, status, lines, seconds)
+        reply = parse_reply(call.api, status, lines, seconds)
+        if call.question is None or len(self.key) < MIN_KEY_LENGTH:
+            return reply
+        return replace(reply, content=self.mask(reply.content), reasoning=self.mask(reply.reasoning))
 
     def mask(self, text: str) -> str:
         """Remove the API key, also in the spellings of JSON."""

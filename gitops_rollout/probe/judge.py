@@ -8,8 +8,10 @@ The candidate fails only where stable succeeds, and only repeatedly:
 
     the candidate                          fails after
     refuses, hangs or breaks off           3 faults, within 5 pairs
-    misses an expectation                  5 pairs of 5, because sampling alone can cause a miss
+    misses an expectation, or is garbled   5 pairs of 5, because sampling alone can cause a miss
     is `maxRatio` times as slow            8 pairs of 8, each by half a second or more
+
+Once the candidate serves every request, `reading` compares its answers to the built-in questions.
 """
 
 import json
@@ -22,14 +24,18 @@ from itertools import count, cycle, islice
 from typing import NamedTuple
 
 from gitops_rollout.api.json_values import Object
-from gitops_rollout.api.policy.probe import Api, Probe, ProbeRequest
+from gitops_rollout.api.policy.probe import Api, Expectation, Probe, ProbeRequest
 from gitops_rollout.api.policy.probe_requests import prefix_prompt
 from gitops_rollout.api.text.wording import first_few, plural
-from gitops_rollout.probe.replies import Ending, Reply, describe_fault, describe_miss, excerpt
+from gitops_rollout.probe.grading import SOUND, find_garbage
+from gitops_rollout.probe.reading import Reader
+from gitops_rollout.probe.replies import Ending, Pair, Reply, describe_fault, describe_miss, excerpt
 from gitops_rollout.rollout.state.facts import Answer, Finding
 
 MAX_MODELS = 32
 """How many models get a request. Longer lists consist of adapters, which share their base model's code."""
+MIN_KEY_LENGTH = 8
+"""A shorter API key may be part of a model's name or of an answer by chance."""
 _FAULTS, _PAIRS, _SLOW_PAIRS, _SLOW_SECONDS = 3, 5, 8, 0.5
 _DEFAULT_MAX_TOKENS = 256
 _FILLER = "the old man and his dog walk to a small town by the sea in the rain"
@@ -54,17 +60,18 @@ class Call:
     body: Object | None = None
     request: ProbeRequest | None = None
     """The request that it was built from."""
+    question: int | None = None
+    """The number of a built-in question."""
+    is_read: bool = False
+    """Whether it is one of the requests that `reading` sends."""
 
 
-class Pair(NamedTuple):
-    """The replies of both revisions to one request."""
-
-    stable: Reply
-    candidate: Reply
+class Stopped(Exception):
+    """The probe was cancelled, or has used up its time."""
 
 
 Send = Callable[[Call, Call], Pair]
-"""Sends the first call to stable and the second to the candidate, at the same time."""
+"""Sends the first call to stable and the second to the candidate, at the same time. Raises Stopped."""
 
 
 class Outcome(Enum):
@@ -84,6 +91,8 @@ class Judgement(NamedTuple):
     reason: str = ""
     never_served: bool = False
     """Whether the candidate failed every attempt, rather than answering late or wrongly."""
+    api: Api = Api.MODELS
+    """The API that a model has answered."""
 
 
 def run_probe(
@@ -113,25 +122,48 @@ def run_probe(
 
 def _test_models(conversation: "_Conversation", models: Sequence[str]) -> Finding:
     """Send the built-in requests, then the user's. A failure ends this, and wins over an unknown result."""
-    probe, answered, undecided = conversation.probe, [], []
+    probe = conversation.probe
+    answered: dict[str, Judgement] = {}
+    undecided = []
     for model in models[:MAX_MODELS]:
         judgement = conversation.ask_model(model)
         if judgement.outcome is Outcome.PASSED:
-            answered.append(model)
+            answered[model] = judgement
         elif judgement.outcome is not Outcome.BOTH_FAIL:
             return replace(_conclude(judgement), fails_most_requests=judgement.never_served and not answered)
         elif not all(map(_rejects_api, judgement.pair)):
             undecided.append(_conclude(judgement, "fix the engine, or list the model under ignoredModels"))
     for request in probe.requests:
         named = replace(request, name=f"request {request.name}")
-        judgement = conversation.ask(named, request.model or models[0])
+        judgement = conversation.ask(named, request.model or models[0], reads=True)
         if judgement.outcome is Outcome.BOTH_FAIL:
             undecided.append(_conclude(judgement, f"correct it in ProbeRequests {probe.requests_name}"))
         elif judgement.outcome is not Outcome.PASSED:
             return _conclude(judgement)
-    return (
-        undecided[0] if undecided else Finding(Answer.YES, _summarize(models, answered, len(probe.requests)))
-    )
+    read = _read_answers(conversation, answered, _summarize(models, [*answered], len(probe.requests)))
+    return undecided[0] if undecided and read.answer is not Answer.NO else read
+
+
+def _read_answers(conversation: "_Conversation", answered: dict[str, Judgement], summary: str) -> Finding:
+    """Read each model's answers for as long as there is time. Only the first gets the long prompt."""
+    reader = Reader(conversation.probe, conversation.send_once, conversation.nonce)
+    first = next(iter(answered), "")
+    suspects_first = sorted(answered, key=lambda model: not _describe_garbage(answered[model].pair))
+    for index, model in enumerate(suspects_first):
+        served = answered[model]
+        try:
+            if found := reader.read(model, served.api, served.pair, with_long_prompt=model == first):
+                return found
+        except Stopped:
+            if reader.is_suspicious or _describe_garbage(served.pair):
+                raise
+            unread = first_few([*map(excerpt, suspects_first[index:])])
+            reader.warnings.append(f"no time was left to read the answers of {unread}")
+            break
+    warnings = reader.warnings[:2]
+    if more := reader.warnings[2:]:
+        warnings.append(plural(len(more), "more warning"))
+    return Finding(Answer.YES, "; ".join((*warnings, summary)), samples=tuple(reader.samples))
 
 
 def judge_request(probe: Probe, request: ProbeRequest, pairs: Sequence[Pair]) -> Judgement | None:
@@ -148,7 +180,8 @@ def judge_request(probe: Probe, request: ProbeRequest, pairs: Sequence[Pair]) ->
     delays = [why for pair in pairs if (why := _describe_delay(probe, request, pair))]
     for reasons, needed in ((faults, _FAULTS), (misses, max(_PAIRS, len(pairs))), (delays, _SLOW_PAIRS)):
         if len(reasons) >= needed:
-            never_served = all(describe_fault(pair.candidate, expect) for pair in pairs)
+            bare = replace(request, expect=Expectation(expect.status))
+            never_served = all(describe_problem(bare, pair.candidate) for pair in pairs)
             reason = f"{request.name}: the candidate {reasons[-1]}"
             return Judgement(Outcome.FAILED, last, reason, never_served)
     if len(delays) == len(pairs) or (faults and len(pairs) < _PAIRS):
@@ -185,12 +218,20 @@ class _Conversation:
     """The latest lists of models, stable's first."""
     numbers: Iterator[int] = field(default_factory=count)
 
-    def ask(self, request: ProbeRequest, model: str = "") -> Judgement:
-        """Repeat a request until it can be judged. `model` is stable's name for the model."""
+    def ask(self, request: ProbeRequest, model: str = "", *, reads: bool = False) -> Judgement:
+        """Repeat a request until it can be judged. `model` is stable's name for the model.
+
+        With `reads`, garbage fails it. One built-in request cannot show that: a small model may be unlucky.
+        """
         sent = self._send_repeatedly(request, model)
         next(sent)  # the warm-up
         pairs = [next(sent)]
         while (judgement := judge_request(self.probe, request, pairs)) is None:
+            pairs.append(next(sent))
+        while reads and judgement.outcome is Outcome.PASSED and all(map(_describe_garbage, pairs)):
+            if len(pairs) >= _PAIRS:
+                reason = f"{request.name}: the candidate {_describe_garbage(pairs[-1])}"
+                return Judgement(Outcome.FAILED, pairs[-1], reason)
             pairs.append(next(sent))
         return judgement
 
@@ -200,13 +241,17 @@ class _Conversation:
         for api, body in _BUILT_IN:
             judgement = self.ask(ProbeRequest(f"{api} of {excerpt(model)}", api, json.dumps(body)), model)
             if judgement.outcome is not Outcome.BOTH_FAIL:
-                return judgement
+                return judgement._replace(api=api)
             rejections.append(judgement)
             stable = judgement.pair.stable
             # Some engines answer the wrong API with 500. A busy or locked one has not rejected the API.
             if stable.ending is not Ending.COMPLETE or stable.status in (401, 403, 429):
                 break
         return next((found for found in rejections if not all(map(_rejects_api, found.pair))), rejections[0])
+
+    def send_once(self, request: ProbeRequest, model: str, body: Object, question: int | None) -> Pair:
+        call = Call(request.api, request=request, question=question, is_read=True)
+        return self.send(*(replace(call, body={**body, "model": name}) for name in self._names(model)))
 
     def required_models(self, listing: Reply) -> list[str]:
         return [model for model in listing.models if not is_ignored(self.probe, model)]
@@ -244,6 +289,25 @@ def _describe_failure(probe: Probe, request: ProbeRequest, pair: Pair) -> str:
         return fault
     lost = first_few([excerpt(model) for model in _lost_models(probe, pair)])
     return lost and f"lacks {lost}; if that is intended, write renamedModels or ignoredModels"
+
+
+def is_sound(reply: Reply) -> bool:
+    """Return whether a reply has usable text, vectors or scores."""
+    if reply.is_recorded:
+        return reply.recorded_grade in SOUND
+    if reply.vectors is not None:
+        return not reply.vectors.flaw
+    return bool(reply.tokens) and find_garbage(reply) is None
+
+
+def _describe_garbage(pair: Pair) -> str:
+    """Complete "the candidate …" if it answers with garbage, and stable does not."""
+    stable, candidate = pair
+    if not is_sound(stable) or is_sound(candidate) or not candidate.tokens:
+        return ""
+    if candidate.vectors is not None:
+        return f"returns {candidate.vectors.flaw}"
+    return f"gives {find_garbage(candidate)} answers, unlike stable"
 
 
 def _describe_delay(probe: Probe, request: ProbeRequest, pair: Pair) -> str:

@@ -21,16 +21,17 @@ from gitops_rollout.api.settings.settings import ProbeKey
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.errors import ClusterUnavailable, CredentialsRefused
 from gitops_rollout.net.secrets import SecretReader
-from gitops_rollout.probe.judge import Send, run_probe
+from gitops_rollout.probe.judge import Send, Stopped, run_probe
 from gitops_rollout.probe.recording import Recorder, replay_stable
 from gitops_rollout.probe.targets import NoTarget, Target, TargetFinder
 from gitops_rollout.rollout.phases.due_gate import next_gate_due
 from gitops_rollout.rollout.state.clocks import step_started
-from gitops_rollout.rollout.state.external_checks import due_probes
+from gitops_rollout.rollout.state.external_checks import due_probes, undecided_result
 from gitops_rollout.rollout.state.facts import Answer, Fact, FactType, Finding
 from gitops_rollout.rollout.state.inputs import PlanInput, PublishedState
 from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.state.stable_answers import StableAnswers, fingerprint
+from gitops_rollout.rollout.state.timestamps import format_timestamp, parse_timestamp
 
 log = logging.getLogger("gitops_rollout")
 
@@ -38,6 +39,9 @@ MAX_RUNNING = 16
 """The number of probes that one pipeline runs at the same time."""
 RETRY_SECONDS = (15, 30, 60, 120, 300)
 """The pauses after successive unknown results. The last one repeats."""
+_YOUNG = timedelta(minutes=2)
+"""For this long after a pod has become Ready, its failure needs to be confirmed."""
+_CONFIRM_SECONDS = 60
 _NO_CLUSTER = "the pods cannot be found; observe a `cluster:` in the settings, or remove the probe"
 
 ListPods = Callable[[str, Mapping[str, str]], Sequence[Object]]
@@ -57,6 +61,7 @@ class _Run:
     result: Finding = field(default=Finding(Answer.UNKNOWN, "an unexpected error; see the service's log"))
     retry_at: float = 0
     recorded: StableAnswers | None = None
+    is_unconfirmed: bool = False
 
 
 @dataclass
@@ -155,7 +160,8 @@ class Prober:
     ) -> _Run:
         state = finder.state
         earlier = self._runs[inputs.key].get(name)
-        turn = earlier.turn + 1 if earlier else 0
+        # A failure is confirmed on the same pod.
+        turn = earlier.turn + (not earlier.is_unconfirmed) if earlier else 0
         stable = None if state.stops_stable_first else finder.find(state.stable, turn)
         target = finder.find(state.candidate or state.stable, turn)
         if target is None:
@@ -166,6 +172,7 @@ class Prober:
         )
         run = _Run(_subject(state, probe), turn, target)
         key = _read_key(keys, inputs.key)
+        is_young = _is_young(name, inputs, finder, may_be_loading=may_be_loading)
 
         def work() -> None:
             try:
@@ -173,10 +180,15 @@ class Prober:
                     _record_stable(probe, run, key, _blank_answers(state, name, probe))
                 else:
                     result = _probe_pods(probe, stable or answers, run, key, may_be_loading=may_be_loading)
-                    run.result = _end_long_outage(result, name, inputs, state)
+                    run.is_unconfirmed = is_young and result.answer is Answer.NO
+                    if run.is_unconfirmed:
+                        run.result = _await_confirmation(result, inputs)
+                    else:
+                        run.result = _end_long_outage(result, name, inputs, state)
             except Exception:  # a bug must be logged, and must not leave the probe running for ever
                 log.exception("%s: unexpected error in its probe; please report it", inputs.key)
-            run.retry_at = time.monotonic() + RETRY_SECONDS[min(turn, len(RETRY_SECONDS) - 1)]
+            pause = RETRY_SECONDS[min(turn, len(RETRY_SECONDS) - 1)]
+            run.retry_at = time.monotonic() + (_CONFIRM_SECONDS if run.is_unconfirmed else pause)
             run.finished.set()
             self.on_finish()
 
@@ -197,12 +209,28 @@ def _is_overdue(inputs: PlanInput, state: State) -> bool:
     return inputs.now >= step_started(state) + timedelta(seconds=state.timeouts.progress)
 
 
+def _is_young(name: str, inputs: PlanInput, finder: TargetFinder, *, may_be_loading: bool) -> bool:
+    """Return whether a failure of the run that starts now needs to be confirmed by a later one."""
+    earlier = undecided_result(finder.state, name)
+    # A pod that keeps restarting is always young, so the stored time of the first failure ends the wait.
+    if earlier and earlier.at and inputs.now - parse_timestamp(earlier.at) >= _YOUNG:
+        return False
+    ready = finder.ready_since(finder.state.candidate or "")
+    return may_be_loading or not ready or inputs.now - parse_timestamp(ready) < _YOUNG
+
+
+def _await_confirmation(failure: Finding, inputs: PlanInput) -> Finding:
+    reason = f"{failure.description}; the pod has only just started, so a later run will confirm this"
+    return Finding(Answer.UNKNOWN, reason, since=format_timestamp(inputs.now), samples=failure.samples)
+
+
 def _end_long_outage(result: Finding, name: str, inputs: PlanInput, state: State) -> Finding:
     """Fail a probe that is unknown again after the deadline, if nothing serves while it holds the traffic."""
     is_outage = state.stops_stable_first and state.candidate and not state.published.traffic_percent
-    is_repeated = any((found.check, found.attempt) == (name, state.attempt) for found in state.undecided)
+    is_repeated = undecided_result(state, name) is not None
     if result.answer is Answer.UNKNOWN and is_outage and is_repeated and _is_overdue(inputs, state):
-        return Finding(Answer.NO, f"undecided at the progress deadline: {result.description}")
+        reason = f"undecided at the progress deadline: {result.description}"
+        return Finding(Answer.NO, reason, samples=result.samples)
     return result
 
 
@@ -235,7 +263,7 @@ def _probe_pods(
 
 
 def _run_in_time(probe: Probe, send: Send, *, lists_only: bool, may_be_loading: bool = False) -> Finding:
-    from gitops_rollout.probe.client import MAX_SECONDS, Stopped  # noqa: PLC0415
+    from gitops_rollout.probe.client import MAX_SECONDS  # noqa: PLC0415
 
     nonce = f"{secrets.randbelow(10**8):08}"
     try:

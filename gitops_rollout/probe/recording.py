@@ -4,18 +4,26 @@ Both run the ordinary probe through a `Send` that calls one pod and returns its 
 """
 
 from dataclasses import dataclass, field, replace
+from typing import cast
 
 from gitops_rollout.api.json_values import at
 from gitops_rollout.api.policy.probe import Api, Probe, ProbeRequest
 from gitops_rollout.api.text.masking import mask_text
-from gitops_rollout.probe.judge import Call, Pair, Send, describe_problem, is_ignored
-from gitops_rollout.probe.replies import Ending, Reply
-from gitops_rollout.rollout.state.stable_answers import RecordedReply, StableAnswers, fingerprint
+from gitops_rollout.probe.grading import Grade, grade_answer
+from gitops_rollout.probe.judge import MIN_KEY_LENGTH, Call, Send, describe_problem, is_ignored, is_sound
+from gitops_rollout.probe.questions import QUESTIONS
+from gitops_rollout.probe.replies import Ending, Pair, Reply
+from gitops_rollout.rollout.state.stable_answers import (
+    RecordedReading,
+    RecordedReply,
+    StableAnswers,
+    fingerprint,
+)
 
 _MAX_NAMES = 128
 _MAX_NAME_LENGTH = 256
-_MIN_KEY_LENGTH = 8
-"""A shorter API key may be part of a model's name by chance."""
+_MAX_SAMPLED = 2
+"""The readings whose text is stored: the first model's short and long prompts."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -24,12 +32,30 @@ class Recorder:
 
     call_stable: Send
     _replies: dict[str, tuple[ProbeRequest, Reply]] = field(default_factory=dict)
+    _readings: dict[str, RecordedReading] = field(default_factory=dict)
 
     def send(self, call: Call, same_call: Call) -> Pair:
         pair = self.call_stable(call, same_call)
+        if call.is_read:
+            self._add_reading(call, pair.stable)
+            return Pair(replace(pair.stable, is_for_record=True), pair.candidate)
         if call.request is not None:
             self._replies[_identify(call)] = (call.request, pair.stable)
         return pair
+
+    def _add_reading(self, call: Call, reply: Reply) -> None:
+        identity = _identify(call)
+        reading = self._readings.get(identity) or RecordedReading(identity, vectors=reply.vectors)
+        if call.question is not None:
+            max_tokens = cast("int", at(call.body, "max_tokens"))
+            grade = grade_answer(reply, QUESTIONS[call.question], max_tokens)
+            millis = max(reading.millis, round(reply.seconds * 1000))
+            reading = replace(reading, millis=millis, grades=(*reading.grades, grade.value))
+            sampled = sum(any(other.samples) for other in self._readings.values())
+            if reading.samples or sampled < _MAX_SAMPLED:
+                sample = "" if grade in (Grade.FAILED, Grade.SKIPPED) else reply.sample
+                reading = replace(reading, samples=(*reading.samples, sample))
+        self._readings[identity] = reading
 
     @property
     def is_stable_broken(self) -> bool:
@@ -52,17 +78,22 @@ class Recorder:
                 tokens=reply.tokens,
                 millis=round(reply.seconds * 1000),
                 firstTokenMillis=round(reply.first_token * 1000),
+                sound=is_sound(reply),
             )
             replies.append(recorded)
-        return replace(blank, models=tuple(models[:_MAX_NAMES]), replies=tuple(replies))
+        readings = tuple(self._readings.values())
+        return replace(blank, models=tuple(models[:_MAX_NAMES]), replies=tuple(replies), readings=readings)
 
 
 def replay_stable(answers: StableAnswers, call_candidate: Send) -> Send:
     """Pair the candidate's replies with stable's recorded ones. Without one, the candidate stands alone."""
     by_request = {reply.request: reply for reply in answers.replies}
+    readings = {reading.request: reading for reading in answers.readings}
 
     def send(stable_call: Call, candidate_call: Call) -> Pair:
         pair = call_candidate(stable_call, candidate_call)
+        if reading := readings.get(_identify(stable_call)):
+            return Pair(_replay_reading(reading, stable_call.question) or pair.stable, pair.candidate)
         recorded = by_request.get(_identify(stable_call))
         is_listing = stable_call.api is Api.MODELS
         if recorded is None or (is_listing and not recorded.passed):
@@ -76,10 +107,21 @@ def replay_stable(answers: StableAnswers, call_candidate: Send) -> Send:
             models=answers.models if is_listing else (),
             defect="" if recorded.passed else "failed it before it stopped",
             is_recorded=True,
+            recorded_grade=Grade.RIGHT if recorded.sound else "",
         )
         return Pair(stable, pair.candidate)
 
     return send
+
+
+def _replay_reading(reading: RecordedReading, question: int | None) -> Reply | None:
+    reply = Reply(seconds=reading.millis / 1000, vectors=reading.vectors, is_recorded=True)
+    if question is None:
+        return reply
+    if question >= len(reading.grades):
+        return None
+    sample = reading.samples[question] if reading.samples else ""
+    return replace(reply, content=sample, recorded_grade=reading.grades[question])
 
 
 def _identify(call: Call) -> str:
@@ -100,5 +142,5 @@ def _may_store(model: str, key: str) -> bool:
     """A model may be named after the URL that it was loaded from, with credentials or a signature."""
     if len(model) > _MAX_NAME_LENGTH or not model.isprintable():
         return False
-    has_key = len(key) >= _MIN_KEY_LENGTH and key in model
+    has_key = len(key) >= MIN_KEY_LENGTH and key in model
     return not has_key and "?" not in model and mask_text(model) == model

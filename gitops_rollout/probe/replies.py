@@ -5,10 +5,13 @@ import re
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
 from enum import Enum, auto
+from typing import NamedTuple
 
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
 from gitops_rollout.api.policy.probe import Api, Expectation
 from gitops_rollout.api.text.masking import mask_text
+from gitops_rollout.probe.vectors import read_embeddings, read_scores
+from gitops_rollout.rollout.state.stable_answers import Vectors
 
 
 class Ending(Enum):
@@ -62,6 +65,27 @@ class Reply:
     """The server's own error message, as one short line."""
     is_recorded: bool = False
     """Whether it was stored without its content. A missed expectation is then its `defect`."""
+    reasoning: str = ""
+    is_cut_off: bool = False
+    """Whether it ended at the token limit."""
+    vectors: Vectors | None = None
+    recorded_grade: str = ""
+    is_stand_in: bool = False
+    """Whether it is the candidate's own reply, in the place of a stable that cannot be called."""
+    is_for_record: bool = False
+    """Whether stable is about to stop, and so must get every question that a candidate may need."""
+
+    @property
+    def sample(self) -> str:
+        """Return the start of its reasoning and of its answer, as plain text."""
+        return " / ".join(filter(None, (quote(self.reasoning, 40), quote(self.content))))
+
+
+class Pair(NamedTuple):
+    """The replies of both revisions to one request."""
+
+    stable: Reply
+    candidate: Reply
 
 
 def parse_reply(api: Api, status: int, lines: Sequence[tuple[float, str]], seconds: float) -> Reply:
@@ -78,7 +102,10 @@ def parse_reply(api: Api, status: int, lines: Sequence[tuple[float, str]], secon
     # Rerankers return `results`, or a bare list.
     entries = sequence(document) or sequence(at(document, "data")) or sequence(at(document, "results"))
     if api is not Api.MODELS:
-        return replace(reply, tokens=len(entries), defect="" if entries else "returns no result")
+        if not entries:
+            return replace(reply, defect="returns no result")
+        read = read_embeddings if api is Api.EMBEDDINGS else read_scores
+        return replace(reply, tokens=len(entries), vectors=read(entries))
     if not isinstance(at(document, "data"), list):
         return replace(reply, defect="returns no list of models")
     names = (text(at(entry, "id")) for entry in sorted(entries, key=lambda entry: bool(at(entry, "parent"))))
@@ -88,6 +115,7 @@ def parse_reply(api: Api, status: int, lines: Sequence[tuple[float, str]], secon
 def _parse_generation(reply: Reply, events: Iterable[tuple[float, Object]], *, is_done: bool) -> Reply:
     """Join the events of a stream. A plain answer is a single event."""
     content, times, counted, finish = [], [], 0, ""
+    reasoning = []
     calls: dict[str, tuple[str, str]] = {}
     for time, event in events:
         if event.get("error") or event.get("object") == "error":
@@ -95,6 +123,7 @@ def _parse_generation(reply: Reply, events: Iterable[tuple[float, Object]], *, i
         choice = mapping(next(iter(sequence(event.get("choices"))), None))
         part = mapping(choice.get("delta") or choice.get("message"))
         content.append(text(part.get("content")) or text(choice.get("text")))
+        reasoning.append(text(part.get("reasoning")) or text(part.get("reasoning_content")))
         for position, call in enumerate(map(mapping, sequence(part.get("tool_calls")))):
             index, function = str(call.get("index", position)), mapping(call.get("function"))
             name, arguments = calls.get(index, ("", ""))
@@ -115,6 +144,8 @@ def _parse_generation(reply: Reply, events: Iterable[tuple[float, Object]], *, i
         content="".join(content),
         tool_calls=tuple(calls.values()),
         defect=defect,
+        reasoning="".join(reasoning),
+        is_cut_off=finish == "length",
     )
 
 
@@ -149,6 +180,14 @@ def excerpt(untrusted: str) -> str:
     """Reduce a server's text to one short line without secrets, markup, mentions or links."""
     line = " ".join(re.sub(r"[^ -~]|[`<>@#]|://", " ", mask_text(untrusted[:1000])).split())
     return line if len(line) <= 100 else f"{line[:97]}..."
+
+
+def quote(generated: str, length: int = 80) -> str:
+    """Like `excerpt`, but keep every script, and leave a mark in the place of each removed character."""
+    line = " ".join(mask_text(generated.strip()[:1000]).split())
+    line = "".join(char if char.isprintable() else "\ufffd" for char in line).replace('"', "'")
+    line = re.sub(r"[`<>@#&\[\]\\]|:(?=//)|!(?=\d)|(?<=www)\.|(?<=GH)-", "·", line, flags=re.I)
+    return line if len(line) <= length else f"{line[: length - 3]}..."
 
 
 def _error_message(document: Json) -> str:

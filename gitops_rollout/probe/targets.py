@@ -66,6 +66,19 @@ class TargetFinder:
             raise NoTarget(f"no pod that takes requests belongs to {revision} alone; write route or gateway")
         return self._target(revision, *own[turn % len(own)])
 
+    def ready_since(self, revision: str) -> str:
+        """Return when a revision's last pod became Ready. A frontend may be much older than its workers."""
+        pods = (
+            pod.name for pod in self.observed if pod.state is PodState.READY and revision in pod.revisions
+        )
+        times = (
+            text(at(condition, "lastTransitionTime"))
+            for name in pods
+            for condition in sequence(at(self.live.get(name), "status", "conditions"))
+            if at(condition, "type") == "Ready"
+        )
+        return max(times, default="")
+
     def _serving_port(self, revision: str, observed: ObservedPod) -> int | None:
         pod, spec_text = self.live[observed.name], self.history[revision].text
         pool = routing.published_pool(self.kind, self.key, self.history, self.state, revision)

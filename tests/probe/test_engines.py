@@ -1,6 +1,7 @@
 """Probe pairs of engines over HTTP: stand-ins, and the real llama.cpp."""
 
 import json
+import re
 import signal
 import socket
 from contextlib import ExitStack
@@ -19,6 +20,7 @@ from tests.servers.ports import reserve_port
 YES, NO, UNKNOWN = Answer.YES, Answer.NO, Answer.UNKNOWN
 CHAT = {"messages": [{"role": "user", "content": "Hello"}], "max_tokens": 8}
 EMBEDS, RERANKS = {"paths": ("/v1/embeddings",)}, {"paths": ("/v1/rerank",)}
+MARKS = {"deltas": ({"content": "!"},) * 16}
 LORAS = tuple(f"lora-{number}" for number in range(12))
 CALL = (
     {"tool_calls": [{"index": 0, "function": {"name": "weather", "arguments": '{"city":'}}]},
@@ -64,6 +66,13 @@ def with_request(padding=0, stream=True, **expect):
         ({"models": ("chat", "sql")}, {}, NO, "lacks sql; if that is intended, write renamedModels"),
         *(({}, {"fault": status}, NO, f"status {status}") for status in (307, 400, 401, 429, 500, 503)),
         ({"models": LORAS}, {"models": LORAS}, YES, "lists 12 models, answers for 12"),
+        ({}, {"context": 100}, YES, "not compared: /v1/chat/completions of chat after a long prompt"),
+        ({}, MARKS, NO, "gives repeating answers, unlike stable"),
+        (MARKS, MARKS, YES, "stable has too few sound ones"),
+        (EMBEDS, {**EMBEDS, "vector_length": 4}, NO, "if that is intended, write vectorLength: 4"),
+        (EMBEDS, {**EMBEDS, "spoil": abs}, YES, "not comparable with stable's (cosine"),
+        (EMBEDS, {**EMBEDS, "spoil": lambda value: 5 * value}, YES, "5 times the norm"),
+        (RERANKS, {**RERANKS, "spoil": lambda value: -value}, YES, "ranks another document first"),
         ({}, {"fault": "cut"}, NO, "does not finish its answer"),
         ({}, {"fault": "error"}, NO, "reports an error in its answer: engine died"),
         ({}, {"fault": "loading"}, NO, "status 503: Loading model"),
@@ -99,6 +108,9 @@ def test_hung_candidate_fails(fault, words):
         (Probe(ignored_models=("lora-*",)), {"models": ("chat", "lora-1")}, {}, YES, "lists 1 model"),
         (with_request(contains="ONE two", stream=False), {}, {}, YES, "passes 1 request"),
         (with_request(contains="two"), {}, {"deltas": ({"reasoning": "two"},)}, NO, "without 'two'"),
+        (Probe(vector_length=4), EMBEDS, {**EMBEDS, "vector_length": 4}, YES, "indexes must be rebuilt"),
+        (Probe(vector_length=4), EMBEDS, {**EMBEDS, "vector_length": 6}, NO, "length 6 instead of 8"),
+        (with_request(), {}, MARKS, NO, "request mine: the candidate gives repeating answers"),
         (with_request(contains="six"), {}, {}, UNKNOWN, "correct it in ProbeRequests extra"),
         (with_request(is_json=True), {"deltas": ({"content": "{}"},)}, {}, NO, "invalid JSON"),
         (with_request(tool_call="weather"), {}, {"deltas": CALL}, YES, "passes 1 request"),
@@ -117,7 +129,8 @@ def test_both_get_the_same_prompts_and_none_twice():
     probe_engines(stable, candidate, probe=with_request(), nonce="42")
     prompts = [body["messages"][0]["content"] for _, body, _ in stable.received if body]
     assert stable.received == candidate.received
-    assert len(prompts) == len({prompt.split()[0] for prompt in prompts}) == 4
+    assert len({prompt.split()[0] for prompt in prompts[:4]}) == 4  # the timed ones share no prefix
+    assert len(prompts) == len(set(prompts)) == 12
 
 
 def test_key_is_sent_past_any_proxy_and_never_shown(monkeypatch):
@@ -128,6 +141,15 @@ def test_key_is_sent_past_any_proxy_and_never_shown(monkeypatch):
         result = probe_engines(Engine(key='a"b'), Engine(key='a"b', fault=500), key='a"b')
     assert result.answer is NO
     assert result.description.endswith("no, Bearer ***")
+
+
+def test_samples_are_bounded_plain_text_without_the_key():
+    said = "\x1b[31m\u202e\ud800 a-long-s3cret @all #1 !2 `<b>` [x](http://www.y)\n東京 " + "z" * 999
+    result = probe_engines(Engine(), Engine(deltas=({"content": said},)), key="a-long-s3cret")
+    assert result.samples[0].startswith('"What is the capital of France?" stable: "one two" (wrong); candi')
+    for sample in result.samples:
+        assert (sample.isprintable(), len(sample) < 200, "東京" in sample) == (True, True, True)
+        assert not re.search(r"s3cret|[@#`<\[]|!2|://|www\.", sample)
 
 
 @pytest.mark.parametrize("piece", [b"x", b"\n"])

@@ -17,6 +17,8 @@ def judge(stable, candidate, probe=None, models=("chat",)):
 
     def send(call, _):
         sent.append(call)
+        if call.is_read:
+            return Pair(answer(), answer())
         return Pair(*[Reply(models=models)] * 2) if call.api is Api.MODELS else Pair(stable(), candidate())
 
     return run_probe(probe or Probe(), send), len(sent)
@@ -59,7 +61,7 @@ def test_only_a_repeated_difference_fails(replies, expected):
 
 def test_a_thousand_adapters_get_few_requests():
     result, pairs = judge(answer, answer, models=tuple(f"lora-{number}" for number in range(1000)))
-    assert (result.answer, pairs) == (Answer.YES, 2 + 2 * MAX_MODELS)
+    assert (result.answer, pairs) == (Answer.YES, 2 + (2 + 4) * MAX_MODELS + 4)
 
 
 def test_base_models_come_before_adapters():

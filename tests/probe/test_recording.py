@@ -61,6 +61,7 @@ def test_only_a_fault_of_the_server_counts_as_broken(fault, is_broken):
 
 def test_record_is_bounded_and_has_no_secret():
     secret_names = (KEY, "https://ada:s3cret@models.test/a", "s3://models/a?sig=s3cret", "s3cret" * 99)
-    answers, _ = record(models=(*secret_names, *map(str, range(500))), deltas=({"content": "two s3cret"},))
+    answers, _ = record(models=(*secret_names, *map(str, range(500))), deltas=({"content": f"two {KEY}"},))
     assert (len(answers.models), len(answers.replies)) == (128, 34)
+    assert sum(len(reading.samples) for reading in answers.readings) == 20
     assert "s3cret" not in str(answers)

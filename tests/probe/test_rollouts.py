@@ -8,14 +8,17 @@ import yaml
 
 from gitops_rollout.api.settings.schema import read_settings
 from gitops_rollout.probe import client
+from gitops_rollout.probe.targets import TargetFinder
 from gitops_rollout.report.workload_status import status_of
 from gitops_rollout.rollout.state.check_verdict import CheckVerdict
 from gitops_rollout.rollout.state.inputs import Command, CommandKind
+from gitops_rollout.rollout.state.timestamps import format_timestamp
 from gitops_rollout.service.jobs import ServiceJobs
 from gitops_rollout.service.settings_reload import ActiveSettings
 from tests import gitrepo
 from tests.cluster.conftest import canary as canary  # noqa: PLC0414
 from tests.cluster.support.stage import KthenaPlayers
+from tests.probe.test_engines import EMBEDS, MARKS
 from tests.servers.api_server import wait_until
 from tests.servers.engine import Engine, Engines
 
@@ -117,6 +120,40 @@ def test_unknown_is_shown_and_retried_and_a_rename_can_be_declared(canary, tmp_p
     assert canary.until("WaitingForGate", merges=0).gate.step == "canary-traffic"
     assert "probe: passed" in gitrepo.git(canary.team.output, "log", "-1", "--format=%B", *canary.gates())
     assert "s3cret" not in gitrepo.git(canary.team.output, "log", "-p", "--all")
+
+
+def test_garbage_never_gets_a_weight_and_a_slow_starter_does(canary, monkeypatch):
+    # The pod always looks young, like one that keeps restarting. Every pass is a new process, as under cron.
+    monkeypatch.setattr(TargetFinder, "ready_since", lambda *_: format_timestamp(canary.now))
+    candidate = Engine(**MARKS)
+    start(canary, {"onFailure": "Rollback"}, candidate)
+    (check,) = canary.until("WaitingForCheck", merges=0).external_checks
+    assert (check.state, "a later run will confirm" in check.reason) == ("unknown", True)
+    assert "gives repeating answers" in status_of(canary.until("Failed", merges=0)).message
+    assert (canary.images(), was_ever_routed(canary)) == ({OLD: 4}, False)
+    for command in (["status"], ["check", "list"]):
+        shown = " ".join(canary.typed(*command, "chat", "-n", canary.namespace).out.split())
+        assert 'stable: "one two" (wrong); candidate: "!!!!' in shown
+
+    candidate.deltas = Engine().deltas
+    candidate.fault = 500
+    canary.run_command("retry")
+    assert canary.until("WaitingForCheck", merges=0).external_checks[0].state == "unknown"
+    candidate.fault = ""
+    assert canary.until("Soaking", merges=0).state.published.weight == 25
+
+
+def test_broken_vectors_get_no_gate_and_a_declared_length_warns_the_approver(canary):
+    engines = Engine(**EMBEDS, vector_length=4), Engine(**EMBEDS)
+    start(canary, {"vectorLength": 6}, *engines, proof="Manual", gate="Merge")
+    assert "write vectorLength: 4" in canary.until("WaitingForCheck", merges=1).external_checks[0].reason
+    assert (canary.gates(), was_ever_routed(canary)) == ([], False)
+    canary.change("vectorLength: 6", "vectorLength: 4", "rollout.yaml")
+    canary.until("WaitingForGate", merges=0)
+    gate = gitrepo.git(canary.team.output, "log", "-1", "--format=%B", *canary.gates())
+    for shown in (gate, " ".join(canary.typed("status", "chat", "-n", canary.namespace).out.split())):
+        assert "stored indexes must be rebuilt" in shown
+        assert "stable: vectors of length 8; candidate: vectors of length 4" in shown
 
 
 def test_policy_without_a_probe_sends_no_request(canary):

@@ -10,6 +10,7 @@ from collections.abc import Callable
 from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import dataclass, field, replace
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from random import Random
 from threading import Event, Thread
 from unittest.mock import patch
 
@@ -31,6 +32,9 @@ class Engine:
     """A status, `loading`, `silent`, `tls`, `headers` (and then nothing), `cut`, `error` (inside the stream),
     or bytes that it repeats for ever."""
     deltas: tuple[dict, ...] = ({"content": " one"}, {"content": " two"})
+    vector_length: int = 8
+    spoil: Callable = lambda value: value
+    """Changes each value of a vector, and each score."""
     delay: float = 0
     context: int = 4096
     received: list = field(default_factory=list)
@@ -66,8 +70,13 @@ class _Handler(BaseHTTPRequestHandler):
             self._error(*refusal)
         elif engine.fault == "silent":
             engine.released.wait()
+        elif "rerank" in self.path:
+            scores = [engine.spoil(Random(text).random()) for text in body["documents"]]
+            self._json(200, {"results": [{"relevance_score": score} for score in scores]})
         elif self.path not in GENERATING:
-            self._json(200, {"results" if "rerank" in self.path else "data": [{"index": 0}]})
+            draws = map(Random, body["input"] if isinstance(body["input"], list) else [body["input"]])
+            vectors = [[engine.spoil(draw.gauss()) for _ in range(engine.vector_length)] for draw in draws]
+            self._json(200, {"data": [{"embedding": vector} for vector in vectors]})
         else:
             time.sleep(engine.delay)
             self._generate(engine, body)

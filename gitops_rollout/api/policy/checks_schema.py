@@ -86,7 +86,7 @@ def _parse_engine(value: object) -> object:
 
 _Limit = Annotated[Limit, BeforeValidator(_parse_limit)]
 _ModelName = Annotated[str, Field(min_length=1, max_length=512)]
-_PROBE_FIELDS = ("requests", "renamed_models", "ignored_models", "timeout")
+_PROBE_FIELDS = ("requests", "renamed_models", "ignored_models", "vector_length", "timeout")
 
 
 class CheckModel(DocumentModel):
@@ -152,6 +152,9 @@ class CheckModel(DocumentModel):
     )
     ignored_models: Annotated[list[_ModelName], Field(max_length=100)] | None = Field(
         None, description="For the probe: models that the candidate need not serve. `*` matches any text."
+    )
+    vector_length: Annotated[int, Field(ge=1, le=1_000_000)] | None = Field(
+        None, description="For the probe: the new length of the embeddings, if it differs from stable's."
     )
     timeout: Duration | None = Field(
         None, description="For the probe: the time for one whole answer; 30s by default, and at most 2m."
@@ -230,6 +233,7 @@ def _probe_from_model(model: CheckModel) -> Probe | None:
     return Probe(
         renamed_models=tuple(sorted((model.renamed_models or {}).items())),
         ignored_models=tuple(model.ignored_models or ()),
+        vector_length=model.vector_length or 0,
         requests_name=model.requests or "",
         timeout=model.timeout or DEFAULT_TIMEOUT,
         max_ratio=model.max_ratio or DEFAULT_RATIO,

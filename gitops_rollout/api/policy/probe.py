@@ -104,6 +104,8 @@ class Probe:
     """Seconds for one whole answer."""
     max_ratio: float = DEFAULT_RATIO
     """The candidate fails if it takes this many times as long as stable, in every pair of answers."""
+    vector_length: int = 0
+    """The length that the candidate's embeddings may have besides stable's; 0 if no change is declared."""
 
     def to_json(self) -> Object:
         """Return the form that is stored in the rollout file."""
@@ -114,6 +116,7 @@ class Probe:
             "requests": [request.to_json() for request in self.requests],
             "timeout": self.timeout,
             "maxRatio": self.max_ratio,
+            "vectorLength": self.vector_length,
         }
         return {name: value for name, value in fields.items() if value}
 
@@ -129,6 +132,7 @@ class Probe:
             requests=tuple(map(ProbeRequest.from_json, sequence(fields.get("requests")))),
             timeout=int(_number(fields.get("timeout"), DEFAULT_TIMEOUT)),
             max_ratio=float(_number(fields.get("maxRatio"), DEFAULT_RATIO)),
+            vector_length=int(_number(fields.get("vectorLength"), 0)),
         )
 
 

@@ -157,6 +157,8 @@ def _compare_probe(old: Probe, new: Probe) -> Iterator[str]:
         yield "requests changed or removed"
     if not {*new.ignored_models} <= {*old.ignored_models}:
         yield "ignores more models"
+    if new.vector_length not in (0, old.vector_length):
+        yield f"accepts vectors of length {new.vector_length}"
     if new.max_ratio > old.max_ratio:
         yield f"maxRatio {old.max_ratio:g} → {new.max_ratio:g}"
 

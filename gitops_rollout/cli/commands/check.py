@@ -63,6 +63,8 @@ def list_checks(aim: SelectedWorkload, form: FormatOption = OutputFormat.TEXT) -
         return
     for external_check in checks:
         console.out.print(escape(f"{external_check.name}: {describe_external_check(external_check)}"))
+        for sample in external_check.samples:
+            console.out.print(f"  {sample}", markup=False, emoji=False)
     if not checks:
         console.out.print(f"{workload_ref(aim.key)} has no rollout with an external check.")
 

@@ -208,11 +208,14 @@ class Details:
         return f"{name}: {pod.reason or pod.state}{restarts}{crash}"
 
     def show_checks(self) -> None:
+        samples = {check.name: check.samples for check in self.report.external_checks}
         for index, check in enumerate(self.view.checks):
             mark, colour = HEALTH_MARKS[_CHECK_HEALTH[check.result]]
             effect = "rolls back on failure" if check.aborts else "holds on failure"
             text = f"{mark} {check.name} {check.result}: {check.detail} ({effect})"
             show_field("" if index else "Checks", text, colour)
+            for sample in samples.get(check.name, ()):
+                show_field("", sample, "dim")
 
     def show_next(self) -> None:
         """Print the next action, and the commands that apply now. The abort command comes last."""

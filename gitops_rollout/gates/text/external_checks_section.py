@@ -50,6 +50,7 @@ def external_check_lines(checks: Sequence[ExternalCheck], cli_target: str, *, ru
         verdict = check.verdict
         reason = f", {code_span(break_autolinks(mask_text(check.reason)), 500)}" if check.reason else ""
         yield f"- {check.name}: {_describe_state(check)}{reason}"
+        yield from (f"  - {code_span(sample, 500)}" for sample in check.samples)
         if verdict and verdict.link:
             yield f"  Report: `{verdict.link}`"
         if not running or check.state not in AWAITING_VERDICT or check.is_running:

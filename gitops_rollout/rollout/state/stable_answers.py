@@ -1,6 +1,6 @@
 """Stable's answers to a probe, stored in the rollout file because stable stops before the candidate starts.
 
-Only model names, statuses and timings are stored: no generated text and no error message.
+No error message is stored, and no answer to a user's request.
 """
 
 import hashlib
@@ -8,6 +8,31 @@ import json
 from dataclasses import dataclass
 
 from gitops_rollout.api.json_values import Json
+
+
+@dataclass(frozen=True, slots=True)
+class Vectors:
+    """A summary of the embeddings or scores of one reply."""
+
+    count: int
+    length: int
+    flaw: str
+    """Completes "it returns …" if they are unusable."""
+    sketch: str
+    """Numbers between spaces: the scores, or a projection of the embeddings."""
+
+
+@dataclass(frozen=True, slots=True)
+class RecordedReading:
+    """Stable's answers to the built-in questions or texts, for one model and length of prompt."""
+
+    request: str
+    millis: int = 0
+    """The time of the slowest answer."""
+    grades: tuple[str, ...] = ()
+    samples: tuple[str, ...] = ()
+    """The start of each answer, for the first model only."""
+    vectors: Vectors | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -21,6 +46,8 @@ class RecordedReply:
     tokens: int
     millis: int
     firstTokenMillis: int  # noqa: N815
+    sound: bool = False
+    """Whether it had usable text, vectors or scores."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -33,6 +60,7 @@ class StableAnswers:
     """The fingerprint of the probe's settings."""
     models: tuple[str, ...] = ()
     replies: tuple[RecordedReply, ...] = ()
+    readings: tuple[RecordedReading, ...] = ()
 
 
 def fingerprint(value: Json) -> str:

@@ -65,6 +65,7 @@ class ExternalVerdict:
     link: str = ""
     at: str = ""
     is_probe: bool = False
+    samples: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)
@@ -235,10 +236,14 @@ def _proofs(report: WorkloadReport) -> tuple[Proof, ...]:
 
 def _external_verdict(check: ExternalCheck) -> ExternalVerdict:
     verdict = check.verdict
-    if verdict is None:
-        return ExternalVerdict(check.name, check.state, mask_text(check.obstacle), is_probe=check.is_probe)
     return ExternalVerdict(
-        check.name, check.state, mask_text(verdict.reason), _web_url(verdict.link), verdict.at, check.is_probe
+        name=check.name,
+        state=check.state,
+        reason=mask_text(check.reason),
+        link=_web_url(verdict.link) if verdict else "",
+        at=verdict.at if verdict else "",
+        is_probe=check.is_probe,
+        samples=check.samples,
     )
 
 

@@ -35,6 +35,7 @@ CHECK_EDITS = {
     "requests": (PROBE, "hard", "easy", "hard → easy"),
     "renamedModels": (PROBE, {"a": "b"}, {"a": "c"}, "b → c"),
     "ignoredModels": (PROBE, ["a"], ["*"], '["a"] → ["*"]'),
+    "vectorLength": (PROBE, 384, 768, "384 → 768"),
     "timeout": (PROBE, "10s", "1m", "10s → 1m"),
 }
 

@@ -1,0 +1,231 @@
+"""Read the answers of a model that serves requests, and compare them with stable's. No I/O.
+
+At temperature 0 a repeated question repeats its luck, so each pair gets another question. The candidate fails
+only if it is far behind stable over all of them. The questions end as soon as that cannot happen any more,
+usually after two.
+"""
+
+import json
+from collections import Counter
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass, field
+from typing import NamedTuple
+
+from gitops_rollout.api.json_values import Object
+from gitops_rollout.api.policy.probe import Api, Expectation, Probe, ProbeRequest
+from gitops_rollout.probe.grading import GARBAGE, SOUND, Grade, grade_answer
+from gitops_rollout.probe.questions import QUESTIONS, VECTOR_BODIES, long_text
+from gitops_rollout.probe.replies import Ending, Pair, Reply, describe_fault, excerpt, quote
+from gitops_rollout.probe.vectors import best_document, describe_drift
+from gitops_rollout.rollout.state.facts import Answer, Finding
+
+_LEAD = 7
+"""Stable's lead, in good answers, that fails the candidate. Luck gives it less than once in 1,000 times."""
+_ENOUGH = 2
+"""The good answers that clear the candidate."""
+_GARBLED = 4
+"""The garbled answers that fail the candidate even so, if stable is reliable."""
+_STANDARDS = (
+    (SOUND | {Grade.LOOPING, Grade.INCOHERENT}, SOUND | {Grade.LOOPING, Grade.INCOHERENT}),
+    (SOUND, SOUND),
+    (frozenset({Grade.RIGHT}), frozenset({Grade.RIGHT, Grade.UNFINISHED})),
+)
+"""The grades that are good for stable and for the candidate. Each standard is applied by itself."""
+_LONG_PROMPTS = (3000, 1200, 300)
+"""In tokens. The next is tried if one does not fit a revision's context or the timeout."""
+_MIN_TOKENS = 16
+_MAX_TOKENS = {Api.CHAT: 256, Api.COMPLETIONS: 64}
+_VECTOR_TRIES = 3
+_MAX_SAMPLES = 4
+_ALONE_REMEDY = "there is no answer of stable to compare; pass the check if that is intended"
+
+Ask = Callable[[ProbeRequest, str, Object, int | None], Pair]
+"""Sends a request for a model with this body. The number is the question's place in QUESTIONS."""
+
+
+class _Graded(NamedTuple):
+    stable: Grade
+    candidate: Grade
+    sample: str
+
+
+@dataclass(slots=True)
+class Reader:
+    """Reads the answers of one probe. Its methods return a finding only if the probe cannot pass."""
+
+    probe: Probe
+    ask: Ask
+    nonce: str
+    samples: list[str] = field(default_factory=list)
+    warnings: list[str] = field(default_factory=list)
+    is_suspicious: bool = False
+    """Whether the candidate is behind in questions that have not ended."""
+
+    def read(self, model: str, api: Api, served: Pair, *, with_long_prompt: bool) -> Finding | None:
+        """Read a model's answers. `served` holds its first replies, which show its speed."""
+        if not api.generates:
+            found = self._read_vectors(model, api)
+            if found is None and api is Api.EMBEDDINGS:  # an engine may also return embeddings for a reranker
+                return self._read_vectors(model, Api.RERANK, is_optional=True)
+            return found
+        per_token = max(reply.seconds / max(1, reply.tokens) for reply in served)
+        affordable = int(self.probe.timeout / 2 / max(per_token, 1e-3))
+        max_tokens = max(_MIN_TOKENS, min(_MAX_TOKENS[api], affordable))
+        found = self._read_text(model, api, (0,), max_tokens)
+        if found is None and with_long_prompt:
+            return self._read_text(model, api, _LONG_PROMPTS, max_tokens)
+        return found
+
+    def _read_text(self, model: str, api: Api, paddings: Sequence[int], max_tokens: int) -> Finding | None:
+        subject = f"{api} of {excerpt(model)}" + (" after a long prompt" if paddings[0] else "")
+        for padding in paddings:
+            request = ProbeRequest("questions", api, padding=padding)
+            graded, is_alone = self._ask_questions(request, model, max_tokens)
+            if graded:
+                break
+        else:
+            self.warnings.append(f"not compared: {subject}")
+            return None
+        if bad := _find_failures(graded):
+            grade = Counter(pair.candidate for pair in bad).most_common(1)[0][0]
+            samples = tuple(pair.sample for pair in bad if pair.candidate is grade)[:_MAX_SAMPLES]
+            fault = "fails or hangs" if grade is Grade.FAILED else f"gives {grade} answers"
+            reason = f"the candidate {fault}, unlike stable ({len(bad)} of {len(graded)})"
+            return Finding(Answer.NO, f"{subject}: {reason}", fails_most_requests=True, samples=samples)
+        samples = tuple(pair.sample for pair in graded[:_ENOUGH])
+        if all(pair.stable in SOUND and pair.candidate not in SOUND for pair in graded):
+            reason = "the candidate gives no sound answer, but too few were compared to decide"
+            remedy = "if the pods are only busy, raise the probe's timeout"
+            return Finding(Answer.UNKNOWN, f"{subject}: {reason}; {remedy}", samples=samples)
+        if all(pair.candidate in GARBAGE for pair in graded):
+            reason = f"{subject}: the candidate's answers are empty, repeating or undecodable"
+            if is_alone and not padding:
+                return Finding(Answer.UNKNOWN, f"{reason}; {_ALONE_REMEDY}", samples=samples)
+            self.warnings.append(f"{reason}, but stable has too few sound ones to compare")
+        self._keep(samples)
+        return None
+
+    def _ask_questions(self, request: ProbeRequest, model: str, limit: int) -> tuple[list[_Graded], bool]:
+        """Return the grades, and whether stable gave no answer at all."""
+        story = long_text(request.padding, self.nonce)
+        label = f"after {request.padding} tokens: " if story else ""
+        graded: list[_Graded] = []
+        is_alone = True
+        for number, question in enumerate(QUESTIONS):
+            prompt = question.prompt(request.api)
+            pair = self.ask(request, model, _build_body(request.api, story + prompt, limit), number)
+            stable, candidate = (grade_answer(reply, question, limit) for reply in pair)
+            if self._hangs(pair, stable):
+                candidate = Grade.FAILED
+            if Grade.SKIPPED in (stable, candidate) and (story or candidate not in GARBAGE):
+                if not graded and (story or number >= _ENOUGH):
+                    break
+                continue
+            if stable not in (Grade.FAILED, Grade.SKIPPED) and not pair.stable.is_stand_in:
+                is_alone = False
+            shown = _show(pair, _show_text(pair.stable, stable), _show_text(pair.candidate, candidate))
+            graded.append(_Graded(stable, candidate, f'{label}"{quote(prompt)}" {shown}'))
+            self.is_suspicious = bool(_find_failures(graded, _LEAD - _ENOUGH))
+            may_fail = _find_failures(graded, len(QUESTIONS) - 1 - number)
+            if _find_failures(graded) or not (pair.stable.is_for_record or may_fail):
+                break
+        self.is_suspicious = False
+        return graded, is_alone and not pair.stable.is_for_record
+
+    def _hangs(self, pair: Pair, stable: Grade) -> bool:
+        is_quick = stable in SOUND and pair.stable.seconds * self.probe.max_ratio < self.probe.timeout / 4
+        return is_quick and pair.candidate.ending is Ending.TIMED_OUT
+
+    def _read_vectors(self, model: str, api: Api, *, is_optional: bool = False) -> Finding | None:
+        subject = f"{api} of {excerpt(model)}"
+        request = ProbeRequest("vectors", api, json.dumps(VECTOR_BODIES[api]))
+        for _ in range(_VECTOR_TRIES):
+            pair = self.ask(request, model, VECTOR_BODIES[api], None)
+            if is_optional and not all(reply.vectors for reply in pair):
+                return None
+            samples = (f"three texts: {_show(pair, *map(_show_vectors, pair))}",)
+            if not (problem := self._compare_vectors(pair)):
+                break
+        else:
+            reason = f"{subject}: the candidate {problem}"
+            return Finding(Answer.NO, reason, fails_most_requests=True, samples=samples)
+        old = pair.stable.vectors
+        new = pair.candidate.vectors
+        if new is None or pair.stable.is_for_record:
+            self.warnings.append(f"not compared: {subject}")
+            return None
+        self._keep(samples)
+        if old is None or pair.stable.is_stand_in:
+            reason = f"{subject}: the candidate returns {new.flaw}; {_ALONE_REMEDY}"
+            return Finding(Answer.UNKNOWN, reason, samples=samples) if new.flaw else None
+        if old.flaw:
+            self.warnings.append(f"not compared: {subject}, for which stable returns {old.flaw}")
+        elif api is Api.RERANK and best_document(old) != best_document(new):
+            self.warnings.append(f"{excerpt(model)} ranks another document first than stable does")
+        elif api is Api.EMBEDDINGS and (drift := describe_drift(old, new)):
+            warning = f"the vectors of {excerpt(model)} are not comparable with stable's ({drift})"
+            self.warnings.insert(0, f"{warning}, so stored indexes must be rebuilt")
+        return None
+
+    def _compare_vectors(self, pair: Pair) -> str:
+        """Complete "the candidate …" if its vectors or scores are unusable, and stable's are not."""
+        old = pair.stable.vectors
+        new = pair.candidate.vectors
+        if old is None:
+            return ""
+        if new is None:
+            return "" if old.flaw else describe_fault(pair.candidate, Expectation())
+        if new.flaw and not old.flaw:
+            return f"returns {new.flaw}"
+        if new.count < old.count:
+            return f"returns results for {new.count} of {old.count} texts"
+        if old.length and new.length not in (old.length, self.probe.vector_length):
+            return (
+                f"returns vectors of length {new.length} instead of {old.length}, which breaks stored "
+                f"indexes; if that is intended, write vectorLength: {new.length}"
+            )
+        return ""
+
+    def _keep(self, samples: Sequence[str]) -> None:
+        self.samples = [*self.samples, *samples][:_MAX_SAMPLES]
+
+
+def _find_failures(graded: Sequence[_Graded], further: int = 0) -> list[_Graded]:
+    """Return the pairs that fail the candidate, or that would if stable won `further` questions."""
+    pairs = [*graded, *[_Graded(Grade.RIGHT, Grade.EMPTY, "")] * further]
+    for for_stable, for_candidate in _STANDARDS:
+        good = sum(pair.candidate in for_candidate for pair in pairs)
+        if good < _ENOUGH and sum(pair.stable in for_stable for pair in pairs) - good >= _LEAD:
+            return [
+                pair for pair in pairs if pair.stable in for_stable and pair.candidate not in for_candidate
+            ]
+    garbled = [pair for pair in pairs if pair.candidate in GARBAGE]
+    stable = [pair.stable for pair in pairs]
+    is_reliable = SOUND.issuperset(stable) and stable.count(Grade.RIGHT) >= _LEAD
+    return garbled if is_reliable and len(garbled) >= max(_GARBLED, further + 1) else []
+
+
+def _build_body(api: Api, prompt: str, max_tokens: int) -> Object:
+    body: Object = {"temperature": 0, "max_tokens": max_tokens, "stream": True}
+    if api is Api.CHAT:
+        return {**body, "messages": [{"role": "user", "content": prompt}]}
+    return {**body, "prompt": prompt}
+
+
+def _show(pair: Pair, stable: str, candidate: str) -> str:
+    return ("" if pair.stable.is_stand_in else f"stable: {stable}; ") + f"candidate: {candidate}"
+
+
+def _show_text(reply: Reply, grade: Grade) -> str:
+    if reply.is_recorded and not reply.content:
+        return f"({grade})"
+    return quote(describe_fault(reply, Expectation())) or f'"{reply.sample}" ({grade})'
+
+
+def _show_vectors(reply: Reply) -> str:
+    vectors = reply.vectors
+    if vectors is None:
+        return "no result"
+    if vectors.length == 1:
+        return vectors.flaw or f"scores {quote(vectors.sketch)}"
+    return vectors.flaw or f"vectors of length {vectors.length}"

@@ -1,0 +1,88 @@
+"""Read the answers of simulated models: beside stable, against its record, and alone."""
+
+from dataclasses import replace
+from random import Random
+
+import pytest
+
+from gitops_rollout.api.policy.probe import Probe
+from gitops_rollout.probe.judge import Stopped, run_probe
+from gitops_rollout.probe.replies import Ending, Reply
+from gitops_rollout.rollout.state.facts import Answer
+from tests.bench.answers import BAD, CHAT, GOOD, MARKS, Model, connect, probe_models
+
+
+@pytest.mark.parametrize("name", GOOD)
+def test_good_candidate_passes(name):
+    stable, candidate = GOOD[name]
+    for baseline, stops_first in ((stable, False), (stable, True), (None, False)):
+        result = probe_models(baseline, candidate, 1, stops_first=stops_first)
+        assert (result.answer, "not compar" in result.description) == (Answer.YES, False), result
+
+
+@pytest.mark.parametrize("stops_first", [False, True])
+@pytest.mark.parametrize("name", BAD)
+def test_bad_candidate_fails(name, stops_first):
+    result = probe_models(*BAD[name], 1, stops_first=stops_first)
+    assert (result.answer, result.fails_most_requests) == (Answer.NO, True), result
+
+
+def test_evidence_has_the_recorded_answer_of_stable():
+    result = probe_models(CHAT, Model("London"), 1, stops_first=True)
+    assert result.samples[0].endswith('stable: "The answer is Paris." (right); candidate: "London" (wrong)')
+
+
+@pytest.mark.parametrize("name", ["one token", "blanks", "null vectors"])
+def test_garbage_is_held_without_stable(name):
+    assert probe_models(None, BAD[name][1], 1).answer is Answer.UNKNOWN
+
+
+@pytest.mark.parametrize(
+    ("reply", "expected"),
+    [
+        (Reply(status=500, error="CUDA out of memory"), Answer.NO),
+        (Reply(Ending.TIMED_OUT), Answer.NO),
+        (Reply(status=500, error="exceeds the context length"), Answer.YES),
+        (Reply(status=429), Answer.YES),
+    ],
+)
+def test_long_prompt_may_be_declined_but_not_break_the_engine(reply, expected):
+    def send(call, _):
+        pair = connect(CHAT, CHAT, Random(1))(call, call)
+        return pair._replace(candidate=reply) if call.request.padding else pair
+
+    assert run_probe(Probe(), send).answer is expected
+
+
+def test_candidate_that_restarts_after_the_long_prompt_is_held():
+    crash = iter([Reply(Ending.BROKEN)])
+
+    def send(call, _):
+        pair = connect(CHAT, CHAT, Random(1))(call, call)
+        return pair._replace(candidate=next(crash, Reply(status=503))) if call.request.padding else pair
+
+    assert run_probe(Probe(), send).answer is Answer.UNKNOWN
+
+
+def probe_within(pairs, stable, candidate):
+    budget = iter(range(pairs))
+
+    def send(*calls):
+        if next(budget, None) is None:
+            raise Stopped
+        return connect(stable, candidate, Random(1))(*calls)
+
+    return run_probe(Probe(), send)
+
+
+def test_good_model_gets_six_generating_requests():
+    assert probe_within(2 + 6, CHAT, CHAT).description == "the candidate lists 1 model, answers for 1"
+
+
+def test_lack_of_time_neither_holds_good_adapters_nor_passes_a_suspect():
+    stable = Model(models=32)
+    result = probe_within(80, stable, stable)
+    assert (result.answer, "no time was left" in result.description) == (Answer.YES, True)
+    assert probe_within(80, stable, replace(stable, garbage=MARKS)).answer is Answer.NO
+    with pytest.raises(Stopped):
+        probe_within(8, CHAT, Model("SALAD"))
