@@ -83,6 +83,7 @@ class PrometheusClient:
         self._session, self._pauses = Session(), pauses or PAUSES
         self._tenant = f"{settings.url} {settings.headers}"
         self._ca_file = settings.ca_file
+        self._is_victoria = False
         # Read the proxy and CA variables once. `requests` would scan the environment for each query.
         with suppress(ValueError):  # an invalid URL fails the queries, not the pass
             found = self._session.merge_environment_settings(settings.url, {}, None, settings.ca_file, None)
@@ -97,7 +98,15 @@ class PrometheusClient:
             "end": _unix_seconds(last),
             "step": f"{step.total_seconds():.3f}",
         }
-        return self._query("query_range", {"query": query, **time_range})
+        if not self._is_victoria:
+            result = self._query("query_range", {"query": query, **time_range})
+            if not self._is_victoria:  # the first response reveals it
+                return result
+        # VictoriaMetrics fills the last 30 seconds with copies of an older value, which would count a failure
+        # three times. It does not if the range ends in the future. Its cache would move the moments.
+        time_range["end"] = _unix_seconds(last + 2 * step + timedelta(minutes=2))
+        result = self._query("query_range", {"query": query, **time_range, "nocache": "1"})
+        return tuple(_cut_after(result, (last + step / 2).timestamp()))
 
     def samples(self, selector: str, at: datetime) -> tuple[Series, ...]:
         return self._query("query", {"query": selector, "time": _unix_seconds(at)})
@@ -117,6 +126,7 @@ class PrometheusClient:
             request = HttpRequest("POST", url, form, headers=self._request_headers(), ca_file=self._ca_file)
             response = send_request(self._session, request, self._timeout_seconds)
             self._obey_retry_after(response)
+            self._is_victoria |= "X-Server-Hostname" in response.headers
             parsed = _Response.model_validate_json(response.body)
         except TooMuch as error:
             raise NoAnswer(f"{error}: sum it up in the query") from None
@@ -190,6 +200,12 @@ def _to_series(matrix: _Matrix | Json) -> Iterator[Series]:
         if not all(map(lt, times, times[1:])):
             raise MetricsUnavailable(_NOT_PROMETHEUS)
         yield Series(series.metric or {}, samples)
+
+
+def _cut_after(result: Sequence[Series], end: float) -> Iterator[Series]:
+    for series in result:
+        if samples := tuple(sample for sample in series.samples if sample[0] <= end):
+            yield Series(series.labels, samples)
 
 
 def _encode_form(fields: Mapping[str, str]) -> bytes:
