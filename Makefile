@@ -13,14 +13,14 @@ TOOLS := $(VENV)-tools
 SECONDS := 60
 # With 1, `test-slow` repeats the property tests, and runs every case where 0 runs a sample.
 LONG ?= 1
-# Limits `test-slow` to some folders or files.
+# Limits `test-slow` or `test-vllm` to some folders or files.
 TESTS :=
 SLOW := slow or real or integration
 PURE := api documents semantics timeline kinds revision traffic rollout passthrough
 
 .DEFAULT_GOAL := help
 .PHONY: help demo check test test-pure test-slow test-wheel test-oldest canary programs apiserver forge gateway actionlint
-.PHONY: test-upstream prometheus dynamo python browser base bench manifests schemas codes docs lock sbom audit fuzz clean
+.PHONY: test-vllm test-upstream prometheus dynamo python browser base bench manifests schemas codes docs lock sbom audit fuzz clean
 
 help:
 	@echo "make demo         run a canary and an abort on real Git repositories; options: VERBOSE=1, DASHBOARD=1, PORT=8080"
@@ -31,6 +31,7 @@ help:
 	@echo "make test-wheel   test the wheel under the newest Python; needs micromamba"
 	@echo "make test-oldest  test with the lowest supported version of each dependency"
 	@echo "make test-upstream test with the real Kthena, Dynamo, Flux and Argo CD; see CONTRIBUTING.md"
+	@echo "make test-vllm    test the probe and the checks on real vLLM, without a GPU; installs 9 GB, needs Linux"
 	@echo "make canary       roll out a good and a slow revision of real Dynamo under load; needs Linux"
 	@echo "make programs     cache kubectl, kustomize, helm, the API server, Gitea, Traefik, llama.cpp and actionlint; needs micromamba"
 	@echo "make prometheus   cache Debian's Prometheus and VictoriaMetrics"
@@ -77,6 +78,10 @@ test-oldest: $(INSTALLED)
 test-upstream: programs prometheus
 	tests/e2e/isolated $(BIN)/pytest tests/upstream
 	tests/e2e/isolated $(BIN)/pytest tests/cluster/sync_tools tests/manual/test_production.py -k "real-flux or real-argocd"
+
+test-vllm: programs prometheus
+	$(BIN)/python -m tests.vllm.servers
+	tests/e2e/isolated $(BIN)/pytest --capture=no --tb=short $(or $(TESTS),$(addprefix tests/vllm/,probes.py contract.py rollouts.py))
 
 dynamo: $(INSTALLED)
 	$(BIN)/python -m tests.e2e.dynamo

@@ -14,6 +14,7 @@ from gitops_rollout.onboarding.proposal.checks import Checks
 from gitops_rollout.rollout.state.metric_window import Soak
 from tests.analysis.test_preset_queries import REVISIONS, START, subject
 from tests.bench.checks import parse_check
+from tests.drawn import LONG
 from tests.servers import prometheus, victoria_metrics
 
 pytestmark = pytest.mark.real
@@ -46,7 +47,7 @@ def flatten(result):
     }
 
 
-@pytest.mark.parametrize("revision", sorted(REVISIONS.keys() - VANISHING))
+@pytest.mark.parametrize("revision", sorted(REVISIONS.keys() - VANISHING)[:: 1 if LONG else 4])
 def test_every_query_has_the_same_values(clients, revision):
     asked = []
 

@@ -17,9 +17,9 @@ ADDRESS = "127.0.0.1:9091"
 (_POD_MONITOR,) = read_yaml_documents(ROOT / "deploy/checks/dynamo/podmonitor.yaml")
 
 
-def serve(folder: Path) -> AbstractContextManager[None]:
+def serve(folder: Path, interval: str = "2s") -> AbstractContextManager[None]:
     job = {"job_name": "pods", "file_sd_configs": [{"files": [str(folder / "targets.json")]}]}
-    config = {"global": {"scrape_interval": "2s"}, "scrape_configs": [job]}
+    config = {"global": {"scrape_interval": interval}, "scrape_configs": [job]}
     (folder / "prometheus.yml").write_text(json.dumps(config), encoding="utf-8")
     (folder / "targets.json").write_text("[]", encoding="utf-8")
     command = [

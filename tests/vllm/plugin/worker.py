@@ -1,0 +1,88 @@
+"""A vLLM worker that sleeps for each step, and returns the tokens or vectors of a `Script`."""
+
+import random
+import time
+from collections.abc import Iterator
+from dataclasses import dataclass
+from itertools import chain, islice, repeat
+
+import torch
+from tokenizers import Tokenizer
+from vllm.v1.kv_cache_interface import FullAttentionSpec
+from vllm.v1.outputs import DraftTokenIds, ModelRunnerOutput
+from vllm.v1.worker.worker_base import CompilationTimes, WorkerBase
+
+from tests.vllm.script import Script
+
+
+@dataclass
+class _Request:
+    prompt: list[int]
+    uncomputed: int
+    answer: Iterator[int] | None = None
+
+
+class ScriptedWorker(WorkerBase):
+    def init_device(self):
+        self.script = Script(**self.vllm_config.additional_config)
+        self.task = {"embedding": "embed", "reranker": "classify"}.get(self.script.model, "generate")
+        self.requests = {}
+
+    def load_model(self):
+        self.tokenizer = Tokenizer.from_file(f"{self.model_config.model}/tokenizer.json")
+
+    def get_supported_tasks(self):
+        return (self.task,)
+
+    def get_kv_cache_spec(self):
+        layer = FullAttentionSpec(block_size=16, num_kv_heads=1, head_size=8, dtype=torch.float16)
+        return {"layers.0.attn": layer} if self.task == "generate" else {}
+
+    def get_supported_kv_cache_layouts(self):
+        return ["LBHNC"]
+
+    def determine_available_memory(self):
+        return 2**22
+
+    def initialize_from_config(self, config):
+        """The scheduler manages the cache's blocks, but nothing is stored in them."""
+
+    def compile_or_warm_up_model(self):
+        return CompilationTimes(0, 0)
+
+    def execute_model(self, scheduled):
+        for name in scheduled.finished_req_ids:
+            self.requests.pop(name, None)
+        for new in scheduled.scheduled_new_reqs:
+            prompt = new.prompt_token_ids
+            self.requests[new.req_id] = _Request(prompt, len(prompt) - new.num_computed_tokens)
+        names = list(scheduled.num_scheduled_tokens)
+        output = ModelRunnerOutput(names, {name: index for index, name in enumerate(names)})
+        if self.task == "generate":
+            output.sampled_token_ids = [self._generate(name, scheduled) for name in names]
+        else:
+            output.pooler_output = [
+                torch.tensor(self.script.vector(self.requests[name].prompt)) for name in names
+            ]
+        if names:
+            time.sleep(self.script.step * random.uniform(0.8, 1.2))
+        return output
+
+    def take_draft_token_ids(self):
+        names = [name for name, request in self.requests.items() if request.answer]
+        return DraftTokenIds(names, [[0] * self.speculative_config.num_speculative_tokens for _ in names])
+
+    def _generate(self, name, scheduled):
+        request = self.requests[name]
+        request.uncomputed -= scheduled.num_scheduled_tokens[name]
+        if request.uncomputed > 0:
+            return []
+        request.answer = request.answer or self._answer(request.prompt)
+        drafts = scheduled.scheduled_spec_decode_tokens.get(name, ()) if self.script.accepts_drafts else ()
+        return list(islice(request.answer, 1 + len(drafts)))
+
+    def _answer(self, prompt):
+        if self.script.repeats and len(self.requests) > self.script.breaks_beside:
+            return repeat(self.tokenizer.token_to_id(self.script.repeats))
+        tokens = self.tokenizer.encode(self.script.answer(self.tokenizer.decode(prompt))).ids
+        return chain(tokens, repeat(self.model_config.hf_config.eos_token_id))
