@@ -191,4 +191,6 @@ def describe_work(work: EqualWork) -> str:
         parts.append(f"prefix cache hits {own.hit_rate:.0%}, stable's {stable.hit_rate:.0%}")
     if work.candidate_works_more and own.pod_seconds and stable.pod_seconds:
         parts.append(f"{work.load_ratio:.2g} times stable's load per pod")
+    if not _has_exact_means(work):
+        parts.append("means not compared, because the histogram's _sum is not scraped")
     return "; ".join(parts)

@@ -19,11 +19,13 @@ from gitops_rollout.api.metrics.pod_selectors import MetricSource
 from gitops_rollout.api.metrics.presets import (
     ALWAYS_EXPORTED,
     BATCH_SIZE,
+    COUNTERS,
     IN_FLIGHT,
     MODEL_READY,
     VLLM_FAILURES,
     Counter,
     CounterRole,
+    Preset,
     in_flight_total,
 )
 from gitops_rollout.ports import Series
@@ -99,7 +101,8 @@ def read_counts(
         if len(scraped) < len(ends) and role in counters and role not in _SHOW_NO_FAILURES:
             scraped.update(filled)
     raw = Counts([index in scraped for index in range(grid.slice_count)], by_role, buckets)
-    return convert_units(raw, source.engine, counts_failures=CounterRole.HTTP_BAD in counters)
+    counts_failures = counters.items() >= COUNTERS[Preset.ERRORS, source.engine].items()
+    return convert_units(raw, source.engine, counts_failures=counts_failures)
 
 
 def _fetch(query: Query, terms: Mapping[CounterRole, str], grid: TimeGrid) -> Iterator[Series]:

@@ -4,7 +4,7 @@ vLLM and SGLang count each input of a batch, and each of a request's `n` answers
 counted once, by the HTTP server. Nor are the inputs of one batch independent evidence of a latency.
 """
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Sequence
 from dataclasses import replace
 from itertools import accumulate, pairwise
 from operator import sub
@@ -13,20 +13,19 @@ from gitops_rollout.analysis.counts import Counts
 from gitops_rollout.api.metrics.engines import Engine
 from gitops_rollout.api.metrics.presets import CounterRole
 
-_HISTOGRAM_ROLES = (CounterRole.REQUESTS, CounterRole.LATENCY_SUM)
-_PER_ANSWER: Mapping[Engine, tuple[CounterRole, ...]] = {
-    Engine.VLLM: (
-        *_HISTOGRAM_ROLES,
-        CounterRole.GOOD,
-        CounterRole.BAD,
-        CounterRole.ABANDONED,
-        CounterRole.IN_FLIGHT,
-        CounterRole.EMPTY,
-        CounterRole.ANSWER_TOKENS,
-    ),
-    Engine.SGLANG: (*_HISTOGRAM_ROLES, CounterRole.ABANDONED),
+_PER_ANSWER = {
+    CounterRole.GOOD,
+    CounterRole.BAD,
+    CounterRole.ABANDONED,
+    CounterRole.IN_FLIGHT,
+    CounterRole.REQUESTS,
+    CounterRole.LATENCY_SUM,
+    CounterRole.EMPTY,
+    CounterRole.ANSWER_TOKENS,
 }
 """The series that count answers, besides the buckets."""
+_SGLANG_HTTP = {CounterRole.GOOD, CounterRole.BAD, CounterRole.IN_FLIGHT}
+"""For `errors`, these come from SGLang's HTTP server instead."""
 _IN_PREFILL = 2
 """About this many running requests may have no first token yet, and would be taken for broken ones."""
 _SPECULATES = 1.01
@@ -40,7 +39,8 @@ def convert_units(raw: Counts, engine: Engine, *, counts_failures: bool) -> Coun
     buckets = raw.buckets
     if size > 1:
         buckets = {edge: [count / size for count in counts] for edge, counts in buckets.items()}
-        for role in by_role.keys() & _PER_ANSWER[engine]:
+        roles = _PER_ANSWER - _SGLANG_HTTP if engine is Engine.SGLANG and counts_failures else _PER_ANSWER
+        for role in by_role.keys() & roles:
             by_role[role] = [count / size for count in by_role[role]]
     if engine is Engine.VLLM and counts_failures and any(raw.growth_of(CounterRole.ACCEPTED)):
         by_role.update(_count_vllm_outcomes(raw, size))
@@ -68,7 +68,7 @@ def _count_vllm_outcomes(raw: Counts, size: float) -> dict[str, Sequence[float]]
     missing = list(map(sub, accepted, finished))
     if min(missing) < 0:
         # The further prompts of a batch cancel out unfinished requests, so count those in the engine too.
-        broken = [count / size for count in _count_broken_answers(raw)]
+        broken = _count_broken(raw)
         if sum(broken) > max(0, sum(missing)) + _IN_PREFILL:
             missing = broken
         outcomes[CounterRole.BROKEN] = missing if sum(missing) > 0 else [0.0] * len(missing)
@@ -76,31 +76,42 @@ def _count_vllm_outcomes(raw: Counts, size: float) -> dict[str, Sequence[float]]
     return outcomes
 
 
-def _count_broken_answers(raw: Counts) -> list[float]:
-    """Count the answers that got a first token, and have neither finished nor are still running."""
+def _count_broken(raw: Counts) -> list[float]:
+    """Count the requests whose answers got a first token, and have neither finished nor are still running."""
     if not raw.by_role.keys() >= {CounterRole.RUNNING, CounterRole.ANSWERS}:
         return []
-    begun = map(sub, raw.growth_of(CounterRole.REQUESTS)[1:], raw.growth_of(CounterRole.ANSWERS)[1:])
-    rises = (later - earlier for earlier, later in pairwise(raw.growth_of(CounterRole.RUNNING)))
-    return [0.0, *map(sub, begun, rises)]
+    begun = _excess(raw, CounterRole.REQUESTS, CounterRole.ANSWERS)
+    # An answer that runs but has no first token yet lowers the total only for a moment.
+    broken = _rises(accumulate(map(sub, begun, raw.by_role[CounterRole.RUNNING]), max))
+    # Shares within each slice, so that one cancelled batch does not count as many requests.
+    slices = zip(broken, raw.by_role[CounterRole.ANSWERS], raw.by_role[CounterRole.ACCEPTED], strict=True)
+    return [requests * lost / (lost + finished) if lost else 0 for lost, finished, requests in slices]
 
 
 def _count_rejected(raw: Counts) -> list[float]:
-    """Count the streams that SGLang's scheduler surely rejected after their status 200.
+    """Count the streams that SGLang's scheduler rejected after their status 200.
 
-    None of them records a first token, but streams that are still running hide as many. Those that were
+    None of them records a first token, but a rise of the running streams hides as many. Those that were
     turned away from the queue are also missing from the finished answers.
     """
-
-    def excess(role: CounterRole, other: CounterRole) -> list[float]:
-        return [0.0, *accumulate(map(sub, raw.growth_of(role)[1:], raw.growth_of(other)[1:]))]
-
-    begun_earlier = next(filter(None, raw.growth_of(CounterRole.IN_FLIGHT)), 0)
-    totals = [max(0, total - begun_earlier) for total in excess(CounterRole.DECODED, CounterRole.REQUESTS)]
+    in_flight = raw.growth_of(CounterRole.IN_FLIGHT)
+    at_start = next(filter(None, in_flight), 0)
+    begun_earlier = (max(0, at_start - count) for count in in_flight)
+    totals = list(map(sub, _excess(raw, CounterRole.DECODED, CounterRole.REQUESTS), begun_earlier))
     if CounterRole.ANSWERS in raw.by_role:
-        totals = list(map(max, totals, excess(CounterRole.ACCEPTED, CounterRole.ANSWERS)))
+        totals = list(map(max, totals, _excess(raw, CounterRole.ACCEPTED, CounterRole.ANSWERS)))
+    # The counters rise at different times, so only an excess that lasts is a rejection.
     lasting = reversed(list(accumulate(reversed(totals), min)))
-    return [later - earlier for earlier, later in pairwise((0.0, *lasting))]
+    return _rises(max(0, total) for total in lasting)
+
+
+def _excess(raw: Counts, role: CounterRole, other: CounterRole) -> list[float]:
+    """Return how much more one counter has grown than another, since the end of the first slice."""
+    return [0.0, *accumulate(map(sub, raw.growth_of(role)[1:], raw.growth_of(other)[1:]))]
+
+
+def _rises(totals: Iterable[float]) -> list[float]:
+    return [0.0, *(later - earlier for earlier, later in pairwise(totals))]
 
 
 def _tokens_per_step(raw: Counts) -> Sequence[float]:

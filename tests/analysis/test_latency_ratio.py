@@ -55,6 +55,7 @@ def test_latencies_that_are_all_within_the_ratio_pass(groups, edges, ratio, toke
     stable = histogram([group[:2] for group in groups], edges[1], tokens=stable_tokens, has_sum=has_sum)
     finding = judge("itl" if tokens else "ttft", ratio, candidate, stable)
     assert finding.answer == "yes", finding.description
+    assert ("means not compared" in finding.description) != has_sum
 
 
 @pytest.mark.parametrize(("preset", "edges"), [("ttft", TTFT_EDGES), ("itl", ITL_EDGES)])

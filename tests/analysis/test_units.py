@@ -4,12 +4,15 @@ import pytest
 
 from gitops_rollout.analysis.arrivals import check_arrivals_stopped, engine_counter_selectors
 from gitops_rollout.analysis.check_series import CheckRun, measure_check
+from gitops_rollout.analysis.counts import Counts
 from gitops_rollout.analysis.evaluate import evaluate_check
+from gitops_rollout.analysis.preset_queries import TimeGrid, read_counts
 from gitops_rollout.analysis.prometheus_client import PrometheusClient
+from gitops_rollout.analysis.units import convert_units
 from gitops_rollout.api.metrics.comparison_queries import Side, comparison_queries
 from gitops_rollout.api.metrics.engines import Engine
 from gitops_rollout.api.metrics.pod_selectors import Exporter, QuerySubject, find_metric_source
-from gitops_rollout.api.metrics.presets import Preset
+from gitops_rollout.api.metrics.presets import COUNTERS, Preset
 from gitops_rollout.api.policy.checks import build_check_query
 from gitops_rollout.api.settings.settings import MetricsSettings
 from gitops_rollout.rollout.state.metric_window import Soak
@@ -185,6 +188,26 @@ def test_prefill_pods_owe_no_first_token(server):
 def test_batch_is_one_request_of_the_sample(server, check, revision):
     finding = judge(server, check, revision)
     assert (finding.answer, " 4800 requests in 8m" in finding.description) == ("yes", True), finding
+
+
+@pytest.mark.parametrize("revision", ["VLLM-good", "SGLANG-batches"])
+def test_endings_of_a_batch_count_once(server, revision):
+    source = find_metric_source(subject(revision), Preset.ANSWERS)
+    counts = read_counts(server.at, source, COUNTERS[Preset.ANSWERS, source.engine], TimeGrid(START, 60, 2))
+    assert counts.total == [600, 600]
+
+
+def test_cancelled_batch_does_not_count_as_many_requests():
+    ended = [5, 68, 0, 5, 0, 0]
+    by_role = {
+        "accepted": [5, 5, 1, 5, 1, 1],
+        "requests": [5, 68, 64, 5, 1, 1],
+        "answers": ended,
+        "finished": ended,
+        "running": [0] * 6,
+    }
+    counts = convert_units(Counts([True] * 6, by_role, {}), Engine.VLLM, counts_failures=True)
+    assert counts.unfinished == [0, 0, 1, 0, 1, 1]
 
 
 def test_few_batches_neither_pass_a_check_nor_prove_a_silence(server):

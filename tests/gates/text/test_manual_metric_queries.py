@@ -84,7 +84,7 @@ def test_a_relative_limit_comes_with_queries_that_read_stable() -> None:
         "share of refused requests (4xx) minus stable's, at most 0.01:",
         "share of unfinished requests minus stable's, at most 0.01:",
         "mean divided by stable's, at most 1.5:",
-        "share of slow requests divided by stable's, at most 1.5:",
+        "p95 (start of its bucket) divided by stable's (end of its bucket), at most 1.5:",
         "prefix cache hit rates; a lower one explains a slower start, unless it is 0:",
     ]
     assert all(stage.revision("vllm:2") in query and " @ " not in query for query in compared.values())
