@@ -57,10 +57,9 @@ def judge_lengths(candidate: Counts, stable: Counts, ratio: float) -> Finding:
         return Finding(Answer.YES, description)
     # A sample that has missed the rare long answers underestimates its variance, so the larger one counts.
     error = sqrt(max(own.variance, usual.variance) * (1 / own.answers + 1 / usual.answers))
-    slices = min(sum(map(bool, side.total)) for side in (candidate, stable))
-    if own.answers < MIN_REQUESTS:
+    if own.answers < MIN_REQUESTS or sum(map(bool, stable.total)) < _MIN_SLICES:
         return Finding(Answer.YES, f"{description}, from too few answers to compare")
-    if slices < _MIN_SLICES or abs(own.mean - usual.mean) < _Z_FAIL * error:
+    if sum(map(bool, candidate.total)) < _MIN_SLICES or abs(own.mean - usual.mean) < _Z_FAIL * error:
         remark = "this may be chance, so the soak is extended"
         return Finding(Answer.UNKNOWN, f"{description}; {remark}", is_measuring=True, lacks_requests=True)
     return Finding(

@@ -61,6 +61,19 @@ def count_gauge_rises(gauge: Series) -> Series:
     return replace(gauge, samples=tuple(samples))
 
 
+def without_rises(counter: Series, spans: Sequence[tuple[int, int]]) -> Series:
+    """Return a counter that stands still within the spans of time."""
+    samples = []
+    ignored = 0.0
+    for (_, before), (time, value) in pairwise(((0.0, 0.0), *counter.samples)):
+        if value < before:
+            ignored = 0
+        if any(start < time <= end for start, end in spans):
+            ignored += value - before if value >= before else value
+        samples.append((time, value - ignored))
+    return replace(counter, samples=tuple(samples))
+
+
 def check_arrivals_stopped(
     counters: Sequence[Series], since: datetime, now: datetime, drain: int, finished: float = 0
 ) -> Finding:

@@ -124,7 +124,8 @@ def judge_lost_requests(
         ):
             yield Finding(Answer.UNKNOWN, f"{described}; stable has no metrics; run `gitops-rollout doctor`")
         elif rules.is_small_sample:
-            yield test.judge_small_sample(end, described)
+            # A slight excess is left to a later step, which has more requests.
+            yield test.judge_small_sample(end, described, Z_DOUBT * (2 if 0 < soak.weight < 100 else 1))
         elif floor >= _WITHOUT_BASELINE or test.has_passed(end):
             yield Finding(Answer.YES, described)
         else:
@@ -267,16 +268,18 @@ class _Comparison:
                 return True
         return False
 
-    def judge_small_sample(self, end: int, described: str) -> Finding:
+    def judge_small_sample(self, end: int, described: str, doubt: float) -> Finding:
         """Pass unless the requests suggest an excess. One or two may be mistakes, or long answers."""
         if self.least_tolerance < _WITHOUT_BASELINE and self.has_passed(end):
             return Finding(Answer.YES, described)
         own = self.estimate(end)
         tolerance = min(_USUAL_MISTAKES, self._tolerance(0, end))
-        is_chance = self.backlog is None or self.backlog.likely_stuck(end) < _SEVERAL
-        is_excess = round(own[0]) >= _SEVERAL and _z_score(own, self._baseline(0, end), tolerance) >= Z_DOUBT
-        if is_chance and not is_excess:
+        is_stuck = self.backlog is not None and self.backlog.likely_stuck(end) >= _SEVERAL
+        score = _z_score(own, self._baseline(0, end), tolerance)
+        is_repeated = round(own[0]) >= (2 if _share(own) >= MOST else _SEVERAL)
+        if not is_stuck and not (is_repeated and score >= doubt):
             return Finding(Answer.YES, described)
+        is_chance = not is_stuck and (own[0] < MIN_REQUESTS or score < _Z_FAIL)
         description = f"{described}; {FEW_REQUESTS_REMARK}"
         return Finding(Answer.UNKNOWN, description, is_measuring=True, lacks_requests=is_chance)
 

@@ -37,7 +37,6 @@ _GAUGES = (
     CounterRole.IN_FLIGHT,
     CounterRole.RUNNING,
     CounterRole.SAMPLED,
-    CounterRole.PODS,
     CounterRole.OUTAGE,
 )
 
@@ -88,13 +87,15 @@ def judge_low_traffic(
         return undecided
     candidate = read_requests(check, soak.subject, grid, query)
     stable = read_requests(check, soak.subject.stable, grid, query)
-    if not is_scraped(candidate):
+    if not is_scraped(candidate, grid):
         return undecided
-    if soak.stable_serves and not is_scraped(stable):
+    if soak.stable_serves and not is_scraped(stable, grid):
         cause = "without stable's metrics, the service's traffic is unknown"
         return replace(undecided, description=f"{undecided}; {cause}")
     requests = round(sum(candidate.answered))
-    sample = evaluate_under_load(check, check.preset, source, replace(soak, small_sample=requests), query)
+    # SGLang and Dynamo create their series with the first request, so an unused stable lacks none.
+    relaxed = replace(soak, small_sample=requests, stable_serves=soak.stable_serves and any(stable.scraped))
+    sample = evaluate_under_load(check, check.preset, source, relaxed, query)
     if sample.answer is not Answer.YES:
         return _weigh_excess(check, requests, sample, undecided)
     if _misses_requests(soak, grid, candidate, stable):
@@ -133,7 +134,7 @@ def _describe_wait(check: Check, soak: Soak, requests: int) -> str:
     if not requests and not soak.has_probe:
         return "without a probe it waits for one answer; send a request, or promote with --skip-soak"
     end = soak.ends_at(check) + min(2 * soak.length, _LONGEST_EXTENSION)
-    if soak.now < end:
+    if soak.now < (soak.ends_at(check) if soak.was_extended and soak.is_partial else end):
         return f"it collects requests until {format_timestamp(datetime.fromtimestamp(end, UTC))} at most"
     return ""
 

@@ -17,6 +17,7 @@ from gitops_rollout.analysis.arrivals import (
     check_arrivals_stopped,
     count_gauge_rises,
     engine_counter_selectors,
+    without_rises,
 )
 from gitops_rollout.analysis.evaluate import evaluate_check
 from gitops_rollout.analysis.in_flight_query import (
@@ -44,7 +45,7 @@ from gitops_rollout.rollout.state.clocks import traffic_changed
 from gitops_rollout.rollout.state.facts import Answer, Fact, FactType, Finding, Observation, PodState
 from gitops_rollout.rollout.state.inputs import PlanInput, PublishedState
 from gitops_rollout.rollout.state.metric_subjects import subject_of
-from gitops_rollout.rollout.state.metric_window import Soak, current_soak
+from gitops_rollout.rollout.state.metric_window import Soak, current_soak, probe_spans
 from gitops_rollout.rollout.state.model import Health, State
 from gitops_rollout.rollout.state.ready_replicas import ready_instances
 from gitops_rollout.rollout.state.timestamps import parse_timestamp
@@ -191,6 +192,8 @@ class MetricsObserver:
         window = f"[{2 * lookback}s]"
         selectors = engine_counter_selectors(subject, published.history[subject.revision].text)
         engine_counters = read(*(selector + window for selector in selectors))
+        if spans := probe_spans(state):  # a repeated probe also calls a stable that has no traffic
+            engine_counters = [without_rises(counter, spans) for counter in engine_counters]
         backend = subject.backend
         router_counters = read(f"{backend.name}{{{backend.matchers}}}{window}") if backend else []
         counters = [*engine_counters, *router_counters, *map(count_gauge_rises, router_gauges)]

@@ -60,6 +60,9 @@ SHORT_WINDOW = 120
 """The shortest window, in seconds, in which a check can fail before its soak is over."""
 SLICE_SECONDS, _MAX_RECENT_SECONDS, DAY = 15, 1800, 86_400
 QUANTILE = 0.95
+_QUIET_RATE = 0.1
+"""Below this many requests a second, the baseline is `_LONG_BASELINE` seconds long."""
+_LONG_BASELINE = 4 * 3600
 _WORST_FIRST = (Answer.NO, Answer.UNKNOWN, Answer.YES)
 
 
@@ -212,8 +215,8 @@ class _Evaluation:
         """Return stable's counts, and whether they are concurrent rather than from before this step."""
         if self._stable_now and ran_alongside(self._stable_now.total, self._candidate.total):
             return self._stable_now, True
-        if self._has_few_requests:
-            return None, False  # on so quiet a service, the earlier requests may be those of the first probe
+        if self._has_few_requests and not _is_spread(self._stable_before):
+            return None, False
         # Stable has no separate traffic to compare with now, so use the time before this step.
         counts = self._stable_before
         return counts if counts and sum(counts.total) >= MIN_REQUESTS else None, False
@@ -232,12 +235,24 @@ class _Evaluation:
 
     @property
     def _grid_before_step(self) -> TimeGrid:
+        if grid := self._find_long_baseline():
+            return grid
         if self.soak.began is not None and self._stable_source is not None:
             grid = grid_before(self.soak.began, self.soak)
             counts = self._read(self._stable_source, grid)
             if max(sum(counts.total), sum(counts.growth_of(CounterRole.REQUESTS))) >= MIN_REQUESTS:
                 return grid
         return grid_before(self.soak.step_started, self.soak)
+
+    def _find_long_baseline(self) -> TimeGrid | None:
+        """Return several hours before the step, if a quiet service has too few requests in the usual time."""
+        sides = filter(None, (self._candidate, self._stable_now))
+        rate = sum(sum(side.total) for side in sides) / (self.grid.slice_count * self.grid.step)
+        if self._stable_source is None or not 0 < rate < _QUIET_RATE:
+            return None
+        end = self.soak.began or self.soak.step_started
+        grid = TimeGrid.between(end - max(_LONG_BASELINE, 3 * self.soak.length), end, 4 * SLICE_SECONDS)
+        return grid if _is_spread(self._read(self._stable_source, grid)) else None
 
     @cached_property
     def _stable_source(self) -> MetricSource | None:
@@ -407,6 +422,11 @@ class _Evaluation:
         )
         yield from judge_lost_requests(self.check, self.soak, self.grid, self.rules, sides)
         yield from judge_silence(self.check, self.soak, self.grid, self._candidate, self._stable_now)
+
+
+def _is_spread(counts: Counts | None) -> bool:
+    """Return whether requests came at many times, so that they are more than those of a few probes."""
+    return counts is not None and sum(map(bool, counts.total)) >= MIN_REQUESTS
 
 
 def tolerated_share(preset: Preset) -> float:

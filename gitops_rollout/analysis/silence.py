@@ -74,8 +74,10 @@ def count_arrivals(candidate: Counts, start: int, end: int) -> float:
     return sum(candidate.ended[start:end]) + max(0, in_flight[end - 1] - in_flight[start])
 
 
-def is_scraped(counts: Counts) -> bool:
-    sampled = map(bool, counts.growth_of(CounterRole.SAMPLED))
+def is_scraped(counts: Counts, grid: TimeGrid) -> bool:
+    samples = counts.growth_of(CounterRole.SAMPLED)
+    fresh = max(1, FRESH_SECONDS // grid.step)
+    sampled = (any(samples[max(0, end - fresh) : end]) for end in range(1, grid.slice_count + 1))
     return is_mostly_present(list(map(max, counts.scraped, sampled)))
 
 

@@ -92,7 +92,7 @@ def _count_due_requests(check: Check, soak: Soak, grid: TimeGrid, query: Query) 
     candidate, stable = (
         read_requests(check, side, grid, query) for side in (soak.subject, soak.subject.stable)
     )
-    if not grid.slice_count or not is_scraped(stable if soak.stable_serves else candidate):
+    if not grid.slice_count or not is_scraped(stable if soak.stable_serves else candidate, grid):
         return 0
     served = sum(stable.completed)
     return max(

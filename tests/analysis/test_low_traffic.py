@@ -5,15 +5,17 @@ from dataclasses import replace
 
 import pytest
 
+from gitops_rollout.analysis.arrivals import check_arrivals_stopped, without_rises
 from gitops_rollout.analysis.evaluate import evaluate_check
 from gitops_rollout.analysis.prometheus_client import PrometheusClient
 from gitops_rollout.analysis.starvation import has_timed_out
 from gitops_rollout.api.metrics.engines import Engine
 from gitops_rollout.api.metrics.pod_selectors import QuerySubject
 from gitops_rollout.api.settings.settings import MetricsSettings
+from gitops_rollout.ports import Series
 from gitops_rollout.rollout.state.facts import Answer
 from gitops_rollout.rollout.state.metric_window import Soak
-from tests.analysis.support.vllm_history import NOON
+from tests.analysis.support.vllm_history import NOON, after_noon
 from tests.bench.checks import parse_check
 from tests.servers.prometheus import serve
 
@@ -80,6 +82,8 @@ def soak_of(candidate, stable="steady", minute=30, **changes):
     [
         (PASS, soak_of("rare", minute=0), "unknown", "expect about 1 request in this soak"),
         (PASS, soak_of("rare", minute=29), "unknown", "until 2026-05-01T12:30:00Z"),
+        (PASS, soak_of("rare", minute=10, was_extended=True, is_partial=True), "yes", "1 request in"),
+        (PASS, soak_of("rare", minute=10, was_extended=True), "unknown", "1 request in"),
         (PASS, soak_of("rare"), "yes", "low traffic: 3 requests in 29m"),
         (PASS, soak_of("rare", has_probe=False), "yes", "3 requests"),
         (PASS, soak_of("idle", "idle"), "yes", "0 requests"),
@@ -125,6 +129,13 @@ def test_missing_metrics_and_missed_requests_are_not_low_traffic(query, check, s
 def test_a_few_failures_are_enough_if_they_are_half_of_the_requests(query, check, candidate):
     assert evaluate_check(parse_check(check), soak_of(candidate), query).answer is not Answer.YES
     assert evaluate_check(parse_check(check), soak_of(candidate, minute=60), query).answer is Answer.NO
+
+
+@pytest.mark.parametrize(("second", "has_arrivals"), [(1830, False), (1900, True)])
+def test_a_repeated_probe_does_not_hold_the_drain_of_stable(second, has_arrivals):
+    counter = Series({}, tuple((START + at, 7 + 6 * (at >= second)) for at in range(-60, 1921, 15)))
+    masked = without_rises(counter, [(START + 1800, START + 1890)])
+    assert check_arrivals_stopped([masked], NOON, after_noon(32), 600).has_arrivals is has_arrivals
 
 
 def test_requests_of_a_repeated_probe_are_not_taken_for_those_of_users(query):

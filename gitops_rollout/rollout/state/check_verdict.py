@@ -24,6 +24,8 @@ class CheckVerdict:
     """No evaluation passed: `promote --skip-soak` waived the check."""
     samples: tuple[str, ...] = ()
     """Both revisions' answers to some of the probe's built-in questions, as lines of plain text."""
+    answered: bool = False
+    """The probe itself has passed, and a model answered it."""
 
     @property
     def result(self) -> str:

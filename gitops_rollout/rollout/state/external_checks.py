@@ -139,15 +139,15 @@ def due_probes(state: State, find_gate: Callable[[], Gate | None]) -> dict[str, 
 
 
 def passed_probes(state: State) -> list[CheckVerdict]:
-    """Return the verdicts of the probes that have passed in this attempt, without those that were skipped."""
+    """Return the verdicts of the probes that have passed in this attempt, on a model's answers."""
     verdicts = (verdict_of(state, name) for name in dict.fromkeys(_reached_probes(state)))
-    return [verdict for verdict in verdicts if verdict and verdict.passed and not verdict.skipped]
+    return [verdict for verdict in verdicts if verdict and verdict.answered]
 
 
 def has_probe(state: State) -> bool:
-    """Return whether a probe applies to the current step, and was not skipped."""
+    """Return whether a probe applies to the current step, and gets answers or has yet to run."""
     verdicts = (verdict_of(state, name) for name in _reached_probes(state))
-    return any(verdict is None or not verdict.skipped for verdict in verdicts)
+    return any(verdict is None or verdict.answered for verdict in verdicts)
 
 
 def current_stable_answers(state: State) -> list[StableAnswers]:

@@ -106,7 +106,7 @@ class Finding:
     lacks_requests: bool = False
     """Whether a metric check has too few requests for a full verdict, through no fault of the candidate."""
     requests: int = field(default=0, compare=False)
-    """The requests on which such a check has passed."""
+    """The requests on which such a check, or a probe, has passed."""
     samples: tuple[str, ...] = ()
     """Both revisions' answers to some of the probe's built-in questions, as lines of plain text."""
 

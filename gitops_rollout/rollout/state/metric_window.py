@@ -18,7 +18,6 @@ from gitops_rollout.rollout.state.external_checks import has_probe
 from gitops_rollout.rollout.state.gate import current_step
 from gitops_rollout.rollout.state.metric_subjects import subject_of
 from gitops_rollout.rollout.state.model import State
-from gitops_rollout.rollout.state.quiet_steps import QuietStep
 from gitops_rollout.rollout.state.timestamps import parse_timestamp
 
 DEFAULT_SOAK_SECONDS = 300
@@ -28,6 +27,7 @@ _WARMUP = 60
 _QUERY_INTERVAL, _MAX_EVALUATIONS = 30, 120
 """The usual interval in seconds between evaluations of a custom query, and their maximum number."""
 _SCRAPE_DELAY = 60
+_USUAL_PROBE = 180
 _LONGEST_PROBE = 900
 """A probe that stays undecided must not blind the metric checks for more seconds than this."""
 
@@ -92,6 +92,8 @@ class Soak:
     has_probe: bool = False
     probe_spans: tuple[tuple[int, int], ...] = ()
     """The starts and ends of the times in which the engines counted the requests of repeated probes."""
+    was_extended: bool = False
+    """An earlier round of this step has had the longer soak for low traffic."""
     small_sample: int | None = None
     """If set, the candidate had only this many requests, and they are judged without waiting for more."""
 
@@ -146,7 +148,11 @@ def current_soak(kind: Kind, key: WorkloadKey, history: History, state: State, n
         is_partial=any((state.partition or {}).values()),
         replica_share=_replica_share(kind, state),
         has_probe=has_probe(state),
-        probe_spans=tuple(_probe_span(quiet) for quiet in state.current_quiet_steps if quiet.repeatsProbe),
+        probe_spans=probe_spans(state),
+        was_extended=any(
+            quiet.step == state.published.step and quiet.soak != soak_start
+            for quiet in state.current_quiet_steps
+        ),
     )
 
 
@@ -159,12 +165,22 @@ def _replica_share(kind: Kind, state: State) -> float:
     )
 
 
-def _probe_span(quiet: QuietStep) -> tuple[int, int]:
-    start = int(parse_timestamp(quiet.at).timestamp())
-    end = start + _LONGEST_PROBE
-    if quiet.probed:
-        end = min(end, int(parse_timestamp(quiet.probed).timestamp()) + _SCRAPE_DELAY)
-    return start, end
+def probe_spans(state: State) -> tuple[tuple[int, int], ...]:
+    """Return the times in which engines counted a repeated probe, or the recording of stable's answers."""
+    recordings = (_seconds(answers.at) for answers in state.stableAnswers if answers.at and answers.replies)
+    spans = [(end - _USUAL_PROBE, end + _SCRAPE_DELAY) for end in recordings]
+    for quiet in state.current_quiet_steps:
+        due = _seconds(quiet.at)
+        if quiet.probed:  # under `once`, it may have begun long after it was due
+            end = _seconds(quiet.probed)
+            spans.append((max(due, end - _USUAL_PROBE), end + _SCRAPE_DELAY))
+        elif quiet.repeatsProbe:
+            spans.append((due, due + _LONGEST_PROBE))
+    return tuple(spans)
+
+
+def _seconds(timestamp: str) -> int:
+    return int(parse_timestamp(timestamp).timestamp())
 
 
 def current_query_schedule(

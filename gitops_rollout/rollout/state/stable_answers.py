@@ -5,7 +5,7 @@ No error message is stored, and no answer to a user's request.
 
 import hashlib
 import json
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 from gitops_rollout.api.json_values import Json
 
@@ -61,6 +61,8 @@ class StableAnswers:
     models: tuple[str, ...] = ()
     replies: tuple[RecordedReply, ...] = ()
     readings: tuple[RecordedReading, ...] = ()
+    at: str = field(default="", compare=False)
+    """When it was stored."""
 
 
 def fingerprint(value: Json) -> str:

@@ -24,6 +24,7 @@ _FAULTS = {
 _SPECULATION = Model(step_cost=1.6, tokens_per_step=3)
 _BASE_LATENCIES = (0.5, 0.8, 1, 1.4, 2.5)
 _QUIET = {"idle": 0, "1-a-minute": 1, "10-a-minute": 10, "quiet-half-5xx": 1, "quiet-half-4xx": 1}
+_QUIET |= dict.fromkeys(("quiet-fifth-4xx", "quiet-slow", "quiet-endless"), 1)
 """The requests a minute. Their traffic is single requests in place of the recording, and conversations."""
 _STABLE_MODELS = {
     "lost-speculation": _SPECULATION,
@@ -42,6 +43,9 @@ CANDIDATES = {
     "batches-4xx": Candidate(model=Model(inputs=32, refused=0.05)),
     "batches-5xx": Candidate(model=Model(inputs=32, failed=0.05)),
     **{f"quiet-half-{name}": Candidate(fault=_FAULTS[name], share=0.5) for name in ("5xx", "4xx")},
+    "quiet-fifth-4xx": Candidate(fault=Fault.REFUSAL, share=0.2),
+    "quiet-slow": Candidate(stretch=2.5),
+    "quiet-endless": Candidate(model=Model(broken_answer=4096, breaks_beside=0)),
     "slow-prefill": Candidate(prefill=2),
     "slow-decode": Candidate(decode=2),
     "no-cache": Candidate(caches=False),
@@ -82,8 +86,8 @@ def main(seed_count="25", *names):
     print("| candidate | runs | promoted | rolled back | undecided | stopped at the first step | minutes |")
     print("|---" * 7 + "|")
     for name in names or CANDIDATES:
-        # The probe would stop half of these, and the row is about the requests of users.
-        report(name, seeds, has_probe=not name.startswith("quiet-half"))
+        # The probe would stop many of these, and the row is about the requests of users.
+        report(name, seeds, has_probe=not name.startswith("quiet-"))
         if CANDIDATES[name].share == 1:
             report(name, seeds, has_probe=False)
 

@@ -163,7 +163,8 @@ class Rollout:
     def run(self, *, has_probe=True):
         proposed = Checks(Engine.VLLM, rolls_back=True).to_json()
         checks = [check_from_model(CheckModel.model_validate(check)) for check in proposed]
-        self._serve(BEFORE)
+        self._serve(BEFORE if self.service.per_minute is None else GIVE_UP_SECONDS)
+        self.began = self.now
         for step in weighted_steps(self.service.replicas):
             self._grow(step.replicas(self.service.replicas))
             if has_probe and (probed := run_probe(Probe(), self._send_probe)).answer is not Answer.YES:
@@ -174,7 +175,7 @@ class Rollout:
             if outcome.verdict is not Answer.YES:
                 break
             del self.stable_pods[self.service.replicas - self.service.replicas * step.weight // 100 :]
-        return replace(outcome, total_seconds=self.now - BEFORE)
+        return replace(outcome, total_seconds=self.now - self.began)
 
     def _grow(self, replicas):
         stable, candidate = self.speed, self.candidate
@@ -223,7 +224,7 @@ class Rollout:
                 verdict = Answer.NO
             elif answers == {Answer.YES} and self.now >= end:
                 verdict = Answer.YES
-            elif self.now >= BEFORE + GIVE_UP_SECONDS:
+            elif self.now >= self.began + GIVE_UP_SECONDS:
                 verdict = Answer.UNKNOWN
             else:
                 continue

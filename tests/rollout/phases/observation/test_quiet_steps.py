@@ -3,6 +3,7 @@
 from dataclasses import replace
 
 from gitops_rollout.api.policy.policy import Proof
+from gitops_rollout.rollout.state.external_checks import has_probe
 from gitops_rollout.rollout.state.facts import Answer, Fact, FactType, Finding
 from gitops_rollout.rollout.state.quiet_steps import describe_quiet_steps
 from tests.bench.checks import parse_check
@@ -16,13 +17,14 @@ CHECKS = ("{preset: errors, engine: VLLM, lowTraffic: Pass}", "{preset: probe, o
 
 class QuietStage(ObservedStage):
     probe = Answer.YES
+    answers = 1
     errors = Finding(Answer.YES, lacks_requests=True, requests=3)
 
     def plan_input(self, command=None):
         inputs = super().plan_input(command)
         answers = {**inputs.observation.answers, ERRORS: self.errors.answer}
         seen = replace(inputs.observation, answers=answers, findings={ERRORS: self.errors})
-        results = {"probe": Finding(self.probe, "as scripted")} if self.probe else {}
+        results = {"probe": Finding(self.probe, "as scripted", requests=self.answers)} if self.probe else {}
         return replace(inputs, observation=seen, probe_results=results)
 
 
@@ -58,6 +60,13 @@ def test_failure_of_the_repeated_probe_rolls_back():
     stage.probe = Answer.NO
     state = stage.run(minutes=5, times=8).state
     assert (state.rejected.said, state.candidate, state.quietSteps) == ("probe: as scripted", None, ())
+
+
+def test_probe_that_got_no_answer_is_no_evidence_and_is_not_repeated(monkeypatch):
+    assert has_probe(soaking().state)
+    monkeypatch.setattr(QuietStage, "answers", 0)
+    stage = soaking().run(minutes=5, times=4)
+    assert (has_probe(stage.state), stage.state.quietSteps[0].repeatsProbe) == (False, False)
 
 
 def test_full_verdict_needs_no_second_probe():
