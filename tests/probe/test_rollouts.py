@@ -21,6 +21,7 @@ from tests.cluster.support.stage import KthenaPlayers
 from tests.probe.test_engines import EMBEDS, MARKS
 from tests.servers.api_server import wait_until
 from tests.servers.engine import Engine, Engines
+from tests.service.dashboard_server import serve_dashboard
 
 pytestmark = pytest.mark.slow
 OLD, NEW = "registry.example.com/vllm:0.10.1", "registry.example.com/vllm:0.10.2"
@@ -134,6 +135,8 @@ def test_garbage_never_gets_a_weight_and_a_slow_starter_does(canary, monkeypatch
     for command in (["status"], ["check", "list"]):
         shown = " ".join(canary.typed(*command, "chat", "-n", canary.namespace).out.split())
         assert 'stable: "one two" (wrong); candidate: "!!!!' in shown
+    with serve_dashboard(canary.team) as page:
+        assert "candidate: &#34;!!!!" in page(f"/rollouts/default/{canary.namespace}/ms/chat").text
 
     candidate.deltas = Engine().deltas
     candidate.fault = 500
