@@ -1,7 +1,7 @@
 """Roll out several workloads side by side, in real time, with the settings and checks that `init` writes.
 
 The service, Git, the API server, Prometheus and vLLM are real. Kthena and the gateway are stand-ins. Each
-revision has one pod. Only the policies' steps are edited, to save time.
+revision has one pod. Only the policies' steps and times are edited, to save time.
 """
 
 import asyncio
@@ -46,6 +46,8 @@ class Case:
     request: Callable = clients.chat
     rate: float = 2
     """Requests a second."""
+    soak: str = "3m"
+    """The soak of the first step."""
 
 
 @dataclass
@@ -58,6 +60,8 @@ class Workload:
     """The users' requests, by image tag and status."""
     status: dict = field(default_factory=dict)
     outcome: str = ""
+    history: str = ""
+    """Its lines in the commit messages of the output branch."""
 
 
 class Fleet:
@@ -89,6 +93,9 @@ class Fleet:
                 for workload in workloads:
                     workload.outcome = workload.outcome or "undecided"
             load.result()
+        messages = gitrepo.git(self.source, "log", "--format=%B", "rollouts")
+        for name, workload in self.workloads.items():
+            workload.history = "\n".join(re.findall(rf"(?m)(?:^|/){name}: (.*)", messages))
 
     def _prepare_cluster(self):
         install_crds(self.server, KTHENA, *ROUTES, *GATEWAYS)
@@ -119,11 +126,12 @@ class Fleet:
         for path in self.source.glob("specs/*.yaml"):
             (document,) = read_yaml_documents(path)
             if "steps" in document["spec"]:
-                document["spec"] |= {"steps": STEPS, "soak": "2m"}
+                soak = self.workloads[document["metadata"]["name"]].case.soak
+                document["spec"] |= {"steps": STEPS, "soak": soak, "timeouts": {"drain": "1m"}}
                 path.write_text(yaml.safe_dump(document))
         path = self.source / "gitops-rollout.yaml"
         (settings,) = read_yaml_documents(path)
-        settings |= {"interval": "15s", "cache": str(self.folder / "cache")}
+        settings |= {"interval": "10s", "cache": str(self.folder / "cache")}
         settings["pipelines"][0]["cluster"] |= {"status": True, "namespace": NAMESPACE}
         path.write_text(yaml.safe_dump(settings))
         self._commit_specs("old")
@@ -193,7 +201,7 @@ class Fleet:
                 workload.outcome = "rolled back"
             elif status["stable"] != workload.status.get("stable", status["stable"]):
                 workload.outcome = "promoted"
-            if workload.outcome or status["phase"] != workload.status.get("phase"):
+            if workload.outcome or "Soaking" == status["phase"] != workload.status.get("phase"):
                 report(f"{name}: {workload.outcome or status['phase']}: {status['message']}")
             workload.status = status
 

@@ -1,4 +1,4 @@
-"""The probe against real vLLM, which answers with status 200 in all of these cases."""
+"""The probe against real vLLM, with sound and broken models."""
 
 from contextlib import ExitStack
 from dataclasses import replace
@@ -50,7 +50,9 @@ def probe(vllm):
 )
 def test_a_sound_candidate_passes(probe, model, changes):
     finding = probe(model, changes)
-    assert (finding.answer, finding.warning) == (Answer.YES, ""), finding.description
+    assert finding.answer is Answer.YES, finding.description
+    assert finding.samples
+    assert "compar" not in finding.description
 
 
 @pytest.mark.parametrize(
@@ -58,7 +60,7 @@ def test_a_sound_candidate_passes(probe, model, changes):
     [
         ("chat", {"repeats": "!"}, "repeat"),
         ("chat", {"repeats": "<|im_start|>"}, "empty"),
-        ("chat", {"repeats": "â"}, "decod"),  # the first byte of a longer character
+        ("chat", {"repeats": "â"}, "empty"),  # vLLM withholds this first byte of a longer character
         ("chat", {"understands": 0}, "wrong"),
         ("chat", {"understands": 1000}, "long"),
         ("base", {"repeats": "!"}, "repeat"),
@@ -66,8 +68,8 @@ def test_a_sound_candidate_passes(probe, model, changes):
         ("embedding", {"constant": "nan"}, "finite"),
         ("embedding", {"constant": "0"}, "constant"),
         ("embedding", {"dimensions": 192}, "192"),
-        ("reranker", {"constant": "nan"}, "finite"),
-        ("reranker", {"constant": "0.5"}, "constant"),
+        ("reranker", {"constant": "nan"}, "status 400"),
+        ("reranker", {"constant": "0.5"}, "same score"),
     ],
     ids=str,
 )
@@ -80,4 +82,4 @@ def test_a_broken_candidate_fails(probe, model, changes, reason):
 def test_unrelated_vectors_pass_with_a_warning(probe):
     finding = probe("embedding", {"seed": 1})
     assert finding.answer is Answer.YES, finding.description
-    assert "index" in finding.warning
+    assert "index" in finding.description

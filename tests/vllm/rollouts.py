@@ -12,7 +12,7 @@ from tests.vllm.servers import SPECULATION, TOOLS
 
 pytestmark = pytest.mark.timeout(2400)
 WITH_TOOLS = Script(flags=TOOLS)
-SPECULATING = Script(flags=SPECULATION, step=0.19)
+SPECULATING = Script(flags=SPECULATION, step=0.16)  # a longer step also delays the first token
 EMBEDDING = Script("embedding")
 GOOD = {
     "identical": Case(WITH_TOOLS, WITH_TOOLS, clients.mixed),
@@ -21,8 +21,8 @@ GOOD = {
     "quarter-slower": Case(candidate=Script(step=0.15)),
     "speculation-on": Case(candidate=SPECULATING),
     "same-embeddings": Case(EMBEDDING, EMBEDDING, clients.embeddings),
-    "quiet": Case(rate=3 / 60),
-    "idle": Case(rate=0),
+    "quiet": Case(rate=3 / 60, soak="1m"),
+    "idle": Case(rate=0, soak="1m"),
 }
 CASES = GOOD | {
     "garbage": Case(candidate=Script(repeats="!")),
@@ -52,6 +52,7 @@ def workloads(request, vllm, server, tmp_path_factory):
 def test_a_good_revision_is_promoted(workloads, name):
     workload = workloads[name]
     assert workload.outcome == "promoted", workload.status["message"]
+    assert ("low traffic: step canary" in workload.history) == (workload.case.rate < 1), workload.history
     assert workload.answers["new", 200] >= 0.9 * sum(
         count for (tag, _), count in workload.answers.items() if tag == "new"
     )
