@@ -121,7 +121,8 @@ def find_tails(work: EqualWork, ratio: float) -> Iterator[Tail]:
     stable_tokens = work.stable.counts.mean_tokens_per_step()
     longer = own_tokens / stable_tokens
     edges = sorted(own.buckets.keys() - {inf})
-    for edge in slow_edges(own, stable):
+    # The estimate of equal work is too rough for the slowest few requests.
+    for edge in slow_edges(own, stable, SLOW_SHARE if work.candidate_works_more else _SLOWEST_SHARE):
         allowed = round(ratio * edge * longer, 9)
         own_edge = next((end for end in edges if end >= allowed), allowed)
         if own_edge not in edges and _has_exact_means(work):
@@ -139,7 +140,7 @@ def find_tails(work: EqualWork, ratio: float) -> Iterator[Tail]:
         )
 
 
-def slow_edges(candidate: Counts, stable: Counts) -> list[float]:
+def slow_edges(candidate: Counts, stable: Counts, slowest_share: float = SLOW_SHARE) -> list[float]:
     """Choose the latencies above which a request of stable counts as slow.
 
     They are histogram bucket edges, if possible ones that both revisions have, so that nothing is
@@ -151,7 +152,7 @@ def slow_edges(candidate: Counts, stable: Counts) -> list[float]:
     shares = cache(lambda edge: sum(stable.slower_than(edge)) / total)
     median, slow, slowest = (
         next((edge for edge in edges if shares(edge) <= share), edges[-1])
-        for share in (0.5, SLOW_SHARE, _SLOWEST_SHARE)
+        for share in (0.5, SLOW_SHARE, slowest_share)
     )
     # Where stable's slow requests all lie just below that edge, more of them show only at an earlier one.
     return sorted({slow, median if shares(slow) < _ALMOST_NONE else slowest})
