@@ -10,7 +10,7 @@ from tests.servers.prometheus import serve
 PODS = (
     Pod("good"),
     Pod("failing", failing=Minutes(20, 26)),
-    Pod("broken", failing=Minutes(0, 60)),
+    Pod("broken", name="chat-1", failing=Minutes(0, 60)),
     Pod("slow", slow=Minutes(20, 26)),
     Pod("quiet", idle=Minutes(15, 25)),
     Pod("unseen", unseen=Minutes(15, 25)),
