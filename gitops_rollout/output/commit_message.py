@@ -296,14 +296,19 @@ def _format_counts(by_component: Thresholds) -> str:
 
 
 def _describe_new_verdicts(before: State, after: State) -> str:
-    new = (verdict for verdict in after.verdicts if verdict not in before.verdicts)
+    new = (
+        f"check {verdict.check} {verdict.result}"
+        + (" (vectors not comparable with stable's)" if verdict.vectorsChanged else "")
+        for verdict in after.verdicts
+        if verdict not in before.verdicts
+    )
     unknown = (f"check {found.check} unknown" for found in after.undecided if found not in before.undecided)
     recorded = (
         f"check {answers.check} {'recorded stable' if answers.replies else 'has no record of stable'}"
         for answers in after.stableAnswers
         if answers not in before.stableAnswers
     )
-    return ", ".join((*(f"check {verdict.check} {verdict.result}" for verdict in new), *unknown, *recorded))
+    return ", ".join((*new, *unknown, *recorded))
 
 
 def _describe_rejection(state: State) -> str:

@@ -163,7 +163,13 @@ def _read_answers(conversation: "_Conversation", answered: dict[str, Judgement],
     warnings = reader.warnings[:2]
     if more := reader.warnings[2:]:
         warnings.append(plural(len(more), "more warning"))
-    return Finding(Answer.YES, "; ".join((*warnings, summary)), samples=tuple(reader.samples))
+    return Finding(
+        Answer.YES,
+        "; ".join((*warnings, summary)),
+        samples=tuple(reader.samples),
+        requests=len(answered),
+        vectors_changed=reader.vectors_changed,
+    )
 
 
 def judge_request(probe: Probe, request: ProbeRequest, pairs: Sequence[Pair]) -> Judgement | None:

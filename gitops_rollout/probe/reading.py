@@ -24,7 +24,7 @@ _LEAD = 7
 _ENOUGH = 2
 """The good answers that clear the candidate."""
 _GARBLED = 4
-"""The garbled answers that fail the candidate even so, if stable is reliable."""
+"""The garbled answers that fail the candidate even so, if stable is reliable or it has no others."""
 _STANDARDS = (
     (SOUND | {Grade.LOOPING, Grade.INCOHERENT}, SOUND | {Grade.LOOPING, Grade.INCOHERENT}),
     (SOUND, SOUND),
@@ -58,6 +58,7 @@ class Reader:
     nonce: str
     samples: list[str] = field(default_factory=list)
     warnings: list[str] = field(default_factory=list)
+    vectors_changed: bool = False
     is_suspicious: bool = False
     """Whether the candidate is behind in questions that have not ended."""
 
@@ -86,22 +87,24 @@ class Reader:
         else:
             self.warnings.append(f"not compared: {subject}")
             return None
-        if bad := _find_failures(graded):
+        garbled = _only_garbage(graded)
+        if bad := _find_failures(graded) or (garbled if len(garbled) >= _GARBLED else []):
             grade = Counter(pair.candidate for pair in bad).most_common(1)[0][0]
             samples = tuple(pair.sample for pair in bad if pair.candidate is grade)[:_MAX_SAMPLES]
             fault = "fails or hangs" if grade is Grade.FAILED else f"gives {grade} answers"
             reason = f"the candidate {fault}, unlike stable ({len(bad)} of {len(graded)})"
             return Finding(Answer.NO, f"{subject}: {reason}", fails_most_requests=True, samples=samples)
         samples = tuple(pair.sample for pair in graded[:_ENOUGH])
-        if all(pair.stable in SOUND and pair.candidate not in SOUND for pair in graded):
+        is_behind = all(pair.stable in SOUND and pair.candidate not in SOUND for pair in graded)
+        if is_behind or garbled:
             reason = "the candidate gives no sound answer, but too few were compared to decide"
-            remedy = "if the pods are only busy, raise the probe's timeout"
+            remedy = "raise the probe's timeout if the pods are busy, or else abort or pass the check"
             return Finding(Answer.UNKNOWN, f"{subject}: {reason}; {remedy}", samples=samples)
         if all(pair.candidate in GARBAGE for pair in graded):
             reason = f"{subject}: the candidate's answers are empty, repeating or undecodable"
             if is_alone and not padding:
                 return Finding(Answer.UNKNOWN, f"{reason}; {_ALONE_REMEDY}", samples=samples)
-            self.warnings.append(f"{reason}, but stable has too few sound ones to compare")
+            self.warnings.append(f"{reason}, but stable has no sound one to compare")
         self._keep(samples)
         return None
 
@@ -125,9 +128,10 @@ class Reader:
                 is_alone = False
             shown = _show(pair, _show_text(pair.stable, stable), _show_text(pair.candidate, candidate))
             graded.append(_Graded(stable, candidate, f'{label}"{quote(prompt)}" {shown}'))
-            self.is_suspicious = bool(_find_failures(graded, _LEAD - _ENOUGH))
+            self.is_suspicious = bool(_find_failures(graded, _LEAD - _ENOUGH) or _only_garbage(graded))
             may_fail = _find_failures(graded, len(QUESTIONS) - 1 - number)
-            if _find_failures(graded) or not (pair.stable.is_for_record or may_fail):
+            needs_all = pair.stable.is_for_record or all(found.candidate in GARBAGE for found in graded)
+            if _find_failures(graded) or not (needs_all or may_fail):
                 break
         self.is_suspicious = False
         return graded, is_alone and not pair.stable.is_for_record
@@ -164,6 +168,7 @@ class Reader:
             self.warnings.append(f"{excerpt(model)} ranks another document first than stable does")
         elif api is Api.EMBEDDINGS and (drift := describe_drift(old, new)):
             warning = f"the vectors of {excerpt(model)} are not comparable with stable's ({drift})"
+            self.vectors_changed = True
             self.warnings.insert(0, f"{warning}, so stored indexes must be rebuilt")
         return None
 
@@ -203,6 +208,13 @@ def _find_failures(graded: Sequence[_Graded], further: int = 0) -> list[_Graded]
     stable = [pair.stable for pair in pairs]
     is_reliable = SOUND.issuperset(stable) and stable.count(Grade.RIGHT) >= _LEAD
     return garbled if is_reliable and len(garbled) >= max(_GARBLED, further + 1) else []
+
+
+def _only_garbage(graded: Sequence[_Graded]) -> list[_Graded]:
+    """If every answer of the candidate is garbage, return the pairs in which stable's is sound."""
+    if all(pair.candidate in GARBAGE for pair in graded):
+        return [pair for pair in graded if pair.stable in SOUND]
+    return []
 
 
 def _build_body(api: Api, prompt: str, max_tokens: int) -> Object:

@@ -68,7 +68,7 @@ def with_request(padding=0, stream=True, **expect):
         ({"models": LORAS}, {"models": LORAS}, YES, "lists 12 models, answers for 12"),
         ({}, {"context": 100}, YES, "not compared: /v1/chat/completions of chat after a long prompt"),
         ({}, MARKS, NO, "gives repeating answers, unlike stable"),
-        (MARKS, MARKS, YES, "stable has too few sound ones"),
+        (MARKS, MARKS, YES, "stable has no sound one"),
         (EMBEDS, {**EMBEDS, "vector_length": 4}, NO, "if that is intended, write vectorLength: 4"),
         (EMBEDS, {**EMBEDS, "spoil": abs}, YES, "not comparable with stable's (cosine"),
         (EMBEDS, {**EMBEDS, "spoil": lambda value: 5 * value}, YES, "5 times the norm"),
@@ -90,6 +90,7 @@ def test_verdict_without_configuration(stable, candidate, answer, words):
     engines = Engine(**stable), Engine(**candidate)
     result = probe_engines(*engines)
     assert (result.answer, words in result.description) == (answer, True), result
+    assert bool(result.requests) is (answer is YES and stable.get("paths") != ())
     assert {path for engine in engines for path, *_ in engine.received} <= {*Api}
 
 

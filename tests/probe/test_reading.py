@@ -64,6 +64,16 @@ def test_candidate_that_restarts_after_the_long_prompt_is_held():
     assert run_probe(Probe(), send).answer is Answer.UNKNOWN
 
 
+@pytest.mark.parametrize("unsound", [Reply(status=429), Reply(content=MARKS)])
+@pytest.mark.parametrize(("count", "expected"), [(4, Answer.NO), (6, Answer.NO), (9, Answer.UNKNOWN)])
+def test_garbage_does_not_pass_while_any_answer_of_stable_is_sound(unsound, count, expected):
+    def send(call, _):
+        pair = connect(CHAT, Model(MARKS), Random(1))(call, call)
+        return pair._replace(stable=unsound) if call.question in range(count) else pair
+
+    assert run_probe(Probe(), send).answer is expected
+
+
 def probe_within(pairs, stable, candidate):
     budget = iter(range(pairs))
 

@@ -152,8 +152,11 @@ def test_broken_vectors_get_no_gate_and_a_declared_length_warns_the_approver(can
     assert "write vectorLength: 4" in canary.until("WaitingForCheck", merges=1).external_checks[0].reason
     assert (canary.gates(), was_ever_routed(canary)) == ([], False)
     canary.change("vectorLength: 6", "vectorLength: 4", "rollout.yaml")
+    with canary.engines.answering():
+        assert "VECTORS_CHANGED" in str([canary.typed("once", "-o", "json").out for _ in range(2)])
     canary.until("WaitingForGate", merges=0)
     gate = gitrepo.git(canary.team.output, "log", "-1", "--format=%B", *canary.gates())
+    assert "vectors not comparable" in gitrepo.git(canary.team.output, "log", "--format=%B", "main")
     for shown in (gate, " ".join(canary.typed("status", "chat", "-n", canary.namespace).out.split())):
         assert "stored indexes must be rebuilt" in shown
         assert "stable: vectors of length 8; candidate: vectors of length 4" in shown

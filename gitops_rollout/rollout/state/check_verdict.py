@@ -26,6 +26,8 @@ class CheckVerdict:
     """Both revisions' answers to some of the probe's built-in questions, as lines of plain text."""
     answered: bool = False
     """The probe itself has passed, and a model answered it."""
+    vectorsChanged: bool = False  # noqa: N815
+    """Whether the probe found the candidate's embeddings not comparable with stable's."""
 
     @property
     def result(self) -> str:

@@ -109,6 +109,8 @@ class Finding:
     """The requests on which such a check, or a probe, has passed."""
     samples: tuple[str, ...] = ()
     """Both revisions' answers to some of the probe's built-in questions, as lines of plain text."""
+    vectors_changed: bool = False
+    """Whether the probe found the candidate's embeddings not comparable with stable's."""
 
     def __str__(self) -> str:
         since = f", since {self.since}" if self.since else ""

@@ -69,7 +69,7 @@ _OPTIONAL_GRAPH_FIELDS = (
     "standsFor",
     "stopsStable",
 )
-_OPTIONAL_PROBE_FIELDS = ("samples", "answered", "readings", "sound", "grades", "vectors")
+_OPTIONAL_PROBE_FIELDS = ("samples", "answered", "readings", "sound", "grades", "vectors", "vectorsChanged")
 _OPTIONAL_NESTED_FIELDS = {
     "rejected": ("said", "unhealthy"),
     "health": ("watched", "waitingSince"),

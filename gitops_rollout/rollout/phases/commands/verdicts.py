@@ -120,6 +120,9 @@ def record_probe_results(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder
         passed = result.answer is Answer.YES
         verdict = CheckVerdict(name, state.offered, state.attempt, passed, reason=result.description)
         verdict = replace(verdict, samples=result.samples, answered=passed and result.requests > 0)
+        if result.vectors_changed:
+            verdict = replace(verdict, vectorsChanged=True)
+            builder = builder.note("VECTORS_CHANGED", f"{name}: {result.description}")
         earlier = undecided_result(state, name)
         if result.answer is not Answer.UNKNOWN:
             builder = _store(inputs, builder, verdict)
