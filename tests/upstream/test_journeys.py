@@ -19,6 +19,18 @@ class RealJourney(Journey):
     def _make_operator(self):
         return RealController(self.server, self.stage.namespace)
 
+    def _write_pod_statuses(self):
+        """Also place the pods that Kthena then creates, or the injected clock makes them wait for room."""
+        super()._write_pod_statuses()
+        self.operator.tick()
+        for pod in self._list("/api/v1", "pods"):
+            if pod["status"]["phase"] == "Pending" and not pod["spec"].get("nodeName"):
+                name = pod["metadata"]["name"]
+                binding = {"metadata": {"name": name}, "target": {"kind": "Node", "name": "node"}}
+                self.server.ask(
+                    "POST", f"/api/v1/namespaces/{self.stage.namespace}/pods/{name}/binding", binding
+                )
+
     def _write_status(self, pod, ready, restarts):
         container = {"name": "main", "image": pod["spec"]["containers"][0]["image"], "imageID": ""}
         return super()._write_status({**pod, "status": {"containerStatuses": [container]}}, ready, restarts)
