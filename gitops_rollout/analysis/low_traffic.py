@@ -108,7 +108,9 @@ def judge_low_traffic(
         wait = "its requests have stopped, so it waits for more; check the route"
     return Finding(
         Answer.UNKNOWN if wait else Answer.YES,
-        f"{measured}, too few for a full verdict; {wait or sample}",
+        f"{measured}; {wait}; so far: {undecided}"
+        if wait
+        else f"{measured}, too few for a full verdict; {sample}",
         is_measuring=True,
         lacks_requests=True,
         requests=requests,

@@ -47,7 +47,7 @@ _UNDECODED = re.compile(r"[\x00-\x08\ud800-\udfff\ufffd]|\w[Ġ▁]\w")
 _COMMON_WORD = re.compile(
     r"the|an?|is|are|of|to|in|and|it|that|this|i|we|you|me|so|for|by|what|if|de|l[ae]|que|est?|der|die|und"
 )
-_EAST_ASIAN = ("HIRAGANA", "KATAKANA", "IDEOGRAPHIC")
+_EAST_ASIAN = ("hiragana", "katakana", "ideographic")
 
 
 def grade_answer(reply: Reply, question: Question, max_tokens: int) -> Grade:
@@ -128,8 +128,8 @@ def _lacks_grammar(text: str) -> bool:
 
 
 def _count_scripts(text: str) -> int:
-    names = (unicodedata.name(char, "") for char in set(text) if char.isalpha())
-    return len({"CJK" if name.startswith(_EAST_ASIAN) else name.partition(" ")[0] for name in names})
+    names = (unicodedata.name(char, "").lower() for char in set(text) if char.isalpha())
+    return len({"cjk" if name.startswith(_EAST_ASIAN) else name.partition(" ")[0] for name in names})
 
 
 def _words(text: str) -> list[str]:

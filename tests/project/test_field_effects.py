@@ -74,7 +74,8 @@ WARNED_ELSEWHERE = {
     "RolloutModel": "workload steps failureThreshold",  # POLICY_UNUSED, and source/lint/{steps,checks}.py
     "StepModel": "replicas soak gate checks",
     "TrafficModel": "header weight",
-    "CheckModel": "query preset engine max min onFailure warmup minRequests maxRatio external beforeTraffic",
+    "CheckModel": "query preset engine max min onFailure warmup minRequests maxRatio external beforeTraffic"
+    " lowTraffic",
     "ReleaseGroupModel": "revisionAffinity",
     "FreezeModel": "until namespaces",
     "PinnedVersion": "name",

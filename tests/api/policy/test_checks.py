@@ -42,7 +42,7 @@ checks = st.one_of(
     ),
     st.builds(
         lambda pair, low, high: Check("own", None, pair[0], pair[1], max(low, high), min(low, high)),
-        st.sampled_from(sorted(QUERIES)),
+        st.sampled_from(sorted(pair for pair in QUERIES if pair[0] is not Preset.ANSWERS)),
         numbers,
         numbers,
     ),
@@ -67,7 +67,14 @@ def problems(written: Json) -> list[tuple[str, str]]:
     return []
 
 
-@pytest.mark.parametrize("preset", list(Preset))
+def test_answers_only_compares_with_stable() -> None:
+    (check,) = parse_checks({"preset": "answers", "lowTraffic": "Pass"})
+    assert (check.maximum, check.max_ratio, Check.from_json(check.to_json())) == (None, 3, check)
+    with pytest.raises(ValueError, match="write maxRatio"):
+        Check("own", preset=Preset.ANSWERS, maximum=0.05)
+
+
+@pytest.mark.parametrize("preset", sorted({*Preset} - {Preset.ANSWERS}))
 def test_a_preset_by_its_name_has_its_default_limit(preset: Preset) -> None:
     assert parse_checks(preset.value) == [
         Check(preset.value, preset=preset, maximum=MEASURES[preset].default_max)
@@ -218,7 +225,7 @@ def test_unknown_placeholder_error_lists_the_known_ones() -> None:
 @pytest.mark.parametrize("preset", list(Preset))
 @pytest.mark.parametrize("engine", list(Engine))
 def test_every_preset_of_every_engine_is_a_query_or_a_refusal(preset: Preset, engine: Engine) -> None:
-    check = Check("own", preset=preset, maximum=1)
+    check = Check("own", preset=preset, max_ratio=2)
     subject = QuerySubject("serving", "chat", "r1a2b3c", engine)
     if (preset, engine) not in QUERIES:
         with pytest.raises(ValueError, match="write a query"):

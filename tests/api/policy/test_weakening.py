@@ -37,6 +37,7 @@ def policy(steps="[1, 50%, 100%]", soak="30m", gate="Merge", check=(), traffic=N
         ({"check": {"max": None, "maxRatio": 2}}, "check errors max removed"),
         ({"check": {"onFailure": "Hold"}}, "check errors onFailure Rollback → Hold"),
         ({"check": {"warmup": 1800}}, "check errors warmup 1m → 30m"),
+        ({"check": {"lowTraffic": "Pass"}}, "check errors lowTraffic Hold → Pass"),
         ({"check": {"minRequests": 1}}, "check errors minRequests 20 → 1"),
         (
             {"check": {"preset": None, "query": "vector(0)", "minRequests": 20}},

@@ -29,6 +29,7 @@ CHECK_EDITS = {
     "min": ({"name": "own", "query": "up"}, 0.9, 0.1, "0.9 → 0.1"),
     "onFailure": (ERRORS, "Rollback", "Hold", "Rollback → Hold"),
     "warmup": (ERRORS, "1m", "9m", "1m → 9m"),
+    "lowTraffic": (ERRORS, "Hold", "Pass", "(none) → Pass"),
     "minRequests": (ERRORS, 100, 0, "100 → 0"),
     "maxRatio": (PROBE, 2.5, 9.5, "2.5 → 9.5"),
     "beforeTraffic": ({"name": "own", "external": True}, True, False, "true → (none)"),
