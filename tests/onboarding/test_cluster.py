@@ -104,10 +104,12 @@ def test_probe_is_proposed_only_for_plain_http(user, namespace, args, is_probed)
     spec = yaml.safe_load(serving().replace("namespace: serving", f"namespace: {namespace}"))
     (engine,) = spec["spec"]["template"]["roles"][0]["entryTemplate"]["spec"]["containers"]
     engine |= {"args": yaml.safe_load(args), "ports": [{"containerPort": 8000}]}
+    engine["env"] = [{"name": "VLLM_ALLOW_RUNTIME_LORA_UPDATING", "value": "True"}]
     user.has({"specs/chat.yaml": yaml.dump(spec)})
     (workload,) = user.init("--kubeconfig", "../kubeconfig", "--gateway", "edge")["workloads"]
     assert "gateway" in user.policy(workload)
     assert ("'probe'" in str(user.policy(workload)), "probeKeys" in str(workload)) == (is_probed, is_probed)
+    assert ("ignoredModels" in str(workload)) is is_probed
 
 
 @pytest.mark.usefixtures("prometheus_and_operator")

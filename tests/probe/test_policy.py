@@ -13,7 +13,7 @@ from tests.programs import program
 from tests.project.checkout import ROOT
 
 BLOCKS = (DOCS / "guides/probe.md").read_text(encoding="utf-8").split("```")[1::2]
-CHECKS, REQUESTS, _ = (block.removeprefix("yaml") for block in BLOCKS)
+CHECKS, REQUESTS, *_ = (block.removeprefix("yaml") for block in BLOCKS)
 HEAD = REQUESTS.partition("  - name")[0]
 ROUTE = "strategy: Parallel\nrenames: Accepted\ngateway: {parentRefs: [{name: edge}], backend: Service}\n"
 

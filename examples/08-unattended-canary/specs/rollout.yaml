@@ -20,6 +20,7 @@ spec:
   # At most 1.5 times the latency that stable would have with the same load and cache hits.
   - {preset: ttft, maxRatio: 1.5, warmup: 5m, onFailure: Rollback}
   - {preset: itl, maxRatio: 1.5, warmup: 5m, onFailure: Rollback}
+  - {preset: answers, warmup: 5m, onFailure: Rollback}
   # Before any traffic, the service sends a few requests to a frontend of each revision.
   - {preset: probe, onFailure: Rollback}
   timeouts: {drain: 10m, settle: 10s}

@@ -12,6 +12,7 @@ from gitops_rollout.traffic.kthena.selection import needs_prefill_partner, role_
 
 PROBE_CHECK: Object = {"preset": "probe", "onFailure": "Rollback"}
 _API_KEY = re.compile(r"--api-key|(VLLM|SGLANG|LLAMA)_API_KEY")
+_RUNTIME_ADAPTERS = re.compile(r"\bVLLM_ALLOW_RUNTIME_LORA_UPDATING\b")
 _TLS = re.compile(r"--ssl[-_]cert-?file")
 
 
@@ -34,7 +35,7 @@ def advise_on_key(spec: Spec) -> tuple[str, ...]:
 def advise_on_adapters(spec: Spec) -> tuple[str, ...]:
     """Return a note if stable may serve adapters that a new pod has not loaded."""
     note = "Its engine loads LoRA adapters at run time. List them in the probe's ignoredModels, or it fails."
-    return (note,) if "VLLM_ALLOW_RUNTIME_LORA_UPDATING" in json.dumps(spec.text) else ()
+    return (note,) if _RUNTIME_ADAPTERS.search(json.dumps(spec.text)) else ()
 
 
 def probed_ports(kind: Kind, spec: Spec, policy: Policy) -> frozenset[int]:
