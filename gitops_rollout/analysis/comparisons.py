@@ -17,7 +17,7 @@ from gitops_rollout.analysis.equal_work import EqualWork
 from gitops_rollout.analysis.preset_queries import Counts
 from gitops_rollout.analysis.significance import Limit, Tally
 from gitops_rollout.analysis.wording import format_fraction
-from gitops_rollout.analysis.work import divide
+from gitops_rollout.analysis.work import BLOCK_SECONDS, WorkLog, add_up, divide
 from gitops_rollout.api.metrics.engines import Engine
 from gitops_rollout.api.metrics.pod_selectors import MetricSource
 from gitops_rollout.api.metrics.presets import SLOW_SHARE, CounterRole, Preset
@@ -180,9 +180,18 @@ def has_lost_cache(work: EqualWork, source: MetricSource) -> bool:
     return (
         counter in work.candidate.counts.by_role
         and not own.cached_tokens
-        and work.stable.whole.hit_rate >= _USEFUL_HIT_RATE
+        and _steady_hit_rate(work.stable) >= _USEFUL_HIT_RATE
         and own.requests * work.lowest_hit_rate >= _MISSING_HITS
     )
+
+
+def _steady_hit_rate(log: WorkLog) -> float:
+    """Return the hit rate without the largest burst of hits, which may be the probe's long prompts."""
+    end = len(log.requests)
+    size = min(max(2, BLOCK_SECONDS // log.step), end // 2)
+    hits = log.counts.growth_of(CounterRole.CACHED_TOKENS)
+    start = max(range(end - size + 1), key=lambda first: sum(hits[first : first + size]))
+    return add_up((log.between(0, start), log.between(start + size, end))).hit_rate
 
 
 def describe_work(work: EqualWork) -> str:

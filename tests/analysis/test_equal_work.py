@@ -5,10 +5,15 @@ from dataclasses import replace
 import pytest
 
 from gitops_rollout.analysis.check_series import CheckRun, measure_check
+from gitops_rollout.analysis.comparisons import has_lost_cache
+from gitops_rollout.analysis.counts import Counts
+from gitops_rollout.analysis.equal_work import EqualWork
 from gitops_rollout.analysis.evaluate import evaluate_check
 from gitops_rollout.analysis.prometheus_client import PrometheusClient
+from gitops_rollout.analysis.work import WorkLog
 from gitops_rollout.api.metrics.engines import Engine
-from gitops_rollout.api.metrics.pod_selectors import Exporter, QuerySubject
+from gitops_rollout.api.metrics.pod_selectors import Exporter, MetricSource, QuerySubject
+from gitops_rollout.api.metrics.presets import Preset
 from gitops_rollout.api.settings.settings import MetricsSettings
 from gitops_rollout.rollout.state.facts import Answer
 from gitops_rollout.rollout.state.metric_window import Soak
@@ -170,3 +175,15 @@ def test_candidate_that_answers_nothing_is_stopped_at_once(candidate):
     )
     assert (probed.verdict, probed.total_seconds) == (Answer.NO, 0)
     assert (exposed.verdict, exposed.total_seconds) == (Answer.NO, 180)
+
+
+@pytest.mark.parametrize(("stable_hits", "is_lost"), [([1500] * 40, True), ([30_000] * 2 + [0] * 38, False)])
+def test_one_burst_of_hits_on_stable_does_not_prove_a_lost_cache(stable_hits, is_lost):
+    def log(hits):
+        tokens = {"cached_tokens": hits, "prompt_tokens": [6000 + count for count in hits]}
+        return WorkLog(Counts([True] * 40, tokens, {float("inf"): [300] * 40}), 15)
+
+    work = EqualWork(
+        Preset.TTFT, log([0] * 40), log(stable_hits), concurrent=False, read_earlier=lambda: None
+    )
+    assert has_lost_cache(work, MetricSource(Engine.DYNAMO, "")) is is_lost
