@@ -31,7 +31,7 @@ def evaluate_check(check: Check, soak: Soak, query: Query) -> Finding:
     if finding.answer is not Answer.UNKNOWN or soak.ready is None or not soak.weighted:
         return finding
     if soak.now < soak.ends_at(check):
-        return forecast_low_traffic(check, soak, query, finding)
+        return forecast_low_traffic(check, source, soak, query, finding)
     return judge_low_traffic(check, source, soak, query, finding)
 
 

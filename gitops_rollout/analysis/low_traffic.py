@@ -14,13 +14,13 @@ from datetime import UTC, datetime
 
 from gitops_rollout.analysis.lost_requests import read_requests
 from gitops_rollout.analysis.preset_check import SLICE_SECONDS, grid_before, grid_since_warmup
-from gitops_rollout.analysis.preset_queries import Counts, Query, TimeGrid
+from gitops_rollout.analysis.preset_queries import Counts, Query, TimeGrid, read_counts
 from gitops_rollout.analysis.significance import MIN_REQUESTS
 from gitops_rollout.analysis.silence import expected_requests, is_scraped, slice_after_last
 from gitops_rollout.analysis.sizing_load import evaluate_under_load
 from gitops_rollout.api.duration import format_duration
 from gitops_rollout.api.metrics.pod_selectors import MetricSource
-from gitops_rollout.api.metrics.presets import CounterRole, Preset
+from gitops_rollout.api.metrics.presets import COUNTERS, CounterRole, Preset
 from gitops_rollout.api.policy.checks import Check, LowTraffic
 from gitops_rollout.api.text.wording import plural
 from gitops_rollout.ports import Series
@@ -59,8 +59,16 @@ def without_probe_requests(query: Query, soak: Soak) -> Query:
     return run if soak.probe_spans else query
 
 
-def forecast_low_traffic(check: Check, soak: Soak, query: Query, undecided: Finding) -> Finding:
+def forecast_low_traffic(
+    check: Check, source: MetricSource, soak: Soak, query: Query, undecided: Finding
+) -> Finding:
     """Add to the result of an unfinished soak that the service's recent traffic cannot decide it."""
+    if check.preset and not undecided.is_measuring:
+        own = read_counts(
+            query, source, COUNTERS[check.preset, source.engine], grid_since_warmup(check, soak)
+        )
+        if not any(own.scraped):
+            return undecided  # its metric is missing
     grid = grid_before(soak.now, soak)
     candidate = read_requests(check, soak.subject, grid, query)
     stable = read_requests(check, soak.subject.stable, grid, query)

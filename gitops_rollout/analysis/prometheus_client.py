@@ -38,7 +38,7 @@ from gitops_rollout.ports import Series
 _QUERY_ERROR_TYPES = {"bad_data", "execution", "timeout", "canceled", "unprocessable"}
 """The `errorType` values that concern only one query, so that other queries may still succeed."""
 _QUERY_ERROR_STATUSES = {400, 413, 414, 422, 500}
-"""The same for statuses, whatever the body. Query frontends report some exceeded limits with 500."""
+"""The same for statuses. Query frontends report some exceeded limits with 500, as `internal` errors."""
 _VICTORIA_PREAMBLE = re.compile(r'\Aerror when executing query="(?:[^"\\]|\\.)*+"[^:]*: ')
 _QUOTED = re.compile(r'(?<!\\)"(?:[^"\\]|\\.)*+"')
 _MAX_QUOTED = 60
@@ -143,7 +143,10 @@ class PrometheusClient:
         body = parsed.model_extra or {}
         if body.get("status") != "success":
             message = self._sanitize(body.get("error")) or f"it answers with {response.status}"
-            if response.status in _QUERY_ERROR_STATUSES or text(body.get("errorType")) in _QUERY_ERROR_TYPES:
+            error_type = text(body.get("errorType"))
+            is_outage = error_type == "internal" and "limit" not in message
+            is_refused = response.status in _QUERY_ERROR_STATUSES and not is_outage
+            if is_refused or error_type in _QUERY_ERROR_TYPES:
                 raise NoAnswer(message)
             raise MetricsUnavailable(message)
         if body.get("isPartial") is True:  # VictoriaMetrics
