@@ -29,7 +29,7 @@ FAULT_GROUPS = {
     "routers": "router-restarts,paused-puts,two-services,orders",
     "facts": "unknown-facts,stale-facts,bad-answers,failing-requests,flapping,pod-deaths,changes",
     "pods": "crash-loop,readiness-blip,broken-stable",
-    "mistakes": "stray-files,suspends,typos,restored-backup,lost-branch,slow-load",
+    "mistakes": "stray-files,suspends,typos,restored-backup,lost-branch,slow-load,low-traffic",
 }
 REGRESSION_FAULTS = ",".join(
     words for group, words in FAULT_GROUPS.items() if group not in ("pods", "stalls", "mistakes")
