@@ -45,7 +45,7 @@ def read_scores(entries: Sequence[Json]) -> Vectors:
 
 
 def describe_drift(stable: Vectors, candidate: Vectors) -> str:
-    """Say why sound vectors of the same texts cannot be mixed with stable's. Return "" if they can."""
+    """Describe how the candidate's vectors differ from stable's; empty if one index can hold both."""
     if stable.length != candidate.length:
         return f"length {candidate.length} instead of {stable.length}"
     old = _parse(stable)
