@@ -19,6 +19,7 @@ from gitops_rollout.api.policy.strategy import Contract, Strategy
 from gitops_rollout.api.workload import WHOLE, Thresholds, WorkloadKey
 from gitops_rollout.rollout.state.autoscaling import Autoscaling
 from gitops_rollout.rollout.state.check_verdict import CheckVerdict
+from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.rollout.state.postponement import Postponement
 from gitops_rollout.rollout.state.quiet_steps import QuietStep
 from gitops_rollout.rollout.state.router_bindings import Bindings, RouterPolicy
@@ -399,14 +400,6 @@ class Identity:
 class State:
     """The `state` section of the rollout file. Only the service writes it, and the seal covers it.
 
-    `stable`, `candidate` and `offered` together define the phase of a rollout:
-
-    - Neither candidate nor offered: no rollout.
-    - Only offered: the first gate is due, and no pod has changed.
-    - Candidate equals offered: the rollout is in progress.
-    - Only candidate: a rollback to stable is in progress.
-    - Candidate differs from offered: a newer revision is waiting to replace the candidate.
-
     The fields are written in this order.
     """
 
@@ -484,6 +477,10 @@ class State:
     """The seconds of the timeouts `progress` and `rollback`, where startup probes extend them."""
 
     @property
+    def phase(self) -> RolloutPhase:
+        return RolloutPhase.of(self.candidate, self.offered)
+
+    @property
     def timeouts(self) -> Timeouts:
         """Return the policy's timeouts for a wait in which pods start."""
         timeouts = self.accepted.parsed_policy.timeouts
@@ -525,7 +522,7 @@ class State:
     def has_former_sizes(self) -> bool:
         """Return whether the rollout began under a release for which `maxSurge: 0` could still surge."""
         is_older = self.formerSizes or self.format < _NO_SURGE_FORMAT
-        is_running = bool(self.offered or self.candidate)
+        is_running = self.phase is not RolloutPhase.IDLE
         return is_older and is_running and self.accepted.parsed_policy.capacity.forbids_surge
 
     @property
