@@ -6,25 +6,15 @@ import pytest
 
 from gitops_rollout.api.pull_request import PullRequestState
 from tests import gitrepo
+from tests.abort.forge_rollout import start_rollout
 from tests.abort.installation import BAD, STABLE, Installation, workload_args
 from tests.cli.shell import run
 from tests.forge.support import gitea_testbed
 from tests.forge.support.fake_testbeds import on_github, on_gitlab
-from tests.forge.support.testbed import MEL, ForgeTestbed, eventually
-from tests.reconcile.support.specs import policy
+from tests.forge.support.testbed import MEL, eventually
 from tests.servers.gitea import GiteaServer
 
 CHAT = workload_args("chat")
-
-
-def start_rollout(ground: ForgeTestbed, folder: Path, terms: str = "{steps: [1, 100%]}") -> Installation:
-    """Return an installation in which chat's first gate is open."""
-    site = Installation(folder, ground)
-    gitrepo.commit_files(gitrepo.make_bare(site.source), "main", {"specs/p.yaml": policy("steps", terms)})
-    for image in (STABLE, BAD):
-        site.offer(image, {"chat": "steps"})
-        assert site.serve().code == 0
-    return site
 
 
 def published_step(site: Installation) -> str | None:

@@ -18,7 +18,7 @@ from gitops_rollout.service import urgent_passes
 from gitops_rollout.service.jobs import ServiceJobs
 from gitops_rollout.service.settings_reload import ActiveSettings
 from gitops_rollout.source.reader import SourceReader
-from tests.abort.test_forge_commands import start_rollout
+from tests.abort.forge_rollout import start_rollout
 from tests.cli.shell import run
 from tests.cluster.conftest import stage_example
 from tests.forge.support.fake_testbeds import on_github

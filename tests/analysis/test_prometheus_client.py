@@ -12,6 +12,7 @@ from gitops_rollout.errors import BadSettings, MetricsUnavailable, NoAnswer
 from gitops_rollout.net.http import MAX_RESPONSE_BYTES
 from gitops_rollout.net.retry_after import Pauses
 from tests.analysis.support.canned_server import canned_server
+from tests.analysis.support.client_queries import ask, error_for_response
 from tests.analysis.support.vllm_history import after_noon
 from tests.servers.prometheus import serve
 
@@ -19,20 +20,6 @@ PASSWORD = "open sesame"
 # The bcrypt hash of PASSWORD, for Prometheus (https://prometheus.io/docs/guides/basic-auth).
 HASH = "$2b$04$8EKqMh5PjRd7EX08wXNwWesXGY1QNjmmKRwLOQxn8DejUNj5nPNwa"
 EMPTY_RESULT = {"status": "success", "data": {"resultType": "matrix", "result": []}}
-
-
-def ask(settings: MetricsSettings, query: str = "up", seconds: float = 20) -> object:
-    return PrometheusClient(settings, seconds).at(query, [after_noon(0)])
-
-
-def error_for_response(body: object, status: int = 200, secret: Secret | None = None) -> MetricsUnavailable:
-    """Return the error that the client raises for this response."""
-    with (
-        canned_server(status, json.dumps(body).encode()) as server,
-        pytest.raises(MetricsUnavailable) as raised,
-    ):
-        ask(MetricsSettings(server.url, token=secret))
-    return raised.value
 
 
 @pytest.mark.parametrize("query", ["up{", "sum(up", 'label_replace(up, "a", "$1", "b", "(")'])

@@ -13,8 +13,8 @@ from gitops_rollout.errors import MetricsUnavailable, NoAnswer
 from gitops_rollout.rollout.state.facts import Answer
 from gitops_rollout.rollout.state.metric_window import Soak
 from tests.analysis.support.canned_server import canned_server
+from tests.analysis.support.client_queries import ask, error_for_response
 from tests.analysis.support.vllm_history import Minutes, Pod, after_noon
-from tests.analysis.test_prometheus_client import ask, error_for_response
 from tests.bench.checks import SUBJECT
 from tests.rollout.support.routed import ALL_GATES, RoutedStage, routed_policy
 from tests.rollout.support.stage import KEY, groups

@@ -12,7 +12,7 @@ from gitops_rollout.analysis.prometheus_client import PrometheusClient
 from gitops_rollout.api.settings.settings import MetricsSettings
 from gitops_rollout.onboarding.proposal.checks import Checks
 from gitops_rollout.rollout.state.metric_window import Soak
-from tests.analysis.test_preset_queries import REVISIONS, START, subject
+from tests.analysis.support.engine_series import REVISIONS, START, subject
 from tests.bench.checks import parse_check
 from tests.drawn import LONG
 from tests.servers import prometheus, victoria_metrics

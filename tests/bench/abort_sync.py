@@ -13,7 +13,7 @@ from pathlib import Path
 
 from tests import gitrepo
 from tests.cli.shell import start_process
-from tests.cluster.rollouts.test_parallel import KthenaPlayers
+from tests.cluster.support.stage import KthenaPlayers
 from tests.cluster.sync_tools.environment import open_environment
 from tests.programs import program
 from tests.reconcile.support.specs import serving

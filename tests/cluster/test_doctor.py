@@ -4,17 +4,10 @@ from pathlib import Path
 
 from gitops_rollout.api.policy.crds import build_crds
 from tests.cluster.conftest import stage_example
-from tests.cluster.support.stage import Stage
+from tests.cluster.support.stage import Stage, failed_checks
 from tests.servers.api_server import ApiServer
 from tests.servers.crds import DYNAMO, install_crds
 from tests.servers.gateways import create_gateway
-
-
-def failed_checks(stage: Stage) -> dict[str, str]:
-    ran = stage.typed("doctor", "-o", "json")
-    failures = {check["check"]: check["what"] for check in ran.json["checks"] if check["fine"] == "no"}
-    assert ran.code == (3 if failures else 0)
-    return failures
 
 
 def test_each_shipped_role_fixes_its_permission_check(canary: Stage) -> None:

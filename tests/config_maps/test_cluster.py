@@ -8,7 +8,7 @@ from gitops_rollout.documents.emit import emit
 from gitops_rollout.kinds.revision.references import find_config_maps
 from tests import gitrepo
 from tests.cluster.conftest import stage_example
-from tests.cluster.test_doctor import failed_checks
+from tests.cluster.support.stage import failed_checks
 from tests.config_maps.support import config_map, reading
 from tests.kinds.modelserving.manifests import role, serving
 from tests.reconcile.support.specs import policy

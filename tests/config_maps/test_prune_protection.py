@@ -4,8 +4,8 @@ import yaml
 
 from gitops_rollout.kinds.rendering.prune_protection import PRUNE_PROTECTION, is_protected
 from tests import gitrepo
-from tests.cli.commands.test_config_map_changes import CHAT, engine, reader
 from tests.cli.shell import create_team
+from tests.cli.support.config_maps import CHAT, engine, reader
 from tests.reconcile.support.specs import policy
 
 

@@ -11,9 +11,9 @@ from gitops_rollout.documents.alias_limits import find_alias_overflow
 from gitops_rollout.documents.load import Limits, load
 from gitops_rollout.documents.load_errors import Unreadable
 from tests.cli.shell import run
+from tests.documents.oversized import ALIAS_BOMB
 from tests.source.source_repo import policy
 
-ALIAS_BOMB = "a0: &a0 [x, x]\n" + "".join(f"a{i}: &a{i} [*a{i - 1}, *a{i - 1}]\n" for i in range(1, 40))
 _LOAD_WITHIN_ONE_GIBIBYTE = """
 import resource, sys
 resource.setrlimit(resource.RLIMIT_AS, (2**30, 2**30))

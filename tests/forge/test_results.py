@@ -9,23 +9,13 @@ from gitops_rollout.forge.results.wording import place_lines
 from tests import gitrepo
 from tests.forge.support.fake_testbeds import on_github
 from tests.forge.support.fakes.http_server import ApiResponse
-from tests.forge.support.team import create_team
+from tests.forge.support.team import create_team, results
 from tests.forge.support.testbed import MEL
 from tests.reconcile.support import specs
 from tests.reconcile.support.world import codes
 
 pytestmark = pytest.mark.slow
 ON_GITHUB = pytest.mark.parametrize("ground", ["github"], indirect=True)
-
-
-def results(forge):
-    """Return the number of the pull request and the text of every result comment."""
-    comments = ((request, comment) for request in forge.latest() for comment in forge.comments(request))
-    return sorted(
-        (request.number, comment.body)
-        for request, comment in comments
-        if "<!-- rollout-result" in comment.body
-    )
 
 
 def merge(team):

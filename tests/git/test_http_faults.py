@@ -13,6 +13,7 @@ from gitops_rollout.net.secrets import SecretReader
 from gitops_rollout.ports import NewCommit, RefUpdate
 from tests import gitrepo
 from tests.git.conftest import OpenRepository
+from tests.git.processes import find_processes
 from tests.servers.git_http import Fault, GitServer, serve
 from tests.servers.ports import reserve_port
 
@@ -44,18 +45,6 @@ def hasty(
     monkeypatch.setattr(GitCommand, "finish", finish_in_haste)
     gitrepo.commit_files(bare, "main", {"a": "1\n"})
     return opened(over_http)
-
-
-def find_processes(about: str) -> list[int]:
-    """Return the IDs of the processes whose command line contains `about`."""
-    pids = []
-    for process in Path("/proc").iterdir():  # not `glob`, which can raise if a process ends meanwhile
-        try:
-            if process.name.isdigit() and about.encode() in (process / "cmdline").read_bytes():
-                pids.append(int(process.name))
-        except OSError:
-            continue
-    return pids
 
 
 @every_fault

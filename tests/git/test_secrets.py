@@ -12,7 +12,7 @@ from gitops_rollout.net.secrets import SecretReader
 from gitops_rollout.ports import NewCommit, RefUpdate
 from tests import gitrepo
 from tests.git.conftest import OpenRepository
-from tests.git.test_http_faults import find_processes
+from tests.git.processes import find_processes
 from tests.servers.git_http import Fault, GitServer
 
 

@@ -11,7 +11,7 @@ from gitops_rollout.report.workload_status import status_of
 from gitops_rollout.rollout.state.timestamps import format_timestamp
 from tests import gitrepo
 from tests.cluster.conftest import stage_example
-from tests.cluster.rollouts.test_parallel import KthenaPlayers
+from tests.cluster.support.stage import KthenaPlayers
 from tests.journeys.cases import REPLICAS, policy_yaml, workload_yaml
 from tests.servers.crds import DYNAMO, install_crds
 from tests.servers.dynamo import DynamoPlayer

@@ -1,45 +1,11 @@
 """Test that good revisions finish and bad ones roll back, for every pair of features or a sample."""
 
-from contextlib import ExitStack
-
 import pytest
 
 from tests.drawn import LONG
-from tests.journeys.cases import REPLICAS, select_pairwise
-from tests.journeys.exporter import Exporter
-from tests.journeys.journey import NEW, OLD, Journey, is_worker, version
-from tests.servers import prometheus
-from tests.servers.crds import graph_crd_with_partitions
-
-
-def expected_failure(case):
-    """Return the reason for which the candidate must be rolled back, or None if it must finish."""
-    reasons = {"never-ready": "progress deadline", "crash-loop": "is unhealthy"}
-    if case.checks:
-        reasons |= {"slow": "check ttft", "erroring": "check errors"}
-    return reasons.get(case.fate)
-
-
-def lowest_capacity(case):
-    """Return the number of ready, reachable workers below which the journey must never fall."""
-    if case.fate == "stable-down":
-        return 0
-    if case.fate == "crash-loop" and case.soak:
-        # Pods that were Ready have replaced stable ones, as far as the first step allows.
-        return REPLICAS if case.is_parallel else REPLICAS // 2
-    if case.route and not case.is_parallel:
-        return REPLICAS // 2  # the first step's replicas get traffic only when all of them are ready
-    return REPLICAS - (not case.is_parallel) - (case.fate == "blip")  # maxUnavailable is 1
-
-
-def most_commits(case):
-    """Return the commits that a journey may take, merges included."""
-    # A step publishes replicas and records that they serve. It may be merged, move traffic and shrink stable.
-    per_step = 2 + (not case.automatic) + case.route + (case.route or case.is_parallel)
-    # An interruption pauses and resumes the soak, and restores the traffic.
-    interruptions = {"blip": 1, "crash-loop": 3}.get(case.fate, 0) * (2 + case.route)
-    steps = per_step + 1 if expected_failure(case) else per_step * case.steps
-    return 2 + steps + interruptions  # the offer and the end
+from tests.journeys.cases import select_pairwise
+from tests.journeys.checks import check_journey, expected_failure
+from tests.journeys.journey import Journey
 
 
 def traits(case):
@@ -69,26 +35,3 @@ CASES = list(select_pairwise())
 @pytest.mark.parametrize("case", CASES if LONG else list(select_sample(CASES)), ids=str)
 def test_journey(case, server, tmp_path):
     check_journey(case, server, tmp_path, Journey)
-
-
-def check_journey(case, server, tmp_path, create_journey):
-    with ExitStack() as stack:
-        exporter = Exporter(stack.enter_context(prometheus.serve(tmp_path, {}))) if case.checks else None
-        journey = create_journey(case, server, tmp_path, exporter)
-        if case.strategy == "InPlace":
-            stack.enter_context(graph_crd_with_partitions(server))
-        journey.run()
-    print("\n".join(journey.log))
-
-    failure = expected_failure(case)
-    assert journey.status.reason == ("Failed" if failure else "Stable")
-    assert (failure or "all replicas are set to") in journey.status.message
-    assert [version(pod) for pod in journey.pods if is_worker(pod)] == [OLD if failure else NEW] * REPLICAS
-    assert journey.capacity[-1] == REPLICAS
-    assert len(journey.stage.merged) == (0 if case.automatic else 1 if failure else case.steps)
-    assert journey.blips == (case.fate == "blip")
-    assert failure or "ProgressDeadlineExceeded" not in journey.states
-    assert min(journey.capacity) >= lowest_capacity(case)
-    assert journey.commits <= most_commits(case)
-    if case.soak and not failure:
-        assert 30 * case.steps <= journey.minutes <= 70 * case.steps

@@ -5,7 +5,7 @@ from contextlib import contextmanager
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
-from tests.cli.documentation.test_examples import build_every_commit
+from tests.cli.support.builds import build_every_commit
 from tests.servers.api_server import serve
 from tests.servers.crds import KTHENA, PLURALS, read_crd
 

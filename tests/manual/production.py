@@ -21,7 +21,7 @@ from gitops_rollout.pipeline.settings_file import load_settings
 from gitops_rollout.pipeline.single_pass import run_single_pass
 from gitops_rollout.report.workload_status import status_of
 from tests.cli.shell import start_process
-from tests.cluster.rollouts.test_parallel import KthenaPlayers
+from tests.cluster.support.stage import KthenaPlayers
 from tests.forge.support.testbed import MEL, eventually
 from tests.journeys.exporter import Exporter
 from tests.manual.clusters import define_monitoring, own_cluster

@@ -8,7 +8,7 @@ from tests.journeys.cases import Case
 from tests.journeys.exporter import Exporter
 from tests.journeys.journey import OLD, Journey, version
 from tests.manual.guide import follows
-from tests.onboarding.test_journeys import without_policy
+from tests.onboarding.journey import without_policy
 from tests.servers import prometheus
 from tests.servers.engine import Engines
 

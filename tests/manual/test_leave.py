@@ -3,7 +3,7 @@
 import pytest
 import yaml
 
-from tests.cli.commands.test_config_map_changes import engine, reader
+from tests.cli.support.config_maps import engine, reader
 from tests.cluster.support.applying import create_applying_pipeline
 from tests.manual.clusters import connect
 from tests.manual.guide import follows

@@ -9,7 +9,7 @@ from tests.manual.clusters import define_monitoring, get, own_cluster
 from tests.manual.guide import follows
 from tests.project.checkout import ROOT
 from tests.upgrade.recordings import published_specs, restore
-from tests.upgrade.test_profiles import BY_NAME
+from tests.upgrade.snapshots import BY_NAME
 
 pytestmark = [pytest.mark.real, pytest.mark.slow]
 

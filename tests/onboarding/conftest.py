@@ -4,6 +4,7 @@ import pytest
 
 from tests.cli.shell import BIN
 from tests.onboarding.user import User
+from tests.programs import program as find_program
 
 
 @pytest.fixture
@@ -16,3 +17,9 @@ def user(tmp_path, monkeypatch):
     user = User(tmp_path)
     monkeypatch.chdir(user.checkout)
     return user
+
+
+@pytest.fixture
+def tools(monkeypatch):
+    for name in ("kustomize", "helm"):
+        monkeypatch.setenv("PATH", find_program(name).rpartition("/")[0], prepend=":")

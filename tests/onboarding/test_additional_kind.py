@@ -10,8 +10,8 @@ from gitops_rollout.api.settings.schema import read_settings
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.pipeline.runner import open_pipeline
 from tests import gitrepo
-from tests.cli.commands.test_additional_kind import CHAT, leader_worker_set
 from tests.cli.shell import run
+from tests.cli.support.additional_kind import CHAT, leader_worker_set
 from tests.kinds import leader_worker_set as example
 from tests.kinds.registration import load_released_kind, registered
 from tests.reconcile.support.observed import ObservedWorld

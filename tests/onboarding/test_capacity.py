@@ -11,9 +11,9 @@ from gitops_rollout.kinds.registry import kind_of
 from gitops_rollout.onboarding.proposal.cluster_facts import ClusterFacts
 from gitops_rollout.onboarding.proposal.free_gpus import FreeGpus
 from tests.cluster.support.installation import service_account_token
-from tests.onboarding.test_cluster import create
-from tests.onboarding.test_cluster import namespace as namespace  # noqa: PLC0414
-from tests.source.test_capacity_warnings import ENGINE, KINDS, NO_SURGE, on_nodes, workload
+from tests.onboarding.cluster import create
+from tests.onboarding.cluster import namespace as namespace  # noqa: PLC0414
+from tests.source.capacity_specs import ENGINE, KINDS, NO_SURGE, on_nodes, workload
 
 ROUTE = ("--gateway", "edge", "--gateway-implementation", "istio")
 GPU = "nvidia.com/gpu"

@@ -1,7 +1,6 @@
 """Test what `init` learns from a cluster."""
 
 import json
-import secrets
 
 import pytest
 import yaml
@@ -9,21 +8,16 @@ import yaml
 from gitops_rollout.kinds.dynamograph.observation.observer import GROVE_CRD
 from gitops_rollout.onboarding.proposal.cluster_facts import ClusterFacts
 from tests.cli.shell import run
+from tests.onboarding.cluster import (
+    create,
+    namespace,
+)
 from tests.onboarding.specs import AUTOSCALER, GRAPH, serving
 from tests.project.checkout import build_kustomization
 from tests.servers import canned_http
-from tests.servers.crds import DYNAMO, GATEWAYS, KTHENA, PLURALS, ROUTES, install_crds
 from tests.servers.gateways import create_gateway
 
-
-@pytest.fixture
-def namespace(server, user):
-    """A new namespace of a cluster with all CRDs. `../kubeconfig` leads to it."""
-    install_crds(server, KTHENA, DYNAMO, *ROUTES, *GATEWAYS)
-    name = f"first-{secrets.token_hex(4)}"
-    server.ask("POST", "/api/v1/namespaces", {"metadata": {"name": name}})
-    (user.folder / "kubeconfig").write_text(json.dumps({**server.kubeconfig(), "current-context": "test"}))
-    return name
+__all__ = ["namespace"]
 
 
 @pytest.fixture
@@ -45,13 +39,6 @@ def prometheus_and_operator(server, namespace):
     yield
     for path in objects:
         server.ask("DELETE", path)
-
-
-def create(server, namespace, manifest):
-    value = yaml.safe_load(manifest)
-    value["metadata"]["namespace"] = namespace
-    answer = server.apply(value, PLURALS[value["kind"]], manager="kubectl")
-    assert answer.status == 201, answer.message
 
 
 def test_running_workload_reveals_its_namespace_and_is_adopted(server, user, namespace):

@@ -16,10 +16,7 @@ from tests.onboarding.specs import (
     http_route,
     serving,
 )
-from tests.onboarding.test_layouts import tools
 from tests.reconcile.support.specs import config, policy
-
-__all__ = ["tools"]
 
 
 def chart(folder, template, values="image: vllm:1\n"):

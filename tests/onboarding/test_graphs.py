@@ -8,7 +8,7 @@ import yaml
 from gitops_rollout.api.controllers import Dynamo
 from gitops_rollout.kinds.dynamograph.observation.pod_labels import GRAPH_LABEL
 from tests import gitrepo
-from tests.onboarding.test_real_graphs import finish_and_abort, with_new_variable
+from tests.onboarding.proposals import finish_and_abort, with_new_variable
 
 GATEWAY = ("--gateway", "gateways/edge", "--gateway-implementation", "istio")
 LONG_NAME = "chat-with-a-name-that-leaves-no-room-at-all"

@@ -6,14 +6,7 @@ import pytest
 
 from tests import gitrepo
 from tests.onboarding.specs import GRAPH, MODEL_ROUTE, MODEL_SERVER, WEB_APPLICATION, overlays, serving
-from tests.programs import program as find_program
 from tests.project.checkout import ROOT
-
-
-@pytest.fixture
-def tools(monkeypatch):
-    for name in ("kustomize", "helm"):
-        monkeypatch.setenv("PATH", find_program(name).rpartition("/")[0], prepend=":")
 
 
 def run_all(user):

@@ -19,7 +19,7 @@ from tests.forge.support.testbed import MEL
 from tests.journeys.cases import Case, workload_yaml
 from tests.journeys.exporter import Exporter
 from tests.journeys.journey import NEW, OLD, version
-from tests.onboarding.test_journeys import ProposedJourney
+from tests.onboarding.journey import ProposedJourney
 from tests.servers import prometheus
 
 pytestmark = pytest.mark.slow

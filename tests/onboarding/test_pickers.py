@@ -3,8 +3,8 @@
 import pytest
 import yaml
 
-from tests.onboarding.test_cluster import create, namespace  # noqa: F401
-from tests.onboarding.test_policies import propose
+from tests.onboarding.cluster import create, namespace  # noqa: F401
+from tests.onboarding.proposals import propose
 from tests.traffic.pickers.specs import PICKER, PLUGINS, POOL, ROUTE, SERVING
 
 ISTIO = ("--gateway", "serving/edge", "--gateway-implementation", "istio")

@@ -4,18 +4,10 @@ import re
 
 import pytest
 
+from tests.onboarding.proposals import propose
 from tests.onboarding.specs import AUTOSCALER, GRAPH, MODEL_ROUTE, MODEL_SERVER, http_route, serving
 from tests.reconcile.support.specs import policy, routed
 from tests.traffic import shared_specs
-
-
-def propose(user, *manifests, options=()):
-    """Run init, check that `validate` has no objection to its files, and return the first workload."""
-    user.write({"specs/all.yaml": "---\n".join(manifests)})
-    workload = user.init(*options)["workloads"][0]
-    warnings = user("validate", "specs", "-o", "json").json["warnings"]
-    assert [warning for warning in warnings if warning["file"].endswith("-rollout.yaml")] == []
-    return workload
 
 
 @pytest.mark.parametrize(

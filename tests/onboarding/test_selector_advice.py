@@ -1,7 +1,7 @@
 """`init` names the selectors that the renaming in its policy would break."""
 
 from gitops_rollout.documents.emit import emit
-from tests.reconcile.objects.test_stale_selectors import BY_NAME, allow, manifest
+from tests.reconcile.support.selectors import BY_NAME, allow, manifest
 from tests.reconcile.support.specs import serving
 
 

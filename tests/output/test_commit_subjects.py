@@ -2,7 +2,7 @@
 
 from gitops_rollout.rollout.state.inputs import Command, CommandKind
 from tests import gitrepo
-from tests.output.test_reverted_folders import restore_older_folders
+from tests.output.reverts import restore_older_folders
 from tests.reconcile.support.specs import policy, serving
 from tests.reconcile.support.world import World
 

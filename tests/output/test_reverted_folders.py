@@ -8,12 +8,11 @@ from collections.abc import Callable
 import pytest
 import yaml
 
-from tests import gitrepo
+from tests.output.reverts import FOLDER, restore_older_folders
 from tests.prepared import committed_once
 from tests.reconcile.support.specs import serving
 from tests.reconcile.support.world import World, codes
 
-FOLDER = "rollouts/serving/chat"
 OBJECT = f"{FOLDER}/capacity/modelserving.yaml"
 
 
@@ -40,21 +39,6 @@ def replicas_and_seq(world: World) -> tuple[int, int]:
     value = yaml.safe_load(world.read(OBJECT))
     number = value["metadata"]["annotations"]["gitops-rollout.io/seq"]
     return value["spec"]["replicas"], int(number)
-
-
-def folder_at(world: World, commit: str) -> dict[str, str | bytes | None]:
-    """Return the file changes that restore the workload's folder as of `commit`."""
-    gitrepo.point(world.output, "then", commit)
-    now = [path for path in world.tree() if path.startswith(f"{FOLDER}/")]
-    then = [path for path in world.tree("then") if path.startswith(f"{FOLDER}/")]
-    return {**dict.fromkeys(now), **{path: world.read(path, "then") for path in then}}
-
-
-def restore_older_folders(world: World, *older: int) -> None:
-    """Commit older versions of the workload's folder in turn; each number counts commits back."""
-    line = gitrepo.git(world.output, "rev-list", "--first-parent", "main").split()
-    for back in older:
-        world.edit(folder_at(world, line[back]))
 
 
 @pytest.mark.parametrize("older", [(1,), (2,), (1, 0), (2, 1), (2, 0)])

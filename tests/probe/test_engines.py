@@ -1,6 +1,5 @@
 """Probe pairs of engines over HTTP: stand-ins, and the real llama.cpp."""
 
-import json
 import re
 import signal
 import socket
@@ -8,19 +7,15 @@ from contextlib import ExitStack
 
 import pytest
 
-from gitops_rollout.api.policy.probe import Api, Expectation, Probe, ProbeRequest
+from gitops_rollout.api.policy.probe import Api, Probe
 from gitops_rollout.probe import client
-from gitops_rollout.probe.judge import run_probe
-from gitops_rollout.probe.targets import Target
 from gitops_rollout.rollout.state.facts import Answer
+from tests.probe.support import EMBEDS, MARKS, RERANKS, probe_ports, with_request
 from tests.servers import llama
 from tests.servers.engine import Engine, serve_engine
 from tests.servers.ports import reserve_port
 
 YES, NO, UNKNOWN = Answer.YES, Answer.NO, Answer.UNKNOWN
-CHAT = {"messages": [{"role": "user", "content": "Hello"}], "max_tokens": 8}
-EMBEDS, RERANKS = {"paths": ("/v1/embeddings",)}, {"paths": ("/v1/rerank",)}
-MARKS = {"deltas": ({"content": "!"},) * 16}
 LORAS = tuple(f"lora-{number}" for number in range(12))
 CALL = (
     {"tool_calls": [{"index": 0, "function": {"name": "weather", "arguments": '{"city":'}}]},
@@ -33,20 +28,9 @@ def _no_pauses(monkeypatch):
     monkeypatch.setattr(client, "_PAUSE_SECONDS", 0)
 
 
-def probe_ports(ports, probe=None, key="", timeout=10, **options):
-    stable, candidate = (Target("pod", "uid", "127.0.0.1", port) for port in ports)
-    return run_probe(probe or Probe(), client.PodClient(stable, candidate, timeout, key).send, **options)
-
-
 def probe_engines(*engines, **options):
     with ExitStack() as stack:
         return probe_ports([stack.enter_context(serve_engine(engine)) for engine in engines], **options)
-
-
-def with_request(padding=0, stream=True, **expect):
-    body = json.dumps({**CHAT, "stream": stream})
-    request = ProbeRequest("mine", Api.CHAT, body, padding, Expectation(**expect))
-    return Probe(requests_name="extra", requests=(request,))
 
 
 @pytest.mark.parametrize(

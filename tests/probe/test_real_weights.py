@@ -7,7 +7,7 @@ import pytest
 from gitops_rollout.api.policy.probe import Probe
 from gitops_rollout.rollout.state.facts import Answer
 from tests.drawn import LONG
-from tests.probe.test_engines import probe_ports
+from tests.probe.support import probe_ports
 from tests.servers import llama
 from tests.servers.ports import reserve_port
 

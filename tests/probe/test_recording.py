@@ -8,7 +8,7 @@ from gitops_rollout.probe.recording import Recorder, replay_stable
 from gitops_rollout.probe.targets import Target
 from gitops_rollout.rollout.state.facts import Answer
 from gitops_rollout.rollout.state.stable_answers import StableAnswers
-from tests.probe.test_engines import with_request
+from tests.probe.support import with_request
 from tests.servers.engine import Engine, serve_engine
 
 PROBE = with_request(padding=100, contains="two")

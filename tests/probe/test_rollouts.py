@@ -18,7 +18,7 @@ from gitops_rollout.service.settings_reload import ActiveSettings
 from tests import gitrepo
 from tests.cluster.conftest import canary as canary  # noqa: PLC0414
 from tests.cluster.support.stage import KthenaPlayers
-from tests.probe.test_engines import EMBEDS, MARKS
+from tests.probe.support import EMBEDS, MARKS
 from tests.servers.api_server import wait_until
 from tests.servers.engine import Engine, Engines
 from tests.service.dashboard_server import serve_dashboard

@@ -11,7 +11,7 @@ import yaml
 from gitops_rollout.api.settings.schema import read_settings
 from tests.programs import program
 from tests.project.checkout import ROOT, build_kustomization, path_id
-from tests.project.test_deploy import SERVICES
+from tests.project.overlays import SERVICES
 
 NAME = "gitops-rollout"
 IMAGE = {"repository": "registry.example.com/gitops-rollout"}

@@ -14,9 +14,8 @@ from gitops_rollout.api.settings.schema import read_settings
 from gitops_rollout.api.settings.settings import Secret, Settings
 from gitops_rollout.revision.history import REVISION_LABEL, ROLE_LABEL
 from tests.project.checkout import ROOT, build_kustomization, checkout_files, path_id, read_yaml_documents
+from tests.project.overlays import OVERLAYS, SERVICES
 
-OVERLAYS = sorted(path.parent for path in checkout_files("deploy/overlays/*/kustomization.yaml"))
-SERVICES = [ROOT / "deploy/base", *OVERLAYS]
 CLUSTER_OVERLAYS = {"observe", "apply", "replicas"}
 """Overlays whose pod calls the Kubernetes API."""
 FOLDERS = sorted(path.parent for path in checkout_files("deploy/*/kustomization.yaml"))

@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 
 from tests.project.checkout import ROOT, read_yaml_documents
-from tests.project.test_argocd_health import (
+from tests.project.health_cases import (
     DEGRADED,
     GRAPHS,
     GROUPS,

@@ -6,15 +6,8 @@ import yaml
 from gitops_rollout.api.controllers import Kthena
 from tests import gitrepo
 from tests.cli.shell import run
-from tests.corpus.scenarios import BY_ROLE
-from tests.reconcile.support.specs import serving
+from tests.reconcile.support.role_limits import spec
 from tests.reconcile.support.world import World, codes
-
-
-def spec(limit=None, image="engine:1", instances=4, strategy=BY_ROLE):
-    written = f"\n      maxUnavailable: {limit}" if limit else ""
-    text = serving(image=image, replicas=2, extra=strategy)
-    return text.replace("      replicas: 1", f"      replicas: {instances}{written}")
 
 
 @pytest.fixture

@@ -14,8 +14,8 @@ from gitops_rollout.simulate.invariants import in_place_checks as laws
 from gitops_rollout.simulate.run import prepare_simulation, run_simulation
 from gitops_rollout.simulate.snapshots import WorldSnapshot
 from gitops_rollout.simulate.source import AFTER
-from tests.simulate.controllers.test_dynamo import manifest, settled_dynamo, templates_of
-from tests.simulate.invariants.test_invariants import FAULT_GROUPS
+from tests.simulate.support.dynamo_operator import manifest, settled_dynamo, templates_of
+from tests.simulate.support.fault_groups import FAULT_GROUPS
 from tests.simulate.support.graph_runs import beta, graph_source
 from tests.simulate.support.runs import sample_findings
 

@@ -13,7 +13,7 @@ from gitops_rollout.simulate.faults import Faults
 from gitops_rollout.simulate.invariants import router_checks as laws
 from gitops_rollout.simulate.run import prepare_simulation, run_simulation
 from gitops_rollout.simulate.snapshots import WorldSnapshot
-from tests.simulate.invariants.test_invariants import FAULT_GROUPS
+from tests.simulate.support.fault_groups import FAULT_GROUPS
 from tests.simulate.support.graph_runs import graph_source
 from tests.simulate.support.runs import run_findings, sample_findings
 

@@ -18,8 +18,8 @@ from gitops_rollout.simulate.run import prepare_simulation, run_simulation
 from gitops_rollout.simulate.snapshots import WorldSnapshot
 from gitops_rollout.simulate.source import THIRD
 from tests.drawn import slow_except
-from tests.simulate.controllers.test_dynamo import settled_dynamo
-from tests.simulate.invariants.test_invariants import FAULT_GROUPS
+from tests.simulate.support.dynamo_operator import settled_dynamo
+from tests.simulate.support.fault_groups import FAULT_GROUPS
 from tests.simulate.support.graph_runs import (
     NEW_GRAPH,
     ROUTERS,

@@ -20,6 +20,7 @@ from gitops_rollout.simulate.controllers.webhooks import graph_refusals, model_s
 from tests.drawn import drawn
 from tests.rollout.support import graphs
 from tests.rollout.support.stage import groups, roles
+from tests.simulate.support.pickers import picker_graph
 
 LIMITS = st.sampled_from([None, 0, 1, 2, 3, "25%", "50%", "100%"])
 VERSIONS = st.sampled_from([Kthena.V1_0, Kthena.MAIN, Kthena.V1_1])
@@ -117,14 +118,6 @@ class AdmittedStage(graphs.GraphStage):
         rendered = super().run_pass(command)
         assert [error for graph in self.graphs.values() for error in graph_refusals(graph)] == []
         return rendered
-
-
-def picker_graph(image, decode=5):
-    changed = {
-        "Decode": {"minAvailable": 3},
-        "Epp": {"eppConfig": {"configMapRef": {"name": "c", "key": "k"}}},
-    }
-    return graphs.graph(image, {"Frontend": 2, "Decode": decode, "Epp": 1}, changed=changed)
 
 
 def merge_gates(stage, count=30):

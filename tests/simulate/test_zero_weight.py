@@ -5,7 +5,7 @@ import pytest
 from gitops_rollout.simulate.faults import Faults
 from gitops_rollout.simulate.run import prepare_simulation
 from tests.simulate.support.abort_sweep import start_abort
-from tests.simulate.test_picker_outage import STRATEGIES, example
+from tests.simulate.support.pickers import STRATEGIES, example
 
 
 def leaving_pools(world, snapshots):

@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from tests.documents.test_limits import ALIAS_BOMB
+from tests.documents.oversized import ALIAS_BOMB
 from tests.source.source_repo import codes, config, kustomize_runner
 
 

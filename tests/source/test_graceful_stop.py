@@ -5,7 +5,7 @@ import yaml
 
 from gitops_rollout.source.lint.graceful_stop import describe_abrupt_stop
 from tests.traffic.kthena.files import EXAMPLE, with_spec
-from tests.traffic.kthena.test_model_route import KEY, read_source
+from tests.traffic.kthena.source import KEY, read_source
 
 
 @pytest.mark.parametrize(

@@ -12,7 +12,7 @@ from gitops_rollout.kinds.registry import kinds_of
 from gitops_rollout.source.ineffective import audit_source, lint_ended_freezes, lint_source
 from gitops_rollout.source.lint.fields import RULES
 from tests.reconcile.support.specs import policy, serving
-from tests.source.test_policy_warnings import ADOPT, CHAT, GRAPH, HEADER, PARALLEL, ROUTE, files, write
+from tests.source.policy_files import ADOPT, CHAT, GRAPH, HEADER, PARALLEL, ROUTE, files, write
 
 NEW_GRAPH = f"strategy: NewGraph, renames: Accepted, {ROUTE}"
 PICKING_GRAPH = GRAPH.replace("frontend\n    replicas: 2", "epp\n    replicas: 1").replace(":1.1.0", ":1.5.0")

@@ -11,7 +11,7 @@ from gitops_rollout.source.parsed_source import ObjectKey
 from tests.cluster.conftest import stage_example
 from tests.programs import program
 from tests.reconcile.support.world import World, codes
-from tests.traffic.kthena.test_model_route import read_source
+from tests.traffic.kthena.source import read_source
 
 RBAC = "rbac.authorization.k8s.io/v1"
 ROLES = ["reader", "Reader", "reader?all", "reader#2", "Team A: (dev|ops)", "jo_e+1@example.com", "läser\\*"]

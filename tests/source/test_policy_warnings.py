@@ -18,15 +18,10 @@ from tests.programs import program
 from tests.project.checkout import ROOT
 from tests.reconcile.support.specs import serving
 from tests.rollout.support.stage import Stage
+from tests.source.policy_files import ADOPT, CHAT, GRAPH, HEADER, PARALLEL, ROUTE, files, write
 from tests.source.source_repo import SourceRepo, policy
 
-CHAT = serving(image="vllm/vllm-openai:1.1.0")
-GRAPH = (ROOT / "examples/06-graph-by-requests/specs/assist.yaml").read_text(encoding="utf-8")
-ROUTE = "gateway: {parentRefs: [{name: edge}], targetPort: 8000, backend: Service}"
-ADOPT = "adopt: {revisionLabel: {key: modelserving.volcano.sh/revision, value: abc}}"
-PARALLEL = "strategy: Parallel, renames: Accepted"
 FOLDER = '{gitops-rollout.io/folder: "true"}'
-HEADER = "steps: [{replicas: 1, traffic: {header: true}}, 50%, 100%]"
 EVALUATION = "checks: [{name: eval, external: true, beforeTraffic: true}]"
 FAILED, TOTAL = 'sum(rate(r{{pods},code="500"}[5m]))', "sum(rate(r{{pods}}[5m]))"
 
@@ -37,24 +32,6 @@ def with_replicas(replicas: int) -> str:
 
 def query(expression: str, limit: str = "max: 0.01") -> str:
     return f"checks: [{{name: mine, query: '{expression}', {limit}}}]"
-
-
-def files(workload: str, fields: str) -> dict[str, str]:
-    target = yaml.safe_load(workload)
-    rollout = {
-        "apiVersion": "gitops-rollout.io/v1alpha1",
-        "kind": "RevisionRollout",
-        "metadata": target["metadata"],
-        "spec": yaml.safe_load(f"{{workload: {target['kind']}/{target['metadata']['name']}, {fields}}}"),
-    }
-    return {"workload.yaml": workload, "policy.yaml": yaml.safe_dump(rollout)}
-
-
-def write(folder: Path, contents: dict[str, str]) -> Path:
-    folder.mkdir(exist_ok=True)
-    for name, text in contents.items():
-        (folder / name).write_text(text, encoding="utf-8")
-    return folder
 
 
 def validate(*paths: Path, kthena: str = "main") -> list[Any]:

@@ -6,8 +6,8 @@ import pytest
 
 from gitops_rollout.traffic.gateway_api import render
 from tests.reconcile.support.world import World
+from tests.traffic.pickers.publishing import merge_all, published
 from tests.traffic.pickers.specs import ROUTE, files, rollout
-from tests.traffic.pickers.test_publishing import merge_all, published
 from tests.traffic.route_specs import GATEWAY, KEY, resolved_gateway
 from tests.traffic.route_strategies import traffic_split
 

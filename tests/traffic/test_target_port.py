@@ -4,8 +4,8 @@ import pytest
 
 from gitops_rollout.kinds.modelserving.observation import pod_labels
 from tests.reconcile.support.world import World, codes
+from tests.traffic.pickers.publishing import merge_all, published
 from tests.traffic.pickers.specs import POOL, ROUTE, SERVING, files, rollout
-from tests.traffic.pickers.test_publishing import merge_all, published
 
 RUNTIME = "name: runtime, image: agent, args: [--engine, vllm]"
 SERVICE_ROUTE = ROUTE.replace("group: inference.networking.k8s.io, kind: InferencePool", "port: 80")

@@ -4,7 +4,7 @@ import pytest
 
 from tests import gitrepo
 from tests.upgrade.recordings import published_specs, restore
-from tests.upgrade.test_profiles import BY_NAME
+from tests.upgrade.snapshots import BY_NAME
 
 
 @pytest.mark.parametrize(

@@ -12,9 +12,8 @@ from tests.reconcile.support.world import World, codes, image, partition
 from tests.servers.crds import KTHENA, install_crds
 from tests.upgrade.cluster import empty_namespace
 from tests.upgrade.recordings import published_specs, restore
-from tests.upgrade.test_upgrade import SNAPSHOTS, with_short_rule_names
+from tests.upgrade.snapshots import BY_NAME, with_short_rule_names
 
-BY_NAME = {str(snapshot): snapshot for snapshot in SNAPSHOTS}
 under_former_default = pytest.mark.parametrize(
     "name",
     [

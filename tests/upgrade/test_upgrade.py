@@ -9,10 +9,10 @@ from gitops_rollout.report.workload_status import status_of
 from tests import gitrepo
 from tests.reconcile.support.world import codes
 from tests.upgrade.cluster import connect, converge, replay, serve_metrics
-from tests.upgrade.recordings import published_specs, read_snapshots, restore
+from tests.upgrade.recordings import published_specs, restore
 from tests.upgrade.scenarios import SCENARIOS
+from tests.upgrade.snapshots import SNAPSHOTS, with_short_rule_names
 
-SNAPSHOTS = read_snapshots()
 GATES = [snapshot for snapshot in SNAPSHOTS if snapshot.merged]
 
 
@@ -70,13 +70,6 @@ def expected_specs(snapshot, stage, commit):
     if (str(snapshot), commit) == ("19c8bc9-traffic-abort-gate-drained", snapshot.merged):
         # This release ignored `kthena: main`, under which an abort ends without a partition.
         del specs["rollouts/serving/chat/capacity/modelserving.yaml"]["rolloutStrategy"]
-    return specs
-
-
-def with_short_rule_names(specs):
-    """Undo the renaming of the rules that comes with the first change of a route to InferencePools."""
-    for rule in specs.get("rollouts/serving/chat/traffic/httproute.yaml", {}).get("rules", ()):
-        rule["name"] = rule["name"].removesuffix("-chat-rollout-d0cfe8")
     return specs
 
 

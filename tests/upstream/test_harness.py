@@ -8,24 +8,8 @@ import yaml
 
 from tests.journeys.cases import MODEL_SERVING
 from tests.servers.api_server import wait_until
+from tests.upstream.model_routes import ROUTING
 from tests.upstream.pod_process import pod_process
-
-ROUTING = """\
-apiVersion: networking.serving.volcano.sh/v1alpha1
-kind: ModelServer
-metadata: {name: chat, namespace: serving}
-spec:
-  inferenceEngine: vLLM
-  workloadPort: {port: 8000}
-  workloadSelector: {matchLabels: {modelserving.volcano.sh/name: chat}}
----
-apiVersion: networking.serving.volcano.sh/v1alpha1
-kind: ModelRoute
-metadata: {name: chat, namespace: serving}
-spec:
-  modelName: chat
-  rules: [{targetModels: [{modelServerName: chat}]}]
-"""
 
 
 def test_binary_is_refused_beside_a_network_interface(monkeypatch, tmp_path):

@@ -3,8 +3,8 @@
 import pytest
 
 from tests.journeys.cases import select_pairwise
+from tests.journeys.checks import check_journey
 from tests.journeys.journey import Journey
-from tests.journeys.test_journeys import check_journey
 from tests.upstream.kthena import RealController
 
 # Kthena deletes a pod whose container restarts, so a crash loop does not run as the journeys expect.

@@ -1,13 +1,10 @@
 """A canary through the real Kthena router, and its abort, under constant requests."""
 
 import re
-from collections import Counter
-from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 import requests
 
-from tests.servers.api_server import wait_until
 from tests.traffic.kthena.files import (
     EXAMPLE,
     NEW,
@@ -18,33 +15,7 @@ from tests.traffic.kthena.files import (
     with_spec,
 )
 from tests.upstream.clients import IMAGE, MARK, constant_requests
-
-
-def sample(environment, count, headers=None):
-    with ThreadPoolExecutor(20) as pool:
-        answers = pool.map(lambda _: environment.kthena.complete("chat", headers), range(count))
-        return Counter(answer.removeprefix(IMAGE) for answer in answers)
-
-
-def deploy(environment, files):
-    """Deploy the files as a team would run them before it names its route."""
-    environment.stage.pace, environment.engines.latency_seconds = 300, 0.2
-    environment.commit({name: text for name, text in files.items() if name != "rollout.yaml"})
-    environment.stage.until("Stable")
-    wait_until(lambda: sample(environment, 1) == {OLD: 1})
-
-
-def advance_to(environment, weights):
-    """Merge gates until the live route has rules with these weights."""
-    stage = environment.stage
-    for _ in range(40):
-        stage.turn()
-        rules = stage.live("ModelRoute", "chat-rollout")["spec"]["rules"]
-        if [[target["weight"] for target in rule["targetModels"]] for rule in rules] == weights:
-            return environment.settle()
-        if stage.gates():
-            stage.merge()
-    raise AssertionError(stage.said)
+from tests.upstream.model_routes import advance_to, deploy, sample
 
 
 @pytest.mark.parametrize("layout", ["example", "prefill-decode"])

@@ -15,7 +15,7 @@ from gitops_rollout.simulate.controllers.webhooks import model_serving_refusals
 from tests.reconcile.support.specs import policy, serving
 from tests.servers.api_server import wait_until
 from tests.servers.kthena import REVISIONS
-from tests.upstream.test_harness import ROUTING
+from tests.upstream.model_routes import ROUTING
 
 QUARTER = """\
   rolloutStrategy:

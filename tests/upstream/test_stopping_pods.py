@@ -7,8 +7,8 @@ import yaml
 
 from tests.servers.api_server import wait_until
 from tests.traffic.kthena.files import EXAMPLE, NEW, OLD, with_spec
-from tests.upstream.clients import constant_streams
-from tests.upstream.test_model_route import IMAGE, deploy
+from tests.upstream.clients import IMAGE, constant_streams
+from tests.upstream.model_routes import deploy
 
 
 @pytest.mark.parametrize("sleeps", [True, False])

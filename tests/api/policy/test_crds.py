@@ -3,22 +3,15 @@
 from collections.abc import Iterator
 from pathlib import Path
 
-import jsonschema
 import pytest
-import yaml
 
-from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
+from gitops_rollout.api.json_values import Object, at, mapping, text
 from gitops_rollout.api.policy.crds import build_crds
 from gitops_rollout.api.policy.schema import PolicyModel, RolloutModel
 from gitops_rollout.documents.emit import emit
+from tests.api.policy.crd_schemas import BY_KIND, schema, valid
 
 FOLDER = Path(__file__).parents[3] / "manifests" / "crds"
-BY_KIND = {text(at(crd, "spec", "names", "kind")): crd for crd in build_crds()}
-
-
-def schema(kind: str) -> Object:
-    (version,) = sequence(at(BY_KIND[kind], "spec", "versions"))
-    return mapping(at(version, "schema", "openAPIV3Schema"))
 
 
 def nodes(node: Object) -> Iterator[Object]:
@@ -27,11 +20,6 @@ def nodes(node: Object) -> Iterator[Object]:
         yield from nodes(mapping(below))
     if "items" in node:
         yield from nodes(mapping(node["items"]))
-
-
-def valid(kind: str, spec: str) -> bool:
-    value: Json = {"spec": yaml.safe_load(spec)}
-    return bool(jsonschema.Draft202012Validator(schema(kind)).is_valid(value))
 
 
 def test_crd_files_match_the_models() -> None:

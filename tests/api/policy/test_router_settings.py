@@ -18,7 +18,7 @@ from gitops_rollout.api.policy.router_settings import (
     RouterSettings,
 )
 from gitops_rollout.documents.load import Limits, load
-from tests.api.policy.test_strategy_parsing import KINDS, document, merged, rollout
+from tests.api.policy.documents import KINDS, document, merged, rollout
 
 MANAGEMENT_API = "{mode: ManagementAPI, port: 9090, auth: {tokenFile: chat-token}}"
 files = st.sampled_from(["", "token", "tls.crt", "ca.pem"])

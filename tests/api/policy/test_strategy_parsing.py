@@ -4,41 +4,18 @@ contracts.
 
 import pytest
 
-from gitops_rollout.api.json_values import Object
 from gitops_rollout.api.policy.amounts import Amount
-from gitops_rollout.api.policy.merge import MergedPolicy, PolicySelection, merge_policy
+from gitops_rollout.api.policy.merge import PolicySelection, merge_policy
 from gitops_rollout.api.policy.parsing import (
     PolicyFields,
-    RevisionRollout,
-    RolloutPolicy,
     read_policy,
     read_rollout,
 )
 from gitops_rollout.api.policy.policy import Deletion, GateMode, Policy, Proof, Timeouts
 from gitops_rollout.api.policy.strategy import Capacity, Contract, ReleaseGroup, Strategy
-from gitops_rollout.documents.load import Limits, load
+from tests.api.policy.documents import KINDS, document, merged
 
-KINDS = {"dgd": "DynamoGraphDeployment"}
 QUARTER = Amount(25, percent=True)
-
-
-def document(spec: str) -> Object:
-    (loaded,) = load(f"metadata: {{name: own}}\nspec: {spec}".encode(), Limits())
-    assert isinstance(loaded.value, dict)
-    return loaded.value
-
-
-def rollout(spec: str) -> RevisionRollout:
-    """Parse a RevisionRollout for dgd/chat with these spec fields."""
-    parsed, problems = read_rollout(document(f"{{workload: dgd/chat, {spec}}}"), "serving", KINDS)
-    assert parsed is not None
-    assert not problems
-    return parsed
-
-
-def merged(spec: str, fleet: PolicyFields | None = None) -> MergedPolicy:
-    policies = {"fleet": RolloutPolicy("fleet", fleet or PolicyFields())}
-    return merge_policy(PolicySelection(rollout=rollout(spec), default="fleet"), policies)
 
 
 WRITTEN = [

@@ -4,7 +4,7 @@ import pytest
 
 from gitops_rollout.api.settings.settings import MetricsSettings, Secret
 from gitops_rollout.errors import BadSettings
-from tests.api.settings.test_schema import parse_settings, pipeline_yaml
+from tests.api.settings.files import parse_settings, pipeline_yaml
 
 
 def parse_metrics(written: str) -> MetricsSettings | None:

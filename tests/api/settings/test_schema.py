@@ -9,9 +9,10 @@ from hypothesis import strategies as st
 from gitops_rollout.api.controllers import Kthena
 from gitops_rollout.api.json_values import Json
 from gitops_rollout.api.settings.schema import read_settings, settings_from_urls
-from gitops_rollout.api.settings.settings import PassthroughMode, ReadingLimits, Secret, Settings
-from gitops_rollout.documents.load import Limits, load
+from gitops_rollout.api.settings.settings import PassthroughMode, ReadingLimits, Secret
+from gitops_rollout.documents.load import Limits
 from gitops_rollout.errors import BadSettings
+from tests.api.settings.files import parse_settings, pipeline_yaml
 
 SMALLEST = "pipelines: [{source: {url: /git/specs.git}, output: {url: /git/output.git}}]"
 FULL = """
@@ -36,15 +37,6 @@ limits: {fileBytes: 1000, nodes: 10}
 kustomize: /usr/bin/kustomize
 timeout: 2m
 """
-
-
-def parse_settings(text: str) -> Settings:
-    (document,) = load(text.encode(), Limits())
-    return read_settings(document.value)
-
-
-def pipeline_yaml(extra: str = "", source: str = "{url: /a}", output: str = "{url: /b}") -> str:
-    return f"pipelines: [{{source: {source}, output: {output}{extra}}}]"
 
 
 def test_two_urls_are_enough() -> None:

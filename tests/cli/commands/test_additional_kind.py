@@ -10,37 +10,16 @@ import yaml
 
 from tests import gitrepo
 from tests.cli.shell import Team, create_team, run
+from tests.cli.support.additional_kind import CHAT, leader_worker_set
 from tests.forge.support import team as forge_team
 from tests.forge.support.fake_testbeds import on_github
-from tests.kinds.leader_worker_set import GROUP, LEADER_WORKER_SET, NAME
+from tests.kinds.leader_worker_set import LEADER_WORKER_SET, NAME
 from tests.kinds.registration import load_released_kind, registered
 from tests.reconcile.support.specs import config, policy
 from tests.reconcile.support.world import NOON, codes
 from tests.upgrade.recordings import create_stage
 
 FILE = "capacity/leaderworkerset.yaml"
-CHAT = ("lws/chat", "-n", "serving")
-
-
-def leader_worker_set(image: str, replicas: int = 4) -> str:
-    return f"""\
-apiVersion: {GROUP}/v1
-kind: {NAME}
-metadata:
-  name: chat
-  namespace: serving
-  annotations: {{gitops-rollout.io/policy: steps}}
-spec:
-  replicas: {replicas}
-  leaderWorkerTemplate:
-    size: 2
-    workerTemplate:
-      spec:
-        containers:
-        - name: engine
-          image: {image}
-          resources: {{limits: {{nvidia.com/gpu: 8}}}}
-"""
 
 
 @pytest.fixture(params=["example", "released", "released-without-bases"])

@@ -5,29 +5,10 @@ import yaml
 
 from tests import gitrepo
 from tests.cli.shell import run
+from tests.cli.support.config_maps import CHAT, engine, reader
 from tests.reconcile.support.specs import policy, serving
 
-CHAT = ("ms/chat", "-n", "serving")
 SETTING = "`configMaps: Versioned`"
-
-
-def reader(name="chat", image="engine:1", replicas=4):
-    return serving(name, image, replicas=replicas, policy="steps") + (
-        "            resources: {limits: {nvidia.com/gpu: 2}}\n"
-        "            envFrom: [{configMapRef: {name: engine}}]\n"
-    )
-
-
-def engine(dtype, annotations="{}"):
-    return f"""\
-apiVersion: v1
-kind: ConfigMap
-metadata: {{name: engine, namespace: serving, annotations: {annotations}}}
-data:
-  engine.yaml: |
-    api_key: hunter2-{dtype}
-    dtype: {dtype}  # ask @octocat
-"""
 
 
 @pytest.fixture

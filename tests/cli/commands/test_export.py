@@ -7,7 +7,7 @@ import yaml
 
 from gitops_rollout.kinds.rendering.prune_protection import is_protected
 from tests import gitrepo
-from tests.cli.commands.test_config_map_changes import CHAT, engine, reader
+from tests.cli.support.config_maps import CHAT, engine, reader
 from tests.project.checkout import ROOT
 from tests.reconcile.support.specs import config, policy, serving
 

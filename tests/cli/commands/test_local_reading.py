@@ -12,28 +12,12 @@ from gitops_rollout.git.local_trees import CommitTree, DiskTree
 from gitops_rollout.source.kustomize.runner import KustomizeRunner
 from tests import gitrepo
 from tests.cli.shell import run
+from tests.cli.support.local_files import PLAIN, commit, settings, write
 from tests.programs import program
 from tests.reconcile.support.specs import config, policy, serving
 
-PLAIN = serving().replace("  namespace: serving\n", "")
 BASE = {"base/chat.yaml": PLAIN, "base/kustomization.yaml": "resources: [chat.yaml]\n"}
 SUBMODULE = '[submodule "shared"]\npath = specs/shared\nurl = ./shared\n'
-
-
-def write(folder, files):
-    for name, text in files.items():
-        (folder / name).parent.mkdir(parents=True, exist_ok=True)
-        (folder / name).write_text(text)
-    return folder
-
-
-def commit(folder, files):
-    gitrepo.git(write(folder, files), "add", "--all")
-    gitrepo.git(folder, "commit", "--quiet", "--allow-empty", "-m", "change")
-
-
-def settings(fields):
-    return f"pipelines: [{{source: {{url: /s}}, output: {{url: /o}}, {fields}}}]\n"
 
 
 def overlay(namespace, tag="1"):

@@ -3,8 +3,8 @@
 import pytest
 
 from tests import gitrepo
-from tests.cli.commands.test_local_reading import commit, settings, write
 from tests.cli.shell import run
+from tests.cli.support.local_files import commit, settings, write
 from tests.reconcile.support.specs import policy, serving
 
 

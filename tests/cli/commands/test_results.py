@@ -15,9 +15,8 @@ import pytest
 from gitops_rollout.cli import fallback_cache
 from tests import gitrepo
 from tests.abort.faults import fill_disk
-from tests.cli.commands.test_rollback_and_history import _roll_out
-from tests.cli.commands.test_status import CHAT, commit_change
 from tests.cli.shell import Team, run
+from tests.cli.support.rollouts import CHAT, _roll_out, commit_change
 from tests.prepared import committed_once
 from tests.reconcile.support.specs import policy, serving
 

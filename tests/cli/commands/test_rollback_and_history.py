@@ -8,31 +8,9 @@ import pytest
 import yaml
 
 from tests import gitrepo
-from tests.cli.commands.test_status import CHAT, commit_change, reason_and_command
 from tests.cli.shell import Team
-from tests.prepared import committed_once
+from tests.cli.support.rollouts import CHAT, LEGACY_HISTORY, _roll_out, commit_change, reason_and_command
 from tests.reconcile.support.specs import policy, serving
-
-LEGACY_HISTORY = """\
-apiVersion: v1
-kind: List
-items:
-- apiVersion: apps/v1
-  kind: ControllerRevision
-  metadata:
-    name: chat-5f6
-    namespace: serving
-    labels: {modelserving.volcano.sh/name: chat, modelserving.volcano.sh/revision: 5f6}
-    ownerReferences: [{kind: ModelServing, name: chat, uid: u-1, controller: true}]
-  revision: 1
-  data:
-    data:
-    - name: decode
-      replicas: 1
-      workerReplicas: 0
-      entryTemplate: {spec: {containers: [{name: main, image: "engine:0"}]}}
-- {apiVersion: v1, kind: Pod, metadata: {name: chat-0-decode-0-0, namespace: serving}}
-"""
 
 
 @pytest.fixture
@@ -40,16 +18,6 @@ def moved(team: Team) -> Team:
     """A team whose workload `chat` has completed the rollout of its second revision."""
     _roll_out(team)
     return team
-
-
-@committed_once
-def _roll_out(team: Team) -> None:
-    team.commit({"policy.yaml": policy(), "chat.yaml": serving(policy="steps")})
-    team.settle()
-    commit_change(team)
-    team.settle()
-    while team.gates():
-        assert team("gate", "approve", *CHAT).code == 0
 
 
 def revisions(team: Team) -> list[str]:

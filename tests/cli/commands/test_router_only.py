@@ -9,24 +9,10 @@ import pytest
 from gitops_rollout.documents.emit import emit
 from tests import gitrepo
 from tests.cli.shell import Team, run
+from tests.cli.support.router_policies import CONTRACT_ONE_POLICY, CONTRACT_TWO_POLICY
 from tests.rollout.support.router_only import NEW, OLD, OTHERS, graph
 
-POLICY_TEMPLATE = """
-apiVersion: gitops-rollout.io/v1alpha1
-kind: RevisionRollout
-metadata: {name: chat, namespace: serving}
-spec:
-  workload: dgd/chat
-  strategy: NewGraph
-  renamesGraph: Accepted
-  compatibility: [{edge: [router, worker], contract: CONTRACT}]
-  gateway: {parentRefs: [{name: edge}], component: Frontend, implementation: istio}
-"""
 CHAT = ("dgd/chat", "-n", "serving")
-CONTRACT_ONE_POLICY, CONTRACT_TWO_POLICY = (
-    POLICY_TEMPLATE.replace("CONTRACT", "one"),
-    POLICY_TEMPLATE.replace("CONTRACT", "two"),
-)
 
 
 def write_specs(folder: Path, router: str, policy: str, workers: str = "engine:1.0.0") -> Path:

@@ -4,28 +4,13 @@ import pytest
 
 from tests import gitrepo
 from tests.cli.shell import Team
+from tests.cli.support.rollouts import CHAT, commit_change, reason_and_command
 from tests.reconcile.support.specs import policy, serving
-
-CHAT = ("ms/chat", "-n", "serving")
-
-
-def commit_change(team: Team, image: str = "engine:2", **fields: object) -> None:
-    """Commit a change to `chat` in the source."""
-    team.commit({"chat.yaml": serving(image=image, policy="steps", **fields)})  # type: ignore[arg-type]
 
 
 def details(team: Team, *options: str) -> str:
     """Return the output of `status chat` with single spaces."""
     return " ".join(team("status", "chat", *options).out.split())
-
-
-def reason_and_command(team: Team) -> tuple[str, str]:
-    """Return the reason that `status` reports for `chat`, and the first two words of the suggested
-    command.
-    """
-    (chat,) = team.json("status")["workloads"]
-    waiting = chat["waiting"]
-    return chat["reason"], " ".join(waiting["command"].split()[1:3]) if waiting else ""
 
 
 def test_unpublished_workload_waits_for_a_pass(team: Team) -> None:

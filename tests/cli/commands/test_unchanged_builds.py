@@ -6,8 +6,8 @@ import pytest
 
 from gitops_rollout.diff import changed_builds
 from tests import gitrepo
-from tests.cli.commands.test_local_reading import PLAIN, commit, write
 from tests.cli.shell import run
+from tests.cli.support.local_files import PLAIN, commit, write
 from tests.programs import program
 from tests.reconcile.support.specs import config, policy, serving
 

@@ -6,8 +6,8 @@ import pytest
 import yaml
 
 from tests import gitrepo
-from tests.cli.printing.test_printed_commands import SETTINGS, commands_in, paste, prepared, two
 from tests.cli.shell import run
+from tests.cli.support.printed_commands import SETTINGS, commands_in, paste, prepared, two
 from tests.reconcile.support.specs import serving
 
 __all__ = ["prepared", "two"]

@@ -21,8 +21,8 @@ from gitops_rollout.api.settings.schema import SettingsModel, read_settings
 from gitops_rollout.cli.registry import COMMANDS as TABLE
 from gitops_rollout.source.helm.release import read_release
 from gitops_rollout.source.items import ItemCategory, SourceItem
-from tests.cli.printing import test_json_output
 from tests.cli.shell import Team, run
+from tests.cli.support import json_keys
 from tests.project.checkout import ROOT, checkout_files, path_id
 from tests.reconcile.support.specs import policy, serving
 
@@ -161,21 +161,10 @@ def test_every_documented_policy_field_is_accepted(tmp_path: Path) -> None:
 
 
 def test_every_json_key_is_documented() -> None:
-    keys = (
-        test_json_output.PASS
-        | test_json_output.WORKLOAD
-        | test_json_output.GATE
-        | test_json_output.WAITING
-        | test_json_output.REVISION
-    )
+    keys = json_keys.PASS | json_keys.WORKLOAD | json_keys.GATE | json_keys.WAITING | json_keys.REVISION
     assert {key for key in keys if f"`{key}`" not in COMMANDS} == set()
     shown = code_blocks(ROOT / "docs/reference/cli.md", "json")[0]
-    more = (
-        test_json_output.IMPACT
-        | test_json_output.COMPONENT
-        | test_json_output.CHANGE
-        | test_json_output.PROBLEM
-    )
+    more = json_keys.IMPACT | json_keys.COMPONENT | json_keys.CHANGE | json_keys.PROBLEM
     assert {key for key in more if f'"{key}"' not in shown} == set()
 
 

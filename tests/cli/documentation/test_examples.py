@@ -14,9 +14,10 @@ import pytest
 
 from docs.generators.picture import PICTURE, render_picture
 from gitops_rollout.cluster.observe.sync_status import SYNCED, compare_with_live
-from tests import gitrepo, programs
+from tests import programs
 from tests.cli.shell import BIN, Team, create_team
-from tests.project.checkout import ROOT, build_kustomization
+from tests.cli.support.builds import build_every_commit
+from tests.project.checkout import ROOT
 from tests.rollout.support.graphs import ALL_GATES as GRAPH_GATES
 from tests.rollout.support.routed import ALL_GATES
 from tests.servers.api_server import Answer, ApiServer
@@ -191,19 +192,6 @@ def test_api_server_accepts_every_commit_of_an_example(played: CompletedExample,
 
 def resource_version(answer: Answer) -> str:
     return str(answer.body["metadata"]["resourceVersion"])
-
-
-def build_every_commit(output: Path, folder: Path) -> list[list[dict[str, Any]]]:
-    """Build every commit of the output branch with `kubectl kustomize`, newest first."""
-    commits = []
-    for commit in gitrepo.git(output, "rev-list", "--first-parent", "main").split():
-        place = folder / commit
-        place.mkdir()
-        archive = ["git", "-C", str(output), "archive", commit]
-        packed = subprocess.run(archive, capture_output=True, check=True).stdout
-        subprocess.run(["tar", "-x", "-C", str(place)], input=packed, check=True)
-        commits.append(build_kustomization(place / "rollouts"))
-    return commits
 
 
 def kind_alias(team: Team) -> str:

@@ -6,26 +6,21 @@ from typing import Any
 import pytest
 
 from tests.cli.shell import Team, run
+from tests.cli.support.json_keys import (
+    CHANGE,
+    COMPONENT,
+    GATE,
+    IMPACT,
+    KEY,
+    PASS,
+    PROBLEM,
+    REVISION,
+    WAITING,
+    WORKLOAD,
+)
 from tests.reconcile.support.specs import serving
 
 CHAT = ("ms/chat", "-n", "serving")
-PROBLEM = {"file", "document", "path", "message", "code"}
-KEY = {"kind", "namespace", "name"}
-PASS = {
-    "pipeline", "source", "output", "idle", "due", "commits", "workloads", "errors", "warnings",
-    "applied",
-}  # fmt: skip
-WORKLOAD = KEY | {
-    "reason", "message", "stable", "candidate", "offered", "attempt", "step", "partition", "requests",
-    "change", "gate", "waiting", "impact", "conditions", "checks", "notes", "errors", "revisions",
-    "health", "cause", "position", "update", "capacity", "targets", "room",
-}  # fmt: skip
-GATE = {"step", "revision", "effect", "allows", "branch", "pullRequest", "from", "closed", "hold"}
-WAITING = {"for", "since", "who", "how", "command", "back"}
-IMPACT = {"verdict", "components", "changes", "warnings"}
-COMPONENT = {"name", "verdict", "pods", "gpus", "part"}
-CHANGE = {"path", "old", "new", "note"}
-REVISION = {"revision", "number", "digest", "commit", "role"}
 
 
 @pytest.fixture

@@ -7,7 +7,6 @@ import os
 import re
 import signal
 import socket
-import subprocess
 import sys
 import threading
 from pathlib import Path
@@ -24,36 +23,8 @@ from gitops_rollout.service.main_loop import Service
 from gitops_rollout.service.scheduler import MAX_BACKOFF_SECONDS, backoff_seconds
 from tests import gitrepo
 from tests.cli.shell import Team, start_process
+from tests.cli.support.processes import read_log_until_published, wait_for_exit, write_settings
 from tests.reconcile.support.specs import serving
-
-
-def write_settings(team: Team, *others: Path) -> Path:
-    """Write settings with the team's pipeline, `good`, and a pipeline `badN` for each other output."""
-    outputs = {"good": team.output} | {f"bad{number}": path for number, path in enumerate(others)}
-    lines = ["interval: 1s", "jitter: 0s", "listen: 127.0.0.1:0"]
-    lines += [f"cache: {team.folder / 'cache'}", "pipelines:"]
-    for name, output in outputs.items():
-        lines += [f"- name: {name}", f"  source: {{url: '{team.source}'}}", f"  output: {{url: '{output}'}}"]
-    path = team.folder / "settings.yaml"
-    path.write_text("\n".join(lines), encoding="utf-8")
-    return path
-
-
-def wait_for_exit(service: "subprocess.Popen[str]") -> tuple[int, str]:
-    """Wait for the process to exit, and return its exit code and remaining log."""
-    _, err = service.communicate(timeout=60)
-    return service.returncode, err
-
-
-def read_log_until_published(service: "subprocess.Popen[str]", team: Team, text: str) -> str:
-    """Read the service's log until the published workload contains `text`, and return the lines read."""
-    log = ""
-    assert service.stderr is not None
-    for line in service.stderr:
-        log += line
-        if gitrepo.head(team.output) and text in team.published():
-            return log
-    raise AssertionError(log)
 
 
 def test_a_failing_pipeline_does_not_stop_the_other(team: Team, tmp_path: Path) -> None:

@@ -4,7 +4,6 @@ import os
 import re
 import signal
 import subprocess
-import time
 from collections.abc import Callable
 from pathlib import Path
 
@@ -12,14 +11,8 @@ import requests
 
 from tests import gitrepo
 from tests.cli.shell import Team, start_process
+from tests.cli.support.processes import wait_until
 from tests.reconcile.support.specs import serving
-
-
-def wait_until(condition: Callable[[], bool]) -> None:
-    end = time.monotonic() + 60
-    while not condition():
-        assert time.monotonic() < end, "it did not come to it"
-        time.sleep(0.1)
 
 
 def settings_text(team: Team, *outputs: Path) -> str:

@@ -13,8 +13,8 @@ from typing import Any
 import pytest
 from opentelemetry.proto.collector.trace.v1.trace_service_pb2 import ExportTraceServiceRequest
 
-from tests.cli.service.test_run import read_log_until_published, wait_for_exit, write_settings
 from tests.cli.shell import Team, start_process
+from tests.cli.support.processes import read_log_until_published, wait_for_exit, write_settings
 from tests.reconcile.support.specs import serving
 
 

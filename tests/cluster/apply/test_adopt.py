@@ -6,11 +6,11 @@ import pytest
 import yaml
 
 from gitops_rollout.errors import ClusterUnavailable
-from tests.cli.commands.test_rollback_and_history import LEGACY_HISTORY
-from tests.cli.documentation.test_examples import build_every_commit
+from tests.cli.support.builds import build_every_commit
+from tests.cli.support.rollouts import LEGACY_HISTORY
 from tests.cluster.support.applying import ApplyingPipeline, create_applying_pipeline, open_applier
+from tests.reconcile.support.role_limits import spec as role_spec
 from tests.reconcile.support.specs import config, serving
-from tests.reconcile.test_role_limits import spec as role_spec
 from tests.servers.api_server import ApiServer
 from tests.servers.crds import PLURALS, without_default_role_limit
 from tests.servers.kthena import MERGE

@@ -7,7 +7,7 @@ import yaml
 
 from gitops_rollout.cluster.observe.sync_status import SYNCED, compare_with_live
 from tests import gitrepo
-from tests.cli.documentation.test_examples import build_every_commit
+from tests.cli.support.builds import build_every_commit
 from tests.cluster.support.applying import (
     ApplyingPipeline,
     apply_output_head,

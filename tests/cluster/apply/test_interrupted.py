@@ -19,35 +19,9 @@ from tests.cluster.support.applying import (
     create_applying_pipeline,
     open_applier,
 )
+from tests.cluster.support.crashes import CrashingApplier, Killed
 from tests.reconcile.support.specs import config, serving
 from tests.servers.api_server import ApiServer
-
-EFFECTS = ("apply", "delete", "keep", "forget")
-
-
-class Killed(BaseException):
-    """Simulates the death of the process."""
-
-
-@dataclass
-class CrashingApplier:
-    """An applier that raises `Killed` after `left` writes."""
-
-    cluster: Applier
-    left: int
-
-    def __getattr__(self, name: str) -> Any:
-        method = getattr(self.cluster, name)
-        return self._last(method) if name in EFFECTS else method
-
-    def _last(self, method: Any) -> Any:
-        def effect(*arguments: Any) -> Any:
-            if not self.left:
-                raise Killed
-            self.left -= 1
-            return method(*arguments)
-
-        return effect
 
 
 @dataclass

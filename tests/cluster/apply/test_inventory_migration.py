@@ -9,14 +9,16 @@ import yaml
 
 from gitops_rollout.cluster.apply.inventory import fingerprint_of
 from tests import gitrepo
-from tests.cluster.apply.test_interrupted import CrashingApplier, Killed
-from tests.cluster.apply.test_ownership import codes, notes, pipeline_with_same_name
 from tests.cluster.support.applying import (
     ApplyingPipeline,
     apply_output_head,
+    codes,
     create_applying_pipeline,
+    notes,
     open_applier,
+    pipeline_with_same_name,
 )
+from tests.cluster.support.crashes import CrashingApplier, Killed
 from tests.reconcile.support.specs import config, serving
 from tests.servers.api_server import ApiServer
 from tests.servers.crds import PLURALS

@@ -7,8 +7,13 @@ from pathlib import Path
 import pytest
 import yaml
 
-from tests.cli.shell import create_team
-from tests.cluster.support.applying import ApplyingPipeline, create_applying_pipeline
+from tests.cluster.support.applying import (
+    ApplyingPipeline,
+    codes,
+    create_applying_pipeline,
+    notes,
+    pipeline_with_same_name,
+)
 from tests.reconcile.support.specs import config, serving
 from tests.servers.api_server import ApiServer
 
@@ -31,22 +36,6 @@ def team(server: ApiServer, tmp_path: Path) -> ApplyingPipeline:
     team.commit({"notes.yaml": config(), "other.yaml": config("other")})
     assert team("once").code == 0
     return team
-
-
-def pipeline_with_same_name(team: ApplyingPipeline, differing: str) -> ApplyingPipeline:
-    """Return a second pipeline with the same name and cluster, and another repository, branch or root."""
-    folder = team.team.folder / "second"
-    folder.mkdir()
-    output = {} if differing == "repository" else {"output": {"url": str(team.team.output), differing: "b"}}
-    return replace(team, team=create_team(folder), overrides=output)
-
-
-def codes(team: ApplyingPipeline) -> list[str]:
-    return [error["code"] for error in team.once()["errors"]]
-
-
-def notes(team: ApplyingPipeline) -> dict[str, str]:
-    return dict(team.get("ConfigMap", "notes").body["data"])
 
 
 def test_an_object_of_another_tool_is_refused_and_never_deleted(team: ApplyingPipeline) -> None:

@@ -2,7 +2,7 @@ import pytest
 
 from tests.cluster.autoscaling.scenario import AutoscaledScenario
 from tests.cluster.conftest import stage_example
-from tests.cluster.rollouts.test_parallel import KthenaPlayers
+from tests.cluster.support.stage import KthenaPlayers
 from tests.servers.autoscaling import running_hpa_controller
 from tests.servers.crds import KTHENA, install_crds
 

@@ -9,7 +9,7 @@ from gitops_rollout.api.controllers import Kthena
 from gitops_rollout.api.json_values import mapping
 from gitops_rollout.kinds.registry import known_kinds
 from gitops_rollout.kinds.rendering.injection import Injection
-from tests.api.test_spelling import RESPELT_POLICIES, document
+from tests.api.spellings import RESPELT_POLICIES, document
 from tests.project.checkout import ROOT
 from tests.servers.api_server import ApiServer
 from tests.servers.crds import DYNAMO, NEXT_KTHENA, PLURALS, install_crds

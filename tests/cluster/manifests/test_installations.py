@@ -8,7 +8,7 @@ import pytest
 
 from tests.cluster.support.installation import OURS, install
 from tests.project.checkout import build_kustomization, path_id
-from tests.project.test_deploy import SERVICES
+from tests.project.overlays import SERVICES
 from tests.servers.api_server import Answer, ApiServer
 
 PODS = f"/api/v1/namespaces/{OURS}/pods?dryRun=All&fieldValidation=Strict"

@@ -5,17 +5,8 @@ status.
 import socket
 
 from gitops_rollout.report.workload_status import status_of
+from tests.cluster.support.first_step import NEW, OLD, run_first_step
 from tests.cluster.support.stage import Stage
-
-OLD, NEW = "registry.example.com/vllm:0.10.1", "registry.example.com/vllm:0.10.2"
-
-
-def run_first_step(groups: Stage) -> Stage:
-    """Merge the first step, so that one of four groups runs the candidate."""
-    groups.until("Stable")
-    groups.change("0.10.1", "0.10.2")
-    groups.until("WaitingForGate", merges=1)
-    return groups
 
 
 def test_a_new_workload_needs_no_gate_and_a_rollout_one_per_step(groups: Stage) -> None:

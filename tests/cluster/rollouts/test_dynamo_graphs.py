@@ -1,36 +1,22 @@
 """Test rollouts of Dynamo graphs on a real API server, proven by counting pods and probing frontends."""
 
 from datetime import timedelta
-from pathlib import Path
 
 import pytest
 
 from gitops_rollout.api.controllers import Dynamo as Way
 from gitops_rollout.report.workload_status import status_of
-from tests.cluster.conftest import stage_example
+from tests.cluster.support.graphs import (
+    graphs,
+    operator,
+)
 from tests.cluster.support.stage import Stage
-from tests.servers.api_server import ApiServer
-from tests.servers.crds import DYNAMO, graph_crd_with_partitions, install_crds
+from tests.servers.crds import graph_crd_with_partitions
 from tests.servers.dynamo import DynamoPlayer
-from tests.servers.gateways import CONTROLLER, GatewayPlayer, create_gateway
+
+__all__ = ["graphs"]
 
 OLD, NEW = "registry.example.com/dynamo:1.1.0", "registry.example.com/dynamo:1.2.0"
-
-
-@pytest.fixture
-def graphs(server: ApiServer, tmp_path: Path) -> Stage:
-    """Example 06. Nothing is deployed yet."""
-    install_crds(server, DYNAMO)
-    stage = stage_example(server, tmp_path, "06-graph-by-requests")
-    stage.pace = 120  # draining takes minutes
-    stage.workload = "DynamoGraphDeployment", "assist"
-    create_gateway(server, CONTROLLER, stage.namespace, "inference-gateway")
-    stage.players = [DynamoPlayer(server, stage.namespace), GatewayPlayer(server, stage.namespace)]
-    return stage
-
-
-def operator(graphs: Stage) -> DynamoPlayer:
-    return next(player for player in graphs.players if isinstance(player, DynamoPlayer))
 
 
 def test_a_graph_advances_only_while_its_pods_and_frontends_serve(graphs: Stage) -> None:

@@ -5,7 +5,7 @@ import pytest
 from gitops_rollout.api.pull_request import PullRequestState
 from tests import gitrepo
 from tests.cluster.conftest import stage_example
-from tests.forge.pull_requests.test_external_checks import set_status
+from tests.forge.support.commit_statuses import set_status
 from tests.forge.support.fake_testbeds import on_github
 from tests.servers.gateways import CONTROLLER, GatewayPlayer, create_gateway
 

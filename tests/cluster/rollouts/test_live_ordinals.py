@@ -5,7 +5,7 @@ import pytest
 from gitops_rollout.api.json_values import at
 from gitops_rollout.report.workload_status import status_of
 from tests import gitrepo
-from tests.cluster.rollouts.test_parallel import KthenaPlayers
+from tests.cluster.support.stage import KthenaPlayers
 
 OLD, NEW = "0.10.1", "0.10.2"
 IMAGE = "registry.example.com/vllm:{}"

@@ -3,7 +3,7 @@
 from pathlib import Path
 
 from tests.analysis.support.vllm_history import Minutes, Pod, after_noon
-from tests.cluster.rollouts.test_cluster_proof import OLD
+from tests.cluster.support.first_step import OLD
 from tests.cluster.support.stage import Stage
 from tests.servers.prometheus import serve
 

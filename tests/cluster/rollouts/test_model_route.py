@@ -4,7 +4,7 @@ import pytest
 
 from tests import gitrepo
 from tests.cluster.conftest import stage_example
-from tests.cluster.rollouts.test_parallel import KthenaPlayers
+from tests.cluster.support.stage import KthenaPlayers
 from tests.servers.crds import MODEL_ROUTES, install_crds
 from tests.servers.kthena_router import FAILED, KthenaRouterPlayer
 from tests.traffic.kthena.files import EXAMPLE, NEW, OLD, RATE_LIMIT, with_spec

@@ -6,8 +6,8 @@ from dataclasses import replace
 import pytest
 
 from tests.forge.support.fake_testbeds import on_github
+from tests.forge.support.team import results
 from tests.forge.support.testbed import MEL
-from tests.forge.test_results import results
 
 pytestmark = pytest.mark.slow
 

@@ -9,7 +9,7 @@ from gitops_rollout.output.object_names import change_number_of
 from gitops_rollout.report.workload_status import status_of
 from tests import gitrepo
 from tests.cluster.conftest import stage_example
-from tests.cluster.rollouts.test_cluster_proof import NEW, OLD, run_first_step
+from tests.cluster.support.first_step import NEW, OLD, run_first_step
 from tests.cluster.support.stage import Stage
 from tests.servers.api_server import ApiServer
 from tests.servers.kthena import REVISIONS

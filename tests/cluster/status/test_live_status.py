@@ -9,8 +9,8 @@ from typing import Any
 import pytest
 import yaml
 
-from tests.cli.documentation.test_examples import build_every_commit
 from tests.cli.shell import CommandResult, Team, create_team, run
+from tests.cli.support.builds import build_every_commit
 from tests.project.checkout import ROOT
 from tests.servers.api_server import TOKEN, UNPRIVILEGED_TOKEN, ApiServer
 from tests.servers.crds import KTHENA, PLURALS, install_crds

@@ -9,8 +9,8 @@ import pytest
 
 from tests.analysis.support.vllm_history import Minutes, Pod, after_noon
 from tests.cluster.conftest import stage_example
-from tests.cluster.rollouts.test_dynamo_graphs import graphs, operator  # noqa: F401  # a fixture
-from tests.cluster.rollouts.test_parallel import KthenaPlayers
+from tests.cluster.support.graphs import graphs, operator  # noqa: F401  # a fixture
+from tests.cluster.support.stage import KthenaPlayers
 from tests.servers.prometheus import serve
 
 pytestmark = pytest.mark.slow

@@ -6,7 +6,7 @@ import secrets
 import subprocess
 from collections.abc import Iterator
 from contextlib import closing, contextmanager
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any
 
@@ -193,3 +193,19 @@ def apply_output_head(team: ApplyingPipeline, cluster: Applier, clone: str = "mi
     with closing(open_repository(remote, folder, CommitIdentity("me", "me@x"))) as output:
         output.fetch({ref: at})
         return BranchApplier(read_output(output, at, "rollouts"), ref, cluster).run()
+
+
+def pipeline_with_same_name(team: ApplyingPipeline, differing: str) -> ApplyingPipeline:
+    """Return a second pipeline with the same name and cluster, and another repository, branch or root."""
+    folder = team.team.folder / "second"
+    folder.mkdir()
+    output = {} if differing == "repository" else {"output": {"url": str(team.team.output), differing: "b"}}
+    return replace(team, team=create_team(folder), overrides=output)
+
+
+def codes(team: ApplyingPipeline) -> list[str]:
+    return [error["code"] for error in team.once()["errors"]]
+
+
+def notes(team: ApplyingPipeline) -> dict[str, str]:
+    return dict(team.get("ConfigMap", "notes").body["data"])

@@ -290,3 +290,10 @@ class KthenaPlayers:
 
 def _is_applied(path: str) -> bool:
     return path.endswith(".yaml") and not path.endswith(("kustomization.yaml", "rollout.yaml"))
+
+
+def failed_checks(stage: Stage) -> dict[str, str]:
+    ran = stage.typed("doctor", "-o", "json")
+    failures = {check["check"]: check["what"] for check in ran.json["checks"] if check["fine"] == "no"}
+    assert ran.code == (3 if failures else 0)
+    return failures

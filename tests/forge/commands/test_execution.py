@@ -15,9 +15,9 @@ from gitops_rollout.forge.providers import factory
 from gitops_rollout.forge.providers.factory import open_forge
 from gitops_rollout.rollout.state.inputs import Command
 from tests import gitrepo
-from tests.forge.pull_requests.test_lifecycle import make_gate_automatic
 from tests.forge.support.fakes.http_server import ApiResponse
 from tests.forge.support.gitea_testbed import SCOPES
+from tests.forge.support.team import make_gate_automatic
 from tests.forge.support.testbed import MEL, OUTPUT, STRANGER, eventually
 from tests.reconcile.support.world import codes, image, key, partition
 

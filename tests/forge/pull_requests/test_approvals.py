@@ -13,8 +13,8 @@ from gitops_rollout.cli.app import app
 from gitops_rollout.forge.pull_requests.gate_status import GATE_STATUS_NAME
 from gitops_rollout.rollout.state.inputs import Command
 from tests import gitrepo
-from tests.forge.pull_requests.test_lifecycle import make_gate_automatic
 from tests.forge.support.gitea_testbed import OWNER, GiteaTestbed
+from tests.forge.support.team import make_gate_automatic
 from tests.forge.support.testbed import MEL, STRANGER, eventually
 from tests.reconcile.support import specs
 from tests.reconcile.support.world import image, partition

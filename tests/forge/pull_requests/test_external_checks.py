@@ -1,43 +1,17 @@
 """A commit status on the gate reports an external check, on each forge."""
 
 from datetime import UTC, datetime
-from urllib.parse import quote
 
 import pytest
-import requests
 
-from gitops_rollout.api.settings.settings import ForgeKind
-from gitops_rollout.forge.providers.github import auth_headers
 from gitops_rollout.rollout.state.check_verdict import CheckVerdict
 from gitops_rollout.rollout.state.inputs import Command, CommandKind
-from tests.forge.support.fake_testbeds import TOKEN, FakeTestbed
-from tests.forge.support.gitea_testbed import GiteaTestbed
-from tests.forge.support.testbed import MEL
+from tests.forge.support.commit_statuses import LINK, set_status
 from tests.reconcile.support.specs import policy, serving
 from tests.reconcile.support.world import codes, image
 
 pytestmark = pytest.mark.slow
 ON_GITHUB = pytest.mark.parametrize("ground", ["github"], indirect=True)
-LINK = "https://ci.example.com/runs/7?a=1&b=2"
-
-
-def set_status(ground, commit, state, link=LINK, check="eval"):
-    """Report through the forge's own API, as a CI job does."""
-    name, repository = f"gitops-rollout/check/{check}", ground.terms.repository
-    body = {"context": name, "state": state, "target_url": link, "description": "@all <b>9 of 10"}
-    if isinstance(ground, GiteaTestbed):
-        ground.server.ask(MEL, "POST", f"/repos/{repository}/statuses/{commit}", body)
-        return
-    if not isinstance(ground, FakeTestbed):
-        pytest.skip("needs a forge of the test's own")
-    path = f"v3/repos/{repository}"
-    if ground.kind is ForgeKind.GITLAB:
-        path = f"v4/projects/{quote(repository, safe='')}"
-        body |= {"name": body.pop("context"), "state": state.replace("failure", "failed")}
-    headers = {**auth_headers(TOKEN), "PRIVATE-TOKEN": TOKEN}
-    requests.post(
-        f"{ground.server_url}/api/{path}/statuses/{commit}", json=body, headers=headers
-    ).raise_for_status()
 
 
 def require_check(team, on_failure="Hold"):

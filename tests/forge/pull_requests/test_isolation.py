@@ -6,9 +6,8 @@ import pytest
 
 from gitops_rollout.api.pull_request import CommitState
 from gitops_rollout.forge.pull_requests.gate_status import GATE_STATUS_NAME
-from tests.forge.pull_requests.test_lifecycle import make_gate_automatic
 from tests.forge.support.fakes.http_server import ApiResponse
-from tests.forge.support.team import create_team
+from tests.forge.support.team import create_team, make_gate_automatic
 from tests.forge.support.testbed import MEL, eventually
 from tests.reconcile.support import specs
 from tests.reconcile.support.world import codes, image

@@ -3,10 +3,7 @@
 import pytest
 
 from gitops_rollout.api.pull_request import CommitState, PullRequestState
-from gitops_rollout.ports import NewCommit, RefUpdate
-from gitops_rollout.reconcile.publisher import GATE_REF_PATTERN
-from tests import gitrepo
-from tests.forge.support.team import Team
+from tests.forge.support.team import Team, make_gate_automatic
 from tests.forge.support.testbed import MEL, STRANGER, eventually
 from tests.reconcile.support import specs
 from tests.reconcile.support.specs import policy
@@ -103,21 +100,6 @@ def test_commits_of_people_on_a_gate_are_kept(asked: Team) -> None:
     asked.settle()
     assert asked.on.head(request.branch) == theirs
     assert [pull.number for pull in asked.requests()] == [request.number]
-
-
-def make_gate_automatic(team: Team) -> None:
-    """Mark the open gate as Automatic, as if a cluster had proved the step, so that the service merges it."""
-    with team.open() as pipeline:
-        output = pipeline.output
-        refs = output.refs(GATE_REF_PATTERN)
-        output.fetch(refs)
-        ((ref, commit),) = refs.items()
-        info = output.info(commit)
-        paths = gitrepo.git(team.output, "diff", "--name-only", info.parents[0], commit).split()
-        message = info.message.replace("Rollout-Output:", "Rollout-Gate: Automatic\nRollout-Output:")
-        changes = {path: output.read(commit, path) for path in paths}
-        rewritten = output.write(NewCommit(info.parents, changes, message, info.committed))
-        output.push([RefUpdate(ref, commit, rewritten, fast_forward=False)])
 
 
 def test_automatic_gate_is_merged_once_required_statuses_succeed(asked: Team) -> None:

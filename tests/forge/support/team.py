@@ -5,6 +5,9 @@ from pathlib import Path
 
 from gitops_rollout.api.pull_request import PullRequest, PullRequestState
 from gitops_rollout.api.settings.settings import Credentials, OutputSettings
+from gitops_rollout.ports import NewCommit, RefUpdate
+from gitops_rollout.reconcile.publisher import GATE_REF_PATTERN
+from tests import gitrepo
 from tests.forge.support.testbed import ForgeTestbed
 from tests.gitrepo import make_bare
 from tests.reconcile.support import specs
@@ -63,3 +66,28 @@ def create_team(ground: ForgeTestbed, folder: Path, account: Credentials | None 
     created.commit({"specs/policy.yaml": specs.policy()})
     created.offer("vllm:1")
     return created
+
+
+def results(forge):
+    """Return the number of the pull request and the text of every result comment."""
+    comments = ((request, comment) for request in forge.latest() for comment in forge.comments(request))
+    return sorted(
+        (request.number, comment.body)
+        for request, comment in comments
+        if "<!-- rollout-result" in comment.body
+    )
+
+
+def make_gate_automatic(team: Team) -> None:
+    """Mark the open gate as Automatic, as if a cluster had proved the step, so that the service merges it."""
+    with team.open() as pipeline:
+        output = pipeline.output
+        refs = output.refs(GATE_REF_PATTERN)
+        output.fetch(refs)
+        ((ref, commit),) = refs.items()
+        info = output.info(commit)
+        paths = gitrepo.git(team.output, "diff", "--name-only", info.parents[0], commit).split()
+        message = info.message.replace("Rollout-Output:", "Rollout-Gate: Automatic\nRollout-Output:")
+        changes = {path: output.read(commit, path) for path in paths}
+        rewritten = output.write(NewCommit(info.parents, changes, message, info.committed))
+        output.push([RefUpdate(ref, commit, rewritten, fast_forward=False)])

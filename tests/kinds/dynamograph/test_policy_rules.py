@@ -6,12 +6,10 @@ import pytest
 
 from gitops_rollout.api.controllers import Dynamo
 from gitops_rollout.api.json_values import Json, Object
-from gitops_rollout.api.policy.gateway import Gateway
 from gitops_rollout.api.policy.policy import BUILT_IN_POLICY, STEP_ALL, Policy, Proof, ReplicasFrom, Step
 from gitops_rollout.api.policy.router_settings import RouterMode, RouterSettings
 from gitops_rollout.api.policy.steps import Share
 from gitops_rollout.api.policy.strategy import Contract, ReleaseGroup, Strategy
-from gitops_rollout.api.problems import Problem
 from gitops_rollout.kinds.dynamograph.kind import DYNAMO_GRAPH, DynamoGraphKind
 from tests.kinds.dynamograph.manifests import (
     accepted,
@@ -22,19 +20,12 @@ from tests.kinds.dynamograph.manifests import (
     graph,
     service,
 )
+from tests.kinds.dynamograph.policies import AT_WORKERS, CHAT, NEW_GRAPH, ROUTE, STEPS, policy_problems
 
-ROUTE = Gateway(parents=(), rules=(), component="router", name="chat")
-STEPS = (Step("one", Share(1)), STEP_ALL)
-NEW_GRAPH = Policy(STEPS, strategy=Strategy.NEW_GRAPH, renames_graph=True, gateway=ROUTE)
 IN_PLACE = Policy(STEPS, strategy=Strategy.IN_PLACE, proof=Proof.CLUSTER)
 WHOLE = Policy(strategy=Strategy.WHOLE)
-CHAT = graph()
 DISAGGREGATED = (frontend(), component("prefill", "prefill"), component())
 SERVING = ReleaseGroup("serving", ("router", "decode"))
-
-
-def policy_problems(policy: Policy, value: Object = CHAT) -> list[Problem]:
-    return [*DYNAMO_GRAPH.check_policy(accepted(value), policy)]
 
 
 def with_release_group(*components: str, name: str = "serving") -> Object:
@@ -67,7 +58,6 @@ def test_supported_policies_are_accepted(policy: Policy, value: Object) -> None:
 
 
 ROUTER_POLICY = RouterSettings(RouterMode.MANAGEMENT_API, 9090)
-AT_WORKERS = replace(ROUTE, component="decode")
 NEEDS = [
     (replace(WHOLE, router_policy=ROUTER_POLICY), "routerPolicy", "needs two revisions to choose from"),
     (replace(IN_PLACE, router_policy=ROUTER_POLICY), "routerPolicy", "write route or gateway"),

@@ -23,7 +23,7 @@ from tests.kinds.dynamograph.manifests import (
     graph,
     service,
 )
-from tests.kinds.dynamograph.test_policy_rules import AT_WORKERS, NEW_GRAPH, policy_problems
+from tests.kinds.dynamograph.policies import AT_WORKERS, NEW_GRAPH, policy_problems
 
 NODES = {"nodeCount": 2}
 MULTINODE = graph(frontend(), component(multinode=NODES))

@@ -15,10 +15,10 @@ from gitops_rollout.rollout.strategies.parallel import creation
 from gitops_rollout.simulate.cluster.manifests import Manifest
 from gitops_rollout.simulate.controllers.kthena_groups import KthenaGroups
 from gitops_rollout.simulate.controllers.per_object import PerObjectController
-from tests.rollout.strategies.parallel.test_modelserving import NEW, OLD, PARALLEL, ParallelStage, image_of
+from tests.rollout.support.parallel_serving import NEW, OLD, PARALLEL, ParallelStage, image_of
 from tests.rollout.support.stage import groups, steps
 from tests.traffic.kthena.files import EXAMPLE, LABELS, with_constant_group, with_pod_labels, with_spec
-from tests.traffic.kthena.test_model_route import KEY, read_source
+from tests.traffic.kthena.source import KEY, read_source
 
 GROUP = f"{LABELS}/group-name"
 

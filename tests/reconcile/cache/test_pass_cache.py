@@ -9,7 +9,7 @@ import pytest
 
 from gitops_rollout.api.settings.settings import PassthroughMode, ReadingLimits, Settings
 from tests import gitrepo
-from tests.reconcile.faults.test_crashes import settled_refs
+from tests.reconcile.support.crashes import settled_refs
 from tests.reconcile.support.moments import Moments, crash
 from tests.reconcile.support.scenarios import merged_gate, two_changes
 from tests.reconcile.support.specs import config, policy, serving

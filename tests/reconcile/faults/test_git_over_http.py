@@ -10,10 +10,9 @@ from gitops_rollout.api.settings.settings import Credentials, OutputSettings, Se
 from gitops_rollout.errors import BranchProtected, CredentialsRefused, RemoteUnavailable
 from tests import gitrepo
 from tests.drawn import slow_except
-from tests.reconcile.faults.test_protected_branch import REJECT_MAIN_HOOK
 from tests.reconcile.support.scenarios import merged_gate
 from tests.reconcile.support.specs import serving
-from tests.reconcile.support.world import World, image, partition
+from tests.reconcile.support.world import REJECT_MAIN_HOOK, World, image, partition
 from tests.servers.git_http import Fault, GitServer, serve
 
 

@@ -9,13 +9,12 @@ import pytest
 
 from gitops_rollout.errors import BranchProtected
 from tests import gitrepo
-from tests.reconcile.faults.test_crashes import settled_refs
+from tests.reconcile.support.crashes import settled_refs
 from tests.reconcile.support.moments import Moments, crash
 from tests.reconcile.support.scenarios import SCENARIOS, merged_gate, parametrize_scenarios, two_changes
 from tests.reconcile.support.specs import serving
-from tests.reconcile.support.world import World, image, partition
+from tests.reconcile.support.world import REJECT_MAIN_HOOK, World, image, partition
 
-REJECT_MAIN_HOOK = 'case "$1" in refs/heads/main) echo "changes need a review" >&2; exit 1;; esac'
 REJECT_GATES_HOOK = 'case "$1" in refs/heads/gitops-rollout/*) echo "no such names here" >&2; exit 1;; esac'
 
 

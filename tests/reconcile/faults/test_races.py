@@ -6,7 +6,7 @@ import pytest
 
 from gitops_rollout.errors import PushRejected
 from tests import gitrepo
-from tests.reconcile.faults.test_crashes import count_moments, select_moments, settled_refs
+from tests.reconcile.support.crashes import count_moments, select_moments, settled_refs
 from tests.reconcile.support.moments import Moments, crash
 from tests.reconcile.support.scenarios import SCENARIOS, parametrize_scenarios, two_changes
 from tests.reconcile.support.specs import serving

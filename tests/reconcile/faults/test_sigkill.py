@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from tests import gitrepo
-from tests.reconcile.faults.test_crashes import settled_refs
+from tests.reconcile.support.crashes import settled_refs
 from tests.reconcile.support.scenarios import two_changes
 from tests.reconcile.support.world import World
 

@@ -3,7 +3,7 @@
 from gitops_rollout.api.json_values import Object
 from gitops_rollout.documents.emit import emit
 from tests import gitrepo
-from tests.cli.commands.test_router_only import CONTRACT_ONE_POLICY
+from tests.cli.support.router_policies import CONTRACT_ONE_POLICY
 from tests.reconcile.support.world import World
 from tests.rollout.support.router_only import NEW, NEWER, OLD, OTHERS, graph
 

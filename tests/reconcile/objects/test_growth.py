@@ -5,14 +5,8 @@ import yaml
 
 from gitops_rollout.api.controllers import Kthena
 from gitops_rollout.rollout.state.inputs import Command
-from tests.reconcile.objects.test_stranded_senders import (
-    commit,
-    files,
-    gate_text,
-    merge_gates,
-    workload,
-)
 from tests.reconcile.support.observed import ObservedWorld
+from tests.reconcile.support.selectors import commit, files, gate_text, merge_gates, workload
 from tests.reconcile.support.world import codes
 
 REMEDY = "kubectl delete controllerrevisions -n serving -l modelserving.volcano.sh/name=chat"

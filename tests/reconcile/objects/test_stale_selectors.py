@@ -8,47 +8,30 @@ import yaml
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.documents.emit import emit
 from gitops_rollout.rollout.state.inputs import Command
-from tests.cli.commands.test_router_only import CONTRACT_ONE_POLICY
 from tests.cli.shell import run
-from tests.reconcile.objects.test_stranded_senders import (
+from tests.cli.support.router_policies import CONTRACT_ONE_POLICY
+from tests.reconcile.support.observed import ObservedWorld
+from tests.reconcile.support.selectors import (
+    BY_NAME,
     HELD,
     IN_PLACE,
     NAME,
+    allow,
     commit,
     files,
     gate_text,
+    manifest,
     merge_gates,
     offer,
     sizes,
     workload,
     write,
 )
-from tests.reconcile.support.observed import ObservedWorld
 from tests.reconcile.support.world import codes
 from tests.rollout.support.router_only import NEW, OLD, graph
 
 WARNED = "GRAPH_RENAMED"
-BY_NAME = {"matchLabels": {NAME: "chat"}}
 BY_APP = {"matchLabels": {"app": "chat"}}
-VERSIONS = {
-    "NetworkPolicy": "networking.k8s.io/v1",
-    "PodDisruptionBudget": "policy/v1",
-    "PodMonitor": "monitoring.coreos.com/v1",
-}
-
-
-def manifest(kind, namespace="serving", name="llm", **spec):
-    metadata = {"name": name, "namespace": namespace}
-    return {
-        "apiVersion": VERSIONS.get(kind, "example.com/v1"),
-        "kind": kind,
-        "metadata": metadata,
-        "spec": spec,
-    }
-
-
-def allow(selector, name="llm", port=8000):
-    return manifest("NetworkPolicy", name=name, podSelector=selector, ingress=[{"ports": [{"port": port}]}])
 
 
 def egress(*selectors, to="serving"):

@@ -8,23 +8,25 @@ from gitops_rollout.documents.emit import emit
 from gitops_rollout.errors import NotReadable, Refused
 from gitops_rollout.report.workload_status import status_of
 from gitops_rollout.rollout.state.inputs import Command, CommandKind
-from tests import gitrepo
-from tests.cli.commands.test_router_only import CONTRACT_ONE_POLICY
 from tests.cli.shell import run
+from tests.cli.support.router_policies import CONTRACT_ONE_POLICY
 from tests.reconcile.support.observed import ObservedWorld
-from tests.reconcile.support.specs import policy, serving
+from tests.reconcile.support.selectors import (
+    HELD,
+    IN_PLACE,
+    NAME,
+    PARALLEL,
+    commit,
+    files,
+    gate_text,
+    merge_gates,
+    offer,
+    sizes,
+    workload,
+    write,
+)
 from tests.reconcile.support.world import codes
 from tests.rollout.support.router_only import NEW, OLD, OTHERS, graph
-
-NAME = "modelserving.volcano.sh/name"
-PARALLEL = "{steps: [1, 100%], strategy: Parallel, renames: Accepted, proof: Manual}"
-IN_PLACE = "{steps: [1, 100%], proof: Manual}"
-HELD = "LAST_PODS_SELECTED"
-
-
-def workload(image, labels="{app: chat}", name="chat"):
-    manifest = serving(name, image, replicas=2, policy="steps")
-    return manifest.replace("entryTemplate:\n", f"entryTemplate:\n        metadata: {{labels: {labels}}}\n")
 
 
 def sender(kind, labels, **metadata):
@@ -39,37 +41,6 @@ def sender(kind, labels, **metadata):
     }[kind]
     metadata = {"name": "llm", "namespace": "serving", **metadata}
     return {"apiVersion": api_version, "kind": kind, "metadata": metadata, "spec": spec}
-
-
-def files(manifest, selecting=None, spec=PARALLEL):
-    selector = {"llm.yaml": emit(selecting)} if selecting else {}
-    return {"chat.yaml": manifest, "policy.yaml": policy(spec=spec), **selector}
-
-
-def commit(world, changes):
-    world.commit({f"specs/{name}": content for name, content in changes.items()})
-    return world.settle()
-
-
-def offer(world, selecting=None, spec=PARALLEL, labels="{app: chat}"):
-    commit(world, files(workload("engine:1"), selecting, spec))
-    return commit(world, {"chat.yaml": workload("engine:2", labels)})
-
-
-def merge_gates(world, count=9):
-    for _ in range(count):
-        if world.gates():
-            world.merge(*world.gates())
-            world.settle()
-
-
-def sizes(world):
-    paths = [path for path in world.tree() if "/chat/capacity/modelserving" in path]
-    specs = [yaml.safe_load(world.read(path))["spec"] for path in paths]
-    return {
-        spec["template"]["roles"][0]["entryTemplate"]["spec"]["containers"][0]["image"]: spec["replicas"]
-        for spec in specs
-    }
 
 
 def test_model_server_that_selects_the_name_holds_until_it_is_edited(world):
@@ -124,10 +95,6 @@ def test_rollback_starts_its_pods_but_does_not_remove_the_selected_ones(world):
     assert "Service llm selects" in gate_text(world)
     merge_gates(world)
     assert (sizes(world), world.gates()) == ({"engine:1": 2, "engine:2": 2}, [])
-
-
-def gate_text(world):
-    return " ".join(gitrepo.git(world.output, "log", "-1", "--format=%B", world.gate()).split())
 
 
 @pytest.mark.slow
@@ -191,13 +158,6 @@ def test_new_graph_holds_for_the_components_that_it_replaces(world, component, n
     merge_gates(world)
     report = commit(world, {"chat.yaml": emit(graph(*new))})
     assert (HELD in codes(report), not world.gates()) == (is_held, is_held)
-
-
-def write(folder, contents):
-    folder.mkdir()
-    for name, content in contents.items():
-        (folder / name).write_text(content, encoding="utf-8")
-    return folder
 
 
 def reported_codes(*words):

@@ -213,3 +213,6 @@ def codes(report: Report) -> list[str]:
     for workload in report.workloads:
         problems += [*workload.notes, *workload.problems, *workload.blocked]
     return sorted({problem.code for problem in problems})
+
+
+REJECT_MAIN_HOOK = 'case "$1" in refs/heads/main) echo "changes need a review" >&2; exit 1;; esac'

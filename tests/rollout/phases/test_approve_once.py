@@ -5,7 +5,6 @@ from dataclasses import replace
 import pytest
 
 from gitops_rollout.api.hold import HoldKind
-from gitops_rollout.api.policy.calendar import Freeze
 from gitops_rollout.api.policy.checks import Check
 from gitops_rollout.api.policy.policy import GateMode, Policy, Proof
 from gitops_rollout.api.policy.weakening import find_weakenings
@@ -14,6 +13,7 @@ from gitops_rollout.rollout.state.inputs import Command, CommandKind, Presence
 from tests.rollout.support.graphs import graph, policy
 from tests.rollout.support.observed import mid_rollout
 from tests.rollout.support.routed import step
+from tests.rollout.support.waiting import freeze, is_promoted, wait
 
 STEPS = step(1, weight=10, name="canary"), step("50%", weight=50, name="half"), step("100%", name="all")
 
@@ -33,27 +33,6 @@ def approved(terms=ONCE):
     stage = mid_rollout("canary", terms=terms)
     stage.reviewed = True
     return stage
-
-
-def wait(stage):
-    for _ in range(20):
-        if not stage.wrote(stage.later(minutes=21).run_pass()):
-            break
-    return stage
-
-
-def is_promoted(stage):
-    return wait(stage).state.candidate is None and bool(stage.state.stables)
-
-
-def freeze(stage):
-    plan_input = stage.plan_input
-
-    def frozen(command=None):
-        inputs = plan_input(command)
-        return replace(inputs, desired=replace(inputs.desired, freezes=(Freeze("release"),)))
-
-    stage.plan_input = frozen
 
 
 def test_nothing_starts_without_the_merge():

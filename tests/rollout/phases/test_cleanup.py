@@ -9,10 +9,10 @@ from gitops_rollout.api.policy.policy import Cleanup
 from gitops_rollout.rollout.state.facts import ACCEPTED, Answer, Fact, FactType, Finding, Observation
 from gitops_rollout.rollout.state.inputs import Presence
 from tests.prepared import built_once
-from tests.rollout.phases.test_approve_once import freeze, is_promoted, wait
 from tests.rollout.support.graphs import GraphStage, graph, policy
 from tests.rollout.support.observed import NEW, OLD
 from tests.rollout.support.routed import step
+from tests.rollout.support.waiting import freeze, is_promoted, wait
 
 
 @built_once

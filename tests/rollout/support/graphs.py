@@ -4,6 +4,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import ClassVar
 
+from gitops_rollout.api.impact import Impact
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
 from gitops_rollout.api.policy.gateway import Backend, Gateway
 from gitops_rollout.api.policy.policy import Policy, Step
@@ -13,7 +14,7 @@ from gitops_rollout.documents.emit import emit
 from gitops_rollout.documents.load import Limits, load
 from gitops_rollout.kinds.dynamograph.kind import DYNAMO_GRAPH
 from gitops_rollout.kinds.protocol import Kind
-from gitops_rollout.reconcile.rendered_plan import RenderedPlan
+from gitops_rollout.reconcile.rendered_plan import RenderedPlan, offered_impact
 from gitops_rollout.rollout.state.inputs import Command
 from gitops_rollout.traffic.gateway_api.defaults import MATCH_ALL
 from gitops_rollout.traffic.step_traffic import with_default_traffic
@@ -195,3 +196,10 @@ ALL_GATES = (
     "drained",
     "complete",
 )
+
+
+def impact(stage: GraphStage) -> Impact:
+    assert stage.last is not None
+    report = offered_impact(stage.kind, stage.key, stage.last.plan)
+    assert report is not None
+    return report

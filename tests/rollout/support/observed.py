@@ -85,3 +85,10 @@ def mid_rollout(*gates: str, terms: Policy = CLUSTER) -> ObservedStage:
     if not gates:
         return attached(terms).source(graph(NEW)).settle()
     return mid_rollout(*gates[:-1], terms=terms).through(gates[-1]).run()
+
+
+def starting(terms=CLUSTER):
+    """Return a canary whose first gate was just merged."""
+    stage = mid_rollout(terms=terms)
+    stage.no = frozenset({Fact(FactType.ROUTABLE, stage.revision_of(NEW))})
+    return stage.merge().run(times=1)

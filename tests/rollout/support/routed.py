@@ -126,3 +126,5 @@ ALL_GATES = (
     "drained",
     "complete",
 )
+
+REPLACES = replace(GATEWAY, name="chat-rollout", replaces="chat")

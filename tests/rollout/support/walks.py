@@ -26,7 +26,7 @@ from gitops_rollout.rollout.traffic import routing
 from gitops_rollout.rollout.transitions import NEEDS_APPROVAL, Transition, classify_gate
 from tests.rollout.support import graphs, in_place, in_place_routers, managed_routers, routed, router_only
 from tests.rollout.support.observed import ObservedStage
-from tests.rollout.support.routed import RoutedStage
+from tests.rollout.support.routed import REPLACES, RoutedStage
 from tests.rollout.support.stage import groups, steps
 from tests.rollout.support.walk_stages import (
     IMAGES,
@@ -40,7 +40,6 @@ from tests.rollout.support.walk_stages import (
     settled_state,
     take_due_transition,
 )
-from tests.rollout.traffic.test_route_gates import REPLACES
 
 
 class Phase(StrEnum):

@@ -7,11 +7,18 @@ import pytest
 from gitops_rollout.api.json_values import at
 from gitops_rollout.api.policy.policy import Policy
 from gitops_rollout.rollout.state.inputs import Command
-from tests.rollout.support.routed import CANARY, GATEWAY, RoutedStage, attached, mid_rollout, routed_policy
+from tests.rollout.support.routed import (
+    CANARY,
+    GATEWAY,
+    REPLACES,
+    RoutedStage,
+    attached,
+    mid_rollout,
+    routed_policy,
+)
 from tests.rollout.support.stage import groups
 
 A, B = "engine:a", "engine:b"
-REPLACES = replace(GATEWAY, name="chat-rollout", replaces="chat")
 UNROUTED = Policy(tuple(replace(step, traffic=None) for step in CANARY))
 
 

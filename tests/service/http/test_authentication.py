@@ -9,8 +9,8 @@ from playwright.sync_api import expect
 
 from gitops_rollout.api.settings.settings import Secret
 from gitops_rollout.errors import BadSettings
-from tests.cli.service.test_settings_reload import wait_until
 from tests.cli.shell import start_process
+from tests.cli.support.processes import wait_until
 from tests.reconcile.support.specs import serving
 from tests.reconcile.support.world import World
 from tests.service.in_process import ANY_PORT, run_service

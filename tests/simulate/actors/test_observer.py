@@ -7,7 +7,7 @@ from gitops_rollout.rollout.state.facts import EMPTY_OBSERVATION, Answer, Fact, 
 from gitops_rollout.simulate.actors.observer import SimulatedObserver, observe_world
 from gitops_rollout.simulate.faults import Faults
 from tests.drawn import drawn
-from tests.simulate.invariants.test_liveness import simulate_until_traffic
+from tests.simulate.support.runs import simulate_until_traffic
 
 WORLD = simulate_until_traffic("new-graph-observed", 3).world
 

@@ -8,13 +8,12 @@ import pytest
 from typer.testing import CliRunner
 
 from gitops_rollout.cli.app import app
-from gitops_rollout.documents.load import Limits, load
-from gitops_rollout.simulate.cluster.manifests import Manifest
 from gitops_rollout.simulate.controllers.dynamo import DynamoOperator
 from gitops_rollout.simulate.faults import Faults
 from gitops_rollout.simulate.run import prepare_simulation, run_simulation
 from gitops_rollout.simulate.source import NotPlayable
 from tests.rollout.support.graphs import ALL_GATES
+from tests.simulate.support.dynamo_operator import manifest, settled_dynamo, templates_of
 from tests.simulate.support.graph_runs import CLUSTER, NEW_GRAPH, SIZES, alpha, beta, graph_source
 
 GATES = {"whole": ["all", "complete"], "new-graph": ["attach", *ALL_GATES]}
@@ -87,31 +86,12 @@ def test_command_reports_components_and_draws_an_svg(tmp_path: Path) -> None:
     assert "canary-traffic" in (tmp_path / "run.svg").read_text()
 
 
-def manifest(text: bytes) -> Manifest:
-    value = load(text, Limits())[0].value
-    assert isinstance(value, dict)
-    return Manifest(text, value)
-
-
-def settled_dynamo(*texts: bytes, ticks: int = 6) -> DynamoOperator:
-    """Return an operator that has settled on these graphs."""
-    dynamo, objects = DynamoOperator(), [manifest(text) for text in texts]
-    for _ in range(ticks):
-        dynamo.tick(objects)
-    return dynamo
-
-
 def test_update_respects_max_unavailable() -> None:
     dynamo, least = settled_dynamo(beta("a")), 10
     for _ in range(12):
         dynamo.tick([manifest(beta("b"))])
         least = min(least, sum(pod.ready for pod in dynamo.pods if pod.component == "Decode"))
     assert (least, {pod.made_from for pod in dynamo.pods}) == (3, set(templates_of("b").values()))
-
-
-def templates_of(image: str) -> dict[str, str]:
-    """Return the pod template identity of each component for an image."""
-    return dict(DynamoOperator().made_from(manifest(beta(image)).value))
 
 
 def test_a_change_of_one_worker_rolls_all_workers_and_no_router() -> None:

@@ -15,22 +15,11 @@ from gitops_rollout.simulate.faults import Faults, fault_descriptions
 from gitops_rollout.simulate.invariants.catalog import INVARIANTS, PASS_AND_RUN_INVARIANTS
 from gitops_rollout.simulate.source import AFTER
 from tests.drawn import LONG, drawn, slow_except
+from tests.simulate.support.fault_groups import FAULT_GROUPS
 from tests.simulate.support.mistake_sweep import finish, moments
 from tests.simulate.support.runs import ALL_SCENARIO_NAMES, run, run_findings, run_seeds
 from tests.simulate.support.state_explorer import fork
 
-FAULT_GROUPS = {
-    "consumers": "lag,skip,reorder,partial,retry-old",
-    "stalls": "stall,lag,skip,orders,changes",
-    "services": "crash,two-services,refuse-push,clock-jumps,obstacles",
-    "people": "late-people,orders,changes,scaling",
-    "hands": "careless,stale-merges,reverts,edits,force-push",
-    "cluster": "pod-deaths,scaler,scaling,pruned-field,controller-upgrade",
-    "routers": "router-restarts,paused-puts,two-services,orders",
-    "facts": "unknown-facts,stale-facts,bad-answers,failing-requests,flapping,pod-deaths,changes",
-    "pods": "crash-loop,readiness-blip,broken-stable",
-    "mistakes": "stray-files,suspends,typos,restored-backup,lost-branch,slow-load,low-traffic",
-}
 REGRESSION_FAULTS = ",".join(
     words for group, words in FAULT_GROUPS.items() if group not in ("pods", "stalls", "mistakes")
 )

@@ -7,33 +7,17 @@ from hypothesis import assume, given
 from hypothesis import strategies as st
 
 from gitops_rollout.rollout.state.facts import FactType
-from gitops_rollout.simulate.engine import Simulation
 from gitops_rollout.simulate.faults import Faults
 from gitops_rollout.simulate.run import prepare_simulation
 from gitops_rollout.simulate.source import AFTER, BEFORE, THIRD
 from tests.drawn import drawn, slow_except
 from tests.simulate.support.graph_runs import ADOPTED
-from tests.simulate.support.runs import BASE_SCENARIO_NAMES, SCENARIOS
+from tests.simulate.support.runs import BASE_SCENARIO_NAMES, SCENARIOS, simulate_until_traffic
 
 ROUTED = ("routed", "observed", "new-graph", "new-graph-observed")
 DEADLINE = timedelta(minutes=10)  # the default rollback deadline
 LIVE = timedelta(minutes=3)  # time for a commit to be synced and reach the gateway
 BLIND = st.frozensets(st.sampled_from(FactType))
-
-
-def simulate_until_traffic(policy: str, more: int) -> Simulation:
-    """Simulate until the candidate gets traffic, and then for `more` further moments."""
-    simulation = prepare_simulation(SCENARIOS[policy], Faults())
-    for _ in simulation._calm():
-        pass
-    simulation.world.source_state = simulation.world.source.state(AFTER)
-    left = more
-    for moment in simulation._calm():
-        state = moment.state
-        left -= bool(state and state.candidate in moment.traffic_split.revisions)
-        if left < 0:
-            break
-    return simulation
 
 
 @pytest.mark.parametrize("policy", ROUTED)

@@ -132,3 +132,18 @@ def run_seeds(policy: str, faults: str, seeds: range, steps: int) -> int:
         if total >= steps:
             break
     return total
+
+
+def simulate_until_traffic(policy: str, more: int) -> Simulation:
+    """Simulate until the candidate gets traffic, and then for `more` further moments."""
+    simulation = prepare_simulation(SCENARIOS[policy], Faults())
+    for _ in simulation._calm():
+        pass
+    simulation.world.source_state = simulation.world.source.state(AFTER)
+    left = more
+    for moment in simulation._calm():
+        state = moment.state
+        left -= bool(state and state.candidate in moment.traffic_split.revisions)
+        if left < 0:
+            break
+    return simulation

@@ -3,7 +3,7 @@
 import json
 
 from tests.kinds.dynamograph.manifests import alpha_graph, component, graph, service
-from tests.source.source_repo import kustomize_runner
+from tests.source.source_repo import kustomize_runner, serving
 
 
 def read(repo, files, **options):
@@ -58,3 +58,7 @@ def generator(name="engine", value="1"):
 
 def names(source):
     return sorted(key.name for key in (*source.specs, *source.passthrough))
+
+
+def model(folder, name):
+    return {f"{folder}/kustomization.yaml": "resources: [ms.yaml]", f"{folder}/ms.yaml": serving(name)}

@@ -7,8 +7,7 @@ import pytest
 from gitops_rollout.pipeline.settings_file import load_settings
 from gitops_rollout.source.reader import make_reader
 from tests.programs import program
-from tests.source.kustomize.support import dump, names
-from tests.source.kustomize.test_roots import model
+from tests.source.kustomize.support import dump, model, names
 
 
 @pytest.mark.parametrize(

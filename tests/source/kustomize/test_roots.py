@@ -4,12 +4,8 @@ import pytest
 
 from gitops_rollout.documents.load import Limits
 from gitops_rollout.source.kustomize.kustomization_file import read_kustomization
-from tests.source.kustomize.support import manifest, names, read
+from tests.source.kustomize.support import manifest, model, names, read
 from tests.source.source_repo import codes, serving, warning_codes
-
-
-def model(folder, name):
-    return {f"{folder}/kustomization.yaml": "resources: [ms.yaml]", f"{folder}/ms.yaml": serving(name)}
 
 
 @pytest.mark.parametrize(

@@ -9,31 +9,15 @@ from hypothesis import strategies as st
 
 from gitops_rollout.api.controllers import Kthena
 from gitops_rollout.api.policy.gateway import Backend, Gateway
-from gitops_rollout.api.workload import WorkloadKey
-from gitops_rollout.cache.content_cache import MemoryCache
-from gitops_rollout.kinds.registry import known_kinds
-from gitops_rollout.ports import NewCommit
-from gitops_rollout.simulate.repository import MemoryRepository
-from gitops_rollout.source.cached_parser import CachedParser
-from gitops_rollout.source.classify.classification import ParseOptions
-from gitops_rollout.source.reader import SourceReader
 from gitops_rollout.traffic.objects import render_pool, render_route
 from gitops_rollout.traffic.pools import Pool, TrafficSplit
 from tests import gitrepo
 from tests.cli.shell import create_team, run
 from tests.traffic.kthena.files import EXAMPLE, LABELS, NEW, OLD, disaggregated, in_place, with_spec
+from tests.traffic.kthena.source import CHAT, KEY, read_source
 
-KEY = WorkloadKey("serving", "ModelServing", "chat")
 STABLE, CANDIDATE = (Pool(name, name, {}, 8000, Backend.MODEL_SERVER) for name in ("stable", "candidate"))
-CHAT = {"modelServerName": "chat"}
 PREMIUM = {"headers": {"tier": {"exact": "premium"}}}
-
-
-def read_source(files, kthena=Kthena.MAIN):
-    repository = MemoryRepository()
-    commit = repository.write(NewCommit((), {name: text.encode() for name, text in files.items()}, "", 0))
-    parser = CachedParser(repository, ParseOptions(known_kinds(kthena)), MemoryCache())
-    return SourceReader(parser, ("",), allows_cluster_proof=True).read(commit)
 
 
 def resolve(files, kthena=Kthena.MAIN):

@@ -5,7 +5,7 @@ import pytest
 from gitops_rollout.api.controllers import Kthena
 from gitops_rollout.semantics.go_regexp import go_regexp_error
 from tests.traffic.kthena.files import EXAMPLE, with_spec
-from tests.traffic.kthena.test_model_route import CHAT, KEY, read_source
+from tests.traffic.kthena.source import CHAT, KEY, read_source
 
 CLOUD = {"externalModelProviderName": "cloud"}
 

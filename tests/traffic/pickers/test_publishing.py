@@ -5,20 +5,8 @@ import yaml
 
 from gitops_rollout.traffic.pickers.pool_argument import read_pool_name, with_pool_name
 from tests.reconcile.support.world import World
+from tests.traffic.pickers.publishing import merge_all, published
 from tests.traffic.pickers.specs import PICKER, SERVING, files
-
-
-def published(world, kind):
-    paths = [path for path in world.tree() if "/chat/traffic/" in path]
-    values = (yaml.safe_load(world.read(path)) for path in paths)
-    return {value["metadata"]["name"]: value for value in values if value["kind"] == kind}
-
-
-def merge_all(world):
-    world.settle()
-    while world.gates():
-        world.merge()
-        world.settle()
 
 
 @pytest.fixture

@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests.upstream.dynamo.test_rollouts import edit, use_whole
+from tests.upstream.dynamo.rollouts import edit, use_whole
 
 SIDECAR = "\n    frontendSidecar: missing"
 

@@ -13,7 +13,7 @@ from gitops_rollout.revision.record import NO_INJECTION
 from tests.servers.api_server import wait_until
 from tests.upstream.dynamo.installation import serve_dynamo
 from tests.upstream.dynamo.pods import GRAPHS, RouteWatcher, weights
-from tests.upstream.dynamo.test_rollouts import IMAGE, edit, roll_out, uids
+from tests.upstream.dynamo.rollouts import IMAGE, edit, roll_out, uids
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(600)]
 

@@ -6,8 +6,8 @@ from functools import partial
 import pytest
 
 from tests.journeys.cases import Case, select_pairwise
+from tests.journeys.checks import check_journey
 from tests.journeys.journey import NEW, Journey, is_worker, version
-from tests.journeys.test_journeys import check_journey
 from tests.upstream.dynamo.pods import operating
 from tests.upstream.kubelet import Kubelet
 

@@ -7,7 +7,7 @@ from gitops_rollout.kinds.dynamograph.kind import DYNAMO_GRAPH
 from gitops_rollout.kinds.dynamograph.revision.controls import controls_of
 from gitops_rollout.kinds.rendering.injection import Injection
 from gitops_rollout.simulate.controllers.webhooks import graph_refusals
-from tests.simulate.test_webhooks import picker_graph
+from tests.simulate.support.pickers import picker_graph
 
 
 def refusal(server, graph):

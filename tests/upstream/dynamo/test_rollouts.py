@@ -1,34 +1,12 @@
 """Rollouts of example 06 that the pipeline applies itself, on the real operator."""
 
 import pytest
-import yaml
 
 from gitops_rollout.revision.release_groups import RELEASE_GROUP_LABEL
-from tests import gitrepo
 from tests.upstream.dynamo.pods import GRAPHS, TYPE_LABEL, RouteWatcher, weights
+from tests.upstream.dynamo.rollouts import IMAGE, edit, roll_out, uids, use_whole
 
 pytestmark = pytest.mark.slow
-
-IMAGE = "registry.example.com/dynamo:"
-SIZES = {"frontend": 2, "prefill": 2, "decode": 4}
-
-
-def uids(operator, *types):
-    operator.tick()
-    pods = operator.list("/api/v1", "pods")
-    return {
-        pod["metadata"]["uid"] for pod in pods if pod["metadata"]["labels"][TYPE_LABEL] in (types or SIZES)
-    }
-
-
-def edit(stage, file, change):
-    value = yaml.safe_load(gitrepo.read(stage.team.source, "main", f"specs/{file}"))
-    change(value)
-    stage.team.commit({file: yaml.safe_dump(value)})
-
-
-def use_whole(policy):
-    policy["spec"] = {key: policy["spec"][key] for key in ("workload", "releaseGroups")}
 
 
 def to_v1alpha1(graph):
@@ -46,12 +24,6 @@ def to_v1alpha1(graph):
 
 def change_frontend(graph):
     graph["spec"]["components"][0]["podTemplate"]["spec"]["containers"][0]["image"] = f"{IMAGE}1.1.1"
-
-
-def roll_out(stage, old, new):
-    stage.change(old, new, "assist.yaml")
-    stage.until("WaitingForGate", merges=0)
-    return stage.until("Stable")
 
 
 def test_two_rollouts_in_a_row_leave_one_labelled_graph(graphs, operator):

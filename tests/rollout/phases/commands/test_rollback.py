@@ -11,8 +11,7 @@ from gitops_rollout.simulate.faults import Faults
 from gitops_rollout.simulate.run import prepare_simulation
 from gitops_rollout.simulate.source import AFTER
 from tests.drawn import slow_except
-from tests.rollout.strategies.parallel import test_modelserving
-from tests.rollout.support import graphs
+from tests.rollout.support import graphs, parallel_serving
 from tests.rollout.support.stage import Stage, groups, steps
 from tests.simulate.support.sweep import SHAPES, sweep_source
 
@@ -95,12 +94,10 @@ def test_now_is_refused_for_a_revision_that_was_never_stable():
 
 
 def test_repeating_now_stops_no_serving_pods_of_a_parallel_workload():
-    stage = test_modelserving.rolling(
-        policy=replace(test_modelserving.PARALLEL, capacity=Capacity(Amount(1)))
-    )
+    stage = parallel_serving.rolling(policy=replace(parallel_serving.PARALLEL, capacity=Capacity(Amount(1))))
     while stage.gate is not None:
         stage.merge()
-    sizes = {test_modelserving.NEW: 4, test_modelserving.OLD: 1}
+    sizes = {parallel_serving.NEW: 4, parallel_serving.OLD: 1}
     assert [stage.run_command(NOW).sizes for _ in range(3)] == [sizes] * 3
 
 

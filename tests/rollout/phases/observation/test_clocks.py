@@ -5,20 +5,13 @@ from datetime import timedelta
 
 import pytest
 
-from gitops_rollout.api.policy.policy import Proof
 from gitops_rollout.rollout.phases.observation.soak import MAX_PAUSES
 from gitops_rollout.rollout.plan import why_command_refused
 from gitops_rollout.rollout.state.facts import Fact, FactType
 from gitops_rollout.rollout.state.inputs import Command, CommandKind
-from tests.rollout.support.graphs import SIZES, graph, policy
+from tests.rollout.support.graphs import SIZES, graph
 from tests.rollout.support.observed import NEW, OLD, SOAKED, mid_rollout
-from tests.rollout.support.routed import step
-
-DAY_AT_HALF = policy(
-    replace(step("50%", weight=50, name="half"), soak=86400),
-    step("100%", weight=100, name="all"),
-    proof=Proof.CLUSTER,
-)
+from tests.rollout.support.waiting import DAY_AT_HALF
 
 
 def soak_end(stage):

@@ -10,10 +10,10 @@ from gitops_rollout.report.pass_report import WorkloadReport
 from gitops_rollout.report.workload_status import status_of
 from gitops_rollout.rollout.state.facts import LIVE, Fact, FactType, PodHealth, StartingPod
 from gitops_rollout.rollout.state.timestamps import format_timestamp
-from tests.rollout.phases.observation.test_clocks import DAY_AT_HALF
 from tests.rollout.support.graphs import SIZES, graph, policy
-from tests.rollout.support.observed import CLUSTER, NEW, OLD, ObservedStage, attached, mid_rollout
+from tests.rollout.support.observed import CLUSTER, NEW, OLD, ObservedStage, attached, mid_rollout, starting
 from tests.rollout.support.routed import step
+from tests.rollout.support.waiting import DAY_AT_HALF
 
 DEADLINE_MINUTES = 130
 """The startup probe that Dynamo's operator gives a worker, and the time for its image."""
@@ -29,13 +29,6 @@ def observe(stage, ready, *, serving, minutes=1):
     stage.no = frozenset() if serving else frozenset({Fact(FactType.ROUTABLE, stage.revision_of(NEW))})
     stage.run_pass()
     return stage
-
-
-def starting(terms=CLUSTER):
-    """Return a canary whose first gate was just merged."""
-    stage = mid_rollout(terms=terms)
-    stage.no = frozenset({Fact(FactType.ROUTABLE, stage.revision_of(NEW))})
-    return stage.merge().run(times=1)
 
 
 def canary_with(ready=3, terms=CLUSTER):

@@ -6,9 +6,8 @@ import pytest
 
 from gitops_rollout.cluster.observe.replicas.pod_health import summarize_pods
 from gitops_rollout.rollout.state.facts import LIVE
-from tests.rollout.phases.observation.test_health import starting
 from tests.rollout.support.graphs import SIZES, graph
-from tests.rollout.support.observed import CLUSTER, NEW
+from tests.rollout.support.observed import CLUSTER, NEW, starting
 
 CRASHED = {"restartCount": 1, "lastState": {"terminated": {"exitCode": 137, "reason": "OOMKilled"}}}
 STOPPED = {"state": {"terminated": {"exitCode": 143}}}

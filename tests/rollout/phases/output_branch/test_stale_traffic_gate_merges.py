@@ -12,7 +12,7 @@ from gitops_rollout.rollout.state.inputs import Command
 from tests import gitrepo
 from tests.reconcile.support.specs import routed, serving
 from tests.reconcile.support.world import World, codes
-from tests.rollout.phases.output_branch.test_stale_gate_merges import Clone, stale_gates_over_time
+from tests.rollout.support.stale_gates import Clone, stale_gates_over_time
 
 RECORD = "rollouts/serving/chat/rollout.yaml"
 ROUTE = "rollouts/serving/chat/traffic/httproute.yaml"

@@ -14,9 +14,9 @@ from gitops_rollout.rollout.state.autoscaling import LiveScale
 from gitops_rollout.rollout.state.facts import Answer, Fact, FactType, Observation
 from gitops_rollout.rollout.state.inputs import Command, PublishedState
 from gitops_rollout.rollout.strategies import autoscaling
-from tests.rollout.strategies.parallel.test_modelserving import NEW, OLD, PARALLEL, ParallelStage
 from tests.rollout.support.graphs import graph
 from tests.rollout.support.observed import CLUSTER, ObservedStage
+from tests.rollout.support.parallel_serving import NEW, OLD, PARALLEL, ParallelStage
 from tests.rollout.support.stage import groups, steps
 
 AUTOSCALED = replace(PARALLEL, replicas_from=ReplicasFrom.CLUSTER, proof=Proof.CLUSTER)

@@ -1,18 +1,9 @@
 """The impact report of a Parallel rollout lists the pods that are added next to stable."""
 
-from gitops_rollout.api.impact import Impact
 from gitops_rollout.output.render.diff_text import component_line
-from gitops_rollout.reconcile.rendered_plan import offered_impact
-from tests.rollout.support.graphs import GraphStage
+from tests.rollout.support.graphs import GraphStage, impact
 from tests.rollout.support.graphs import policy as undeclared
 from tests.rollout.support.router_only import NEW, graph, mid_rollout
-
-
-def impact(stage: GraphStage) -> Impact:
-    assert stage.last is not None
-    report = offered_impact(stage.kind, stage.key, stage.last.plan)
-    assert report is not None
-    return report
 
 
 def lines(stage: GraphStage) -> list[str]:

@@ -7,9 +7,8 @@ import pytest
 from gitops_rollout.api.policy.amounts import Amount
 from gitops_rollout.api.policy.strategy import Capacity
 from tests.drawn import LONG
-from tests.rollout.strategies.parallel.test_impact import impact
-from tests.rollout.strategies.parallel.test_modelserving import OLD, PARALLEL, rolling
-from tests.rollout.support.graphs import GraphStage, graph, policy
+from tests.rollout.support.graphs import GraphStage, graph, impact, policy
+from tests.rollout.support.parallel_serving import OLD, PARALLEL, rolling
 from tests.rollout.support.routed import step
 from tests.rollout.support.stage import groups
 
