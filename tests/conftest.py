@@ -21,6 +21,19 @@ if TYPE_CHECKING:
     from tests.servers.api_server import ApiServer
     from tests.servers.gitea import GiteaServer
 
+# pytest shows the values of a failed `assert` only in test modules and in these.
+pytest.register_assert_rewrite(
+    "tests.abort.forge_rollout",
+    "tests.api.policy",
+    "tests.cli.support",
+    "tests.cluster.support",
+    "tests.journeys",
+    "tests.onboarding",
+    "tests.rollout.support.graphs",
+    "tests.rollout.support.parallel_serving",
+    "tests.simulate.support.dynamo_operator",
+)
+
 # No deadlines, because a busy machine is not a bug. CI runs the same examples every time, so that a failure
 # is caused by the change under test. Local runs draw new examples and print the seed.
 _NO_DEADLINE = drawn(100, deadline=None, suppress_health_check=[HealthCheck.too_slow])

@@ -3,6 +3,8 @@
 import ast
 import re
 
+import pytest
+
 from tests.project.checkout import ROOT, checkout_files, path_id
 
 # Written so that this file does not match itself.
@@ -34,6 +36,31 @@ def test_strategies_are_reached_only_through_their_protocol():
         if not path_id(path).startswith(STRATEGY_PACKAGES)
     )
     assert [path for path in others if strategy_lookups(path.read_text("utf-8"))] == []
+
+
+def imports_a_test_module(source):
+    if not re.search(r"(?<!def )\btest_", source):  # parsing every file takes seconds
+        return False
+    imports = (node for node in ast.walk(ast.parse(source)) if isinstance(node, ast.Import | ast.ImportFrom))
+    return any(re.search(r"\btest_", ast.unparse(node)) for node in imports)
+
+
+@pytest.mark.parametrize(
+    "source",
+    [
+        "import tests.git.test_clone",
+        "from tests.git.test_clone import helper",
+        "from tests.git import (\n    test_clone as clones,\n)",
+        "def test_late():\n    from .test_clone import helper",
+    ],
+)
+def test_every_form_of_importing_a_test_module_is_found(source):
+    assert imports_a_test_module(source)
+
+
+def test_no_file_imports_a_test_module():
+    found = [path for path in checkout_files("*.py") if imports_a_test_module(path.read_text("utf-8"))]
+    assert found == [], "move the shared code into a support module"
 
 
 def test_no_file_contains_a_path_of_a_development_machine():
