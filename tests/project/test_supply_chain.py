@@ -83,10 +83,11 @@ def test_every_licence_allows_redistribution() -> None:
 
 
 def test_every_threat_in_the_security_policy_cites_existing_tests() -> None:
-    table = (
-        (ROOT / "SECURITY.md").read_text(encoding="utf-8").partition("| Tests |\n")[2].partition("\n\n")[0]
-    )
-    cited = [re.findall(r"`(\S+)::(\w+)`", row) for row in table.splitlines()[1:]]
+    policy = (ROOT / "SECURITY.md").read_text(encoding="utf-8")
+    rows = policy.partition("| Threat | Defence |\n")[2].partition("\n\n")[0].splitlines()[1:]
+    sections = (ROOT / "docs/internals/security-tests.md").read_text(encoding="utf-8").split("\n## ")[1:]
+    assert [section.splitlines()[0] for section in sections] == [row.split("|")[1].strip() for row in rows]
+    cited = [re.findall(r"`(\S+)::(\w+)`", section) for section in sections]
     assert cited
     assert all(cited)
     missing = [
