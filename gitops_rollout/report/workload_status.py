@@ -7,6 +7,7 @@ approval is Ready=True, because nothing is wrong.
 
 from dataclasses import dataclass
 from enum import StrEnum
+from typing import assert_never
 
 from gitops_rollout.api.hold import Hold, HoldKind
 from gitops_rollout.api.workload import WorkloadKey
@@ -25,6 +26,7 @@ from gitops_rollout.report.room_wait import RoomStage, RoomWait, find_room_wait
 from gitops_rollout.rollout.state.facts import Answer, FactType
 from gitops_rollout.rollout.state.gate import COMPLETE, REPLICAS, is_cleanup
 from gitops_rollout.rollout.state.model import State
+from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.rollout.state.quiet_steps import describe_quiet_steps
 from gitops_rollout.rollout.state.timestamps import format_timestamp
 from gitops_rollout.rollout.strategies.candidate_size import describe_candidate_size
@@ -137,35 +139,34 @@ def _reason_and_message(report: WorkloadReport, tense: Tense) -> tuple[Reason, s
 
 
 def _published_reason(report: WorkloadReport, state: State) -> Reason:
-    """Return the reason code of a published workload. The first matching row wins."""
-    rejected, has_offer = state.rejected, state.offered is not None
+    """Return the reason code of a published workload."""
+    if state.withdraw is not None:
+        return Reason.WITHDRAWING
+    if _waits_only_for_room(report, state):
+        return Reason.WAITING_FOR_ROOM
+    match state.phase:
+        case RolloutPhase.IDLE:
+            return _rejection_reason(state) or _idle_reason(report, state)
+        case RolloutPhase.OFFERED | RolloutPhase.ROLLING_OUT | RolloutPhase.REPLACING:
+            return _rejection_reason(state) or _rollout_reason(report, state)
+        case RolloutPhase.ROLLING_BACK:
+            return Reason.ROLLING_BACK
+        case _:
+            assert_never(state.phase)
+
+
+def _rejection_reason(state: State) -> Reason | None:
+    if state.rejected is None:
+        return None
+    return {"declined": Reason.DECLINED, "failed": Reason.FAILED}.get(state.rejected.why, Reason.ABORTED)
+
+
+def _idle_reason(report: WorkloadReport, state: State) -> Reason:
+    """Return the reason between rollouts, when a gate may be due for the route or the replica counts."""
     note_codes = {note.code for note in report.notes}
-    gate_changes_route = report.gate is not None and bool(report.gate.route_digest)
-    gate_hands_over_replicas = report.gate is not None and report.gate.step == REPLICAS
     rows = (
-        (state.withdraw is not None, Reason.WITHDRAWING),  # the workload is being deleted
-        (_waits_only_for_room(report, state), Reason.WAITING_FOR_ROOM),
-        (state.candidate is not None and not has_offer, Reason.ROLLING_BACK),
-        (rejected is not None and rejected.why == "declined", Reason.DECLINED),
-        (rejected is not None and rejected.why == "failed", Reason.FAILED),
-        (rejected is not None, Reason.ABORTED),
-        (has_offer and state.accepted.parsed_policy.suspend, Reason.SUSPENDED),
-        (bool(report.closed), Reason.CLOSED),  # a freeze, a window or another rollout holds the gate
-        (report.gate_from is not None, Reason.SOAKING),  # the gate opens at a later time
-        # The next gate changes the generated route itself.
-        (state.withdraw is None and gate_changes_route, Reason.ATTACHING),
-        (has_offer and state.since.drain is not None, Reason.DRAINING),
-        (has_offer and "TRAFFIC_REFUSED" in note_codes, Reason.TRAFFIC_REFUSED),
-        (bool(report.stuck), Reason.PROGRESS_DEADLINE_EXCEEDED),
-        (bool(report.awaited_checks), Reason.WAITING_FOR_CHECK),
-        (bool(report.unproven), Reason.WAITING_FOR_PROOF),
-        # The next gate removes the replica counts from Git, leaving them to the cluster.
-        (gate_hands_over_replicas, Reason.REPLICAS_KEPT),
-        (report.follows, Reason.FOLLOWING),  # the gate is automatic, so the next pass takes the step
-        (report.gate is not None, Reason.WAITING_FOR_GATE),
-        # A revision is offered, but no gate is due: it has no replicas, or the source holds it back.
-        (has_offer and not _has_replicas(report.key, state), Reason.NOTHING_RUNS),
-        (has_offer, Reason.PAUSED_BY_PARTITION),
+        *_hold_rows(report),
+        *_gate_rows(report),
         (bool(report.problems), Reason.REFUSED),
         ("DELETION_HELD" in note_codes, Reason.DELETION_HELD),
         ("KEPT" in note_codes, Reason.KEPT),  # its spec was removed, but its policy keeps it running
@@ -173,6 +174,42 @@ def _published_reason(report: WorkloadReport, state: State) -> Reason:
         (state.held is not None, Reason.HELD),  # a rollback command overrides the source
     )
     return next((reason for matches, reason in rows if matches), Reason.STABLE)
+
+
+def _rollout_reason(report: WorkloadReport, state: State) -> Reason:
+    """Return the reason while a revision is offered. The first matching row wins."""
+    rows = (
+        (state.accepted.parsed_policy.suspend, Reason.SUSPENDED),
+        *_hold_rows(report),
+        (state.since.drain is not None, Reason.DRAINING),
+        (any(note.code == "TRAFFIC_REFUSED" for note in report.notes), Reason.TRAFFIC_REFUSED),
+        *_gate_rows(report),
+        # No gate is due: the workload has no replicas, or the source holds the rollout back.
+        (not _has_replicas(report.key, state), Reason.NOTHING_RUNS),
+    )
+    return next((reason for matches, reason in rows if matches), Reason.PAUSED_BY_PARTITION)
+
+
+def _hold_rows(report: WorkloadReport) -> tuple[tuple[bool, Reason], ...]:
+    """List the reasons that come before the next step: a hold, a soak or a change of the route."""
+    return (
+        (bool(report.closed), Reason.CLOSED),  # a freeze, a window or another rollout holds the gate
+        (report.gate_from is not None, Reason.SOAKING),
+        (report.gate is not None and bool(report.gate.route_digest), Reason.ATTACHING),
+    )
+
+
+def _gate_rows(report: WorkloadReport) -> tuple[tuple[bool, Reason], ...]:
+    """List the reasons why a due gate has not been taken."""
+    return (
+        (bool(report.stuck), Reason.PROGRESS_DEADLINE_EXCEEDED),
+        (bool(report.awaited_checks), Reason.WAITING_FOR_CHECK),
+        (bool(report.unproven), Reason.WAITING_FOR_PROOF),
+        # The next gate removes the replica counts from Git, leaving them to the cluster.
+        (report.gate is not None and report.gate.step == REPLICAS, Reason.REPLICAS_KEPT),
+        (report.follows, Reason.FOLLOWING),  # the gate is automatic, so the next pass takes the step
+        (report.gate is not None, Reason.WAITING_FOR_GATE),
+    )
 
 
 def _waits_only_for_room(report: WorkloadReport, state: State) -> bool:
@@ -232,7 +269,9 @@ def _candidate_size_suffix(report: WorkloadReport, state: State) -> str:
     if state.offered is None:
         remainder = f"{state.candidate} is still published for {candidate_size}"
         return f"; {remainder}" if candidate_size else ", which is published for all replicas"
-    candidate_name = "it" if state.offered == state.candidate else _display_name(report, state.candidate)
+    candidate_name = (
+        "it" if state.phase is RolloutPhase.ROLLING_OUT else _display_name(report, state.candidate)
+    )
     return f"; {candidate_name} is published for {candidate_size}" if candidate_size else ""
 
 

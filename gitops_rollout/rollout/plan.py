@@ -61,6 +61,7 @@ from gitops_rollout.rollout.state.inputs import (
     PublishedState,
 )
 from gitops_rollout.rollout.state.model import FORMAT, Accepted, Approval, Identity, Since, State
+from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.rollout.state.retention import prune_history
 from gitops_rollout.rollout.state.timestamps import format_timestamp
 from gitops_rollout.rollout.strategies import live_ordinals
@@ -355,7 +356,7 @@ def _finish_plan(inputs: PlanInput, builder: PlanBuilder) -> Plan:
 def _is_only_waiting(planned: Plan) -> bool:
     """Return whether a healthy rollout waits for a merge, a check or a known time. An abort never does."""
     state, gate = planned.state, planned.gate
-    if gate is None or not state.offered or state.candidate not in (None, state.offered) or state.withdraw:
+    if gate is None or state.phase not in (RolloutPhase.OFFERED, RolloutPhase.ROLLING_OUT) or state.withdraw:
         return False
     if state.is_postponed:  # its turn depends on other rollouts
         return False

@@ -15,6 +15,7 @@ from gitops_rollout.rollout.state import gate as gates
 from gitops_rollout.rollout.state.facts import ACCEPTED, LIVE, OWNED, ROLLOUT_FIELD_KEPT, Fact, FactType
 from gitops_rollout.rollout.state.gate import Gate
 from gitops_rollout.rollout.state.model import State
+from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.rollout.strategies.graphs import is_shut_down
 from gitops_rollout.rollout.traffic import routing
 
@@ -56,7 +57,7 @@ def _facts_for(state: State, transition: "Transition", candidate: str) -> tuple[
     subjects = {
         _CANDIDATE: candidate,
         _STABLE: state.stable,
-        _OUTGOING: candidate if state.offered is None else state.stable,  # the revision that loses replicas
+        _OUTGOING: candidate if state.phase is RolloutPhase.ROLLING_BACK else state.stable,
         _ACKNOWLEDGED.subject: str(state.routerPolicy.version) if state.routerPolicy is not None else "",
     }
     resolved = (Fact(fact.type, subjects.get(fact.subject, fact.subject)) for fact in required)
@@ -88,7 +89,7 @@ class Transition(StrEnum):
 
 
 def classify_gate(state: State, gate: Gate) -> Transition:
-    rolling_back = state.offered is None  # no new revision is on offer
+    rolling_back = state.phase is RolloutPhase.ROLLING_BACK
     steps = {
         gates.ATTACH: Transition.ATTACH,
         gates.TAKE_OVER: Transition.TAKE_OVER,
@@ -112,7 +113,7 @@ def classify_gate(state: State, gate: Gate) -> Transition:
         return Transition.DRAINED
     if gate.partition is None:  # a step's gate that changes no replicas, only traffic
         return Transition.REQUESTS
-    return Transition.STEP if state.candidate == state.offered else Transition.FIRST_STEP
+    return Transition.STEP if state.phase is RolloutPhase.ROLLING_OUT else Transition.FIRST_STEP
 
 
 # Placeholders in the table below, which `_facts_for` replaces with revisions.

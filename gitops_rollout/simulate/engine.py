@@ -20,6 +20,7 @@ from gitops_rollout.report.pass_report import WorkloadReport
 from gitops_rollout.report.reasons import Reason
 from gitops_rollout.report.workload_status import status_of
 from gitops_rollout.rollout.state.model import State
+from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.simulate.actors.actions import Actors
 from gitops_rollout.simulate.actors.observer import first_out_of_sync
 from gitops_rollout.simulate.actors.pod_faults import PodFaults
@@ -275,7 +276,7 @@ class Simulation:
         if state is None:
             return "nothing is published"
         # No revision is being rolled out (`candidate`) or proposed by a gate (`offered`).
-        if state.candidate is None and state.offered is None and not self.actors.unmergeable_gate:
+        if state.phase is RolloutPhase.IDLE and not self.actors.unmergeable_gate:
             return self._describe_leftovers(state)
         notes = [note.message for note in self.world.services[0].notes]
         return (

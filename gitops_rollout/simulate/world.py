@@ -332,7 +332,7 @@ class World:
     def _is_superseded(self, before: PublishedCommit, after: PublishedCommit, context: PassContext) -> bool:
         old = before.state
         new = after.state
-        if old is None or new is None or new.candidate in (None, new.offered) or context.has_command:
+        if old is None or new is None or not new.phase.abandons_candidate or context.has_command:
             return False
         if new.held or (new.rejected is not None and new.rejected.revision == new.candidate):
             return False

@@ -87,6 +87,7 @@ from gitops_rollout.rollout.state.facts import (
 )
 from gitops_rollout.rollout.state.gate import targets_former_stable
 from gitops_rollout.rollout.state.model import State
+from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.rollout.state.timestamps import format_timestamp
 from gitops_rollout.rollout.strategies import graphs
 from gitops_rollout.rollout.strategies.traits import strategy_traits
@@ -279,7 +280,7 @@ class FactEvaluator:
         which stable's pods are still loading a large model, from a stuck one.
         """
         replicas = self.replicas
-        if self.state.candidate is None or self.state.offered is not None or isinstance(replicas, Unreadable):
+        if self.state.phase is not RolloutPhase.ROLLING_BACK or isinstance(replicas, Unreadable):
             return ""
         names = {name for replica in replicas.serving_only(self.state.stable) for name in replica.pods}
         pods = [pod for pod in self._all_pods if at(pod, "metadata", "name") in names]
@@ -324,7 +325,7 @@ class FactEvaluator:
         still says 4. Expecting 4 would leave the object unsynced and block the abort, so 8 is expected.
         """
         state = self.state
-        withdrawing_candidate = state.candidate is not None and state.candidate != state.offered
+        withdrawing_candidate = state.phase.abandons_candidate
         # The live counts are accepted in three cases: the candidate is being removed (it was aborted, or
         # another revision is offered); the revision being rolled out was stable before; or a `rollback`
         # command overrides the source's revision (`held`).
@@ -463,7 +464,7 @@ class FactEvaluator:
         if self.state.offered is not None and self._stable_recorded.answer is Answer.NO:
             return self._stable_recorded
         live = self._shared_object
-        advancing = self.state.candidate is not None and self.state.offered == self.state.candidate
+        advancing = self.state.phase is RolloutPhase.ROLLING_OUT
         if not advancing or live is None or isinstance(live, Unreadable):
             return Finding(Answer.YES)
         key = WorkloadKey(self.namespace, self.kind.kind, text(at(live, "metadata", "name")))

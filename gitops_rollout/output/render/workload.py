@@ -34,6 +34,7 @@ from gitops_rollout.revision.record import Revision
 from gitops_rollout.rollout.routers.delivery import ROUTER_POLICY_PATH
 from gitops_rollout.rollout.state.gate import Gate, everything_approved
 from gitops_rollout.rollout.state.model import Approval, Fence, Graph, RolloutFile, State, encode_partition
+from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.rollout.state.rollout_file import render_fenced_folder
 from gitops_rollout.rollout.state.router_bindings import router_policy_body
 from gitops_rollout.rollout.strategies import graphs
@@ -284,7 +285,7 @@ def _revision_to_render(kind: Kind, state: State) -> str:
     """
     if state.candidate is None:
         return state.stable
-    if state.offered is None:
+    if state.phase is RolloutPhase.ROLLING_BACK:
         # A rollback. While requests drain from the candidate (`since.drain`), its template stays so that its
         # pods do. The exception is RESTORING_STEP, where stable must get its replicas back before traffic
         # moves, which takes stable's template. Under the InPlace strategy, raising the partition is enough

@@ -7,6 +7,8 @@ drain, and then the strategy's next step. That step belongs to the offered revis
 candidate once it has replicas.
 """
 
+from typing import assert_never
+
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.revision.history import History
 from gitops_rollout.rollout.phases.source_spec import replica_ownership
@@ -21,7 +23,7 @@ from gitops_rollout.rollout.state.gate import (
     targets_former_stable,
 )
 from gitops_rollout.rollout.state.model import State
-from gitops_rollout.rollout.state.partition_math import ReplicaBounds
+from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.rollout.strategies import autoscaling
 from gitops_rollout.rollout.strategies.bounds import replica_bounds
 from gitops_rollout.rollout.strategies.registry import strategy_of
@@ -42,37 +44,46 @@ def next_gate_due(kind: Kind, history: History, state: State) -> Gate | None:
 
 def _is_rollback(state: State) -> bool:
     """Return whether this is a rollback, to stable or to a former stable. `suspend` does not stop those."""
-    to_stable = state.candidate is not None and state.offered is None
-    return to_stable or (state.offered is not None and targets_former_stable(state))
+    if state.phase is RolloutPhase.ROLLING_BACK:
+        return True
+    return state.phase is not RolloutPhase.IDLE and targets_former_stable(state)
 
 
 def _rollout_gate(kind: Kind, history: History, state: State) -> Gate | None:
     """Return the next gate of a workload that is not being deleted."""
-    # The route is attached or detached only while no candidate runs.
-    route_gate = route_gates.route_gate_due(kind, history, state) if state.candidate is None else None
-    if route_gate is not None:
-        return route_gate
-    if replica_ownership.is_release_due(kind, state):
+    match state.phase:
+        case RolloutPhase.IDLE:
+            return _setup_gate(kind, history, state)
+        case RolloutPhase.OFFERED:
+            return _setup_gate(kind, history, state) or _step_gate(kind, history, state)
+        case RolloutPhase.ROLLING_OUT | RolloutPhase.REPLACING:
+            return route_gates.end_wait_gate(kind, history, state) or _step_gate(kind, history, state)
+        case RolloutPhase.ROLLING_BACK:
+            return route_gates.end_wait_gate(kind, history, state) or _end_rollback_gate(kind, history, state)
+        case _:
+            assert_never(state.phase)
+
+
+def _setup_gate(kind: Kind, history: History, state: State) -> Gate | None:
+    """Return a gate that attaches or detaches the route, or that hands the replica counts to the cluster."""
+    gate = route_gates.route_gate_due(kind, history, state)
+    if gate is None and replica_ownership.is_release_due(kind, state):
         return replica_ownership.replicas_gate(kind, history, state)
-    if (state.candidate is None and state.offered is None) or autoscaling.awaits_counts(state):
+    return gate
+
+
+def _end_rollback_gate(kind: Kind, history: History, state: State) -> Gate | None:
+    """Return `complete`, unless the candidate's own object still runs or a shared one is scaled to zero."""
+    if strategy_of(kind).has_to_leave(state, replica_bounds(kind, history, state)):
+        return None
+    return build_approval_gate(kind, history, state, COMPLETE)
+
+
+def _step_gate(kind: Kind, history: History, state: State) -> Gate | None:
+    """Return the strategy's next gate, unless the revision was declined or cannot be given traffic."""
+    if autoscaling.awaits_counts(state):
         return None
     bounds = replica_bounds(kind, history, state)
-    drain_gate = route_gates.end_wait_gate(kind, history, state)
-    if drain_gate is not None:
-        return drain_gate
-    # A candidate without an offered revision: a rollback to stable. It cannot complete until the candidate's
-    # own object is shut down, or while an object that both revisions share is scaled to zero.
-    if state.offered is None:
-        return (
-            None
-            if strategy_of(kind).has_to_leave(state, bounds)
-            else build_approval_gate(kind, history, state, COMPLETE)
-        )
-    return _step_gate(kind, history, state, bounds)
-
-
-def _step_gate(kind: Kind, history: History, state: State, bounds: ReplicaBounds) -> Gate | None:
-    """Return the strategy's next gate, unless the revision was declined or cannot be given traffic."""
     declined = state.rejected is not None and state.rejected.revision == state.offered
     traffic_impossible = routing.wanted_route(state) and (
         bounds.is_scaled_to_zero or routing.why_traffic_refused(kind, history, state)

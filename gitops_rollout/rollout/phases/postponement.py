@@ -11,6 +11,7 @@ from gitops_rollout.kinds.registry import workload_ref
 from gitops_rollout.rollout.state.builder import PlanBuilder
 from gitops_rollout.rollout.state.inputs import PlanInput, Presence
 from gitops_rollout.rollout.state.model import RolloutApproval
+from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.rollout.state.timestamps import parse_timestamp
 
 
@@ -20,7 +21,7 @@ def update_postponement(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
     record = state.postponed
     if record is None:
         return builder
-    is_unwanted = not (state.candidate or state.offered) and inputs.desired.presence is Presence.PRESENT
+    is_unwanted = state.phase is RolloutPhase.IDLE and inputs.desired.presence is Presence.PRESENT
     is_replaced = state.offered not in (None, record.revision) or state.attempt > record.attempt
     if is_unwanted or is_replaced or state.rejected is not None:
         return builder.with_state(postponed=None)

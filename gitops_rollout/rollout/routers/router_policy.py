@@ -26,6 +26,7 @@ from gitops_rollout.revision.history import REVISION_LABEL, History
 from gitops_rollout.rollout.state import gate as gates
 from gitops_rollout.rollout.state.gate import Gate
 from gitops_rollout.rollout.state.model import State
+from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.rollout.state.router_bindings import (
     Binding,
     Bindings,
@@ -98,7 +99,7 @@ def must_unbind_candidate(state: State) -> bool:
 
 
 def _is_candidate_approved(state: State) -> bool:
-    in_progress = state.candidate is not None and state.candidate == state.offered
+    in_progress = state.phase is RolloutPhase.ROLLING_OUT
     return in_progress and state.published.step is not None
 
 

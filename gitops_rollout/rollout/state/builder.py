@@ -10,6 +10,7 @@ from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.revision.history import History
 from gitops_rollout.revision.record import Revision
 from gitops_rollout.rollout.state.model import FORMAT, Approval, Published, State, encode_partition
+from gitops_rollout.rollout.state.phase import RolloutPhase
 
 
 @dataclass(frozen=True, slots=True)
@@ -113,12 +114,12 @@ class PlanBuilder:
     @property
     def rolling_out(self) -> bool:
         """Return whether a candidate is published and is still the offered revision."""
-        return self.state.candidate is not None and self.state.offered == self.state.candidate
+        return self.state.phase is RolloutPhase.ROLLING_OUT
 
     @property
     def rolling_back(self) -> bool:
         """Return whether a candidate is still published although no revision is offered."""
-        return self.state.candidate is not None and self.state.offered is None
+        return self.state.phase is RolloutPhase.ROLLING_BACK
 
 
 def end_attempt(builder: PlanBuilder) -> PlanBuilder:

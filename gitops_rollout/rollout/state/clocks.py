@@ -27,6 +27,7 @@ from gitops_rollout.rollout.state.builder import PlanBuilder
 from gitops_rollout.rollout.state.gate import DRAINED
 from gitops_rollout.rollout.state.model import Health, Since, State
 from gitops_rollout.rollout.state.partition_math import is_lower
+from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.rollout.state.timestamps import format_timestamp, parse_timestamp
 
 
@@ -117,7 +118,7 @@ def _carry_health(before: State, after: State, stamp: str, *, new_step: bool) ->
     A pod that is not ready counts as an interruption only while `notServingSince` is unset. So a commit that
     may start pods sets that field, and its new pods are not mistaken for failures.
     """
-    if after.candidate is None or after.candidate != after.offered:
+    if after.phase is not RolloutPhase.ROLLING_OUT:
         return None
     if _attempt_fields(before) != _attempt_fields(after):
         return Health(notServingSince=stamp)

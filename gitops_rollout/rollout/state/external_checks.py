@@ -23,6 +23,7 @@ from gitops_rollout.rollout.state.check_verdict import CheckVerdict
 from gitops_rollout.rollout.state.facts import ACCEPTED, LIVE, Fact, FactType
 from gitops_rollout.rollout.state.gate import Gate
 from gitops_rollout.rollout.state.model import State
+from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.rollout.state.stable_answers import StableAnswers, fingerprint
 
 
@@ -278,7 +279,7 @@ def _starts_pods(gate: Gate | None) -> bool:
 
 def _is_rolling_out(state: State) -> bool:
     """Return whether the candidate is still offered, and the workload is not being deleted (`withdraw`)."""
-    return state.candidate is not None and state.candidate == state.offered and state.withdraw is None
+    return state.phase is RolloutPhase.ROLLING_OUT and state.withdraw is None
 
 
 def _steps(state: State) -> tuple[Step, ...]:

@@ -19,6 +19,7 @@ from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.revision.history import History
 from gitops_rollout.rollout.state.model import Approval, State
 from gitops_rollout.rollout.state.partition_math import ReplicaBounds, Stage, build_stages
+from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.semantics.canonical import canonical_bytes
 
 COMPLETE, DELETE, UNPROTECTED = "complete", "delete", "unprotected"
@@ -231,7 +232,7 @@ def unconfirmed_candidate(kind: Kind, state: State) -> str:
     cluster may be anywhere between stable and B, so the gate of C shows the diff from B and a warning.
     `kind.splits` is false for a workload that can only be updated all at once.
     """
-    replaced = state.candidate is not None and state.offered not in (None, state.candidate)
+    replaced = state.phase is RolloutPhase.REPLACING
     return (state.candidate or "") if replaced and not kind.splits else ""
 
 
@@ -270,7 +271,7 @@ def bind_to_policy(kind: Kind, state: State, gate: Gate) -> Gate:
 
 def is_cleanup(state: State, gate: Gate) -> bool:
     """Return whether `cleanup: Deadline` covers a gate. A candidate's drain has a deadline anyway."""
-    has_traffic = state.candidate == state.offered and bool(state.published.weight)
+    has_traffic = state.phase is RolloutPhase.ROLLING_OUT and bool(state.published.weight)
     return state.cleans_up_at_deadline and (gate.step == COMPLETE or (gate.step == DRAINED and has_traffic))
 
 

@@ -18,6 +18,7 @@ from gitops_rollout.rollout.state.external_checks import has_probe
 from gitops_rollout.rollout.state.gate import current_step
 from gitops_rollout.rollout.state.metric_subjects import subject_of
 from gitops_rollout.rollout.state.model import State
+from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.rollout.state.timestamps import parse_timestamp
 
 DEFAULT_SOAK_SECONDS = 300
@@ -130,9 +131,8 @@ class Soak:
 
 def current_soak(kind: Kind, key: WorkloadKey, history: History, state: State, now: datetime) -> Soak | None:
     """Describe the current step; None if it has no metric checks, or its candidate is no longer wanted."""
-    # `offered` is the revision that the rollout is heading for. `withdraw` is set during a deletion.
     step, soak_start = current_step(kind, state), state.since.proven
-    still_offered = state.candidate == state.offered and state.withdraw is None
+    still_offered = state.phase is RolloutPhase.ROLLING_OUT and state.withdraw is None
     if step is None or not metric_checks(step) or not still_offered or history.get(state.candidate) is None:
         return None
     return Soak(

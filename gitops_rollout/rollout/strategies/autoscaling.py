@@ -31,6 +31,7 @@ from gitops_rollout.kinds.values import read_count
 from gitops_rollout.revision.history import History
 from gitops_rollout.rollout.state.builder import PlanBuilder
 from gitops_rollout.rollout.state.model import State
+from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.rollout.strategies import graphs
 
 
@@ -72,7 +73,7 @@ def awaits_counts(state: State) -> bool:
 
 def is_advancing(state: State) -> bool:
     """Return whether a candidate is published and has not been abandoned."""
-    return state.candidate is not None and state.candidate == state.offered
+    return state.phase is RolloutPhase.ROLLING_OUT
 
 
 def scaled_revision(state: State) -> str:

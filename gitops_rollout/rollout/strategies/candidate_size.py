@@ -10,6 +10,7 @@ from dataclasses import dataclass
 from gitops_rollout.api.workload import WHOLE, Thresholds
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.rollout.state.model import State
+from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.rollout.strategies.traits import strategy_traits
 
 
@@ -49,7 +50,9 @@ def component_sizes(kind: Kind, state: State) -> dict[str, ComponentSize]:
 def _is_template_restored(kind: Kind, state: State) -> bool:
     """Return whether a rollback has finished draining and published stable's template for all replicas."""
     return (
-        state.offered is None and state.since.drain is None and strategy_traits(kind).rolls_back_by_template
+        state.phase is RolloutPhase.ROLLING_BACK
+        and state.since.drain is None
+        and strategy_traits(kind).rolls_back_by_template
     )
 
 

@@ -24,6 +24,7 @@ from gitops_rollout.rollout.state.builder import PlanBuilder
 from gitops_rollout.rollout.state.clocks import last_progress, traffic_changed
 from gitops_rollout.rollout.state.facts import Answer, Fact, FactType
 from gitops_rollout.rollout.state.inputs import PlanInput
+from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.rollout.state.timestamps import format_timestamp, parse_timestamp
 from gitops_rollout.rollout.strategies.parallel import sizing
 from gitops_rollout.rollout.strategies.traits import strategy_traits
@@ -34,7 +35,7 @@ def drain_abandoned_candidate(inputs: PlanInput, builder: PlanBuilder) -> PlanBu
     """Advance the current wait, and move an abandoned candidate's traffic to stable when that is safe."""
     builder = _check_deadline(inputs, builder)
     state = builder.state
-    abandoned = state.candidate is not None and state.offered != state.candidate
+    abandoned = state.phase.abandons_candidate
     if abandoned:
         builder = _undo_traffic_increase(builder)
         state = builder.state
@@ -77,7 +78,7 @@ def _had_lost_traffic(inputs: PlanInput, builder: PlanBuilder) -> bool:
     `health.loweredFrom` is its weight before it lost pods.
     """
     previous, live = builder.previous, inputs.observation.live_traffic
-    if previous is None or previous.candidate is None or previous.offered != previous.candidate:
+    if previous is None or previous.phase is not RolloutPhase.ROLLING_OUT:
         return False
     is_routed = live is not None and previous.candidate in (*live.weights, live.header_revision)
     return is_routed or (previous.health is not None and bool(previous.health.loweredFrom))

@@ -19,6 +19,7 @@ from gitops_rollout.rollout.state.builder import PlanBuilder
 from gitops_rollout.rollout.state.facts import LIVE, Answer, Fact, FactType
 from gitops_rollout.rollout.state.inputs import PlanInput, PublishedPlanInput
 from gitops_rollout.rollout.state.model import Routed
+from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.rollout.traffic import model_servers, route_edits, routing
 from gitops_rollout.traffic.pools import NoPool, Pool, build_pool, with_unique_name
 
@@ -219,6 +220,6 @@ def retire_pickers(inputs: PublishedPlanInput, builder: PlanBuilder) -> PlanBuil
     routed = replace(
         routed, removed=tuple(pool for pool in routed.removed if pool not in before.routed.removed)
     )
-    if is_observed and state == before and state.candidate is None and state.offered is None:
+    if is_observed and state == before and state.phase is RolloutPhase.IDLE:
         routed = _remove_retiring_pools(inputs, builder, routed)
     return _store_routed(builder, routed)

@@ -21,6 +21,7 @@ from gitops_rollout.kinds.revision.diff import changed_keys
 from gitops_rollout.revision.history import History
 from gitops_rollout.revision.record import Revision
 from gitops_rollout.rollout.state.model import State
+from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.rollout.state.router_bindings import (
     binding_from_labels,
     contract_edges,
@@ -188,7 +189,7 @@ def is_reverting_replicas(state: State) -> bool:
 
     Stable's certain replicas are then those below the lowest partition, not the published one.
     """
-    return state.candidate is not None and state.offered is None and state.since.drain is None
+    return state.phase is RolloutPhase.ROLLING_BACK and state.since.drain is None
 
 
 def is_stable_undersized(kind: Kind, history: History, state: State) -> bool:

@@ -217,7 +217,7 @@ class Actors:
         if "DRAIN_DEADLINE" in codes and seen.answer_to(LIVE) is Answer.UNKNOWN:
             ledger = replace(ledger, drained_blindly=True)
         planned = service.last_rendered.state if service.last_rendered is not None else None
-        if planned is not None and planned.candidate not in (None, planned.offered):
+        if planned is not None and planned.phase.abandons_candidate:
             if any(finding.fails_most_requests for finding in seen.findings.values()):
                 ledger = replace(ledger, candidate_fails=True)
             if must_give_up_capacity(self.world, planned):

@@ -10,6 +10,7 @@ from math import ceil
 
 from gitops_rollout.api.workload import WHOLE
 from gitops_rollout.rollout.state.model import State
+from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.rollout.state.timestamps import parse_timestamp
 from gitops_rollout.simulate.invariants.catalog import FREES_GPUS, KEEPS_TO_CAPACITY, USES_STABLE
 from gitops_rollout.simulate.invariants.excuses import excuses_of_step
@@ -29,7 +30,7 @@ def judge_wait(world: World) -> None:
         return
     if not snapshot.is_workload_applied or not snapshot.is_route_applied:
         return
-    if state.offered == state.candidate:
+    if state.phase is RolloutPhase.ROLLING_OUT:
         checks = {KEEPS_TO_CAPACITY: _replicas_keep_to_capacity}
     elif state.stable in world.services[0].observation.serving_replicas:
         checks = {USES_STABLE: _ready_stable_has_traffic, FREES_GPUS: _candidate_makes_room}

@@ -30,6 +30,7 @@ from gitops_rollout.rollout.state.gate import (
     rollout_steps,
 )
 from gitops_rollout.rollout.state.model import State
+from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.rollout.state.timestamps import parse_timestamp
 from gitops_rollout.rollout.strategies.graphs import replicas_of
 from gitops_rollout.simulate.cluster.gateway import ROUTE, shares_by_revision
@@ -151,7 +152,7 @@ def _evens_out_round(change: CommitChange) -> bool:
 
 def _returns_traffic(change: CommitChange) -> bool:
     state = change.after.state
-    if state is None or state.candidate in (None, state.offered):
+    if state is None or not state.phase.abandons_candidate:
         return False
     return routed_share(change.after, state.candidate) <= routed_share(change.before, state.candidate)
 
@@ -330,7 +331,7 @@ def furthest_allowed_step(change: CommitChange) -> Step | None:
     if change.states is None or file is None:
         return None
     old, new = change.states
-    if not uses_cluster_proof(new) or new.candidate != new.offered:
+    if not uses_cluster_proof(new) or new.phase not in (RolloutPhase.IDLE, RolloutPhase.ROLLING_OUT):
         return None
     approved = merged_steps(old, file.approved) if old.candidate == new.candidate else frozenset()
     steps = rollout_steps(change.kind, new)
@@ -488,7 +489,7 @@ def attempt_never_falls(change: CommitChange) -> str:
 def rollback_moves_traffic_first(change: CommitChange) -> str:
     """Check that a rollback removes the candidate's traffic at once, unless its drain clock runs."""
     new = change.after.state
-    rolling_back = new is not None and new.candidate is not None and new.offered is None
+    rolling_back = new is not None and new.phase is RolloutPhase.ROLLING_BACK
     draining = new is not None and new.since.drain is not None
     stuck = rolling_back and not draining and new is not None and new.published.has_traffic
     return "the aborted candidate still has traffic" if stuck else ""

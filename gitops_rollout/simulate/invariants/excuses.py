@@ -8,6 +8,7 @@ from dataclasses import replace
 from enum import StrEnum
 
 from gitops_rollout.rollout.state.model import State
+from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.simulate.invariants.commit_checks import CommitChange
 from gitops_rollout.simulate.snapshots import Ledger, WorldSnapshot
 
@@ -70,7 +71,7 @@ def expire_excuses(snapshot: WorldSnapshot, *, is_controller_current: bool, is_s
         ledger = replace(ledger, drained_blindly=False)
     if not (snapshot.is_workload_applied and is_controller_current):
         return ledger
-    target = state.candidate if state.candidate and state.candidate == state.offered else state.stable
+    target = state.candidate if state.candidate and state.phase is RolloutPhase.ROLLING_OUT else state.stable
     if ledger.forced_blindly and snapshot.can_serve(target):
         ledger = replace(ledger, forced_blindly=False)
     if not snapshot.is_route_applied:
@@ -94,7 +95,7 @@ def _expire_overload(ledger: Ledger, state: State, *, is_service_idle: bool) -> 
     """Remove the excuses for too few replicas, now that all published ones are ready."""
     if ledger.forced_by_deadline:
         ledger = replace(ledger, forced_by_deadline=False)
-    if (ledger.candidate_fails or ledger.stable_lacks_room) and state.candidate in (None, state.offered):
+    if (ledger.candidate_fails or ledger.stable_lacks_room) and not state.phase.abandons_candidate:
         ledger = replace(ledger, candidate_fails=False, stable_lacks_room=False)
     # The service may need further commits to match the traffic to the replicas.
     if is_service_idle and ledger.replicas_changed:

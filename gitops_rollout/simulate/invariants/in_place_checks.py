@@ -8,6 +8,7 @@ from collections.abc import Mapping
 from fractions import Fraction
 
 from gitops_rollout.api.workload import Thresholds
+from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.rollout.strategies.parallel import sizing
 from gitops_rollout.simulate.invariants.commit_checks import CommitChange
 from gitops_rollout.simulate.snapshots import WorldSnapshot
@@ -63,11 +64,11 @@ def stable_keeps_complete_groups(change: CommitChange) -> str:
     Replicas of one component cannot serve without the rest of their group.
     """
     state, kind = change.after.state, change.kind
-    if state is None or state.offered is None or state.offered != state.candidate or not change.after.intact:
+    if state is None or state.phase is not RolloutPhase.ROLLING_OUT or not change.after.intact:
         return ""
     before, after = (
         kind.components(change.revision_specs.get(revision, {}))
-        for revision in (state.stable, state.candidate)
+        for revision in (state.stable, state.candidate or "")
     )
     counts, groups = kind.counts(state.accepted.controls), [*sizing.release_groups(kind, state).values()]
     changed = {name for name, template in after.items() if before.get(name) != template and counts.get(name)}

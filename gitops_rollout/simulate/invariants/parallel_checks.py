@@ -20,6 +20,7 @@ from gitops_rollout.kinds.dynamograph.rendering.parallel import autoscaled_compo
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.rollout.state.gate import current_step
 from gitops_rollout.rollout.state.model import State
+from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.rollout.strategies.parallel import sizing
 from gitops_rollout.simulate.controllers.dynamo_spec import components_stopped_by_deletion
 from gitops_rollout.simulate.controllers.protocol import DeathCause
@@ -142,7 +143,7 @@ def candidate_grows_by_merge(change: CommitChange) -> str:
         allowed |= by_component(counts, autoscaled_components(change.revision_specs.get(revision, {}), {}))
         grown = [name for name in grown if after[revision][name] > allowed[name]]
     # Scaling excuses growth only while the source still wants the candidate (it is `offered`).
-    follows_scaling = scaled and new.offered == new.candidate
+    follows_scaling = scaled and new.phase is RolloutPhase.ROLLING_OUT
     return f"{grown[0]} of {revision} is scaled up" if grown and not follows_scaling else ""
 
 
@@ -206,7 +207,12 @@ def components_grow_in_proportion(change: CommitChange) -> str:
     """Check that the candidate's prefill and decode are at the same percentage, to within one replica."""
     state, kind = change.after.state, change.kind
     step = current_step(kind, state) if state is not None else None
-    if state is None or step is None or not step.replicas.percent or state.offered != state.candidate:
+    if (
+        state is None
+        or step is None
+        or not step.replicas.percent
+        or state.phase is not RolloutPhase.ROLLING_OUT
+    ):
         return ""
     graph, desired = state.graph(state.candidate), kind.counts(state.accepted.controls)
     if graph is None or graph.replicas is None:
@@ -360,7 +366,7 @@ def desired_replicas_serve(before: WorldSnapshot, after: WorldSnapshot) -> str:
     state, kind = after.state, after.kind
     if state is None or state.candidate is None or not sizing.is_unrouted(kind, state):
         return ""
-    no_room = state.offered != state.candidate and sizing.has_no_surge_room(kind, state)
+    no_room = state.phase is not RolloutPhase.ROLLING_OUT and sizing.has_no_surge_room(kind, state)
     if no_room:
         return ""
     unavailable = state.accepted.parsed_policy.capacity.max_unavailable

@@ -16,6 +16,7 @@ from gitops_rollout.rollout.state import gate as gates
 from gitops_rollout.rollout.state.facts import Fact, FactType
 from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.state.partition_math import is_lower
+from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.rollout.state.rollout_file import NAME
 from gitops_rollout.rollout.state.timestamps import parse_timestamp
 from gitops_rollout.simulate.actors.review import facts_required_for_repair
@@ -64,7 +65,7 @@ def checks_have_passed(service: SimulatedService) -> str:
     next_step = rendered.plan.state.published.step if taken else gate_step
     steps = {known.name for known in gates.rollout_steps(_kind(service, state), state)}
     # Only a move to another policy step waits for checks: a rollback or a gate of this step does not.
-    if step is None or state.offered != state.candidate:
+    if step is None or state.phase is not RolloutPhase.ROLLING_OUT:
         return ""
     # Under `maxSurge`, a step's first round can start before that step counts as published. The checks must
     # hold that round. Its traffic then follows as that of any step does.
@@ -116,7 +117,7 @@ def gate_opens_after_soak(service: SimulatedService) -> str:
     )
     # The time at which the soak began. Time spent paused is added to it below.
     proven = plan.state.since.proven
-    if belongs_to_step or proven is None or plan.state.candidate != plan.state.offered:
+    if belongs_to_step or proven is None or plan.state.phase is not RolloutPhase.ROLLING_OUT:
         return ""
     early = (
         parse_timestamp(proven) + timedelta(seconds=step.soak + plan.state.since.pausedSeconds)
@@ -157,7 +158,7 @@ def gate_stays_within_step(service: SimulatedService) -> str:
 def rollback_has_deadline(service: SimulatedService) -> str:
     """Check that an idle pass does not leave traffic on a rolled-back candidate with no deadline running."""
     state = service.last_rendered.state if service.last_rendered is not None else None
-    if state is None or service.read_problem or state.candidate is None or state.offered is not None:
+    if state is None or service.read_problem or state.phase is not RolloutPhase.ROLLING_BACK:
         return ""
     has_no_deadline = state.published.has_traffic and service.wake_at is None
     return f"{state.candidate} still has traffic, and no deadline is set" if has_no_deadline else ""

@@ -12,6 +12,7 @@ from fractions import Fraction
 
 from gitops_rollout.api.workload import WHOLE, Thresholds
 from gitops_rollout.rollout.state.model import State
+from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.rollout.traffic import routing
 from gitops_rollout.simulate.cluster.gateway import NOWHERE, Shares
 from gitops_rollout.simulate.controllers.dynamo_spec import components_stopped_by_deletion
@@ -161,9 +162,9 @@ def traffic_returns_to_restored_stable(before: WorldSnapshot, after: WorldSnapsh
     It may return sooner if that lowers the load on the candidate's pods without exceeding it on stable's.
     """
     state = after.state
-    if state is None or state.candidate is None or state.offered is not None:
+    if state is None or state.phase is not RolloutPhase.ROLLING_BACK:
         return ""
-    share = before.traffic_split.plain.get(state.candidate, Fraction(0))
+    share = before.traffic_split.plain.get(state.candidate or "", Fraction(0))
     if not share or after.traffic_split.plain.get(state.stable) != 1:
         return ""
     ready = _routed_replicas(after, state.stable)

@@ -6,6 +6,7 @@ planner. Each returns a description of the violation, or an empty string.
 
 from gitops_rollout.api.policy.policy import GateMode
 from gitops_rollout.rollout.state.model import State
+from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.simulate.invariants.commit_checks import CommitChange, routed_share
 from gitops_rollout.simulate.invariants.parallel_checks import by_component, replicas_needed
 from gitops_rollout.simulate.snapshots import PublishedCommit, WorldSnapshot
@@ -19,7 +20,7 @@ def doubt_holds_rollout(change: CommitChange) -> str:
     old, new = change.states
     if old.stable != new.stable:
         return f"{new.stable} becomes stable despite {mistake}"
-    if new.candidate is None or new.candidate != new.offered or new.held:
+    if new.phase is not RolloutPhase.ROLLING_OUT or new.held:
         return ""
     if _takes_step(change):
         return f"step {new.published.step} is taken despite {mistake}"
@@ -65,7 +66,11 @@ def new_commit_is_no_emergency(change: CommitChange) -> str:
     is_restarted = not _replicas(change, change.before, new.stable) and _replicas(
         change, change.after, new.stable
     )
-    if is_restarted and old.candidate == old.offered and _replicas(change, change.before, old.candidate):
+    if (
+        is_restarted
+        and old.phase is RolloutPhase.ROLLING_OUT
+        and _replicas(change, change.before, old.candidate)
+    ):
         return f"a newer revision starts {new.stable} again, whose last pods were released"
     gains = routed_share(change.after, new.stable) > routed_share(change.before, new.stable)
     loading = [
@@ -110,7 +115,7 @@ def _takes_step(change: CommitChange) -> bool:
     """Return whether the commit publishes a later step of the policy."""
     old = change.before.state
     new = change.after.state
-    if old is None or new is None or new.candidate is None or new.candidate != new.offered:
+    if old is None or new is None or new.phase is not RolloutPhase.ROLLING_OUT:
         return False
     numbers = {step.name: number for number, step in enumerate(new.accepted.parsed_policy.steps, 1)}
     reached = numbers.get(old.published.step or "", 0) if old.candidate == new.candidate else 0

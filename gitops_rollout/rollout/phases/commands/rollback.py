@@ -20,6 +20,7 @@ from gitops_rollout.rollout.state.builder import PlanBuilder
 from gitops_rollout.rollout.state.facts import Answer
 from gitops_rollout.rollout.state.inputs import Command, CommandKind, PlanInput, Presence, PublishedPlanInput
 from gitops_rollout.rollout.state.model import Held, State
+from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.rollout.strategies.registry import strategy_of
 from gitops_rollout.rollout.transitions import required_facts
 
@@ -39,7 +40,7 @@ def _previous_stable(state: State) -> str | None:
     """
     if gates.targets_former_stable(state) and state.offered is not None:
         return state.offered
-    if state.offered is not None or state.candidate is not None or state.is_postponed:
+    if state.phase is not RolloutPhase.IDLE or state.is_postponed:
         return state.stable
     return next(iter(state.stables), None)
 
@@ -75,7 +76,7 @@ def publish_now(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
         return builder
     # `one_object`: stable and the candidate share one workload object, split by a partition.
     before, one_object = builder, strategy_of(inputs.kind).one_object
-    if not one_object and builder.state.candidate == builder.state.offered:
+    if not one_object and builder.state.phase is RolloutPhase.ROLLING_OUT:
         # The target has its own object already. A further gate would stop serving pods before it is ready.
         return _mark_immediate(builder)
     # In one object there may be two gates. Example: during the rollout of C over stable B, the target is A.
@@ -142,7 +143,7 @@ def is_published(state: State, revision_id: str) -> bool:
     """Return whether the output branch gives replicas to this revision. Its traffic may still be due."""
     if state.offered is None:
         return state.stable == revision_id
-    return state.candidate == state.offered == revision_id
+    return state.phase is RolloutPhase.ROLLING_OUT and state.candidate == revision_id
 
 
 def why_refused(inputs: PlanInput, builder: PlanBuilder, command: Command) -> str:

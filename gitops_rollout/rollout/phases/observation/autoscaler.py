@@ -18,6 +18,7 @@ from gitops_rollout.rollout.state.builder import PlanBuilder
 from gitops_rollout.rollout.state.facts import LIVE, Fact, FactType
 from gitops_rollout.rollout.state.inputs import PublishedPlanInput
 from gitops_rollout.rollout.state.model import State
+from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.rollout.strategies import autoscaling, graphs
 from gitops_rollout.rollout.strategies.registry import strategy_of
 
@@ -63,9 +64,10 @@ def _describe_missing(workload: str, component: str) -> str:
 def _begin(inputs: PublishedPlanInput, builder: PlanBuilder) -> PlanBuilder:
     """Start the record for an offered revision, if stable's counts have been handed to the cluster."""
     kind, state = inputs.kind, builder.state
-    if state.candidate is not None or state.offered is None or state.graph(state.offered) is None:
+    graph = state.graph(state.offered)
+    if state.phase is not RolloutPhase.OFFERED or graph is None:
         return builder
-    offered = kind.components(builder.history[state.offered].text).keys() | {WHOLE}
+    offered = kind.components(builder.history[graph.revision].text).keys() | {WHOLE}
     names = autoscaling.autoscaled_components(kind, builder.history, state) & offered
     names = graphs.unshared_components(state, names - replica_ownership.counts_to_release(kind, state).keys())
     if names == (state.autoscaling.components.keys() if state.autoscaling is not None else frozenset()):
@@ -73,7 +75,7 @@ def _begin(inputs: PublishedPlanInput, builder: PlanBuilder) -> PlanBuilder:
     builder = autoscaling.forget_autoscaling(builder)
     if not names:
         return builder
-    return builder.with_state(autoscaling=Autoscaling(state.offered, dict.fromkeys(sorted(names))))
+    return builder.with_state(autoscaling=Autoscaling(graph.revision, dict.fromkeys(sorted(names))))
 
 
 def _resize(

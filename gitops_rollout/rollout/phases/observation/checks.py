@@ -13,6 +13,7 @@ from gitops_rollout.rollout.state.gate import Gate, current_step
 from gitops_rollout.rollout.state.inputs import PlanInput
 from gitops_rollout.rollout.state.metric_window import metric_checks
 from gitops_rollout.rollout.state.model import Rejected
+from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.rollout.state.quiet_steps import QuietStep, describe_quiet_steps
 from gitops_rollout.rollout.state.timestamps import format_timestamp
 
@@ -25,7 +26,7 @@ def unpassed_checks(inputs: PlanInput, builder: PlanBuilder) -> tuple[Fact, ...]
 def reject_on_failed_check(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder | None:
     """Reject the candidate if a metric check with `onFailure: Rollback` has failed, else return None."""
     state, observation = builder.state, inputs.observation
-    if state.candidate is None or state.offered != state.candidate:
+    if state.phase is not RolloutPhase.ROLLING_OUT:
         return None
     fatal = [
         _passed_fact(check)

@@ -18,6 +18,7 @@ from gitops_rollout.rollout.state.builder import PlanBuilder, end_attempt
 from gitops_rollout.rollout.state.inputs import PlanInput, PublishedState
 from gitops_rollout.rollout.state.model import Graph, Rejected, State, encode_partition
 from gitops_rollout.rollout.state.partition_math import is_at_or_below, is_lower, lowest_partition
+from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.rollout.state.timestamps import format_timestamp
 from gitops_rollout.rollout.strategies import graphs
 from gitops_rollout.rollout.strategies.bounds import replica_bounds, step_reached
@@ -90,7 +91,7 @@ def _describe_manual_abort(
     )
     raised = any(partition.get(name, 0) > number for name, number in current.items())
     # A raise is an abort only if no other component's partition was lowered in the same edit.
-    comparable = compare_partition and state.offered == state.candidate
+    comparable = compare_partition and state.phase is RolloutPhase.ROLLING_OUT
     return "the partition was raised" if comparable and raised and not is_lower(partition, current) else ""
 
 
@@ -115,7 +116,7 @@ def _accept_lowered_partition(
 ) -> PlanBuilder:
     """Accept a lowered partition as an approval, if the object's pods are still the candidate's."""
     state, current = builder.state, builder.state.partition or {}
-    if builder.rolling_back or state.offered != state.candidate or not is_lower(partition, current):
+    if state.phase is not RolloutPhase.ROLLING_OUT or not is_lower(partition, current):
         return builder
     if _pod_fields(manifest) != _render_pods(inputs, builder, state.candidate, controls):
         return builder

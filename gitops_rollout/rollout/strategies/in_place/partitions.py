@@ -27,6 +27,7 @@ from gitops_rollout.rollout.state.gate import Gate
 from gitops_rollout.rollout.state.inputs import PlanInput
 from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.state.partition_math import ReplicaBounds
+from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.rollout.strategies.parallel import sizing
 from gitops_rollout.rollout.transitions import ADVANCING, classify_gate
 
@@ -59,7 +60,7 @@ def controls_to_render(kind: Kind, state: State) -> Object:
         controls = kind.component_partitions.with_groups(
             controls, {group.name: group.components for group in groups}
         )
-    rolling_back = state.candidate is not None and state.offered is None
+    rolling_back = state.phase is RolloutPhase.ROLLING_BACK
     return kind.component_partitions.without_pauses(controls) if rolling_back else controls
 
 

@@ -27,6 +27,7 @@ from gitops_rollout.rollout.state.partition_math import (
     is_lower,
     lowest_partition,
 )
+from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.rollout.traffic import route_gates
 
 
@@ -46,7 +47,7 @@ class OrdinalGates:
         kind, state = self.kind, self.state
         # The offered revision has no approved step yet. A pause or partition in the source holds back its
         # first gate, unless the rollout returns to a former stable revision.
-        if state.published.step is None or state.offered != state.candidate:
+        if state.published.step is None or state.phase is not RolloutPhase.ROLLING_OUT:
             paused_by_user = kind.guarantees(
                 state.accepted.controls
             ).blocked_reason and not targets_former_stable(state)
@@ -78,7 +79,7 @@ class OrdinalGates:
         partition.
         """
         state, bounds = self.state, self.bounds
-        offered_again = state.candidate == state.offered
+        offered_again = state.phase is RolloutPhase.ROLLING_OUT
         current = (state.partition or {}) if offered_again else self._candidate_partition()
         for stage in build_stages(rollout_steps(self.kind, state), bounds.counts):
             # Skip the steps that are smaller than the replicas which are already updated.

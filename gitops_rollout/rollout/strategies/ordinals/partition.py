@@ -12,6 +12,7 @@ from gitops_rollout.rollout.state.builder import PlanBuilder
 from gitops_rollout.rollout.state.inputs import PlanInput
 from gitops_rollout.rollout.state.model import Published
 from gitops_rollout.rollout.state.partition_math import lowest_partition
+from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.rollout.strategies.bounds import replica_bounds
 from gitops_rollout.rollout.strategies.live_ordinals import uncover_candidate
 from gitops_rollout.rollout.traffic import routing
@@ -39,11 +40,7 @@ def _reorder_roles_for_rollback(inputs: PlanInput, builder: PlanBuilder) -> Plan
     `State.turns` counts the reorderings, and rendering applies them.
     """
     previous = builder.previous
-    if (
-        previous is None
-        or not builder.rolling_back
-        or (previous.candidate is not None and previous.offered is None)
-    ):
+    if previous is None or not builder.rolling_back or (previous.phase is RolloutPhase.ROLLING_BACK):
         return builder  # not the first commit of a rollback
     if not inputs.kind.guarantees(builder.state.accepted.controls).rollback_needs_reorder:
         return builder
@@ -75,7 +72,7 @@ def update_partition(inputs: PlanInput, builder: PlanBuilder, *, ends_at_floor: 
         lowest = uncover_candidate(inputs, builder, lowest)
         return builder.with_partition(lowest, lowest)
     # A newer revision is waiting to replace the candidate. Nothing moves until its first gate is merged.
-    if state.offered != state.candidate:
+    if state.phase is RolloutPhase.REPLACING:
         return builder.with_partition(current, lowest)
     if ends_at_floor and gates.everything_approved(inputs.kind, state):
         current = lowest_partition(current, bounds.lowest_allowed)

@@ -21,6 +21,7 @@ from gitops_rollout.rollout.state.partition_math import (
     partition_after_raised_floor,
     partition_after_scaling,
 )
+from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.rollout.strategies.bounds import replica_bounds
 from gitops_rollout.rollout.strategies.in_place import partitions
 from gitops_rollout.rollout.traffic import draining, routing
@@ -135,7 +136,7 @@ def rescale_ordinals(
             )
         partition = _expose_surplus(adjusted, state.lowest_partition or adjusted, before, after)
     # A candidate that is about to be replaced keeps its partition, because its successor takes it over.
-    if state.offered == state.candidate:
+    if state.phase is RolloutPhase.ROLLING_OUT:
         raised = partition_after_raised_floor(partition, before.floors, after.floors)
         if raised != partition:
             builder = builder.note(

@@ -23,6 +23,7 @@ from gitops_rollout.rollout.state.builder import PlanBuilder
 from gitops_rollout.rollout.state.inputs import PlanInput
 from gitops_rollout.rollout.state.model import Graph, Published, State
 from gitops_rollout.rollout.state.partition_math import build_stages
+from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.rollout.strategies import graphs
 from gitops_rollout.rollout.strategies.autoscaling import forget_autoscaling
 from gitops_rollout.rollout.strategies.bounds import replica_bounds
@@ -181,7 +182,7 @@ def shrink_stable_for_step(inputs: PlanInput, builder: PlanBuilder, partition: T
             components_stopped_last(inputs, builder, graph) for graph in graphs.graphs_of(state, state.stable)
         ):
             return _begin_shutdown(inputs, builder, state.stable)
-    elif state.candidate == state.offered:
+    elif state.phase is RolloutPhase.ROLLING_OUT:
         state = sizing.with_confirmed_split(kind, history, state)
     after = sizing.stable_replicas_after_step(kind, history, state, partition)
     return replace(
@@ -362,8 +363,8 @@ def _rescaled_partition(kind: Kind, builder: PlanBuilder, before: State) -> Thre
     step = before.published.step or ""
     paused = sizing.paused_components(kind, after)
     current = before.partition or {}
-    # `advancing` is false for an abandoned candidate: after an abort, or once a newer revision is offered.
-    partition, advancing = {}, after.offered == after.candidate
+    advancing = after.phase is RolloutPhase.ROLLING_OUT
+    partition = {}
     for name, count in new.counts.items():
         candidate_count = old.counts.get(name, count) - current.get(name, old.counts.get(name, count))
         at_step = (

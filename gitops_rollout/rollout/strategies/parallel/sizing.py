@@ -18,6 +18,7 @@ from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.revision.history import History
 from gitops_rollout.rollout.state.model import Graph, State
 from gitops_rollout.rollout.state.partition_math import ReplicaBounds
+from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.rollout.strategies import graphs
 from gitops_rollout.rollout.strategies.parallel import no_surge
 
@@ -224,7 +225,7 @@ def limit_to_surge(kind: Kind, history: History, state: State, partition: Thresh
     of 4 becomes 6.
     """
     running = graphs.replicas_of(state, state.stable)
-    if is_unrouted(kind, state) and state.candidate == state.offered:
+    if is_unrouted(kind, state) and state.phase is RolloutPhase.ROLLING_OUT:
         needed = stable_replicas_needed(
             kind, history, with_confirmed_split(kind, history, state), allow_unavailable=False
         )
