@@ -12,9 +12,9 @@ from dataclasses import dataclass
 from gitops_rollout.api.policy.policy import Proof
 from gitops_rollout.api.policy.strategy import uses_component_partitions
 from gitops_rollout.report.pass_report import WorkloadReport
-from gitops_rollout.rollout.routers import router_policy
 from gitops_rollout.rollout.state.facts import Answer, FactType, Finding
 from gitops_rollout.rollout.state.model import State
+from gitops_rollout.rollout.state.router_state import manages_routers
 from gitops_rollout.rollout.traffic import routing
 
 AWAITED_FACTS = {
@@ -92,7 +92,7 @@ def _rollout_conditions(report: WorkloadReport, state: State) -> Iterator[Condit
     yield Condition("RevisionResolved", "True", "Recorded", f"{state.offered or state.candidate} is recorded")
     if state.candidate is not None:
         yield _fact_condition(report, state, FactType.ROUTABLE, "CandidateRoutable")
-        if router_policy.manages_routers(state):
+        if manages_routers(state):
             yield _fact_condition(report, state, FactType.ACKNOWLEDGED, "PolicyAcknowledged")
     if routing.published_route(state) is not None:
         yield _fact_condition(report, state, FactType.ACCEPTED, "RouteAccepted")

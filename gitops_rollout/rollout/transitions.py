@@ -10,12 +10,12 @@ from collections.abc import Mapping
 from enum import StrEnum
 
 from gitops_rollout.api.policy.strategy import uses_component_partitions
-from gitops_rollout.rollout.routers.router_policy import manages_routers
 from gitops_rollout.rollout.state import gate as gates
 from gitops_rollout.rollout.state.facts import ACCEPTED, LIVE, OWNED, ROLLOUT_FIELD_KEPT, Fact, FactType
 from gitops_rollout.rollout.state.gate import Gate
 from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.state.phase import RolloutPhase
+from gitops_rollout.rollout.state.router_state import manages_routers
 from gitops_rollout.rollout.strategies.graphs import is_shut_down
 from gitops_rollout.rollout.traffic import routing
 

@@ -32,7 +32,7 @@ from gitops_rollout.revision.record import Revision, build_copy
 from gitops_rollout.rollout.controller_profile import select_profile
 from gitops_rollout.rollout.state.inputs import PublishedState
 from gitops_rollout.rollout.state.model import State
-from gitops_rollout.rollout.strategies.in_place.partitions import controls_to_render
+from gitops_rollout.rollout.strategies.registry import strategy_of
 from gitops_rollout.rollout.strategies.traits import strategy_traits
 
 
@@ -128,7 +128,8 @@ def render(
     name = (
         revision if revision is not None else _revision_of_ordinal(kind, published, ordinal or 0, component)
     )
-    selected, controls = require_revision(published, name), controls_to_render(kind, state)
+    selected = require_revision(published, name)
+    controls = strategy_of(kind).controls_to_render(kind, state)
     # For `--ordinal`, show what Kthena would really create: most versions combine the ordinal's revision with
     # the plugins of the published object.
     spec_text = selected.text

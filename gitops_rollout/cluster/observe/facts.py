@@ -68,7 +68,6 @@ from gitops_rollout.kinds.observation.observer import DesiredReplicas
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.revision.history import History
 from gitops_rollout.rollout.phases.source_spec import replica_ownership
-from gitops_rollout.rollout.routers.router_policy import manages_routers
 from gitops_rollout.rollout.state.clocks import traffic_changed
 from gitops_rollout.rollout.state.facts import (
     ACCEPTED,
@@ -88,6 +87,7 @@ from gitops_rollout.rollout.state.facts import (
 from gitops_rollout.rollout.state.gate import targets_former_stable
 from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.state.phase import RolloutPhase
+from gitops_rollout.rollout.state.router_state import manages_routers
 from gitops_rollout.rollout.state.timestamps import format_timestamp
 from gitops_rollout.rollout.strategies import graphs
 from gitops_rollout.rollout.strategies.traits import strategy_traits

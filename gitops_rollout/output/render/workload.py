@@ -31,15 +31,14 @@ from gitops_rollout.output.render.pins import pin_items, pin_paths, render_pins
 from gitops_rollout.output.render.traffic import render_traffic, traffic_items, traffic_paths
 from gitops_rollout.revision.history import History
 from gitops_rollout.revision.record import Revision
-from gitops_rollout.rollout.routers.delivery import ROUTER_POLICY_PATH
 from gitops_rollout.rollout.state.gate import Gate, everything_approved
 from gitops_rollout.rollout.state.model import Approval, Fence, Graph, RolloutFile, State, encode_partition
 from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.rollout.state.rollout_file import render_fenced_folder
-from gitops_rollout.rollout.state.router_bindings import router_policy_body
+from gitops_rollout.rollout.state.router_bindings import ROUTER_POLICY_PATH, router_policy_body
 from gitops_rollout.rollout.strategies import graphs
-from gitops_rollout.rollout.strategies.in_place import partitions
 from gitops_rollout.rollout.strategies.parallel import sizing
+from gitops_rollout.rollout.strategies.registry import strategy_of
 from gitops_rollout.rollout.strategies.traits import strategy_traits
 from gitops_rollout.rollout.traffic.routing import RESTORING_STEP
 
@@ -258,7 +257,7 @@ def _render_object(context: RenderContext, state: State, history: History, graph
         text = kind.reorder_components(revision.text, state.turns) if is_stable else revision.text
         # `released` lists the components whose replica counts are left out because a scaling adapter owns
         # them.
-        controls = kind.without_counts(partitions.controls_to_render(kind, state), graph.released)
+        controls = kind.without_counts(strategy_of(kind).controls_to_render(kind, state), graph.released)
         if state.is_parked:
             # Protect all replicas with a partition, so that a controller upgrade cannot restart them.
             controls = kind.parked(controls)

@@ -17,8 +17,8 @@ from gitops_rollout.revision.history import History, add_revision_label, build_p
 from gitops_rollout.revision.identity import revision_digest
 from gitops_rollout.revision.record import NO_INJECTION, Revision
 from gitops_rollout.revision.release_groups import add_release_group_label, group_by_component
-from gitops_rollout.rollout.routers.router_policy import needs_revision_labels
 from gitops_rollout.rollout.state.inputs import LiveWorkload, PlanInput
+from gitops_rollout.rollout.state.router_state import needs_revision_labels
 from gitops_rollout.semantics.canonical import forms_equal
 
 

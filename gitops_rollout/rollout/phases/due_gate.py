@@ -11,8 +11,8 @@ from typing import assert_never
 
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.revision.history import History
+from gitops_rollout.rollout.phases.observation.router_updates import prepend_router_change
 from gitops_rollout.rollout.phases.source_spec import replica_ownership
-from gitops_rollout.rollout.routers.router_policy import prepend_router_change
 from gitops_rollout.rollout.state.facts import Fact, FactType
 from gitops_rollout.rollout.state.gate import (
     COMPLETE,

@@ -24,7 +24,6 @@ from gitops_rollout.api.policy.calendar import Calendar
 from gitops_rollout.api.policy.policy import BUILT_IN_POLICY, Deletion
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.rollout.phases import postponement, promotion, unattended
-from gitops_rollout.rollout.routers import router_policy
 from gitops_rollout.rollout.state import clocks
 from gitops_rollout.rollout.state import gate as gates
 from gitops_rollout.rollout.state.builder import PlanBuilder
@@ -33,6 +32,7 @@ from gitops_rollout.rollout.state.gate import Gate
 from gitops_rollout.rollout.state.inputs import Desired, PlanInput, Presence
 from gitops_rollout.rollout.state.metric_window import soak_seconds
 from gitops_rollout.rollout.state.model import Promotion, State
+from gitops_rollout.rollout.state.router_state import is_router_change, is_stable_unbound
 from gitops_rollout.rollout.state.timestamps import parse_timestamp, soak_ends_at
 from gitops_rollout.rollout.strategies import graphs
 from gitops_rollout.rollout.strategies.registry import strategy_of
@@ -306,10 +306,10 @@ def required_soak_seconds(inputs: PlanInput, builder: PlanBuilder, gate: Gate) -
         return 0
     if promotion.covering(inputs.kind, builder, gate):
         return 0
-    if router_policy.is_router_change(gate) and gate.step != gates.PROMOTE:
+    if is_router_change(gate) and gate.step != gates.PROMOTE:
         return 0
     has_all_traffic = strategy_of(inputs.kind).share(inputs.kind, builder.history, builder.state) == 100
-    if has_all_traffic and router_policy.is_stable_unbound(builder.state):
+    if has_all_traffic and is_stable_unbound(builder.state):
         return 0  # the wait already happened before stable was removed from the router policy
     # Scaling stable down or removing it from the router policy ends the chance of an instant rollback, so it
     # also waits for the policy's retire delay.

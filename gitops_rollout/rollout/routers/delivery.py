@@ -16,13 +16,11 @@ from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.rollout.state import rollout_file
 from gitops_rollout.rollout.state.facts import Answer
 from gitops_rollout.rollout.state.router_bindings import (
+    ROUTER_POLICY_PATH,
     RouterPolicy,
     router_policy_body,
     router_policy_digest,
 )
-
-ROUTER_POLICY_PATH = "traffic/router-policy.json"
-"""The path of the router policy within a workload's folder."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -17,16 +17,11 @@ policy even after the output branch was rewound.
 
 from collections.abc import Mapping
 
-from gitops_rollout.api.json_values import Object, at
-from gitops_rollout.api.policy.policy import Policy
-from gitops_rollout.api.policy.router_settings import RouterMode
-from gitops_rollout.api.workload import Thresholds
 from gitops_rollout.kinds.protocol import ROUTER, Kind
-from gitops_rollout.revision.history import REVISION_LABEL, History
+from gitops_rollout.revision.history import History
 from gitops_rollout.rollout.state import gate as gates
 from gitops_rollout.rollout.state.gate import Gate
 from gitops_rollout.rollout.state.model import State
-from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.rollout.state.router_bindings import (
     Binding,
     Bindings,
@@ -38,69 +33,20 @@ from gitops_rollout.rollout.state.router_bindings import (
     router_policy_body,
     router_policy_digest,
 )
+from gitops_rollout.rollout.state.router_state import (
+    is_bound,
+    is_candidate_approved,
+    is_stable_unbound,
+    manages_routers,
+    must_unbind_candidate,
+)
 from gitops_rollout.rollout.strategies import graphs
 from gitops_rollout.rollout.strategies.parallel import sizing
 from gitops_rollout.rollout.strategies.traits import strategy_traits
-from gitops_rollout.rollout.traffic.routing import RESTORING_STEP, changed_components, serving_component
-from gitops_rollout.semantics.canonical import canonical_bytes
+from gitops_rollout.rollout.traffic.routing import RESTORING_STEP, changed_components
 
 DEFAULT_RELEASE_GROUP = "serving"
 """The release group name in the router policy of a graph that declares no release groups."""
-
-
-def manages_routers(state: State) -> bool:
-    """Return whether the policy manages routers through the management API."""
-    # Read the raw JSON instead of parsing the policy: this runs for every workload in every pass.
-    return at(state.accepted.policy, "routerPolicy", "mode") == RouterMode.MANAGEMENT_API
-
-
-def needs_revision_labels(kind: Kind, policy: Policy, text: Object) -> bool:
-    """Return whether all pods need a revision label: routers are managed, or a template reads the label.
-
-    `text` holds the fields of the spec that make up a revision.
-    """
-    template_reads_label = bool(kind.roles(text)) and f"['{REVISION_LABEL}']".encode() in canonical_bytes(
-        text
-    )
-    return template_reads_label or policy.router_policy.managed
-
-
-def is_bound(state: State, revision: str | None) -> bool:
-    """Return whether the router policy covers a revision, so that its routers can serve requests."""
-    return revision is not None and state.bindings is not None and state.bindings.covers(revision)
-
-
-def is_stable_unbound(state: State) -> bool:
-    """Return whether stable was removed from the router policy, so that its routers serve nothing."""
-    return state.bindings is not None and not is_bound(state, state.stable)
-
-
-def is_candidate_alone(state: State, counts: Thresholds) -> bool:
-    """Return whether stable is scaled to zero or unbound, so that no traffic can be moved back to it."""
-    graph = state.graph(state.stable)
-    scaled_to_zero = (
-        graph is not None
-        and graph.replicas is not None
-        and not graph.replicas.get(serving_component(state, counts), 1)
-    )
-    return scaled_to_zero or is_stable_unbound(state)
-
-
-def must_unbind_candidate(state: State) -> bool:
-    """Return whether the candidate is still bound although it was abandoned or has no approved step.
-
-    Its binding is removed after its traffic and before its replicas.
-    """
-    return (
-        state.candidate != state.stable
-        and is_bound(state, state.candidate)
-        and not _is_candidate_approved(state)
-    )
-
-
-def _is_candidate_approved(state: State) -> bool:
-    in_progress = state.phase is RolloutPhase.ROLLING_OUT
-    return in_progress and state.published.step is not None
 
 
 def router_change_due(kind: Kind, state: State, gate: Gate | None) -> str | None:
@@ -110,7 +56,7 @@ def router_change_due(kind: Kind, state: State, gate: Gate | None) -> str | None
         return None
     # The candidate has all traffic, so stable may be unbound on purpose. RESTORING_STEP is no real step: it
     # marks a rollback that waits for stable to recover.
-    promoting = _is_candidate_approved(state) and published.weight == 100 and published.step != RESTORING_STEP
+    promoting = is_candidate_approved(state) and published.weight == 100 and published.step != RESTORING_STEP
     # `since.drain` is set while the rollout waits for requests to finish or for stable to recover.
     gate_can_open = gate is not None and state.since.drain is None
     at_rest = state.candidate is None
@@ -125,12 +71,12 @@ def router_change_due(kind: Kind, state: State, gate: Gate | None) -> str | None
         (bindings is not None and at_rest and _is_outdated(bindings, kind, state), gates.BIND_STABLE),
         # The candidate's first step is approved. Bind it before the next gate, which may send it traffic.
         (
-            gate_can_open and _is_candidate_approved(state) and not is_bound(state, state.candidate),
+            gate_can_open and is_candidate_approved(state) and not is_bound(state, state.candidate),
             gates.BIND,
         ),
         # Make the candidate the default and unbind stable, before the gate removes stable's pods.
         (
-            _is_candidate_approved(state) and is_bound(state, state.stable) and _retires_stable(state, gate),
+            is_candidate_approved(state) and is_bound(state, state.stable) and _retires_stable(state, gate),
             gates.PROMOTE,
         ),
     )
@@ -149,17 +95,6 @@ def _retires_stable(state: State, gate: Gate | None) -> bool:
         return False
     shrinks = gate.stable_replicas is not None or (gate.step == gates.DRAINED and gate.partition is not None)
     return shrinks or gate.step == gates.COMPLETE
-
-
-def prepend_router_change(kind: Kind, history: History, state: State, gate: Gate | None) -> Gate | None:
-    """Return the router policy change that must come first, as a gate, or else `gate` itself."""
-    change = router_change_due(kind, state, gate)
-    return gate if change is None else gates.build_approval_gate(kind, history, state, change)
-
-
-def is_router_change(gate: Gate | None) -> bool:
-    """Return whether a gate is a router policy change, which users cannot approve."""
-    return gate is not None and gate.step in gates.POLICY_CHANGES
 
 
 def release_group(kind: Kind, state: State) -> str:

@@ -17,6 +17,8 @@ from gitops_rollout.revision.history import REVISION_LABEL
 from gitops_rollout.revision.record import Revision
 from gitops_rollout.semantics.canonical import canonical_bytes
 
+ROUTER_POLICY_PATH = "traffic/router-policy.json"
+"""The path of the router policy within a workload's folder."""
 _ROUTERS = {"frontend": ROUTER, "epp": ROUTER}
 _ROLE_ORDER = (WORKER, "prefill", "decode")
 """The order in which a binding's roles are written."""

@@ -107,6 +107,10 @@ class RolloutStrategy(Protocol):
         """Return an orphaned object scaled to zero, if the kind supports that."""
         ...
 
+    def controls_to_render(self, kind: Kind, state: State) -> Object:
+        """Return the controls of an object that both revisions share."""
+        ...
+
     def kept(self, seen: Observation) -> bool:
         """Return whether the cluster is known to honour the partition field. Only InPlace has to check."""
         ...

@@ -19,12 +19,16 @@ from dataclasses import replace
 from datetime import datetime, timedelta
 
 from gitops_rollout.api.policy.policy import Proof, Timeouts
-from gitops_rollout.rollout.routers import router_policy
 from gitops_rollout.rollout.state.builder import PlanBuilder
 from gitops_rollout.rollout.state.clocks import last_progress, traffic_changed
 from gitops_rollout.rollout.state.facts import Answer, Fact, FactType
 from gitops_rollout.rollout.state.inputs import PlanInput
 from gitops_rollout.rollout.state.phase import RolloutPhase
+from gitops_rollout.rollout.state.router_state import (
+    is_stable_unbound,
+    manages_routers,
+    must_unbind_candidate,
+)
 from gitops_rollout.rollout.state.timestamps import format_timestamp, parse_timestamp
 from gitops_rollout.rollout.strategies.parallel import sizing
 from gitops_rollout.rollout.strategies.traits import strategy_traits
@@ -39,11 +43,11 @@ def drain_abandoned_candidate(inputs: PlanInput, builder: PlanBuilder) -> PlanBu
     if abandoned:
         builder = _undo_traffic_increase(builder)
         state = builder.state
-    if abandoned and state.stops_stable_first and not router_policy.manages_routers(state):
+    if abandoned and state.stops_stable_first and not manages_routers(state):
         # Stable has no pods and no room, so a drain would only add to the downtime.
         return end_wait(remove_candidate_traffic(inputs, builder))
     # Even without a weight it may have requests: its routers are bound, or the weight has only just fallen.
-    in_use = router_policy.must_unbind_candidate(state) or (abandoned and _had_lost_traffic(inputs, builder))
+    in_use = must_unbind_candidate(state) or (abandoned and _had_lost_traffic(inputs, builder))
     if not state.published.has_traffic and state.since.drain is None and in_use:
         return start_wait(inputs, builder)
     # There is no traffic to move, or it already waits for stable, which `_check_deadline` handles.
@@ -66,7 +70,7 @@ def _begin_return(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
     is_last = 1 in stable_capacity.count_ready_beside_pending(inputs, builder).values()
     if is_undersized and (not is_last or stable_capacity.why_stable_cannot_serve(inputs, builder)):
         return _wait_for_replicas(inputs, builder, stable_capacity.restore_replicas(inputs, builder))
-    if router_policy.is_stable_unbound(state):
+    if is_stable_unbound(state):
         return wait_for_stable_binding(inputs, builder)
     return remove_candidate_traffic(inputs, builder)
 
@@ -205,7 +209,7 @@ def _wait_for_drain(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
     if find_endless_drain(inputs, builder):
         return builder
     # A router binding must be removed first, in a separate commit.
-    if not is_overdue(inputs, builder) or router_policy.must_unbind_candidate(builder.state):
+    if not is_overdue(inputs, builder) or must_unbind_candidate(builder.state):
         return builder
     message = "the drain deadline has passed: the pods stop without proof that their requests have finished"
     return end_wait(builder).note("DRAIN_DEADLINE", message)
@@ -248,7 +252,7 @@ def _wait_for_stable(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
     """Move the traffic at the deadline or when the candidate fails, but not to a stable that cannot serve."""
     state, overdue = builder.state, is_overdue(inputs, builder)
     # Stable's routers cannot serve until they are bound again.
-    gives_way = _has_candidate_failed(inputs, builder) and not router_policy.is_stable_unbound(state)
+    gives_way = _has_candidate_failed(inputs, builder) and not is_stable_unbound(state)
     obstacle = stable_capacity.why_stable_cannot_serve(inputs, builder)
     if obstacle and stable_capacity.is_candidate_needed(inputs, builder):
         # A bad candidate is better than no backend at all.
@@ -290,7 +294,7 @@ def _restore_stable_graph(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilde
             "BACK_AT_ONCE", _NO_ROOM.format(builder.state.candidate)
         )
     # Stable is already at full size and can serve.
-    if restored_graphs == builder.state.graphs and not router_policy.is_stable_unbound(builder.state):
+    if restored_graphs == builder.state.graphs and not is_stable_unbound(builder.state):
         return remove_candidate_traffic(inputs, builder)
     return _wait_for_replicas(inputs, builder, builder)  # the strategy then scales stable up
 
@@ -298,7 +302,7 @@ def _restore_stable_graph(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilde
 def _wait_for_replicas(inputs: PlanInput, before: PlanBuilder, restored: PlanBuilder) -> PlanBuilder:
     emptied = stable_capacity.is_published_empty(inputs, before)
     weight = stepwise_return.first_weight(inputs, before)
-    if not weight and not router_policy.is_stable_unbound(before.state):
+    if not weight and not is_stable_unbound(before.state):
         return remove_candidate_traffic(inputs, before)
     waiting = start_wait(inputs, restored.with_published(step=routing.RESTORING_STEP, emptied=emptied))
     return _lower_traffic(inputs, waiting, weight) if weight else waiting

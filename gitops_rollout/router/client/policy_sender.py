@@ -20,6 +20,7 @@ from gitops_rollout.ports import Repository, Routers
 from gitops_rollout.rollout.routers import delivery
 from gitops_rollout.rollout.state import rollout_file
 from gitops_rollout.rollout.state.model import State
+from gitops_rollout.rollout.state.router_bindings import ROUTER_POLICY_PATH
 from gitops_rollout.traffic.pools import Pool
 
 ListPods = Callable[[str, Mapping[str, str]], Sequence[Object]]
@@ -115,7 +116,7 @@ class PolicySender:
         workloads = (
             _read_policy(output, namespace, name)
             for namespace, name in sorted(_routed_workloads(output))
-            if output.has_file(namespace, name, delivery.ROUTER_POLICY_PATH)
+            if output.has_file(namespace, name, ROUTER_POLICY_PATH)
         )
         return [workload for workload in workloads if workload is not None]
 
@@ -132,7 +133,7 @@ def _routed_workloads(output: Output) -> Collection[tuple[str, str]]:
 def _read_policy(output: Output, namespace: str, name: str) -> PublishedPolicy | None:
     """Read one workload's policy. Return None if its rollout file is unusable or records another policy."""
     key = WorkloadKey(namespace, read_workload_kind(output, namespace, name) or "", name)
-    files = dict(output.files(namespace, name, (rollout_file.NAME, delivery.ROUTER_POLICY_PATH)))
+    files = dict(output.files(namespace, name, (rollout_file.NAME, ROUTER_POLICY_PATH)))
     policy = delivery.policy_to_send(key, files)
     return (
         PublishedPolicy(key, rollout_file.parse_rollout_file(key, files).state, policy)

@@ -12,8 +12,8 @@ from collections.abc import Iterator
 from itertools import combinations
 
 from gitops_rollout.api.json_values import Json, Object, mapping, sequence, text
-from gitops_rollout.rollout.routers.delivery import ROUTER_POLICY_PATH
 from gitops_rollout.rollout.state.model import State
+from gitops_rollout.rollout.state.router_bindings import ROUTER_POLICY_PATH
 from gitops_rollout.simulate.cluster.routers import HeldPolicy
 from gitops_rollout.simulate.controllers.protocol import Pod
 from gitops_rollout.simulate.invariants.commit_checks import CommitChange

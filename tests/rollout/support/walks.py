@@ -18,10 +18,10 @@ from gitops_rollout.reconcile.rendered_plan import revision_display_names
 from gitops_rollout.report.pass_report import WorkloadReport
 from gitops_rollout.report.workload_status import status_of
 from gitops_rollout.rollout import transitions
-from gitops_rollout.rollout.routers import router_policy
 from gitops_rollout.rollout.state.gate import Gate, rollout_steps
 from gitops_rollout.rollout.state.inputs import Command
 from gitops_rollout.rollout.state.model import State
+from gitops_rollout.rollout.state.router_state import is_bound
 from gitops_rollout.rollout.traffic import routing
 from gitops_rollout.rollout.transitions import NEEDS_APPROVAL, Transition, classify_gate
 from tests.rollout.support import graphs, in_place, in_place_routers, managed_routers, routed, router_only
@@ -252,7 +252,7 @@ def _visit_key(stage: RoutedStage) -> tuple[object, ...]:
     in_force = (published.step, published.weight, published.header)
     force = routing.published_route(state)
     route = (state.routed is not None and state.routed.stage, force.replaces if force else None)
-    bound = (router_policy.is_bound(state, state.stable), router_policy.is_bound(state, state.candidate))
+    bound = (is_bound(state, state.stable), is_bound(state, state.candidate))
     return (node_of(stage), in_force, drains, taken_over, comes_next, route, bound, str(stage.policy))
 
 

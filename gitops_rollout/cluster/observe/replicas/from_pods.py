@@ -23,8 +23,8 @@ from gitops_rollout.kinds.observation.observer import PodMembership
 from gitops_rollout.kinds.protocol import ROUTER, Kind
 from gitops_rollout.revision.history import History
 from gitops_rollout.revision.record import LABEL_DOMAIN
-from gitops_rollout.rollout.routers.router_policy import manages_routers
 from gitops_rollout.rollout.state.model import State
+from gitops_rollout.rollout.state.router_state import manages_routers
 from gitops_rollout.rollout.strategies import graphs
 from gitops_rollout.rollout.strategies.traits import strategy_traits
 from gitops_rollout.semantics.canonical import canonical_bytes

@@ -29,7 +29,6 @@ from gitops_rollout.rollout.phases.observation import (
 from gitops_rollout.rollout.phases.output_branch.merges import take_gate
 from gitops_rollout.rollout.phases.settle import settle
 from gitops_rollout.rollout.phases.unattended import Authority, decide_unattended
-from gitops_rollout.rollout.routers import router_policy
 from gitops_rollout.rollout.state import clocks
 from gitops_rollout.rollout.state import gate as gates
 from gitops_rollout.rollout.state.builder import PlanBuilder
@@ -37,11 +36,13 @@ from gitops_rollout.rollout.state.facts import Fact
 from gitops_rollout.rollout.state.gate import DELETE, Gate
 from gitops_rollout.rollout.state.inputs import PlanInput, Presence, PublishedPlanInput, PublishedState
 from gitops_rollout.rollout.state.ready_replicas import ready_units
+from gitops_rollout.rollout.state.router_state import is_router_change, is_stable_unbound
 from gitops_rollout.rollout.state.timestamps import parse_timestamp
 from gitops_rollout.rollout.strategies import graphs
 from gitops_rollout.rollout.strategies.live_ordinals import count_renumbered
 from gitops_rollout.rollout.strategies.registry import strategy_of
 from gitops_rollout.rollout.traffic import draining, pool_lifecycle, routing, stable_capacity
+from gitops_rollout.rollout.traffic.routing import is_candidate_alone
 
 
 def act_on_observation(inputs: PublishedPlanInput, builder: PlanBuilder) -> PlanBuilder:
@@ -134,7 +135,7 @@ def _take_traffic_back(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder |
     if (
         stable_capacity.is_published_empty(inputs, builder)
         or stable_capacity.why_stable_cannot_serve(inputs, builder)
-        or router_policy.is_stable_unbound(state)
+        or is_stable_unbound(state)
     ):
         return None
     message = f"the gateway cannot reach the backend of {state.candidate}: its traffic returns to stable"
@@ -153,7 +154,7 @@ def _lower_weight(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder | None
         ready_units(inputs.kind, state.accepted.controls, inputs.observation, revision)
         for revision in (state.candidate or "", state.stable)
     )
-    if not ready or not weight or builder.rolling_back or router_policy.is_candidate_alone(state, counts):
+    if not ready or not weight or builder.rolling_back or is_candidate_alone(state, counts):
         return None
     # If both revisions share one object, `splits` holds how many of each component's replicas are published
     # as stable and how many as the candidate.
@@ -258,7 +259,7 @@ def is_taken_automatically(inputs: PlanInput, builder: PlanBuilder, gate: Gate) 
 
 def _take_proven_gate(inputs: PlanInput, builder: PlanBuilder, gate: Gate) -> PlanBuilder:
     """Take a gate without a merge, because the cluster shows all of its facts."""
-    if router_policy.is_router_change(gate):
+    if is_router_change(gate):
         builder = _reset_soak(router_updates.apply_router_change(inputs, builder, gate.step))
     else:
         builder = stuck_rollback.warn_of_early_end(inputs, builder, gate)

@@ -1,4 +1,4 @@
-"""Record new versions of the router policy.
+"""Schedule and record changes of the router policy. The planner reaches that experiment only from here.
 
 The router policy defines which workers the routers of each revision may use; its entries are called bindings.
 A change to it is always the only change in its commit. This module writes the change into the state, and the
@@ -12,6 +12,8 @@ Its changes have gate names. `UNBIND` removes the candidate (the revision that i
 
 from dataclasses import replace
 
+from gitops_rollout.kinds.protocol import Kind
+from gitops_rollout.revision.history import History
 from gitops_rollout.rollout.phases import timing
 from gitops_rollout.rollout.routers import router_policy
 from gitops_rollout.rollout.state import gate as gates
@@ -19,9 +21,17 @@ from gitops_rollout.rollout.state.builder import PlanBuilder
 from gitops_rollout.rollout.state.facts import Fact
 from gitops_rollout.rollout.state.gate import Gate
 from gitops_rollout.rollout.state.inputs import PlanInput
+from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.state.router_bindings import Bindings
+from gitops_rollout.rollout.state.router_state import manages_routers
 from gitops_rollout.rollout.traffic import draining
 from gitops_rollout.rollout.transitions import REQUIRED_FACTS, Transition
+
+
+def prepend_router_change(kind: Kind, history: History, state: State, gate: Gate | None) -> Gate | None:
+    """Return the router policy change that must come first, as a gate, or else `gate` itself."""
+    change = router_policy.router_change_due(kind, state, gate)
+    return gate if change is None else gates.build_approval_gate(kind, history, state, change)
 
 
 def apply_router_change(inputs: PlanInput, builder: PlanBuilder, change: str) -> PlanBuilder:
@@ -49,7 +59,7 @@ def reissue_if_overtaken(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder
     That happens if the branch was rewound, or a different body was sent under the current version.
     """
     policy, bindings, observation = builder.state.routerPolicy, builder.state.bindings, inputs.observation
-    if policy is None or bindings is None or not router_policy.manages_routers(builder.state):
+    if policy is None or bindings is None or not manages_routers(builder.state):
         return None
     ahead = (observation.policy_version or 0) > policy.version
     if not (ahead or observation.policy_refused) or not timing.has_settled(inputs, builder):
@@ -86,6 +96,6 @@ def apply_safe_router_change(inputs: PlanInput, builder: PlanBuilder) -> PlanBui
 def drop_unmanaged_bindings(builder: PlanBuilder) -> PlanBuilder:
     """Drop the bindings if the policy no longer manages routers. The last version number is kept."""
     state = builder.state
-    if state.bindings is None or router_policy.manages_routers(state) or state.candidate is not None:
+    if state.bindings is None or manages_routers(state) or state.candidate is not None:
         return builder
     return replace(builder, state=replace(state, bindings=None))

@@ -16,13 +16,13 @@ from gitops_rollout.rollout.phases import due_gate
 from gitops_rollout.rollout.phases.output_branch import candidate_edits, reverted_approvals
 from gitops_rollout.rollout.phases.promotion import is_rollout_gate
 from gitops_rollout.rollout.phases.source_spec import replica_ownership
-from gitops_rollout.rollout.routers.router_policy import is_router_change
 from gitops_rollout.rollout.state import gate as gates
 from gitops_rollout.rollout.state import rollout_file
 from gitops_rollout.rollout.state.builder import PlanBuilder
 from gitops_rollout.rollout.state.inputs import PlanInput, PublishedPlanInput, PublishedState
 from gitops_rollout.rollout.state.model import Approval, Withdraw
 from gitops_rollout.rollout.state.partition_math import lowest_partition
+from gitops_rollout.rollout.state.router_state import is_router_change
 from gitops_rollout.rollout.state.timestamps import format_timestamp
 from gitops_rollout.rollout.strategies.bounds import replica_bounds, step_reached
 from gitops_rollout.rollout.strategies.registry import strategy_of

@@ -15,12 +15,12 @@ revision's routers may use.
 from dataclasses import replace
 
 from gitops_rollout.kinds.protocol import Kind
-from gitops_rollout.rollout.routers.router_policy import is_stable_unbound
 from gitops_rollout.rollout.state import gate as gates
 from gitops_rollout.rollout.state.builder import PlanBuilder
 from gitops_rollout.rollout.state.inputs import PlanInput
 from gitops_rollout.rollout.state.model import Approval
 from gitops_rollout.rollout.state.partition_math import lowest_partition
+from gitops_rollout.rollout.state.router_state import is_stable_unbound
 from gitops_rollout.rollout.strategies.bounds import replica_bounds
 from gitops_rollout.rollout.strategies.registry import strategy_of
 from gitops_rollout.rollout.traffic import draining, routing

@@ -21,11 +21,11 @@ from gitops_rollout.revision.history import add_revision_label, build_pod_labels
 from gitops_rollout.revision.record import Revision
 from gitops_rollout.revision.release_groups import add_release_group_label, group_by_component
 from gitops_rollout.rollout.phases.source_spec import replica_ownership
-from gitops_rollout.rollout.routers.router_policy import needs_revision_labels
 from gitops_rollout.rollout.state.builder import PlanBuilder, end_attempt
 from gitops_rollout.rollout.state.facts import Answer, Fact, FactType
 from gitops_rollout.rollout.state.inputs import PlanInput, Presence
 from gitops_rollout.rollout.state.model import State, Withdraw
+from gitops_rollout.rollout.state.router_state import needs_revision_labels
 from gitops_rollout.rollout.state.timestamps import format_timestamp, parse_timestamp
 from gitops_rollout.rollout.strategies.registry import strategy_of
 from gitops_rollout.rollout.traffic import routing, stable_capacity

@@ -52,6 +52,9 @@ class InPlace(Ordinals):
         partition = {name: min(number, lowered.get(name, number)) for name, number in state.partition.items()}
         return builder.with_partition(partition, lowest_partition(state.lowest_partition, partition))
 
+    def controls_to_render(self, kind: Kind, state: State) -> Object:
+        return partitions.controls_to_render(kind, state)
+
     def kept(self, seen: Observation) -> bool:
         return partitions.is_rollout_field_kept(seen)
 

@@ -11,7 +11,6 @@ from dataclasses import replace
 from gitops_rollout.api.json_values import Object
 from gitops_rollout.api.workload import Thresholds
 from gitops_rollout.kinds.protocol import Kind
-from gitops_rollout.rollout.routers import router_policy
 from gitops_rollout.rollout.state import gate as gates
 from gitops_rollout.rollout.state.builder import PlanBuilder
 from gitops_rollout.rollout.state.gate import everything_approved
@@ -22,6 +21,7 @@ from gitops_rollout.rollout.state.partition_math import (
     partition_after_scaling,
 )
 from gitops_rollout.rollout.state.phase import RolloutPhase
+from gitops_rollout.rollout.state.router_state import is_stable_unbound
 from gitops_rollout.rollout.strategies.bounds import replica_bounds
 from gitops_rollout.rollout.strategies.in_place import partitions
 from gitops_rollout.rollout.traffic import draining, routing
@@ -67,7 +67,7 @@ def lower_traffic_before_scaling(
     published = builder.state.published
     # There is no traffic to lower, no reason to lower it, or stable could not serve it because its routers
     # were removed from the router policy ("unbound").
-    if not published.has_traffic or counts_unchanged or router_policy.is_stable_unbound(builder.state):
+    if not published.has_traffic or counts_unchanged or is_stable_unbound(builder.state):
         return builder, False
     after = _splits_after_scaling(inputs, builder, new_controls, by_counts=by_counts)
     floors = inputs.kind.floors(new_controls)

@@ -87,6 +87,9 @@ class Ordinals:
     def emptied(self, kind: Kind, orphan: Object) -> Object:
         return orphan if kind.parallel is None else kind.parallel.scale_to_zero(orphan)
 
+    def controls_to_render(self, _kind: Kind, state: State) -> Object:
+        return state.accepted.controls
+
     def kept(self, _seen: Observation) -> bool:
         return True
 

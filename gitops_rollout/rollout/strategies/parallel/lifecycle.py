@@ -17,7 +17,6 @@ from dataclasses import replace
 from gitops_rollout.api.json_values import Object
 from gitops_rollout.api.workload import Thresholds
 from gitops_rollout.kinds.protocol import Kind
-from gitops_rollout.rollout.routers.router_policy import is_candidate_alone
 from gitops_rollout.rollout.state import gate as gates
 from gitops_rollout.rollout.state.builder import PlanBuilder
 from gitops_rollout.rollout.state.inputs import PlanInput
@@ -29,6 +28,7 @@ from gitops_rollout.rollout.strategies.autoscaling import forget_autoscaling
 from gitops_rollout.rollout.strategies.bounds import replica_bounds
 from gitops_rollout.rollout.strategies.parallel import creation, no_surge, sizing
 from gitops_rollout.rollout.traffic import draining, own_routes, stepwise_return
+from gitops_rollout.rollout.traffic.routing import is_candidate_alone
 
 
 def update_graphs(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
