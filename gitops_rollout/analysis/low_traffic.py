@@ -19,7 +19,8 @@ from gitops_rollout.analysis.significance import MIN_REQUESTS
 from gitops_rollout.analysis.silence import expected_requests, is_scraped, slice_after_last
 from gitops_rollout.analysis.sizing_load import evaluate_under_load
 from gitops_rollout.api.duration import format_duration
-from gitops_rollout.api.metrics.pod_selectors import MetricSource
+from gitops_rollout.api.metrics.engines import Engine
+from gitops_rollout.api.metrics.pod_selectors import MetricSource, find_metric_source
 from gitops_rollout.api.metrics.presets import COUNTERS, CounterRole, Preset
 from gitops_rollout.api.policy.checks import Check, LowTraffic
 from gitops_rollout.api.text.wording import plural
@@ -97,7 +98,7 @@ def judge_low_traffic(
     stable = read_requests(check, soak.subject.stable, grid, query)
     if not is_scraped(candidate, grid):
         return undecided
-    if soak.stable_serves and not is_scraped(stable, grid):
+    if soak.stable_serves and (not is_scraped(stable, grid) or _lacks_counters(check, soak, stable)):
         cause = "without stable's metrics, the service's traffic is unknown"
         return replace(undecided, description=f"{undecided}; {cause}")
     requests = round(sum(candidate.answered))
@@ -123,6 +124,13 @@ def judge_low_traffic(
         lacks_requests=True,
         requests=requests,
     )
+
+
+def _lacks_counters(check: Check, soak: Soak, stable: Counts) -> bool:
+    """Return whether the scrape drops stable's counters. vLLM exports them before the first request."""
+    subject = soak.subject.stable
+    source = find_metric_source(subject, Preset.ERRORS, check.engine) if subject else None
+    return source is not None and source.engine is Engine.VLLM and not any(stable.scraped)
 
 
 def _weigh_excess(check: Check, requests: int, sample: Finding, undecided: Finding) -> Finding:

@@ -23,6 +23,7 @@ START = int(NOON.timestamp())
 PASS = "{preset: errors, lowTraffic: Pass}"
 PODS = {
     "idle": lambda _: {},
+    "uncounted": lambda _: {"drops_counters": 1},
     "rare": lambda minute: {"stop": minute % 10 == 5},
     "steady": lambda _: {"stop": 1},
     "busy": lambda _: {"stop": 100},
@@ -42,6 +43,11 @@ PODS = {
 
 
 def list_series(counts):
+    yield "vllm:num_requests_running{", counts["running"]
+    yield "vllm:num_requests_waiting{", 0
+    yield "up{", 1
+    if counts["drops_counters"]:
+        return
     http = 'http_requests_total{handler="/v1/chat/completions",method="POST",status="%s",'
     answers = counts["stop"] + counts["length"]
     for status, count in (("2xx", answers), ("4xx", counts["4xx"]), ("5xx", counts["5xx"])):
@@ -51,9 +57,6 @@ def list_series(counts):
         yield f'vllm:request_success_total{{finished_reason="{reason}",', counts[reason]
     yield 'vllm:request_generation_tokens_bucket{le="2.0",', counts["empty"]
     yield "vllm:request_generation_tokens_sum{", 100 * (answers - counts["empty"])
-    yield "vllm:num_requests_running{", counts["running"]
-    yield "vllm:num_requests_waiting{", 0
-    yield "up{", 1
 
 
 @pytest.fixture(scope="module")
@@ -110,6 +113,8 @@ def test_few_requests_never_roll_back(query, check, soak, answer, text):
     [
         (PASS, soak_of("absent", "idle")),
         (PASS, soak_of("idle", "absent")),
+        (PASS, soak_of("idle", "uncounted")),
+        (PASS, soak_of("uncounted", "idle")),
         (PASS, soak_of("absent", "absent", stable_serves=False)),
         (PASS, soak_of("idle", "idle", 95)),
         (PASS, soak_of("hung", "idle")),
