@@ -90,7 +90,7 @@ def judge_lost_requests(
     has_first_tokens = CounterRole.REQUESTS in (stable or candidate).by_role
     for label, advice, shares, backlog in (
         ("refused requests (4xx)", "check the served model's name and limits", _refused, None),
-        ("unfinished requests", "streams hang or break off", _unfinished, in_flight),
+        ("unfinished requests", "streams hang, break off or are far slower", _unfinished, in_flight),
         (
             "rejected streams",
             "they end without a token; check the queue's limit and KV transfers",

@@ -165,7 +165,10 @@ def roll_back_slow_revision(stack: Stack) -> None:
     commits = stack.forge.output_commits()[commits_before:]
     report(f"  {len(commits)} commits")
     assert len(commits) <= 11, commits
-    assert re.search(r"failed its check (ttft|itl): .* \(stable .*, limit ", workload["message"])
+    # Requests that take about as long as this short soak pile up, which `errors` may notice first.
+    too_slow = r"(ttft|itl): .* \(stable .*, limit "
+    piling_up = r"errors: unfinished requests .* far slower"
+    assert re.search(f"failed its check ({too_slow}|{piling_up})", workload["message"])
 
 
 def assert_requests_followed_weights(stack: Stack) -> None:
