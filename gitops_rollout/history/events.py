@@ -12,10 +12,10 @@ from datetime import UTC, datetime
 from gitops_rollout.api.json_values import Object
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.history.output_history import OutputHistory
-from gitops_rollout.kinds.autoscalers.counts import with_observed_counts
-from gitops_rollout.output.commit_message import read_trailers
+from gitops_rollout.output.commit_message import CHANGED_BY, read_trailers
 from gitops_rollout.output.workload_folder import WorkloadLocation
 from gitops_rollout.ports import CommitInfo
+from gitops_rollout.reconcile.attribution import changed_aspect
 from gitops_rollout.rollout.state import rollout_file
 from gitops_rollout.rollout.state.model import RolloutFile, State
 from gitops_rollout.rollout.state.timestamps import format_timestamp
@@ -103,8 +103,8 @@ def read_events(history: OutputHistory, key: WorkloadKey, limit: int) -> Iterato
             merge = merge or merges[index + 1]
             follows_edit = index + 1 < len(infos) and infos[index + 1].author != history.committer
             is_repair = before is None and follows_edit
-            if "Source-Author" in trailers and not is_repair and _follows_source(before, after):
-                who = f"{trailers['Source-Author']} (source)"
+            if "Source-Author" in trailers and not is_repair and changed_aspect(before, after):
+                who = f"{trailers.get(CHANGED_BY, trailers['Source-Author'])} (source)"
         event = Event(date, info.commit, who or _SERVICE, what, why, link)
         yield event.attributed_to(merge) if merge else event
 
@@ -114,24 +114,6 @@ def _records_failure(before: State | None, after: State | None) -> bool:
     if before is None or after is None or after.rejected is None:
         return False
     return after.rejected.why == "failed" and after.rejected != before.rejected
-
-
-def _follows_source(before: State | None, after: State | None) -> bool:
-    """Return whether a commit takes in a change to this workload's spec or policy.
-
-    The trailers cannot tell: every commit of a pass names the source's newest commit, whatever that changed.
-    """
-    if before is None or after is None:
-        return after is not None
-    if (before.withdraw is None) != (after.withdraw is None):
-        return True
-    return before.accepted.commit != after.accepted.commit and _requested(before) != _requested(after)
-
-
-def _requested(state: State) -> tuple[str, Object, Object]:
-    """Return the revision, controls and policy that were asked for. No step or abort changes them."""
-    revision = state.offered or (state.rejected.revision if state.rejected else state.stable)
-    return revision, with_observed_counts(state.accepted.controls, {}), state.accepted.policy
 
 
 def _merges(

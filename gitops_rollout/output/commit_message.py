@@ -79,7 +79,7 @@ def summarize_transition(
         ),
         (before.offered != after.offered, Wording.DROP_OFFER.format(revision=before.offered)),
         (before.rejected != after.rejected and after.rejected is not None, _describe_rejection(after)),
-        (before.rejected != after.rejected, Wording.RETRY),
+        (before.rejected != after.rejected, _describe_cleared_rejection(before, after)),
         (bool(_describe_new_verdicts(before, after)), _describe_new_verdicts(before, after)),
         (after.quietSteps not in ((), before.quietSteps), describe_quiet_steps(after.quietSteps[-1:])),
         (
@@ -165,6 +165,15 @@ def _describe_bookkeeping(published: PublishedState, after: State) -> _Summary:
 
 
 _RECREATED = "its object was re-created"
+
+
+def _describe_cleared_rejection(before: State, after: State) -> _Summary:
+    """Tell a retry from a source that has moved on. During a rollback, their states are the same."""
+    if before.rejected is None or after.offered is not None:
+        return Wording.RETRY
+    if after.candidate is None and before.accepted.commit != after.accepted.commit:
+        return f"the source is reverted to stable {after.stable}"
+    return f"clear the rejection of {before.rejected.revision}"
 
 
 def _describe_route_sync(state: State) -> str:
@@ -356,6 +365,8 @@ _LINK_TRAILER = "Order-Link"
 """The only trailer that is never shortened, because that would break the URL."""
 
 
+CHANGED_BY = "Changed-By"
+"""The trailer that names a workload, and the author of its change in the source."""
 _TRAILER = re.compile(r"^([A-Z][A-Za-z-]+): (.*)$", re.MULTILINE)
 """Matches a Git trailer line, such as `Ordered-By: alice`. In trailers, a command is called an order."""
 
@@ -427,12 +438,16 @@ def command_trailers(key: WorkloadKey, command: Command) -> tuple[str, ...]:
 
 
 def read_trailers(message: str, key: WorkloadKey) -> dict[str, str]:
-    """Read a commit's trailers, skipping those that record commands for other workloads."""
+    """Read a commit's trailers, skipping those about other workloads."""
     trailers, for_other_workload = {}, False
     for name, value in _TRAILER.findall(message):
         if name == "Order":
             for_other_workload = f"{key.namespace}/{key.name}" not in value.split()
-        if not (for_other_workload and name.startswith("Order")):
+        if name == CHANGED_BY:
+            workload, _, author = value.partition(" ")
+            if workload == f"{key.namespace}/{key.name}":
+                trailers[name] = author
+        elif not (for_other_workload and name.startswith("Order")):
             trailers[name] = value
     return trailers
 

@@ -8,12 +8,14 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from functools import cached_property, lru_cache
 
+from gitops_rollout.api.json_values import Json
 from gitops_rollout.api.policy.policy import Policy
 from gitops_rollout.api.policy.weakening import find_weakenings
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.documents.single_document import load_single_or_none
+from gitops_rollout.output.render.workload import copy_path
 from gitops_rollout.output.workload_folder import MAX_FOLDER_VERSIONS, WorkloadLocation
-from gitops_rollout.revision.record import Revision, read_controller_revision
+from gitops_rollout.revision.record import Revision, read_controller_revision, read_copy
 from gitops_rollout.rollout.state import rollout_file
 from gitops_rollout.rollout.state.gate import targets_former_stable
 from gitops_rollout.rollout.state.model import State
@@ -56,10 +58,17 @@ class Lineage:
 
     def revision(self, name: str) -> Revision | None:
         """Read a recorded revision at the head; None if it is missing or damaged."""
-        path = f"{self.location.folder}/capacity/revisions/{self.location.key.name}-{name}.yaml"
-        raw = self.location.repository.read(self.head, path) if self.head is not None else None
-        revision = read_controller_revision(self.location.key, load_single_or_none(raw or b""))
+        key = self.location.key
+        manifest = self._load(f"capacity/revisions/{key.name}-{name}.yaml")
+        revision = read_controller_revision(
+            key, manifest, lambda copy: read_copy(key, self._load(copy_path(copy)))
+        )
         return revision if isinstance(revision, Revision) else None
+
+    def _load(self, path: str) -> Json:
+        location = self.location
+        raw = location.repository.read(self.head, f"{location.folder}/{path}") if self.head else None
+        return load_single_or_none(raw or b"")
 
     def earlier_policies(self, planned: State | None = None) -> list[Policy]:
         """Return every policy in force since the last completed rollout began, the oldest first.

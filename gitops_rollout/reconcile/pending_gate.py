@@ -26,13 +26,14 @@ from gitops_rollout.reconcile.environments import COUNTERPART_UNKNOWN
 from gitops_rollout.reconcile.rendered_plan import RenderedPlan
 from gitops_rollout.reconcile.rules.growth import NO_NEW_GROUPS
 from gitops_rollout.reconcile.rules.stable_guard import SELECTORS_UNCHECKED
-from gitops_rollout.revision.describe import describe_revision_by_id
+from gitops_rollout.revision.describe import describe_revision
 from gitops_rollout.rollout.plan import Plan
 from gitops_rollout.rollout.state.external_checks import external_checks
 from gitops_rollout.rollout.state.facts import FactType
 from gitops_rollout.rollout.state.gate import Gate
 from gitops_rollout.rollout.state.inputs import Command, CommandKind
 from gitops_rollout.rollout.state.model import State
+from gitops_rollout.rollout.state.origin import as_requested
 from gitops_rollout.rollout.state.timestamps import format_timestamp
 from gitops_rollout.source.unversioned_config import CONFIG_UNVERSIONED
 from gitops_rollout.traffic.kthena.resolve import ROUTE_BYPASSED
@@ -102,8 +103,9 @@ class PendingGate:
     def describe(self, kind: Kind, rendered: RenderedPlan, gate: Gate, wait_reason: str) -> str:
         """Build the gate's description, which explains the effect of merging it."""
         history, strategy_kind = rendered.plan.pruned_history, kind.under(rendered.state.strategy)
-        authorship = self._describe_authorship(history[gate.revision].commit)
-        revision = describe_revision_by_id(history, gate.revision)
+        requested = as_requested(rendered.state, history[gate.revision])
+        authorship = self._describe_authorship(requested.commit)
+        revision = describe_revision(requested)
         target = command_target(rendered.key, self.pipeline_label)
         warnings = (note.message for note in rendered.plan.notes if note.code in _REVIEWER_CODES)
         context = GateContext(

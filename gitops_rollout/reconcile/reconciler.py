@@ -43,6 +43,7 @@ from gitops_rollout.output.own_commits import OwnCommits
 from gitops_rollout.output.workload_folder import WorkloadLocation
 from gitops_rollout.ports import Repository
 from gitops_rollout.probe.prober import Prober
+from gitops_rollout.reconcile.attribution import author_trailers
 from gitops_rollout.reconcile.concurrency import WorkloadDecision, decide_within_limit
 from gitops_rollout.reconcile.decisions import PassDecisions
 from gitops_rollout.reconcile.desired_state import build_desired_state
@@ -90,6 +91,7 @@ from gitops_rollout.report.pass_report import Report, WorkloadReport
 from gitops_rollout.rollout.state.gate import gate_ref_prefix
 from gitops_rollout.rollout.state.inputs import Command, CommandKind
 from gitops_rollout.rollout.state.rollout_file import NAME
+from gitops_rollout.source.change_search import ChangeSearch
 from gitops_rollout.source.parsed_source import Source, unreachable_source
 from gitops_rollout.source.reader import SourceReader
 
@@ -265,6 +267,8 @@ class Reconciler:
         files, warnings = self.passthrough_changes(snapshot, decisions, unchanged)
         origin = publisher.origin(snapshot.source)
         trailers = (*mode_trailers(snapshot.desired_state.pipeline), *self.command_trailers(decisions))
+        changed = (staged.report for staged in decisions.staged if staged.main_changes)
+        trailers += tuple(author_trailers(snapshot.change_search, changed))
         origin = replace(origin, command_trailers=trailers)
         report_progress("writing commits and gates")
         self._last_attempt[:] = [(snapshot, decisions)]
@@ -396,6 +400,18 @@ class Reconciler:
         )
         if observer := self.cluster_observer:
             snapshot = replace(snapshot, read_sync_tools=cache(lambda: read_sync_tools(observer.cluster)))
+        if not source.repository_error:
+            read = (
+                replace(self.reader, dropped=dropped_folders).read
+                if self.reader and dropped_folders
+                else self.read_source
+            )
+            # A first pass meets changes of any age, and nobody reviews them.
+            effort = 1.0 if published_workloads else 0.2
+            is_versioned = desired_state.pipeline.versions_config_maps
+            snapshot = replace(
+                snapshot, change_search=ChangeSearch(self.source, read, source, is_versioned, effort)
+            )
         return guard_removals(snapshot, self.source, self.read_source)
 
     def _plain_name_cache(self, output: Output, own_commits: OwnCommits) -> PlainNameCache | None:

@@ -20,7 +20,7 @@ from gitops_rollout.output.commit_message import summarize_transition
 from gitops_rollout.output.render.context import RenderContext
 from gitops_rollout.output.render.workload import inventory, render_gate_folder, render_workload_folder
 from gitops_rollout.reconcile.rules.recovery.plan import RecoveredPlan
-from gitops_rollout.revision.describe import describe_revisions
+from gitops_rollout.revision.describe import describe_revision
 from gitops_rollout.revision.history import History
 from gitops_rollout.rollout.controller_profile import record_profile
 from gitops_rollout.rollout.phases.source_spec import image_updates, replica_ownership
@@ -28,6 +28,7 @@ from gitops_rollout.rollout.plan import Plan, needs_commit, stamp_plan
 from gitops_rollout.rollout.state import gate as gates
 from gitops_rollout.rollout.state.inputs import PublishedState
 from gitops_rollout.rollout.state.model import Fence, State
+from gitops_rollout.rollout.state.origin import as_requested
 from gitops_rollout.rollout.state.rollout_file import folder_digest, highest_seq
 from gitops_rollout.rollout.strategies.bounds import replica_bounds
 from gitops_rollout.rollout.strategies.parallel.creation import parallel_impact
@@ -174,7 +175,12 @@ def diff_files(before: Mapping[str, bytes], after: Mapping[str, bytes]) -> FileC
 def revision_display_names(history: History, state: State) -> dict[str, str]:
     """Return display names, by id, for the stable, candidate, offered and rejected revisions."""
     rejected = state.rejected.revision if state.rejected else None
-    return describe_revisions(history, (state.stable, state.candidate, state.offered, rejected))
+    shown = (state.stable, state.candidate, state.offered, rejected)
+    return {
+        revision.id: describe_revision(as_requested(state, revision))
+        for revision in history
+        if revision.id in shown
+    }
 
 
 def offered_impact(kind: Kind, key: WorkloadKey, plan: Plan) -> Impact | None:

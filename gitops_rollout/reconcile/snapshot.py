@@ -43,6 +43,7 @@ from gitops_rollout.rollout.state.gate import gate_ref_prefix
 from gitops_rollout.rollout.state.inputs import PublishedState
 from gitops_rollout.rollout.state.model import FORMAT
 from gitops_rollout.rollout.state.rollout_file import NAME
+from gitops_rollout.source.change_search import ChangeSearch
 from gitops_rollout.source.ineffective import lint_source
 from gitops_rollout.source.parsed_source import ObjectKey, Source
 
@@ -104,6 +105,8 @@ class Snapshot:
     """Returns the objects of Flux and Argo CD in the observed cluster, which are listed on first use."""
     unknown_workloads: tuple[WorkloadKey, ...] = ()
     """The published workloads whose kind this build lacks."""
+    change_search: ChangeSearch | None = None
+    """None if the source cannot be read."""
 
     @cached_property
     def is_new_output(self) -> bool:

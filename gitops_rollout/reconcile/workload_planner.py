@@ -61,6 +61,8 @@ class WorkloadPlanner:
         inputs = replace(
             inputs, uses_pull_requests=self.pipeline.forge is not None, applies_to_cluster=self.pipeline.apply
         )
+        if snapshot.change_search is not None:
+            inputs = replace(inputs, search_change=snapshot.change_search.find)
         if queue_reason:
             hold = queue_reason if isinstance(queue_reason, Hold) else Hold(HoldKind.QUEUE, queue_reason)
             inputs = inputs.with_holds(hold)

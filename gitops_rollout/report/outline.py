@@ -20,6 +20,7 @@ from gitops_rollout.revision.history import History
 from gitops_rollout.revision.record import Revision
 from gitops_rollout.rollout.state.gate import rollout_steps
 from gitops_rollout.rollout.state.model import State
+from gitops_rollout.rollout.state.origin import as_requested
 from gitops_rollout.semantics.memoize import shared_value
 
 _MAX_SUBJECT = 200
@@ -84,6 +85,7 @@ def build_outline(
     for known in filter(None, states):
         rejected = known.rejected.revision if known.rejected else None
         in_use |= {known.stable, known.candidate, known.offered, rejected}
+    shown = [as_requested(state, revision) for revision in history if revision.id in in_use]
     revisions = {
         revision.id: RevisionOutline(
             shared_value(tuple(dict.fromkeys(list_images(revision.text)))),
@@ -93,8 +95,7 @@ def build_outline(
                 tuple(_outline_components(kind, key, revision, state.accepted.controls, history.claims))
             ),
         )
-        for revision in history
-        if revision.id in in_use
+        for revision in shown
     }
     steps = rollout_steps(kind, state) if len(in_use - {None}) > 1 else ()
     # A workload that cannot run two revisions at once has only the last step.

@@ -48,7 +48,7 @@ class Revision:
     injection: Injection
     """The labels added to its pod templates. They are fixed, because changing them would restart pods."""
     commit: str
-    """The source commit that introduced it."""
+    """The source commit that introduced it; empty if unknown. Earlier releases recorded the source's head."""
     config_maps: tuple[ConfigMapVersion, ...] = ()
     """The content of its versioned ConfigMaps, by name. `text` names their copies where pods use those.
 

@@ -4,9 +4,11 @@ from dataclasses import replace
 
 import pytest
 
+from gitops_rollout.forge.results import wording
 from gitops_rollout.forge.results.publisher import ResultComments
 from gitops_rollout.forge.results.wording import place_lines
 from tests import gitrepo
+from tests.forge.support.commit_statuses import set_status
 from tests.forge.support.fake_testbeds import on_github
 from tests.forge.support.fakes.http_server import ApiResponse
 from tests.forge.support.team import create_team, results
@@ -125,6 +127,59 @@ def test_a_revert_of_the_source_is_reported(asked):
     asked.poll()
     ((number, text),) = results(asked.on.forge)
     assert (number, text.startswith("- **Stopped:**")) == (first, True), text
+
+
+@ON_GITHUB
+def test_a_candidate_that_drains_for_a_fix_is_reported_as_replaced(asked):
+    asked.commit({"specs/policy.yaml": specs.policy(spec="{strategy: Parallel, renames: Accepted}")})
+    asked.poll()
+    merge(asked)
+    asked.commit({"specs/chat.yaml": specs.serving(image="vllm:3", policy="steps")})
+    asked.poll()
+    ((_, text),) = results(asked.on.forge)
+    assert text.startswith("- **Replaced:**")
+    assert "The return to stable is in progress" in text
+
+
+@ON_GITHUB
+@pytest.mark.parametrize("writes_before_crash", [0, 1, 2])
+def test_a_failure_is_one_new_comment_despite_a_crash(asked, monkeypatch, writes_before_crash):
+    check = "{name: eval, external: true, onFailure: Rollback}"
+    asked.commit({"specs/policy.yaml": specs.policy(spec=f"{{steps: [1, 100%], checks: [{check}]}}")})
+    asked.poll()
+    monkeypatch.setattr(wording, "needs_no_more_gates", lambda *_: True)  # as under Cluster proof
+    merge(asked)
+    forge = asked.on.forge
+    (request,) = (request for request in forge.latest() if request.number == results(forge)[0][0])
+    (progress,) = forge.comments(request)
+    set_status(asked.on, asked.refs()[asked.gate()], "failure")
+    write = type(forge).comment
+    writes = []
+
+    def write_then_crash(*arguments):
+        if len(writes) < writes_before_crash:
+            writes.append(write(*arguments))
+        if len(writes) == writes_before_crash:
+            raise SystemExit
+
+    with monkeypatch.context() as crashing:
+        crashing.setattr(type(forge), "comment", write_then_crash)
+        with pytest.raises(SystemExit):
+            asked.poll()
+    lose_cache(asked)
+    asked.poll()
+    merge(asked)
+    old, new = forge.comments(request)
+    assert (old.number, old.body) == (progress.number, "- The result of this rollout is in a later comment.")
+    assert new.body.startswith("- **Failed:**")
+    assert "in progress" not in new.body
+
+
+def test_a_failure_that_an_earlier_release_posted_is_only_edited():
+    posted = "- **Failed:** r1. Returning. <!-- rollout-result a -->\n- Running <!-- rollout-result b -->"
+    assert place_lines([posted], {"a": "**Failed:** r1."}) == [posted.replace(" Returning.", "")]
+    _, new = place_lines([posted], {"b": "**Failed:** r2.", "c": "**Failed:** r3."})
+    assert new.count("**Failed:**") == 2
 
 
 def test_a_full_comment_gets_a_sequel_and_no_line_twice():

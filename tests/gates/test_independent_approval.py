@@ -6,16 +6,17 @@ import pytest
 
 from gitops_rollout.api.pull_request import ReviewApproval
 from gitops_rollout.api.settings.schema import read_settings
-from gitops_rollout.api.settings.settings import ForgeSettings, Secret, SourceSettings
+from gitops_rollout.api.settings.settings import ConfigMapMode, ForgeSettings, Secret, SourceSettings
 from gitops_rollout.api.settings.source_forge import source_forge
 from gitops_rollout.errors import BadSettings
-from gitops_rollout.forge.pull_requests.change_authors import ChangeAuthors
+from gitops_rollout.forge.pull_requests.change_authors import ChangeAuthors, SourceChange
 from gitops_rollout.forge.pull_requests.independent_approval import IndependentApproval
 from gitops_rollout.gates.branches import GateOwner, read_open_gates
 from gitops_rollout.reconcile.publisher import GATE_REF_PATTERN
 from gitops_rollout.rollout.state.inputs import Command
 from tests import gitrepo
-from tests.reconcile.support.specs import policy, routed, serving
+from tests.reconcile.support.authors import commit_as, reading_notes
+from tests.reconcile.support.specs import config, policy, routed, serving
 from tests.reconcile.support.world import World
 
 
@@ -34,13 +35,6 @@ class FakeForge:
 
     def approvals(self, _request):
         return self.approved
-
-
-def commit_as(world, who, files, branch="main", body=""):
-    gitrepo.commit_files(world.source, branch, files, f"{who}\n\n{body}")
-    amended = gitrepo.git(world.source, "cat-file", "commit", branch).replace("ada@", f"{who}@")
-    commit = gitrepo.git(world.source, "hash-object", "-t", "commit", "-w", "--stdin", stdin=amended.encode())
-    gitrepo.point(world.source, branch, commit)
 
 
 def chat(tag, **more):
@@ -98,6 +92,30 @@ def test_whoever_brings_an_aborted_revision_back_is_its_author(world):
     world.poll()
     commit_as(world, "bob", chat(2))
     assert missing_approval(world) == "bob"
+
+
+def test_the_editor_of_a_versioned_config_map_is_an_author(tmp_path):
+    world = World(tmp_path)
+    world.configure(config_maps=ConfigMapMode.VERSIONED)
+    commit_as(world, "first", {"specs/chat.yaml": reading_notes(), "specs/notes.yaml": config()})
+    world.poll()
+    commit_as(world, "ana", {"specs/notes.yaml": config(value="two")})
+    commit_as(world, "writer", {"specs/notes.yaml": "# Notes\n" + config(value="two")})
+    assert missing_approval(world) == "ana"
+    while world.gates():
+        world.merge()
+        world.settle()
+    commit_as(world, "bob", {"specs/notes.yaml": config(value="three")})
+    commit_as(world, "cy", {"specs/chat.yaml": reading_notes("engine:2")})
+    assert missing_approval(world) == "bob, cy"
+
+
+@pytest.mark.parametrize(("value", "is_certain"), [(True, True), ("another value", False)])
+def test_rewritten_history_counts_only_if_it_still_has_the_change(world, value, is_certain):
+    change = SourceChange(lambda source: world.workload in source.specs, "f" * 40, value_after=value)
+    with world.open() as pipeline:
+        authors = ChangeAuthors(pipeline.source, "main", pipeline.reader.read, FakeForge(world)).find(change)
+    assert (authors.logins, not authors.unknown_addresses) == ({"first"}, is_certain)
 
 
 def test_a_co_author_without_an_account_fails_closed(world):

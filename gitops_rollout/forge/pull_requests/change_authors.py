@@ -31,6 +31,8 @@ class SourceChange:
     """The aspect's value before the change. If None, it is unknown and only the last commit counts."""
     rolled_out_commit: str = ""
     """A commit that is known to be rolled out, so the search stops at it and its ancestors."""
+    value_after: object = None
+    """The aspect's value after the change, if known. It shows whether rewritten history still has it."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -51,7 +53,7 @@ class _Commits:
     authored: list[str] = field(default_factory=list)
     merges: list[str] = field(default_factory=list)
     complete: bool = True
-    """False if the search stopped at MAX_SEARCHED_COMMITS."""
+    """False if the search stopped at MAX_SEARCHED_COMMITS, or at the end of a shallow history."""
 
 
 @dataclass
@@ -68,8 +70,13 @@ class ChangeAuthors:
 
     def find(self, change: SourceChange) -> Authors:
         """Return everyone who authored or co-authored a commit of the change, or opened its pull request."""
-        commits = self._walk(change, self._start_commit(change.last_commit))
-        proposers, complete = set(), commits.complete and bool(commits.authored)
+        start = self._start_commit(change.last_commit)
+        commits = self._walk(change, start)
+        proposers = set()
+        complete = commits.complete and bool(commits.authored)
+        if complete and start != change.last_commit and change.value_after is not None:
+            source = self._read(start)
+            complete = source is not None and change.extract_aspect(source) == change.value_after
         for proposer, head in self._pull_requests([*commits.authored, *commits.merges]):
             proposers.add(proposer.lower())
             # A squash names one author; the pull request still has the original commits.
@@ -125,6 +132,10 @@ class ChangeAuthors:
             if aspect(commit) == change.value_before:
                 continue
             parents = self.source.info(commit).parents
+            if not all(map(self.source.has, parents)):
+                commits.authored.append(commit)
+                commits.complete = False
+                continue
             unchanged_parent = next((parent for parent in parents if aspect(parent) == aspect(commit)), None)
             # A commit that differs from all its parents changed the aspect itself. One that matches only a
             # later parent merged the change from a branch. Follow just the matching parent, if there is one.
@@ -133,7 +144,7 @@ class ChangeAuthors:
             elif unchanged_parent != parents[0]:
                 commits.merges.append(commit)
             pending += parents if unchanged_parent is None else [unchanged_parent]
-        commits.complete = not pending
+        commits.complete = commits.complete and not pending
         return commits
 
     def _precedes(self, commit: str, change: SourceChange) -> bool:

@@ -7,13 +7,13 @@ compares them with the approvers. Rollbacks are exempt, and so are automatic ste
 
 from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass
-from functools import cached_property
+from functools import cached_property, partial
 from pathlib import Path
 
 from gitops_rollout.api.pull_request import PullRequest
 from gitops_rollout.api.settings.settings import Pipeline
 from gitops_rollout.api.text.wording import first_few
-from gitops_rollout.api.workload import WorkloadKey
+from gitops_rollout.api.workload import Spec, WorkloadKey
 from gitops_rollout.cache.files import CacheFile
 from gitops_rollout.errors import Refused
 from gitops_rollout.forge.pull_requests.change_authors import Authors, ChangeAuthors, SourceChange
@@ -24,9 +24,12 @@ from gitops_rollout.kinds.registry import workload_ref
 from gitops_rollout.output.lineage import Lineage
 from gitops_rollout.output.workload_folder import WorkloadLocation
 from gitops_rollout.ports import Forge, Repository
+from gitops_rollout.revision.config_maps import bind_config_maps
 from gitops_rollout.revision.identity import revision_digest
+from gitops_rollout.revision.record import Revision
 from gitops_rollout.rollout.state.gate import ATTACH, DETACH, REPLICAS, TAKE_OVER, UNPROTECTED
 from gitops_rollout.rollout.state.model import State
+from gitops_rollout.source.config_maps import find_config_map
 from gitops_rollout.source.parsed_source import Source
 
 _ROUTE_STEPS = frozenset({ATTACH, TAKE_OVER, DETACH, UNPROTECTED})
@@ -97,7 +100,7 @@ class IndependentApproval:
                 last_commit,
             )
         else:
-            yield _revision_change(lineage, state)
+            yield _revision_change(lineage, state, is_versioned=self.pipeline.versions_config_maps)
 
     def _route_or_replica_settings(self, source: Source, key: WorkloadKey, step: str) -> object:
         """Return the part of the source that a gate about the route or the replicas depends on."""
@@ -135,7 +138,7 @@ def _continues_as_approved(state: State, lineage: Lineage) -> bool:
     return began and not lineage.weakenings(state)
 
 
-def _revision_change(lineage: Lineage, state: State) -> SourceChange:
+def _revision_change(lineage: Lineage, state: State, *, is_versioned: bool) -> SourceChange:
     """Build the SourceChange that leads from the stable spec to the one being rolled out."""
     location = lineage.location
     stable, offered = (lineage.revision(name) for name in (state.stable, state.offered or state.stable))
@@ -144,12 +147,26 @@ def _revision_change(lineage: Lineage, state: State) -> SourceChange:
     # earlier commit. Otherwise use the source commit at which this attempt began.
     last_commit = offered.commit if state.held is not None and offered else attempt_start.accepted.commit
 
+    def digest(version: Revision | Spec) -> str:
+        return revision_digest(location.kind.canonical(version.text))
+
+    recorded = [revision for revision in (stable, offered) if revision is not None]
+
     def spec_digest(source: Source) -> str:
         spec = source.specs.get(location.key)
-        return revision_digest(location.kind.canonical(spec.text)) if spec is not None else ""
+        if spec is None:
+            return ""
+        if not is_versioned and not any(revision.config_maps for revision in recorded):
+            return digest(spec)
+        # Name the copies of ConfigMaps as a pass does, so that the editor of a ConfigMap is an author.
+        find = partial(find_config_map, source, location.key.namespace)
+        for revision in recorded:
+            if digest(bind_config_maps(spec, find, [revision])) == digest(revision):
+                return digest(revision)
+        return digest(bind_config_maps(spec, find, recorded))
 
     if stable is None:
         return SourceChange(spec_digest, last_commit)
     return SourceChange(
-        spec_digest, last_commit, revision_digest(location.kind.canonical(stable.text)), stable.commit
+        spec_digest, last_commit, digest(stable), stable.commit, digest(offered) if offered else None
     )

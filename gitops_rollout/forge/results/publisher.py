@@ -30,6 +30,7 @@ from gitops_rollout.report.pass_report import Report
 from gitops_rollout.report.room_wait import RoomWait
 from gitops_rollout.revision.describe import describe_revision
 from gitops_rollout.rollout.state.gate import ATTACH, DELETE, DETACH, REPLICAS, TAKE_OVER, UNPROTECTED
+from gitops_rollout.rollout.state.origin import as_requested
 from gitops_rollout.rollout.state.timestamps import parse_timestamp
 
 _MAX_AGE = timedelta(days=1)
@@ -173,7 +174,7 @@ def _describe(
     if not has_started or (after is not None and now - parse_timestamp(after.since.changed) > _MAX_AGE):
         return _Update(replace(rollout, is_final=after is not None))
     revision = lineage.revision(attempt.revision)
-    version = quote(describe_revision(revision) if revision else attempt.revision)
+    version = quote(describe_revision(as_requested(state, revision)) if revision else attempt.revision)
     subject = f"{version} of {in_pipeline(f'{key.namespace}/{key.name}', rollout.pipeline)}"
     if attempt.is_postponed or (room is not None and after is None):
         return _Update(replace(rollout, text=wording.describe_wait(room, subject) if room else rollout.text))
@@ -198,9 +199,12 @@ def _write_lines(forge: Forge, request: PullRequest | None, lines: Mapping[str, 
     ours = [
         comment for comment in forge.comments(request) if comment.ours and wording.is_result(comment.body)
     ]
-    for index, body in enumerate(wording.place_lines([comment.body for comment in ours], lines)):
-        existing = ours[index] if index < len(ours) else None
-        if existing is None or existing.body != body:
+    bodies = wording.place_lines([comment.body for comment in ours], lines)
+    # New comments go first. After a crash, a failure that is already posted then causes only edits.
+    for body in bodies[len(ours) :]:
+        forge.comment(request, body, None)
+    for existing, body in zip(ours, bodies, strict=False):
+        if existing.body != body:
             forge.comment(request, body, existing)
 
 

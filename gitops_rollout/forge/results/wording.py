@@ -18,6 +18,9 @@ from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.state.timestamps import parse_timestamp
 
 _MARK = "<!-- rollout-result "
+_FAILED = "**Failed:**"
+"""Begins the line of a failed rollout, also in the comments of earlier releases."""
+_SEE_BELOW = "- The result of this rollout is in a later comment."
 _BRIEF_WAIT = timedelta(minutes=2)
 _WAIT_LABELS = {
     RoomStage.PENDING: "Waiting for room",
@@ -89,11 +92,13 @@ def describe_result(attempt: AttemptRecord, after: State, subject: str, cli_targ
         return f"**Completed:** {subject} is now the stable revision."
     returning = " The return to stable is in progress." if attempt.is_rolling_back else ""
     if attempt.rejection is not None:
-        label = "Failed" if attempt.rejection.why == "failed" else "Aborted"
+        label = _FAILED if attempt.rejection.why == "failed" else "**Aborted:**"
         retry = f" To try it again, run `gitops-rollout gate retry {cli_target}`."
-        return f"**{label}:** {subject} {describe_setback(attempt)}.{returning}{retry}"
+        return f"{label} {subject} {describe_setback(attempt)}.{returning}{retry}"
     if after.offered is not None:
         return f"**Replaced:** {subject} gave way to a rollout of {quote(after.offered)}."
+    if after.origin is not None and after.origin != attempt.last.origin:  # it is offered after the drain
+        return f"**Replaced:** {subject} gave way to {quote(after.origin.revision)}.{returning}"
     return f"**Stopped:** {subject} is no longer requested.{returning}"
 
 
@@ -103,15 +108,30 @@ def is_result(body: str) -> bool:
 
 
 def place_lines(bodies: Sequence[str], lines: Mapping[str, str]) -> list[str]:
-    """Return the comments with each rollout's line replaced or appended. Only a full one gets a sequel."""
+    """Return the comments with each rollout's line replaced or appended.
+
+    A full comment gets a sequel. A new failure begins one too, because an edit notifies nobody.
+    """
     comments = [body.splitlines() for body in bodies]
     for name, text in lines.items():
         marker = f"{_MARK}{name} -->"
         line = f"- {text} {marker}"
-        if any(old.endswith(marker) for comment in comments for old in comment):
-            comments = [[line if old.endswith(marker) else old for old in comment] for comment in comments]
-        elif comments and sum(map(len, (*comments[-1], line))) < MAX_BODY_CHARS // 2:  # lines may grow
-            comments[-1].append(line)
+        places = [
+            (comment, index)
+            for comment in comments
+            for index, old in enumerate(comment)
+            if old.endswith(marker)
+        ]
+        is_posted = any(comment[index].startswith(f"- {_FAILED}") for comment, index in places)
+        must_notify = text.startswith(_FAILED) and not is_posted
+        for comment, index in places:
+            comment[index] = _SEE_BELOW
+        usable = comments[len(bodies) :] if must_notify else comments
+        if places and not must_notify:
+            comment, index = places[-1]
+            comment[index] = line
+        elif usable and sum(map(len, (*usable[-1], line))) < MAX_BODY_CHARS // 2:  # lines may grow
+            usable[-1].append(line)
         else:
             comments.append([line])
     return ["\n".join(comment) for comment in comments]

@@ -52,6 +52,7 @@ from gitops_rollout.output.commit_message import shorten_line
 from gitops_rollout.revision.describe import describe_revision_by_id
 from gitops_rollout.rollout.state.facts import Answer, Fact, FactType
 from gitops_rollout.rollout.state.gate import REPLICAS, Gate, is_automatic
+from gitops_rollout.rollout.state.origin import landing_commit
 from gitops_rollout.rollout.transitions import required_facts
 
 _BASE_TRAILER, OUTPUT_TRAILER = "Gate-Base", "Rollout-Output"
@@ -106,7 +107,7 @@ def render_gate_message(
         f"Rollout-Step: {gate.step}",
         f"Rollout-Attempt: {gate.attempt}",
         f"Rollout-Effect: {gate.effect}",
-        f"Rollout-Source: {context.history[gate.revision].commit}",
+        f"Rollout-Source: {landing_commit(context.state, context.history[gate.revision])}",
         *external_check_trailers(context.external_checks if running else ()),
         *(["Rollout-Gate: Automatic"] if is_automatic(context.kind, context.state, gate) else []),
         *([f"Rollout-Pipeline: {context.pipeline}"] if context.pipeline else []),

@@ -280,6 +280,17 @@ class Held:
 
 
 @dataclass(frozen=True, slots=True)
+class Origin:
+    """The source change that last asked for a revision. No step depends on it."""
+
+    revision: str
+    commit: str = ""
+    """The commit that made the change; empty if it is unknown."""
+    landed: str = ""
+    """The commit that brought the change to the source branch, such as a merge."""
+
+
+@dataclass(frozen=True, slots=True)
 class Promotion:
     """A `promote` command: in this attempt, no soak or check delays the gates that lead to `step`."""
 
@@ -475,6 +486,8 @@ class State:
     postponed: Postponement | None = None
     deadlines: dict[str, int] = field(default_factory=dict)
     """The seconds of the timeouts `progress` and `rollback`, where startup probes extend them."""
+    origin: Origin | None = None
+    """Omitted if the offered revision's record says the same. While a candidate leaves: its successor."""
 
     @property
     def phase(self) -> RolloutPhase:

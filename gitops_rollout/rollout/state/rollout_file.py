@@ -58,6 +58,7 @@ _OPTIONAL_FIELDS = {
     "formerSizes",
     "postponed",
     "deadlines",
+    "origin",
 }
 """Fields that the first files lack. They are omitted when empty, so that those files keep their seals."""
 _OPTIONAL_GRAPH_FIELDS = (

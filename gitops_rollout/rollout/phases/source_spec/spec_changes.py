@@ -24,7 +24,7 @@ from gitops_rollout.rollout.phases.source_spec import replica_ownership
 from gitops_rollout.rollout.state.builder import PlanBuilder, end_attempt
 from gitops_rollout.rollout.state.facts import Answer, Fact, FactType
 from gitops_rollout.rollout.state.inputs import PlanInput, Presence
-from gitops_rollout.rollout.state.model import State, Withdraw
+from gitops_rollout.rollout.state.model import Origin, State, Withdraw
 from gitops_rollout.rollout.state.router_state import needs_revision_labels
 from gitops_rollout.rollout.state.timestamps import format_timestamp, parse_timestamp
 from gitops_rollout.rollout.strategies.registry import strategy_of
@@ -244,7 +244,7 @@ def _move_towards(inputs: PlanInput, builder: PlanBuilder, wanted: Revision) -> 
         return builder
     if builder.rolling_back:
         if state.postponed is not None and wanted.id != state.postponed.revision:
-            builder = builder.with_state(postponed=None)
+            builder = builder.with_state(postponed=None, origin=Origin(wanted.id))
         return builder.note("WAITING_FOR_ROLLBACK", "the current rollback must end first")
     if why := _why_rollout_ends_first(inputs, builder, state, wanted):
         return builder.note("WAITING_FOR_ROLLOUT", why)
@@ -253,10 +253,21 @@ def _move_towards(inputs: PlanInput, builder: PlanBuilder, wanted: Revision) -> 
         message = (
             "the source wants another revision: the candidate drains first, then a gate opens for the new one"
         )
-        builder = end_attempt(builder).note("DRAINS_FIRST", message)
+        builder = end_attempt(builder).with_state(origin=Origin(wanted.id)).note("DRAINS_FIRST", message)
         is_routine = state.held is None and state.published.has_traffic
         return builder.with_state(superseded=builder.state.attempt) if is_routine else builder
-    return offer_revision(builder, wanted)
+    return offer_revision(builder, wanted) if state.held else _offer_from_source(inputs, builder, wanted)
+
+
+def _offer_from_source(inputs: PlanInput, builder: PlanBuilder, revision: Revision) -> PlanBuilder:
+    """Offer the source's revision, and record the change that asks for it."""
+    commit, landed = inputs.find_change()
+    if builder.history.get(revision.id) is None:
+        revision = replace(revision, commit=commit)
+    builder = offer_revision(builder, revision)
+    if commit and revision.commit == commit == landed:
+        return builder
+    return builder.with_state(origin=Origin(revision.id, commit, landed or inputs.source_commit))
 
 
 def _why_rollout_ends_first(inputs: PlanInput, builder: PlanBuilder, state: State, wanted: Revision) -> str:
@@ -313,7 +324,7 @@ def offer_revision(builder: PlanBuilder, revision: Revision) -> PlanBuilder:
         history = history.with_newest(revision.id)
         builder = builder.note("RETURNING", f"back to revision {before} (now {history[revision.id].number})")
     builder = replace(builder, history=history, approved=None)
-    builder = builder.with_state(offered=revision.id, attempt=builder.state.attempt + 1)
+    builder = builder.with_state(offered=revision.id, attempt=builder.state.attempt + 1, origin=None)
     return builder.with_current_sizes().with_published(step=None)
 
 
