@@ -1,4 +1,4 @@
-"""Install the upstream CRDs of Kthena, Dynamo and the Gateway API, taken from the shared test data."""
+"""Install the CRDs of Kthena, Dynamo and the Gateway API: upstream's from the outside data, or stand-ins."""
 
 import copy
 from collections.abc import Iterator
@@ -9,7 +9,8 @@ from typing import Any
 import yaml
 
 from tests.servers.api_server import ApiServer
-from tests.shared import shared
+from tests.servers.generated_crds import generate_crd
+from tests.shared import SHARED, shared
 
 KTHENA = ("kthena", "crds", "workload.serving.volcano.sh_modelservings.yaml")
 NEXT_KTHENA = ("kthena", "crds", "pr1643.workload.serving.volcano.sh_modelservings.yaml")
@@ -103,6 +104,8 @@ def without_default_role_limit(server: ApiServer) -> Iterator[None]:
 @cache
 def read_crd(file: tuple[str, ...]) -> Any:
     """Read a CRD and disable its conversion webhook, which does not run in tests."""
+    if not SHARED.is_dir():
+        return generate_crd(file[-1])
     definition = yaml.load(shared("data", *file).read_bytes(), yaml.CSafeLoader)
     definition["spec"]["conversion"] = {"strategy": "None"}
     for version in definition["spec"]["versions"]:
