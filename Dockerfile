@@ -37,6 +37,11 @@ ENV PATH=/opt/gitops-rollout/bin:/usr/local/bin:/usr/bin:/bin \
     HOME=/var/cache/gitops-rollout \
     PYTHONDONTWRITEBYTECODE=1 \
     PYTHONUNBUFFERED=1
+# Keep glibc from retaining each thread's peak memory. One arena is enough, because Python's threads rarely run at
+# the same time. Large buffers go back to the kernel, and the padding keeps zlib's from doing so after each use.
+ENV MALLOC_ARENA_MAX=1 \
+    MALLOC_MMAP_THRESHOLD_=131072 \
+    MALLOC_TOP_PAD_=1048576
 WORKDIR /var/cache/gitops-rollout
 USER 10001:10001
 ENTRYPOINT ["gitops-rollout"]

@@ -9,7 +9,6 @@ Signals are read from a socket: Python writes the number of each signal to the s
 thread starts to wait.
 """
 
-import ctypes
 import logging
 import signal
 from collections.abc import Iterator
@@ -34,7 +33,6 @@ _SETTINGS_CHECK_SECONDS = 5.0
 _RELOAD_SIGNAL = bytes([signal.SIGHUP])
 """The byte that SIGHUP writes to the signal socket."""
 _NO_SIGNAL = b""
-_M_TOP_PAD, _M_MMAP_THRESHOLD, _M_ARENA_MAX = -2, -3, -8
 
 
 @dataclass(frozen=True, slots=True)
@@ -52,7 +50,6 @@ class Service:
 
         SIGHUP, or a change of the settings file, reloads the settings.
         """
-        _limit_allocator()
         reader, writer = self.signal_sockets
         writer.setblocking(False)
         for signal_number in (signal.SIGTERM, signal.SIGINT, signal.SIGHUP):
@@ -87,15 +84,6 @@ class Service:
                 ):
                     _reload_settings(self.settings_file, job_scheduler, endpoints)
         log.info("stopped")
-
-
-def _limit_allocator() -> None:
-    """Keep glibc from retaining the peak memory of each thread. Other C libraries are left as they are."""
-    with suppress(AttributeError, OSError):
-        mallopt = ctypes.CDLL(None).mallopt
-        mallopt(_M_ARENA_MAX, 1)  # Python's threads rarely run at the same time
-        mallopt(_M_MMAP_THRESHOLD, 2**17)  # return large buffers to the kernel
-        mallopt(_M_TOP_PAD, 2**20)  # but not those of zlib after each use
 
 
 def _receive_signal(reader: socket) -> bytes:

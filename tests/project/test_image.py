@@ -37,6 +37,11 @@ def test_everything_that_a_pass_needs_is_inside(image: Stage, tmp_path: Path) ->
     assert results["gitops-rollout"].stdout.split() == ["gitops-rollout", __version__]
 
 
+def test_threads_share_one_memory_arena(image: Stage, tmp_path: Path) -> None:
+    script = "import ctypes, threading; threading.Thread(target=ctypes.CDLL(None).malloc_stats).start()"
+    assert image.start(["python", "-c", script], tmp_path).stderr.count("Arena") == 1
+
+
 def test_image_has_no_pip_and_its_installation_is_read_only(image: Stage, tmp_path: Path) -> None:
     assert image.start(["python", "-m", "pip", "--version"], tmp_path).returncode == 1
     assert image.start(["touch", "/opt/gitops-rollout/new"], tmp_path).returncode == 1
