@@ -1,14 +1,16 @@
 """Write the CRDs and JSON Schemas, and the copies of the manifests for `init` and Helm: `make manifests`.
 
-Tests fail when one is out of date.
+It also copies the package's version into the chart and the image tags. Tests fail when a file is out of date.
 """
 
 import json
+import re
 from collections.abc import Iterable
 from pathlib import Path
 
 import yaml
 
+from gitops_rollout import __version__
 from gitops_rollout.api.json_values import at
 from gitops_rollout.api.policy.crds import build_crds
 from gitops_rollout.documents.emit import emit
@@ -32,6 +34,18 @@ _IN_CHART = (
     "deploy/overlays/replicas/rights.yaml",
     "manifests/rbac/*/roles.yaml",
 )
+_BEFORE_VERSION = {
+    CHART / "Chart.yaml": "version: |appVersion: ",
+    ROOT / "deploy/base/kustomization.yaml": "  newTag: ",
+    ROOT / "Dockerfile": "# docker build -t gitops-rollout:",
+}
+
+
+def render_versioned_files(version: str) -> dict[Path, str]:
+    return {
+        path: re.sub(rf"(?m)^({before})\S+", rf"\g<1>{version}", path.read_text(encoding="utf-8"))
+        for path, before in _BEFORE_VERSION.items()
+    }
 
 
 def render_bundle() -> str:
@@ -58,6 +72,9 @@ def _bundle(patterns: Iterable[str]) -> str:
 
 
 if __name__ == "__main__":
+    # These come first, because the bundle contains one of them.
+    for path, content in render_versioned_files(__version__).items():
+        path.write_text(content, encoding="utf-8")
     for crd in build_crds():
         path = Path(__file__).parent / "crds" / f"{at(crd, 'metadata', 'name')}.yaml"
         path.write_text(emit(crd), encoding="utf-8")
