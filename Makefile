@@ -1,8 +1,20 @@
 # Everything runs in virtual environments, which are built again when pyproject.toml or the pins change.
 
 PYTHON ?= $(shell command -v python3.11 || command -v python3)
-# Tests wait for git now and then: one more than the cores keeps both busy.
-WORKERS ?= 3
+CORES := $(shell nproc 2>/dev/null || getconf _NPROCESSORS_ONLN)
+# The number of test processes. Fast tests wait for git now and then, so one more than the cores keeps all busy.
+test: WORKERS ?= $(shell expr $(CORES) + 1)
+test-pure: WORKERS ?= $(CORES)
+# Each of these starts servers of its own, so memory is the limit.
+test-slow: WORKERS ?= 3
+# Tests use fixed seeds. SEED=fresh draws a new one, and SEED=NUMBER repeats that run.
+ifeq ($(SEED),fresh)
+override SEED := $(shell $(PYTHON) -c 'import random; print(random.randrange(1, 2**32))')
+$(info SEED=$(SEED))
+endif
+ifdef SEED
+export GITOPS_ROLLOUT_SEED := $(SEED)
+endif
 VENV := .venv
 BIN := $(VENV)/bin
 INSTALLED := $(VENV)/.installed
@@ -24,7 +36,7 @@ PURE := api documents semantics timeline kinds revision traffic rollout passthro
 
 help:
 	@echo "make demo         run a canary and an abort on real Git repositories; options: VERBOSE=1, DASHBOARD=1, PORT=8080"
-	@echo "make test         run the checks and the fast tests; needs only Python, git and make"
+	@echo "make test         run the checks and the fast tests; needs only Python, git and make; options: WORKERS=4, SEED=fresh"
 	@echo "make test-pure    run only the fast tests of the planner and the other pure packages"
 	@echo "make check        run ruff, mypy and the import contracts"
 	@echo "make test-slow    run the integration tests, the long tests and those that use real servers"
@@ -63,7 +75,7 @@ test: check
 	$(BIN)/pytest -n $(WORKERS) --dist loadfile -m "not ($(SLOW))"
 
 test-pure: $(INSTALLED)
-	$(BIN)/pytest -n 2 --dist worksteal -m "not ($(SLOW) or law)" $(addprefix tests/,$(PURE))
+	$(BIN)/pytest -n $(WORKERS) --dist worksteal -m "not ($(SLOW) or law)" $(addprefix tests/,$(PURE))
 
 # The workers keep every core busy, so more threads in their API servers only add switching.
 test-slow: $(INSTALLED)

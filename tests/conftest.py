@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 import pytest
 from hypothesis import HealthCheck, is_hypothesis_test, settings
 
-from tests.drawn import drawn
+from tests.drawn import SEED, drawn
 from tests.programs import folder_of
 
 if TYPE_CHECKING:
@@ -34,12 +34,16 @@ pytest.register_assert_rewrite(
     "tests.simulate.support.dynamo_operator",
 )
 
-# No deadlines, because a busy machine is not a bug. CI runs the same examples every time, so that a failure
-# is caused by the change under test. Local runs draw new examples and print the seed.
-_NO_DEADLINE = drawn(100, deadline=None, suppress_health_check=[HealthCheck.too_slow])
-settings.register_profile("local", _NO_DEADLINE)
-settings.register_profile("ci", _NO_DEADLINE, derandomize=True, print_blob=True)
-settings.load_profile("ci" if os.environ.get("CI") else "local")
+# No deadlines, because a busy machine is not a bug. Unless a seed is given, every run has the same examples,
+# so that a failure is caused by the change under test.
+settings.register_profile(
+    "project",
+    drawn(100, deadline=None, suppress_health_check=[HealthCheck.too_slow]),
+    derandomize=not SEED,
+    database=None,
+    print_blob=True,
+)
+settings.load_profile("project")
 
 
 # Allow bytecode caching: tests start hundreds of interpreters, and each would recompile the package.
@@ -77,6 +81,14 @@ _LONGEST = (
 
 @pytest.hookimpl(tryfirst=True)
 def pytest_configure(config: pytest.Config) -> None:
+    if SEED:
+        config.option.hypothesis_seed = str(SEED)
+    elif config.option.hypothesis_seed is not None:
+        raise pytest.UsageError("set GITOPS_ROLLOUT_SEED instead of --hypothesis-seed")
+    _choose_temp_root(config)
+
+
+def _choose_temp_root(config: pytest.Config) -> None:
     """Keep the thousands of temporary repositories in /dev/shm, unless a location is already configured."""
     configured = config.option.basetemp or "PYTEST_DEBUG_TEMPROOT" in os.environ or "TMPDIR" in os.environ
     if not configured and _roomy(_MEMORY):
@@ -113,6 +125,8 @@ def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:
     if lines:
         terminalreporter.section("explored")
         terminalreporter.write("\n".join([*sorted(lines), ""]))
+    if SEED:
+        terminalreporter.write_line(f"To repeat this run, set GITOPS_ROLLOUT_SEED={SEED}")
 
 
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:

@@ -8,6 +8,8 @@ import pytest
 from hypothesis import settings
 
 LONG = os.environ.get("GITOPS_ROLLOUT_LONG") == "1"
+SEED = int(os.environ.get("GITOPS_ROLLOUT_SEED") or 0)
+"""Selects other examples for the property tests and the simulator. With 0, they are the fixed ones."""
 
 
 def drawn(most: int, **more: Any) -> settings:

@@ -4,6 +4,7 @@ import os
 import re
 import shutil
 import subprocess
+import sys
 import tomllib
 from importlib import metadata
 from pathlib import Path
@@ -20,7 +21,9 @@ DIRECT = [*RUNTIME, *PROJECT["optional-dependencies"]["test"]]
 
 
 # Do not inherit the location of the outside test data, or the flags of the make that runs these tests.
-ENVIRONMENT = {k: v for k, v in os.environ.items() if not k.startswith(("GITOPS_", "MAKE", "MFLAGS"))}
+ENVIRONMENT = {
+    k: v for k, v in os.environ.items() if not k.startswith(("GITOPS_", "MAKE", "MFLAGS", "SEED", "WORKERS"))
+}
 
 
 def run(folder: Path, *command: str) -> subprocess.CompletedProcess[str]:
@@ -87,6 +90,31 @@ def test_ci_tests_the_oldest_dependencies_again_when_a_range_changes(tmp_path):
     for lowest, runs in (("6.0.4", False), ("6.0.1", True)):
         (tmp_path / "pyproject.toml").write_text(f'dependencies = [\n    "pyyaml>={lowest},<7",\n]\n')
         assert ("test-oldest" in run(tmp_path, ".ci/run").stdout.split()) == runs
+
+
+def test_the_fast_tests_use_every_core_unless_told_otherwise():
+    assert "pytest -n 9 " in run(ROOT, "make", "--dry-run", "test", "CORES=8").stdout
+    assert "pytest -n 2 " in run(ROOT, "make", "--dry-run", "test", "CORES=8", "WORKERS=2").stdout
+
+
+@pytest.mark.slow
+def test_examples_are_fixed_unless_a_seed_is_given_and_a_fresh_seed_can_be_repeated(tmp_path):
+    (tmp_path / "test_draw.py").write_text(
+        "from hypothesis import given, strategies\n"
+        "@given(strategies.integers())\n"
+        "def test_draw(number): print('drew', number)\n"
+    )
+    # Hypothesis has other defaults where CI is set.
+    recipe = f"CI=true {sys.executable} -m pytest -s -p no:schemathesis -p tests.conftest {tmp_path}"
+    (tmp_path / "Makefile").write_text(f"include Makefile\ndraw:\n\t@{recipe}\n")
+
+    def draw(*options):
+        output = run(ROOT, "make", "--file", str(tmp_path / "Makefile"), "draw", *options).stdout
+        return re.findall(r"drew \S+", output), set(re.findall(r"SEED=\d+", output))
+
+    fresh, (seed,) = draw("SEED=fresh")
+    assert draw()[0] == draw()[0] != fresh
+    assert draw(seed)[0] == fresh
 
 
 def test_a_failing_check_fails_ci(tmp_path: Path) -> None:

@@ -1,7 +1,5 @@
 """No fault may break an invariant: property tests for each group of faults, and regression seeds."""
 
-import os
-import secrets
 import time
 from collections.abc import Callable
 from dataclasses import replace
@@ -14,7 +12,7 @@ from hypothesis import strategies as st
 from gitops_rollout.simulate.faults import Faults, fault_descriptions
 from gitops_rollout.simulate.invariants.catalog import INVARIANTS, PASS_AND_RUN_INVARIANTS
 from gitops_rollout.simulate.source import AFTER
-from tests.drawn import LONG, drawn, slow_except
+from tests.drawn import LONG, SEED, drawn
 from tests.simulate.support.fault_groups import FAULT_GROUPS
 from tests.simulate.support.mistake_sweep import finish, moments
 from tests.simulate.support.runs import ALL_SCENARIO_NAMES, run, run_findings, run_seeds
@@ -103,16 +101,12 @@ def test_a_scaling_in_mid_rollout_adds_nothing_to_a_candidate(policy: str, seed:
 QUICK_SCENARIOS = ("plain", "routed", "parallel-main", "in-place-routers")
 
 
-# With CI's seed, the slow cases would be the runs that `test_many_random_steps_find_nothing` begins with.
 @pytest.mark.law
-@pytest.mark.parametrize(
-    "policy", QUICK_SCENARIOS if os.environ.get("CI") else slow_except(ALL_SCENARIO_NAMES, *QUICK_SCENARIOS)
-)
-def test_a_fresh_seed_finds_nothing(policy: str, record_property: Record) -> None:
-    # CI uses fixed seeds, as it does for Hypothesis, so that a failure is caused by the change under test.
-    seed, began = 0 if os.environ.get("CI") else secrets.randbelow(2**32), time.monotonic()
-    steps = run_seeds(policy, "all", range(seed, seed + 100), 650 if LONG else 1)
-    record_property("explored", f"{steps} steps from seed {seed} on in {time.monotonic() - began:.0f} s")
+@pytest.mark.parametrize("policy", QUICK_SCENARIOS)
+def test_a_few_random_steps_find_nothing(policy: str, record_property: Record) -> None:
+    began = time.monotonic()
+    steps = run_seeds(policy, "all", range(SEED, SEED + 100), 650 if LONG else 1)
+    record_property("explored", f"{steps} steps from seed {SEED} on in {time.monotonic() - began:.0f} s")
 
 
 @pytest.mark.slow
@@ -121,7 +115,9 @@ def test_a_fresh_seed_finds_nothing(policy: str, record_property: Record) -> Non
 @pytest.mark.parametrize("policy", ALL_SCENARIO_NAMES)
 def test_many_random_steps_find_nothing(policy: str, faults: str, part: int, record_property: Record) -> None:
     steps_per_part = 100_000 if LONG else 20_000
-    began, first, share = time.monotonic(), 1_000_000 * part, steps_per_part // (2 * len(ALL_SCENARIO_NAMES))
+    began = time.monotonic()
+    first = SEED + 1_000_000 * part
+    share = steps_per_part // (2 * len(ALL_SCENARIO_NAMES))
     steps = run_seeds(policy, faults, range(first, first + 1_000), share)
     record_property("explored", f"{steps} steps from seed {first} on in {time.monotonic() - began:.0f} s")
     assert steps >= share
