@@ -29,10 +29,14 @@ LONG ?= 1
 TESTS :=
 SLOW := slow or real or integration
 PURE := api documents semantics timeline kinds revision traffic rollout passthrough
+VERSION := $(shell sed -n 's/^__version__ = "\(.*\)"/\1/p' gitops_rollout/__init__.py)
+IMAGE ?= gitops-rollout
+SUDO := $(if $(filter 0,$(shell id -u)),,sudo)
 
 .DEFAULT_GOAL := help
 .PHONY: help demo check test test-pure test-slow test-wheel test-oldest canary programs apiserver forge gateway actionlint
 .PHONY: test-vllm test-upstream prometheus dynamo python browser base bench manifests schemas codes docs lock sbom audit fuzz clean
+.PHONY: apt-update check-tag dist image publish
 
 help:
 	@echo "make demo         run a canary and an abort on real Git repositories; options: VERBOSE=1, DASHBOARD=1, PORT=8080"
@@ -57,6 +61,8 @@ help:
 	@echo "make sbom         write dist/sbom.json: the image's Python packages with licences (CycloneDX)"
 	@echo "make audit        check the image's Python packages for known vulnerabilities"
 	@echo "make fuzz         fuzz every parser of untrusted input, SECONDS=60 each"
+	@echo "make dist         build the wheel and the Helm chart into dist/"
+	@echo "make image        build the image with Docker, as $(IMAGE):$(VERSION)"
 	@echo "make clean        remove what the other targets made"
 
 demo: $(RUNTIME)/.installed
@@ -112,8 +118,13 @@ python:
 	@test -x "$(PYTHON_HOME)/bin/python" || \
 		micromamba create --yes --quiet --prefix "$(PYTHON_HOME)" --override-channels --channel conda-forge python=3.11
 
+# A hosted runner's package lists are out of date, and `prometheus` updates them only as root.
+apt-update:
+	$(SUDO) apt-get update -qq
+
 browser:
-	@command -v chromium || { apt-get update -qq && apt-get install --yes -qq chromium > /dev/null; }
+	@command -v chromium || command -v chromium-browser || command -v google-chrome || \
+		{ $(SUDO) apt-get update -qq && $(SUDO) apt-get install --yes -qq chromium > /dev/null; }
 
 base: $(INSTALLED)
 	@command -v debootstrap || { apt-get update -qq && apt-get install --yes -qq debootstrap > /dev/null; }
@@ -158,6 +169,24 @@ fuzz: $(INSTALLED) $(TOOLS)/.installed
 	for target in documents specs quantities rollout-files webhooks forges routers; do \
 		PYTHONPATH=$(TOOLS)/fuzz $(BIN)/python -m tests.fuzz.run $$target $(TOOLS)/found/$$target $(SECONDS) || exit 1; \
 	done
+
+check-tag:
+	@test "$$TAG" = "v$(VERSION)" || { echo "TAG is '$$TAG', but the package's version needs v$(VERSION)" >&2; exit 1; }
+	@grep -qxF '## $(VERSION)' CHANGELOG.md || { echo "CHANGELOG.md has no section '## $(VERSION)'" >&2; exit 1; }
+
+# setuptools would pack the files that an earlier build left in build/.
+dist: $(INSTALLED)
+	rm -rf build
+	$(BIN)/python -m pip wheel --quiet --disable-pip-version-check --no-deps --wheel-dir dist .
+	$(BIN)/python -m tests.programs helm
+	"$$($(BIN)/python -c 'from tests.programs import program; print(program("helm"))')" package deploy/chart --destination dist
+
+image:
+	docker build --tag $(IMAGE):$(VERSION) .
+
+# For the release workflow, after `dist` and `image`. They are separate so that no build sees the token.
+publish: check-tag
+	.ci/publish $(IMAGE) $(VERSION)
 
 clean:
 	rm -rf $(VENV) $(RUNTIME) $(TOOLS) build dist demo *.egg-info .mypy_cache .pytest_cache .ruff_cache .hypothesis .import_linter_cache

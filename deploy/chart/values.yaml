@@ -1,5 +1,5 @@
 image:
-  # Required. No image is published, so build one and push it to your registry.
+  # Required. The image that the release notes name, or one that you have built and pushed.
   repository: ""
   # The chart's appVersion by default. A digest replaces the tag.
   tag: ""
