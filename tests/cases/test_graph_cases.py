@@ -74,7 +74,7 @@ def _shares(files: dict[str, bytes]) -> dict[str, int]:
     return weights
 
 
-# Case 37: back to A while B is halfway
+# Back to A while B is halfway
 
 
 def test_37_1_reverting_to_a_reuses_its_revision_and_keeps_b_recorded() -> None:
@@ -136,7 +136,7 @@ def force_stale_merge(stage: GraphStage, late: Changes) -> None:
     stage.settle()
 
 
-# Case 38: C arrives while B is halfway
+# C arrives while B is halfway
 
 
 def test_38_5_b_has_left_before_c_gets_anything() -> None:
@@ -178,7 +178,7 @@ def test_38_4_an_approval_for_b_does_not_count_for_c() -> None:
     assert "GATE_STALE" in stage.all_codes
 
 
-# Case 41: rolling back a broken B
+# Rolling back a broken B
 
 
 @pytest.mark.parametrize("gates", [("canary",), ("canary", "canary-traffic"), HALF[:3]])
@@ -207,7 +207,7 @@ def test_41_an_unroutable_candidate_does_not_block_its_rollback() -> None:
     assert (stage.state.candidate, [*stage.sizes]) == (None, [observed.OLD])
 
 
-# Case 44: scaling while the rollout is paused
+# Scaling while the rollout is paused
 
 
 @pytest.mark.parametrize(
@@ -247,7 +247,7 @@ def test_44_3_scaling_to_zero_and_back_keeps_the_split() -> None:
     assert stage.traffic == ([], [(A, 50), (B, 50)])
 
 
-# Case 46: small replica counts
+# Small replica counts
 
 
 @pytest.mark.parametrize(("count", "expected"), [(1, [0]), (2, [1, 0]), (3, [2, 1, 0]), (10, [7, 5, 2, 0])])
@@ -260,7 +260,7 @@ def test_46_every_step_moves_replicas_and_equal_steps_are_merged(count: int, exp
     assert stage.sizes == {B: dict.fromkeys(REPLICAS, count)}
 
 
-# Case 47: replicas and template change in one commit
+# Replicas and template change in one commit
 
 
 def test_47_the_report_has_two_parts_and_asks_for_two_commits() -> None:

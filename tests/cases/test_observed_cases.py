@@ -34,7 +34,7 @@ class Observation(NamedTuple):
         return stage
 
 
-# Case 48: no premature success
+# No premature success
 
 STATES = {
     "old pods are ready, few are updated": (Observation(no=frozenset({FactType.UPDATED})), False),
@@ -62,7 +62,7 @@ def test_48_1_48_2_success_needs_every_fact_observed_for_this_revision(state: st
     assert completes(seen) is passes
 
 
-def test_48_the_table_of_the_case() -> None:
+def test_48_a_step_completes_only_when_a_current_status_proves_it() -> None:
     table = yaml.safe_load(case("48-premature-success", "states.yaml").read_text(encoding="utf-8"))
     outcomes = {
         row["name"]: "pass" if completes(observation_from_row({**table, **row})) else "wait"
@@ -90,7 +90,7 @@ def test_48_2_ready_is_not_routable() -> None:
     assert (stage.gate, stage.state.published.weight) == (None, None)
 
 
-# Case 57: drain before scaling down
+# Drain before scaling down
 
 ROWS: list[tuple[Observation, str]] = [
     (Observation(no=frozenset({FactType.ACCEPTED, FactType.DRAINED})), ""),
@@ -144,7 +144,7 @@ EXPECTED = {
 }
 
 
-def test_57_the_table_of_the_case() -> None:
+def test_57_stable_shrinks_only_after_its_requests_have_drained() -> None:
     table = yaml.safe_load(case("57-drain-before-scale-down", "states.yaml").read_text(encoding="utf-8"))
     stage = half_way_to_all()
     for row in table["rows"]:

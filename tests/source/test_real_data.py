@@ -50,14 +50,14 @@ def test_no_object_of_a_real_file_is_lost(path: Path) -> None:
             assert body == document.raw
 
 
-def test_case_08_several_documents(repo: SourceRepo) -> None:
+def test_every_document_of_a_file_is_read(repo: SourceRepo) -> None:
     repo.write({"specs/multi.yaml": case("08-multi-document", "multi.yaml").read_bytes()})
     source = repo.read()
     assert set(source.specs) == {key("aurora-chat"), key("cedar-embed")}
     assert (len(source.passthrough), source.problems, source.partly_unreadable) == (1, (), False)
 
 
-def test_case_09_a_chart_in_the_folder(repo: SourceRepo) -> None:
+def test_an_undeclared_chart_is_skipped_and_a_loose_template_refused(repo: SourceRepo) -> None:
     repo.write(dict(files(case("09-helm-chart-in-folder", "repo"))))
     source = repo.read(repo.reader("charts", "specs"))
     assert [spec.file for spec in source.specs.values()] == ["specs/plain.yaml"]
@@ -65,7 +65,7 @@ def test_case_09_a_chart_in_the_folder(repo: SourceRepo) -> None:
     assert warning_codes(source) == [("charts/llm", "CHART_SKIPPED")]
 
 
-def test_case_11_binary_files(repo: SourceRepo) -> None:
+def test_binary_files_are_refused_and_the_others_read(repo: SourceRepo) -> None:
     names = ("plot.yaml", "ctrl.yaml", "good.yaml")
     repo.write({f"specs/{name}": case("11-binary-file", name).read_bytes() for name in names})
     source = repo.read()
@@ -74,7 +74,7 @@ def test_case_11_binary_files(repo: SourceRepo) -> None:
     assert all(problem.message.isprintable() for problem in source.problems)
 
 
-def test_case_13_the_same_name_twice(repo: SourceRepo) -> None:
+def test_workloads_that_share_a_name_are_refused(repo: SourceRepo) -> None:
     repo.write(dict(files(case("13-same-name-twice", "repo"))))
     source = repo.read()
     assert {("specs/a.yaml", "DUPLICATE"), ("specs/b.yaml", "DUPLICATE")} <= set(codes(source))
@@ -84,7 +84,7 @@ def test_case_13_the_same_name_twice(repo: SourceRepo) -> None:
 
 
 @pytest.mark.parametrize("file", ["bad-name.yaml", "bad-image.yaml"])
-def test_case_32_strange_letters_are_refused_by_name(repo: SourceRepo, file: str) -> None:
+def test_strange_letters_are_refused_by_name(repo: SourceRepo, file: str) -> None:
     repo.write({"specs/a.yaml": case("32-unicode", file).read_bytes()})
     source = repo.read()
     assert (len(source.specs), len(source.refused), source.partly_unreadable) == (0, 1, False)

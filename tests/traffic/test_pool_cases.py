@@ -1,4 +1,7 @@
-"""InferencePool cases 53 and 54 of the outside test data. Test names start with the case and item number."""
+"""The target port and the selector of each revision's InferencePool.
+
+Test names start with the number of a case in the outside data, and of its item.
+"""
 
 from dataclasses import replace
 
@@ -56,7 +59,7 @@ def test_53_4_port_declared_only_by_a_sidecar_is_reported() -> None:
 
 
 def port_of_router(file: str) -> int:
-    """Read the router's port from a file of case 53."""
+    """Read the router's port from a graph in the outside data."""
     router, *_ = sequence(at(case_manifest("53", file), "spec", "components"))
     (container,) = sequence(at(router, "podTemplate", "spec", "containers"))
     return int(str(at(sequence(at(container, "ports"))[0], "containerPort")))
