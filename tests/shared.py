@@ -13,7 +13,7 @@ SHARED = Path(os.environ.get("GITOPS_ROLLOUT_SHARED", Path(__file__).resolve().p
 def shared(*parts: str) -> Path:
     """Return a path in the outside data. Skip the test, or its module, if that data is absent."""
     if not SHARED.is_dir():
-        pytest.skip("the outside data is absent: see GITOPS_ROLLOUT_SHARED", allow_module_level=True)
+        pytest.skip("the outside data is absent: see CONTRIBUTING.md", allow_module_level=True)
     return SHARED.joinpath(*parts)
 
 

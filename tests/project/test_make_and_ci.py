@@ -69,7 +69,7 @@ def test_make_knows_the_target(target: str) -> None:
 
 
 @pytest.mark.parametrize("has_outside_data", [True, False])
-def test_ci_runs_the_readme_s_tests_and_the_canary_only_with_outside_data(tmp_path, has_outside_data):
+def test_ci_runs_the_readme_s_tests_and_the_canary_with_or_without_outside_data(tmp_path, has_outside_data):
     checkout = tmp_path / "checkout"
     (checkout / ".ci").mkdir(parents=True)
     for name in (".ci/run", ".ci/oldest-dependencies", "pyproject.toml"):
@@ -79,8 +79,7 @@ def test_ci_runs_the_readme_s_tests_and_the_canary_only_with_outside_data(tmp_pa
         (tmp_path / "shared").mkdir()
     result = run(checkout, ".ci/run")
     assert result.returncode == 0
-    assert {"test", "test-slow", "test-wheel", "test-oldest"} <= set(result.stdout.split())
-    assert ("canary" in result.stdout.split()) == has_outside_data
+    assert {"test", "test-slow", "test-wheel", "test-oldest", "canary"} <= set(result.stdout.split())
 
 
 def test_ci_tests_the_oldest_dependencies_again_when_a_range_changes(tmp_path):
@@ -120,7 +119,7 @@ def test_examples_are_fixed_unless_a_seed_is_given_and_a_fresh_seed_can_be_repea
 def test_a_failing_check_fails_ci(tmp_path: Path) -> None:
     (tmp_path / ".ci").mkdir()
     (tmp_path / ".ci/run").write_bytes((ROOT / ".ci/run").read_bytes())
-    parts = "programs prometheus browser base"
+    parts = "programs prometheus browser dynamo base"
     (tmp_path / "Makefile").write_text(f'{parts}:\ntest:\n\t@echo "== 1 failed, 2 passed in 1s =="; exit 1\n')
     result = run(tmp_path, "bash", ".ci/run")
     assert result.returncode != 0
