@@ -23,6 +23,17 @@ def test_the_generated_files_are_up_to_date():
     assert not outdated, "run make manifests"
 
 
+def test_every_setting_has_a_description():
+    schema = json.loads(read_schema(SETTINGS))
+    descriptions = {
+        f"{model['title']}.{name}": field.get("description", "")
+        for model in (schema, *schema["definitions"].values())
+        for name, field in model.get("properties", {}).items()
+    }
+    assert "ForgeModel.remindAfter" in descriptions
+    assert [name for name, text in descriptions.items() if len(text.split()) < 5] == []
+
+
 @pytest.mark.parametrize("ignored", ["", "*.json"])
 def test_the_files_of_init_name_a_schema_that_accepts_them(user, ignored):
     user.has({"specs/team/chat.yaml": serving(), ".gitignore": ignored})

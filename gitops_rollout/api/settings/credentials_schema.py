@@ -6,7 +6,7 @@ them.
 
 from typing import Annotated
 
-from pydantic import BeforeValidator, model_validator
+from pydantic import BeforeValidator, Field, model_validator
 
 from gitops_rollout.api.settings.field_types import Line, LocalPath, StrictModel, Text
 from gitops_rollout.api.settings.settings import Credentials, GitHubApp, Secret, Signers, Signing
@@ -19,20 +19,36 @@ def _number_as_text(value: object) -> object:
 class GitHubAppModel(StrictModel):
     """A GitHub App that is installed on the repository."""
 
-    id: Annotated[Line, BeforeValidator(_number_as_text)]
-    key_file: LocalPath
+    id: Annotated[Line, BeforeValidator(_number_as_text)] = Field(
+        description="The app's client ID, or its number."
+    )
+    key_file: LocalPath = Field(description="A file with the app's private key.")
 
 
 class CredentialsModel(StrictModel):
     """Where to read the credentials for one Git remote."""
 
-    username_file: LocalPath | None = None
-    username_env: Text | None = None
-    password_file: LocalPath | None = None
-    password_env: Text | None = None
-    github_app: GitHubAppModel | None = None
-    ssh_key_file: LocalPath | None = None
-    known_hosts_file: LocalPath | None = None
+    username_file: LocalPath | None = Field(
+        default=None, description="A file with the HTTPS user name, if the server needs one."
+    )
+    username_env: Text | None = Field(
+        default=None, description="An environment variable with the user name, instead of usernameFile."
+    )
+    password_file: LocalPath | None = Field(
+        default=None, description="A file with the HTTPS token or password."
+    )
+    password_env: Text | None = Field(
+        default=None, description="An environment variable with the token, instead of passwordFile."
+    )
+    github_app: GitHubAppModel | None = Field(
+        default=None, description="Authenticate as a GitHub App, instead of with a password."
+    )
+    ssh_key_file: LocalPath | None = Field(
+        default=None, description="A file with a private SSH key. Needs knownHostsFile."
+    )
+    known_hosts_file: LocalPath | None = Field(
+        default=None, description="A file with the SSH server's host key. Other hosts are refused."
+    )
 
     @model_validator(mode="after")
     def _check_combination(self) -> "CredentialsModel":
@@ -48,8 +64,12 @@ class CredentialsModel(StrictModel):
 class WebhooksModel(StrictModel):
     """Where to read the secret that forges sign webhooks with."""
 
-    secret_file: LocalPath | None = None
-    secret_env: Text | None = None
+    secret_file: LocalPath | None = Field(
+        default=None, description="A file with the secret of the forge's webhook."
+    )
+    secret_env: Text | None = Field(
+        default=None, description="An environment variable with the secret, instead of secretFile."
+    )
 
     @model_validator(mode="after")
     def _require_one_secret(self) -> "WebhooksModel":
@@ -61,8 +81,12 @@ class WebhooksModel(StrictModel):
 class CredentialsPairModel(StrictModel):
     """The credentials for the source and for the output repository."""
 
-    source: CredentialsModel | None = None
-    output: CredentialsModel | None = None
+    source: CredentialsModel | None = Field(
+        default=None, description="Credentials that may read the source repository."
+    )
+    output: CredentialsModel | None = Field(
+        default=None, description="Credentials that may push to the output repository."
+    )
 
 
 def credentials_from_model(model: CredentialsModel | None) -> Credentials | None:
@@ -87,9 +111,15 @@ def optional_secret(file: str | None, env: str | None) -> Secret | None:
 class SigningModel(StrictModel):
     """The private key that signs our commits."""
 
-    ssh_key_file: LocalPath | None = None
-    gpg_key_file: LocalPath | None = None
-    gpg_passphrase_file: LocalPath | None = None
+    ssh_key_file: LocalPath | None = Field(
+        default=None, description="A file with a private SSH key that has no passphrase."
+    )
+    gpg_key_file: LocalPath | None = Field(
+        default=None, description="A file from `gpg --armor --export-secret-keys`, instead of sshKeyFile."
+    )
+    gpg_passphrase_file: LocalPath | None = Field(
+        default=None, description="A file with the passphrase of gpgKeyFile, if it has one."
+    )
 
     @model_validator(mode="after")
     def _require_one_key(self) -> "SigningModel":
@@ -109,8 +139,10 @@ class SigningModel(StrictModel):
 class SignersModel(StrictModel):
     """The public keys that may sign commits of the source."""
 
-    allowed_signers_file: LocalPath | None = None
-    gpg_keys_file: LocalPath | None = None
+    allowed_signers_file: LocalPath | None = Field(
+        default=None, description="A file with the allowed SSH signers; see `man ssh-keygen`."
+    )
+    gpg_keys_file: LocalPath | None = Field(default=None, description="A file with exported public GPG keys.")
 
     @model_validator(mode="after")
     def _require_signers(self) -> "SignersModel":

@@ -30,10 +30,19 @@ from gitops_rollout.api.settings.settings import (
 class PlaceModel(StrictModel):
     """How to reach one cluster. A kubeconfig context must be named, since the current one can change."""
 
-    in_cluster: bool = False
-    context: Text | None = None
-    kubeconfig: LocalPath | None = None
-    namespace: Name = ClusterSettings().namespace
+    in_cluster: bool = Field(
+        default=False, description="Use the service account of the service's pod, instead of a context."
+    )
+    context: Text | None = Field(
+        default=None, description="The name of a kubeconfig context. Required without inCluster."
+    )
+    kubeconfig: LocalPath | None = Field(
+        default=None, description="The file with that context; $KUBECONFIG or ~/.kube/config by default."
+    )
+    namespace: Name = Field(
+        default=ClusterSettings().namespace,
+        description="The namespace of the Leases, and of the inventory of apply; gitops-rollout by default.",
+    )
 
     @model_validator(mode="after")
     def _require_one_cluster(self) -> "PlaceModel":
@@ -45,19 +54,33 @@ class PlaceModel(StrictModel):
 class ProbeKeyModel(StrictModel):
     """An API key for the probe. It is tied to a namespace, because the pods that receive it can read it."""
 
-    namespace: Name
-    workload: Annotated[str, Field(pattern=r"^[a-z0-9][-.a-z0-9]*$")] | None = None
-    key_file: LocalPath
+    namespace: Name = Field(description="The namespace whose pods receive this key.")
+    workload: Annotated[str, Field(pattern=r"^[a-z0-9][-.a-z0-9]*$")] | None = Field(
+        default=None, description="The only workload that gets this key; all in the namespace by default."
+    )
+    key_file: LocalPath = Field(description="A file with the engine's API key.")
 
 
 class ClusterModel(PlaceModel):
     """The cluster of a pipeline."""
 
-    observe: bool = True
-    status: bool = False
-    router_credentials: LocalPath | None = None
-    dry_run: bool = True
-    probe_keys: list[ProbeKeyModel] = Field(default_factory=list)
+    observe: bool = Field(
+        default=True,
+        description="Observe each step; true by default. With false, only the status command reads the "
+        "cluster.",
+    )
+    status: bool = Field(
+        default=False, description="Show each rollout in the cluster as a RevisionRollout; false by default."
+    )
+    router_credentials: LocalPath | None = Field(
+        default=None, description="A folder of credentials for the experimental router API."
+    )
+    dry_run: bool = Field(
+        default=True, description="Run a server-side dry run before a gate opens; true by default."
+    )
+    probe_keys: list[ProbeKeyModel] = Field(
+        default_factory=list, description="API keys that the probe sends with its test requests."
+    )
 
     @model_validator(mode="after")
     def _require_distinct_keys(self) -> "ClusterModel":
@@ -104,17 +127,42 @@ def _normalize_repository(value: str) -> str:
 class ForgeModel(StrictModel):
     """The forge that hosts a repository."""
 
-    type: Annotated[ForgeKind, Field(strict=False)]
-    url: Annotated[str, AfterValidator(_normalize_forge_url)] | None = None
-    repository: Annotated[str, AfterValidator(_normalize_repository)] | None = None
-    token_file: LocalPath | None = None
-    token_env: Text | None = None
-    github_app: GitHubAppModel | None = None
-    ca_file: LocalPath | None = None
-    labels: list[Line] = Field(default=["gitops-rollout"])
-    reviewers: list[Line] = Field(default=[])
-    remind_after: Duration = 3 * 86_400
-    independent_approval: bool = False
+    type: Annotated[ForgeKind, Field(strict=False)] = Field(
+        description="The kind of forge: github, gitlab, gitea or forgejo."
+    )
+    url: Annotated[str, AfterValidator(_normalize_forge_url)] | None = Field(
+        default=None, description="The forge's web address; inferred from an HTTP(S) Git URL by default."
+    )
+    repository: Annotated[str, AfterValidator(_normalize_repository)] | None = Field(
+        default=None,
+        description="The repository's path, such as team/rollouts; inferred from an HTTP(S) Git URL by "
+        "default.",
+    )
+    token_file: LocalPath | None = Field(
+        default=None, description="A file with the API token; the repository's Git credentials by default."
+    )
+    token_env: Text | None = Field(
+        default=None, description="An environment variable with the API token, instead of tokenFile."
+    )
+    github_app: GitHubAppModel | None = Field(
+        default=None, description="Authenticate as a GitHub App, instead of with a token."
+    )
+    ca_file: LocalPath | None = Field(
+        default=None, description="CA certificates for the forge; the system's by default."
+    )
+    labels: list[Line] = Field(
+        default=["gitops-rollout"], description="The labels of gates; [gitops-rollout] by default."
+    )
+    reviewers: list[Line] = Field(default=[], description="The reviewers to request for gates.")
+    remind_after: Duration = Field(
+        default=3 * 86_400,
+        description="The idle time before one reminder on a gate; 3d by default. 0 turns it off.",
+    )
+    independent_approval: bool = Field(
+        default=False,
+        description="Require an approver other than the change's authors; false by default. Not for "
+        "previews.",
+    )
 
     @model_validator(mode="after")
     def _require_single_token(self) -> "ForgeModel":
@@ -181,15 +229,31 @@ def _check_headers(value: dict[str, str]) -> dict[str, str]:
 class MetricsModel(StrictModel):
     """A Prometheus-compatible server."""
 
-    url: Annotated[str, AfterValidator(_normalize_metrics_url)]
-    token_file: LocalPath | None = None
-    token_env: Text | None = None
-    username_file: LocalPath | None = None
-    username_env: Text | None = None
-    password_file: LocalPath | None = None
-    password_env: Text | None = None
-    ca_file: LocalPath | None = None
-    headers: Annotated[dict[str, str], AfterValidator(_check_headers)] = Field(default={})
+    url: Annotated[str, AfterValidator(_normalize_metrics_url)] = Field(
+        description="The address of Prometheus, Thanos, Mimir or VictoriaMetrics, without /api/v1."
+    )
+    token_file: LocalPath | None = Field(default=None, description="A file with a bearer token.")
+    token_env: Text | None = Field(
+        default=None, description="An environment variable with the token, instead of tokenFile."
+    )
+    username_file: LocalPath | None = Field(
+        default=None, description="A file with the user name for basic authentication."
+    )
+    username_env: Text | None = Field(
+        default=None, description="An environment variable with the user name, instead of usernameFile."
+    )
+    password_file: LocalPath | None = Field(
+        default=None, description="A file with the password for basic authentication."
+    )
+    password_env: Text | None = Field(
+        default=None, description="An environment variable with the password, instead of passwordFile."
+    )
+    ca_file: LocalPath | None = Field(
+        default=None, description="CA certificates for the server; the system's by default."
+    )
+    headers: Annotated[dict[str, str], AfterValidator(_check_headers)] = Field(
+        default={}, description="Extra headers without secrets, such as {X-Scope-OrgID: serving}."
+    )
 
     @model_validator(mode="after")
     def _require_single_auth_method(self) -> "MetricsModel":
@@ -225,12 +289,21 @@ def _check_http_url(value: str) -> str:
 class NotifyModel(StrictModel):
     """One receiver of notifications."""
 
-    name: Name
-    form: Annotated[NotificationFormat, Field(strict=False)] = NotificationFormat.CLOUD_EVENTS
-    url: Annotated[str, AfterValidator(_check_http_url)] | None = None
-    url_file: LocalPath | None = None
-    secret_file: LocalPath | None = None
-    ca_file: LocalPath | None = None
+    name: Name = Field(description="A unique name for this receiver.")
+    form: Annotated[NotificationFormat, Field(strict=False)] = Field(
+        default=NotificationFormat.CLOUD_EVENTS,
+        description="The format of the messages: CloudEvents (the default), Slack or Teams.",
+    )
+    url: Annotated[str, AfterValidator(_check_http_url)] | None = Field(
+        default=None, description="The HTTP(S) address to post to. If it is a secret, use urlFile."
+    )
+    url_file: LocalPath | None = Field(default=None, description="A file with the address, instead of url.")
+    secret_file: LocalPath | None = Field(
+        default=None, description="A file with the key that signs the notifications."
+    )
+    ca_file: LocalPath | None = Field(
+        default=None, description="CA certificates for the receiver; the system's by default."
+    )
 
     @model_validator(mode="after")
     def _require_one_url(self) -> "NotifyModel":

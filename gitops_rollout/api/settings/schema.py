@@ -74,52 +74,140 @@ NOT_BUILT = ("format", "promoter")
 class SourceModel(StrictModel):
     """The repository and branch in which users keep their specs."""
 
-    url: Url
-    branch: Branch = "main"
-    paths: Paths = Field(default=["specs"], validate_default=True)
-    signatures: SignersModel | None = None
-    ca_file: LocalPath | None = None
+    url: Url = Field(description="The repository with your specs: an HTTP(S) or SSH URL, or a local path.")
+    branch: Branch = Field(default="main", description="The branch to read; main by default.")
+    paths: Paths = Field(
+        default=["specs"],
+        validate_default=True,
+        description="The folders to read; [specs] by default. A dot is the whole repository.",
+    )
+    signatures: SignersModel | None = Field(
+        default=None,
+        description="Ignore the source while its newest commit is not signed by one of these keys.",
+    )
+    ca_file: LocalPath | None = Field(
+        default=None,
+        description="CA certificates for the Git server; by default those of a forge on that host, or the "
+        "system's.",
+    )
 
 
 class OutputModel(StrictModel):
     """The repository and branch that the service writes to."""
 
-    url: Url
-    branch: Branch = "main"
-    root: Root = "rollouts"
-    flux: bool = False
-    ca_file: LocalPath | None = None
+    url: Url = Field(
+        description="The repository that the service writes to: an HTTP(S) or SSH URL, or a local path."
+    )
+    branch: Branch = Field(
+        default="main",
+        description="The branch to write; main by default. It must not be the source's branch.",
+    )
+    root: Root = Field(
+        default="rollouts", description="The folder that the service writes; rollouts by default."
+    )
+    flux: bool = Field(
+        default=False, description="List each folder of the output for Flux; false by default."
+    )
+    ca_file: LocalPath | None = Field(
+        default=None,
+        description="CA certificates for the Git server; by default those of a forge on that host, or the "
+        "system's.",
+    )
 
 
 class PipelineModel(StrictModel):
     """One pipeline."""
 
-    name: Name = "default"
-    source: SourceModel
-    output: OutputModel
-    credentials: CredentialsPairModel = CredentialsPairModel()
-    default_namespace: Name = "default"
-    default_policy: Text | None = None
-    others: Literal["Publish", "Ignore"] = "Publish"
-    config_maps: Literal["Versioned", "Unversioned"] = "Unversioned"
-    secrets: bool = False
-    kthena: KthenaName = None
-    dynamo: DynamoName = None
-    known_fields: list[FieldPath] = Field(default=[])
-    gate_group: bool = False
-    max_concurrent: Number | None = None
-    confirm_deletion: list[Text] = Field(default=[])
-    cluster: ClusterModel | None = None
-    after: list[Name] = Field(default=[])
-    metrics: MetricsModel | None = None
-    forge: ForgeModel | None = None
-    previews: ForgeModel | None = None
-    apply: bool = False
-    allowed_namespaces: list[Name] | None = None
-    allowed_cluster_kinds: list[Line] | None = None
-    crds: list[LocalPath] = Field(default=[])
-    relaxed_rules: list[RelaxedRuleEntry] = Field(default=[])
-    dynamo_version: DynamoVersion = None
+    name: Name = Field(
+        default="default",
+        description="A unique name, which commands select with --pipeline; `default` if omitted.",
+    )
+    source: SourceModel = Field(description="The repository, branch and folders that hold your specs.")
+    output: OutputModel = Field(
+        description="The repository and branch that the service writes, and the cluster syncs."
+    )
+    credentials: CredentialsPairModel = Field(
+        default=CredentialsPairModel(), description="Git credentials for the source and the output."
+    )
+    default_namespace: Name = Field(
+        default="default", description="The namespace of objects that name none; `default` if omitted."
+    )
+    default_policy: Text | None = Field(
+        default=None, description="The name of the RolloutPolicy with the lowest precedence."
+    )
+    others: Literal["Publish", "Ignore"] = Field(
+        default="Publish",
+        description="Whether to Publish (the default) or Ignore the objects that are not workloads.",
+    )
+    config_maps: Literal["Versioned", "Unversioned"] = Field(
+        default="Unversioned",
+        description="Versioned: ConfigMaps that pods use roll out as part of the revision. Unversioned by "
+        "default.",
+    )
+    secrets: bool = Field(default=False, description="Publish plain Secrets too; false by default.")
+    kthena: KthenaName = Field(
+        default=None,
+        description="The version of Kthena; v1.0 by default. A version detected in the cluster overrides it.",
+    )
+    dynamo: DynamoName = Field(
+        default=None,
+        description="What creates a graph's pods: managed, lws or grove. Inferred from each graph by "
+        "default.",
+    )
+    known_fields: list[FieldPath] = Field(
+        default=[], description="Extra fields to accept in specs, such as spec.template.roles.fancy."
+    )
+    gate_group: bool = Field(
+        default=False,
+        description="Let workloads that one commit changes share one pull request per step; false by "
+        "default.",
+    )
+    max_concurrent: Number | None = Field(
+        default=None,
+        description="How many workloads may roll out at once, while the others queue; unlimited by default.",
+    )
+    confirm_deletion: list[Text] = Field(
+        default=[],
+        description="Workloads and objects whose held deletion may proceed, such as ms/chat -n serving.",
+    )
+    cluster: ClusterModel | None = Field(
+        default=None, description="The cluster to observe. Without it, reviewers confirm that pods are ready."
+    )
+    after: list[Name] = Field(
+        default=[], description="The pipelines that must finish a rollout first, such as [staging]."
+    )
+    metrics: MetricsModel | None = Field(default=None, description="The Prometheus server that checks query.")
+    forge: ForgeModel | None = Field(
+        default=None,
+        description="The output's forge, where gates become pull requests. Without it, gates are branches.",
+    )
+    previews: ForgeModel | None = Field(
+        default=None, description="The source's forge, whose pull requests get a preview comment."
+    )
+    apply: bool = Field(
+        default=False,
+        description="Apply the output to the cluster directly, without Flux or Argo CD; false by default.",
+    )
+    allowed_namespaces: list[Name] | None = Field(
+        default=None, description="The namespaces that the source may write to; all by default."
+    )
+    allowed_cluster_kinds: list[Line] | None = Field(
+        default=None,
+        description="Cluster-scoped kinds that the source may contain; by default all, or none with "
+        "allowedNamespaces.",
+    )
+    crds: list[LocalPath] = Field(
+        default=[],
+        description="Files or folders with CRDs to validate against; by default the cluster's, or the "
+        "bundled ones.",
+    )
+    relaxed_rules: list[RelaxedRuleEntry] = Field(
+        default=[], description="Upstream rules that only warn, such as RANGE:spec.components.replicas."
+    )
+    dynamo_version: DynamoVersion = Field(
+        default=None,
+        description="The Dynamo release to validate against, such as v1.6; any supported release by default.",
+    )
 
     @model_validator(mode="after")
     def _require_cluster_for_apply(self) -> "PipelineModel":
@@ -147,24 +235,38 @@ class PipelineModel(StrictModel):
 class LimitsModel(StrictModel):
     """Limits on each file of the source."""
 
-    file_bytes: Number = ReadingLimits().file_bytes
-    depth: Number = ReadingLimits().depth
-    nodes: Number = ReadingLimits().nodes
-    documents: Number = ReadingLimits().documents
+    file_bytes: Number = Field(
+        default=ReadingLimits().file_bytes, description="The largest file, in bytes; 4194304 by default."
+    )
+    depth: Number = Field(
+        default=ReadingLimits().depth, description="The deepest nesting of YAML; 64 by default."
+    )
+    nodes: Number = Field(
+        default=ReadingLimits().nodes, description="The most YAML nodes; 200000 by default."
+    )
+    documents: Number = Field(
+        default=ReadingLimits().documents, description="The most documents in one file; 1000 by default."
+    )
 
 
 class IdentityModel(StrictModel):
     """The author and committer of the service's commits."""
 
-    name: Line = Identity().name
-    mail: Line = Identity().mail
+    name: Line = Field(default=Identity().name, description="The name in commits; gitops-rollout by default.")
+    mail: Line = Field(
+        default=Identity().mail, description="The address in commits; gitops-rollout@localhost by default."
+    )
 
 
 class AuthModel(StrictModel):
     """Where to read the access tokens for the dashboard and the API."""
 
-    token_file: LocalPath | None = None
-    token_env: Text | None = None
+    token_file: LocalPath | None = Field(
+        default=None, description="A file with the accepted tokens, one per line."
+    )
+    token_env: Text | None = Field(
+        default=None, description="An environment variable with the tokens, instead of tokenFile."
+    )
 
     @model_validator(mode="after")
     def _require_one_token_source(self) -> "AuthModel":
@@ -176,22 +278,51 @@ class AuthModel(StrictModel):
 class SettingsModel(StrictModel):
     """The settings file."""
 
-    pipelines: Annotated[list[PipelineModel], Field(min_length=1)]
-    identity: IdentityModel = IdentityModel()
-    signing: SigningModel | None = None
-    interval: Duration = 30
-    jitter: Duration = 5
-    cache: LocalPath | None = None
-    limits: LimitsModel = LimitsModel()
-    kustomize: LocalPath | None = None
-    helm: LocalPath | None = None
-    timeout: Duration = 60
-    listen: Address | None = None
-    notify: list[NotifyModel] = Field(default=[])
-    webhooks: WebhooksModel | None = None
-    replicas: PlaceModel | None = None
-    auth: AuthModel | None = None
-    metrics_listen: Address | None = None
+    pipelines: Annotated[list[PipelineModel], Field(min_length=1)] = Field(
+        description="The pipelines to run. Each reads one source and writes one output."
+    )
+    identity: IdentityModel = Field(
+        default=IdentityModel(), description="The author and committer of the service's commits."
+    )
+    signing: SigningModel | None = Field(
+        default=None, description="The key that signs the service's commits; unsigned by default."
+    )
+    interval: Duration = Field(default=30, description="The time between passes; 30s by default.")
+    jitter: Duration = Field(default=5, description="The random variation of the interval; 5s by default.")
+    cache: LocalPath | None = Field(
+        default=None, description="The folder for disposable clones; the user's cache folder by default."
+    )
+    limits: LimitsModel = Field(default=LimitsModel(), description="Limits on the size of each source file.")
+    kustomize: LocalPath | None = Field(
+        default=None,
+        description="The program that builds kustomizations; kustomize or kubectl on PATH by default.",
+    )
+    helm: LocalPath | None = Field(
+        default=None, description="The program that renders charts; helm on PATH by default."
+    )
+    timeout: Duration = Field(
+        default=60,
+        description="The limit for one request, or one run of git, kustomize or helm; 60s by default.",
+    )
+    listen: Address | None = Field(
+        default=None, description="HOST:PORT of the dashboard, the API and the probes; off by default."
+    )
+    notify: list[NotifyModel] = Field(
+        default=[], description="Receivers of notifications about rollouts, such as a Slack channel."
+    )
+    webhooks: WebhooksModel | None = Field(
+        default=None, description="The secret of forge webhooks, which start a pass early. Needs listen."
+    )
+    replicas: PlaceModel | None = Field(
+        default=None,
+        description="The cluster whose Leases divide the work among several processes of the service.",
+    )
+    auth: AuthModel | None = Field(
+        default=None, description="The tokens that protect the dashboard and the API. Needs listen."
+    )
+    metrics_listen: Address | None = Field(
+        default=None, description="HOST:PORT that serves only /metrics and the probes; off by default."
+    )
 
     @model_validator(mode="after")
     def _check_cross_field_rules(self) -> "SettingsModel":
