@@ -19,7 +19,8 @@ from gitops_rollout.cli.options import ANSWER_TIMEOUT, OutputFormat
 from gitops_rollout.cli.printing import console, rollouts
 from gitops_rollout.cli.printing.details import Details
 from gitops_rollout.cli.printing.layout import show_line
-from gitops_rollout.cli.selection import SelectedWorkload, timeout_seconds
+from gitops_rollout.cli.selected import SelectedWorkload
+from gitops_rollout.cli.selection import timeout_seconds
 from gitops_rollout.cli.user_token import USER_TOKEN
 from gitops_rollout.cli.workload_lookup import find_workload, unknown_workload_error
 from gitops_rollout.errors import (

@@ -20,7 +20,7 @@ from gitops_rollout.api.duration import format_duration
 from gitops_rollout.api.settings.settings import Pipeline
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.cli.fallback_cache import FallbackCache
-from gitops_rollout.cli.selection import SelectedWorkload
+from gitops_rollout.cli.selected import SelectedWorkload
 from gitops_rollout.errors import (
     BranchProtected,
     CloneDamaged,

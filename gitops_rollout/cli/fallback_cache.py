@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import TypeVar
 
 from gitops_rollout.api.settings.settings import Pipeline, Settings
-from gitops_rollout.cli.selection import SelectedPipeline
+from gitops_rollout.cli.selected import SelectedPipeline
 from gitops_rollout.errors import CloneBusy, CloneDamaged, CredentialsRefused
 from gitops_rollout.forge.providers.credentials import secret_from_settings
 from gitops_rollout.git.clone import CacheUnwritable, Clone, ForeignFolder

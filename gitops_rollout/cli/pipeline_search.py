@@ -15,7 +15,7 @@ from dataclasses import dataclass, replace
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.cli.fallback_cache import FallbackCache
 from gitops_rollout.cli.printing import console
-from gitops_rollout.cli.selection import SelectedPipeline, SelectedWorkload
+from gitops_rollout.cli.selected import SelectedPipeline, SelectedWorkload
 from gitops_rollout.cli.workload_names import WorkloadName, similar_names
 from gitops_rollout.errors import BadSettings, Refused, RolloutError
 from gitops_rollout.kinds.registry import workload_ref

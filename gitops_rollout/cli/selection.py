@@ -15,7 +15,6 @@ from dataclasses import dataclass, replace
 from inspect import Parameter, Signature, signature
 from os.path import expanduser
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from gitops_rollout.api.controllers import Dynamo, Kthena, parse_dynamo_mode, parse_kthena_version
 from gitops_rollout.api.duration import parse_duration
@@ -44,35 +43,11 @@ from gitops_rollout.cli.options import (
     parsing_option,
 )
 from gitops_rollout.cli.printing.each_pipeline import run_for_each_pipeline
+from gitops_rollout.cli.selected import SelectedPipeline
 from gitops_rollout.cli.user_token import token_host, user_token, warn_of_missing_ca_files, with_user_token
 from gitops_rollout.errors import BadSettings, RolloutError
 from gitops_rollout.kinds.registry import parse_workload_reference
 from gitops_rollout.pipeline.settings_file import load_settings, select_pipeline
-
-if TYPE_CHECKING:
-    from gitops_rollout.report.status_formatter import StatusFormatter
-    from gitops_rollout.report.workload_status import Tense
-
-
-@dataclass(frozen=True, slots=True)
-class SelectedPipeline:
-    """The pipeline that a command acts on, with the settings that it belongs to."""
-
-    settings: Settings
-    pipeline: Pipeline
-    cli_options: str = ""
-    """The options that select this pipeline again, to append to suggested commands.
-
-    Either empty or starting with a space.
-    """
-    uses_user_token: bool = False
-    """Whether a user's own token has replaced the service's credentials."""
-
-    def formatter(self, tense: "Tense") -> "StatusFormatter":
-        # Imported lazily: commands that only read files do not load the planner.
-        from gitops_rollout.report.status_formatter import StatusFormatter  # noqa: PLC0415
-
-        return StatusFormatter(tense, self.cli_options, has_cluster=self.pipeline.cluster is not None)
 
 
 @dataclass(frozen=True, slots=True)
@@ -143,14 +118,6 @@ def for_each_pipeline(command: Callable[..., None]) -> Callable[..., None]:
             run_for_each_pipeline(runs, as_json=arguments.get("form") is OutputFormat.JSON)
 
     return with_all_pipelines(run)
-
-
-@dataclass(frozen=True, slots=True)
-class SelectedWorkload:
-    """The workload that a command acts on, and its pipeline."""
-
-    selected_pipeline: SelectedPipeline
-    key: WorkloadKey
 
 
 def with_workload(command: Callable[..., None]) -> Callable[..., None]:

@@ -1,6 +1,6 @@
 """Find the workload that a command names in the report of a pass, or explain that there is none."""
 
-from gitops_rollout.cli.selection import SelectedWorkload
+from gitops_rollout.cli.selected import SelectedWorkload
 from gitops_rollout.cli.workload_names import similar_names
 from gitops_rollout.errors import Refused
 from gitops_rollout.kinds.registry import workload_ref

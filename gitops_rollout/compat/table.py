@@ -3445,7 +3445,7 @@ RENAMED_MEMBERS: dict[str, dict[str, str]] = {
         "CommandEntry.imported": "real_command",
         "CommandEntry.__init__": "__init__(place=import_path)",
     },
-    "cli.selection": {
+    "cli.selected": {
         "SelectedPipeline.options": "cli_options",
         "SelectedPipeline.__init__": "__init__(options=cli_options)",
         "SelectedWorkload.where": "selected_pipeline",

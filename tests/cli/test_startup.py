@@ -5,8 +5,10 @@ it needs.
 import re
 import subprocess
 import sys
+from graphlib import TopologicalSorter
 from pathlib import Path
 
+import grimp
 import pytest
 
 from gitops_rollout.cli.registry import COMMANDS, CommandEntry
@@ -24,6 +26,13 @@ def imported_modules(*arguments: object) -> set[str]:
     command = [sys.executable, "-v", "-m", "gitops_rollout", *map(str, arguments)]
     result = subprocess.run(command, check=True, capture_output=True, text=True)
     return set(re.findall(r"^import '([\w.]+)'", result.stderr, re.M))
+
+
+def test_the_cli_has_no_import_circle_even_through_lazy_imports() -> None:
+    graph = grimp.build_graph("gitops_rollout", cache_dir=None)
+    modules = graph.find_descendants("gitops_rollout.cli")
+    imports = {module: graph.find_modules_directly_imported_by(module) & modules for module in modules}
+    assert set(TopologicalSorter(imports).static_order()) == modules
 
 
 @pytest.mark.parametrize("command", COMMANDS, ids=lambda command: command.name)

@@ -21,7 +21,8 @@ from gitops_rollout.cli.exit_codes import ExitCode
 from gitops_rollout.cli.options import FormatOption, OutputFormat
 from gitops_rollout.cli.printing import console
 from gitops_rollout.cli.printing.tables import show_rows
-from gitops_rollout.cli.selection import SelectedPipeline, with_pipeline
+from gitops_rollout.cli.selected import SelectedPipeline
+from gitops_rollout.cli.selection import with_pipeline
 from gitops_rollout.cluster.apply.adoption import (
     Adopter,
     Adoption,

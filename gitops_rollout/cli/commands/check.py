@@ -15,7 +15,8 @@ from gitops_rollout.cli.command_runner import deliver_and_exit
 from gitops_rollout.cli.fallback_cache import open_for_reading
 from gitops_rollout.cli.options import FormatOption, OutputFormat, Reason, parsing_option
 from gitops_rollout.cli.printing import console
-from gitops_rollout.cli.selection import SelectedWorkload, with_options, with_workload
+from gitops_rollout.cli.selected import SelectedWorkload
+from gitops_rollout.cli.selection import with_options, with_workload
 from gitops_rollout.cli.workload_lookup import find_workload
 from gitops_rollout.gates.text.external_checks_section import describe_external_check
 from gitops_rollout.kinds.registry import workload_ref

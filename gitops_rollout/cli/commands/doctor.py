@@ -21,7 +21,8 @@ from gitops_rollout.cli.fallback_cache import open_for_reading
 from gitops_rollout.cli.options import FormatOption, OutputFormat
 from gitops_rollout.cli.printing import console
 from gitops_rollout.cli.printing.tables import show_rows
-from gitops_rollout.cli.selection import SelectedPipeline, parse_kthena_option, with_pipeline
+from gitops_rollout.cli.selected import SelectedPipeline
+from gitops_rollout.cli.selection import parse_kthena_option, with_pipeline
 from gitops_rollout.errors import BadSettings
 from gitops_rollout.kinds.dynamograph.kind import DYNAMO_GRAPH
 from gitops_rollout.kinds.dynamograph.revision.controller_upgrade import predict_dynamo_upgrade

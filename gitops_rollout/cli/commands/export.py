@@ -15,7 +15,8 @@ import typer
 from gitops_rollout.api.json_values import Object
 from gitops_rollout.cli.options import FormatOption, OutputFormat
 from gitops_rollout.cli.printing import console
-from gitops_rollout.cli.selection import SelectedPipeline, with_pipeline
+from gitops_rollout.cli.selected import SelectedPipeline
+from gitops_rollout.cli.selection import with_pipeline
 from gitops_rollout.errors import Refused
 from gitops_rollout.onboarding.export import Export, plan_export
 from gitops_rollout.output.object_names import ObjectName

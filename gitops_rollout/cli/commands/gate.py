@@ -25,7 +25,8 @@ from gitops_rollout.cli.options import (
 from gitops_rollout.cli.printing import console, rollouts
 from gitops_rollout.cli.printing.details import Details
 from gitops_rollout.cli.printing.layout import Verbose, show_command, show_line
-from gitops_rollout.cli.selection import SelectedPipeline, SelectedWorkload, for_each_pipeline, with_workload
+from gitops_rollout.cli.selected import SelectedPipeline, SelectedWorkload
+from gitops_rollout.cli.selection import for_each_pipeline, with_workload
 from gitops_rollout.kinds.registry import workload_ref
 from gitops_rollout.report import json_output
 from gitops_rollout.report.pass_report import Report

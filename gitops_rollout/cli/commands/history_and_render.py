@@ -16,7 +16,8 @@ from gitops_rollout.cli.fallback_cache import open_for_reading
 from gitops_rollout.cli.options import FormatOption, OutputFormat
 from gitops_rollout.cli.printing import console
 from gitops_rollout.cli.printing.history import show_history
-from gitops_rollout.cli.selection import SelectedWorkload, with_workload
+from gitops_rollout.cli.selected import SelectedWorkload
+from gitops_rollout.cli.selection import with_workload
 from gitops_rollout.diff.revisions import compare_revisions, require_revision
 from gitops_rollout.documents.emit import emit
 from gitops_rollout.documents.single_document import load_single_or_none

@@ -15,7 +15,8 @@ from gitops_rollout.api.json_values import Json
 from gitops_rollout.cli.command_runner import deliver_and_exit
 from gitops_rollout.cli.input_files import read_within_limit
 from gitops_rollout.cli.options import FormatOption, OutputFormat, expand_home
-from gitops_rollout.cli.selection import SelectedWorkload, with_workload
+from gitops_rollout.cli.selected import SelectedWorkload
+from gitops_rollout.cli.selection import with_workload
 from gitops_rollout.documents.load import Limits, load
 from gitops_rollout.documents.load_errors import Unreadable
 from gitops_rollout.errors import BadSettings

@@ -17,7 +17,8 @@ from gitops_rollout.cli.fallback_cache import open_for_reading
 from gitops_rollout.cli.options import FormatOption, OutputFormat
 from gitops_rollout.cli.printing import console, rollouts
 from gitops_rollout.cli.printing.layout import Verbose
-from gitops_rollout.cli.selection import SelectedPipeline, for_each_pipeline
+from gitops_rollout.cli.selected import SelectedPipeline
+from gitops_rollout.cli.selection import for_each_pipeline
 from gitops_rollout.pipeline.runner import PipelineRunner
 from gitops_rollout.pipeline.single_pass import run_single_pass
 from gitops_rollout.report import json_output

@@ -11,7 +11,8 @@ from gitops_rollout.cli.command_runner import run_and_exit
 from gitops_rollout.cli.delivery import Delivery
 from gitops_rollout.cli.options import ANSWER_TIMEOUT, AnswerTimeout, FormatOption, OutputFormat
 from gitops_rollout.cli.printing.layout import Verbose
-from gitops_rollout.cli.selection import SelectedWorkload, timeout_seconds, with_options, with_workload
+from gitops_rollout.cli.selected import SelectedWorkload
+from gitops_rollout.cli.selection import timeout_seconds, with_options, with_workload
 from gitops_rollout.git.user_identity import current_user_identity
 from gitops_rollout.rollout.state.inputs import Command, CommandKind
 

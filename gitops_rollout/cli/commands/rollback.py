@@ -12,7 +12,8 @@ import typer
 from gitops_rollout.cli.command_runner import deliver_and_exit
 from gitops_rollout.cli.options import ANSWER_TIMEOUT, AnswerTimeout, FormatOption, OutputFormat, Reason
 from gitops_rollout.cli.printing.layout import Verbose
-from gitops_rollout.cli.selection import SelectedWorkload, with_options, with_workload
+from gitops_rollout.cli.selected import SelectedWorkload
+from gitops_rollout.cli.selection import with_options, with_workload
 from gitops_rollout.rollout.state.inputs import Command, CommandKind
 
 

@@ -23,7 +23,8 @@ from gitops_rollout.cli.printing import console
 from gitops_rollout.cli.printing.each_pipeline import show_pipeline_error
 from gitops_rollout.cli.printing.layout import Verbose, show_line
 from gitops_rollout.cli.printing.status import PipelineStatus, show_details, show_overview
-from gitops_rollout.cli.selection import SelectedPipeline, SelectedWorkload, with_all_pipelines
+from gitops_rollout.cli.selected import SelectedPipeline, SelectedWorkload
+from gitops_rollout.cli.selection import with_all_pipelines
 from gitops_rollout.cli.workload_lookup import find_workload
 from gitops_rollout.errors import RolloutError, Transient
 from gitops_rollout.report import json_output

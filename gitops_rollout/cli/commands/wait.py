@@ -11,7 +11,8 @@ from gitops_rollout.cli.exit_codes import ExitCode
 from gitops_rollout.cli.options import choice_option
 from gitops_rollout.cli.printing import console
 from gitops_rollout.cli.printing.overview import Line, describe_briefly, show_lines
-from gitops_rollout.cli.selection import SelectedWorkload, timeout_seconds, with_workload
+from gitops_rollout.cli.selected import SelectedWorkload
+from gitops_rollout.cli.selection import timeout_seconds, with_workload
 from gitops_rollout.cli.workload_lookup import find_workload
 from gitops_rollout.report.pass_report import WorkloadReport
 from gitops_rollout.report.reasons import Reason, Trait, reasons_with
