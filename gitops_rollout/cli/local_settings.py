@@ -23,11 +23,20 @@ from gitops_rollout.pipeline.settings_file import (
 
 
 def select_local_settings(
-    config: Path | None, name: str | None, reads_arguments: Callable[[Pipeline], bool] = lambda _: True
+    config: Path | None,
+    name: str | None,
+    reads_arguments: Callable[[Pipeline], bool] = lambda _: True,
+    checkout: Path | None = None,
 ) -> tuple[Settings, Pipeline]:
-    """Return the settings and the pipeline to read with. Raises BadSettings if those named are unusable."""
+    """Return the settings and the pipeline to read with. Raises BadSettings if those named are unusable.
+
+    The file at the root of `checkout` is used if the current folder has none.
+    """
     is_named = config is not None or name is not None
-    if not is_named and not default_settings_file().is_file():
+    if config is None and checkout is not None and not default_settings_file().is_file():
+        config = checkout / default_settings_file()
+    file = config or default_settings_file()
+    if not is_named and not file.is_file():
         return Settings(()), NO_PIPELINE
     try:
         settings = load_settings(config)
@@ -40,8 +49,8 @@ def select_local_settings(
         if is_named or reads_arguments(pipeline):
             return _with_local_programs(settings), pipeline
         reason = f"its pipeline reads only {', '.join(pipeline.source.paths)}. To use it, add --config"
-    console.show_warning(f"{default_settings_file()} is not used, so the defaults apply: {reason}")
-    return Settings((), limits=load_limits()), NO_PIPELINE
+    console.show_warning(f"{file} is not used, so the defaults apply: {reason}")
+    return Settings((), limits=load_limits(config)), NO_PIPELINE
 
 
 def _with_local_programs(settings: Settings) -> Settings:

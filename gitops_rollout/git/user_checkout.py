@@ -26,6 +26,14 @@ def list_uncommitted(root: Path, folders: Sequence[str]) -> list[str]:
     return []
 
 
+def list_ignored(root: Path) -> frozenset[str]:
+    """Return the untracked files and folders that Git ignores; none if git cannot tell."""
+    with suppress(Refused):
+        listing = _git(root, "ls-files", "-z", "--others", "--ignored", "--exclude-standard", "--directory")
+        return frozenset(path.removesuffix("/") for path in listing.split("\0") if path)
+    return frozenset()
+
+
 def _git(root: Path, command: str, *arguments: str) -> str:
     try:
         # Imported lazily: GitPython is slow to load, and looks for git when it is imported.

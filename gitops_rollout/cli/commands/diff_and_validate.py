@@ -47,6 +47,7 @@ from gitops_rollout.cli.selection import (
     parse_kthena_option,
     with_options,
 )
+from gitops_rollout.cli.working_tree import find_working_tree, open_uncommitted
 from gitops_rollout.diff.comparison import Comparison, compare_locations
 from gitops_rollout.diff.locations import STANDARD_INPUT, Location, is_in_source
 from gitops_rollout.diff.objects import Action, field_line, holds_secrets, markdown_lines
@@ -106,12 +107,14 @@ _ReleaseOption = Annotated[
 @dataclass(frozen=True, slots=True, kw_only=True)
 class DiffOptions:
     old: Annotated[
-        str,
+        str | None,
         typer.Argument(
-            metavar="A", help="The old specs: a file, a folder, a Git revision, or - for standard input"
+            metavar="[A]", help="The old specs: a file, a folder, a Git revision, or - for standard input"
         ),
-    ]
-    new: Annotated[str, typer.Argument(metavar="B", help="The new specs, in any of the same forms")]
+    ] = None
+    new: Annotated[
+        str | None, typer.Argument(metavar="[B]", help="The new specs, in any of the same forms")
+    ] = None
     form: Annotated[DiffFormat, choice_option("-o", DiffFormat, "Output format")] = DiffFormat.TEXT
     exit_code: Annotated[
         bool,
@@ -171,17 +174,22 @@ def diff(args: DiffOptions) -> None:
     """Show what a change restarts, in pods and GPUs, and which fields cause it.
 
     Specs are compared by meaning, so a reformatted spec is no change. Other objects that are added, changed
-    or removed are listed too. It needs no cluster or settings file.
+    or removed are listed too. It needs no cluster or settings file. Without arguments, it compares HEAD
+    with the working tree, including untracked files.
 
     Examples:
+      gitops-rollout diff
       gitops-rollout diff old.yaml new.yaml
       gitops-rollout diff origin/main HEAD --path specs -o markdown --exit-code
 
     Exit codes: 0 success, 2 bad usage, 3 some input was refused, 4 (with --exit-code) something restarts, a
     workload or object is removed, or something changed that could not be compared.
     """
+    sides = [side for side in (args.old, args.new) if side is not None]
+    if len(sides) == 1:
+        raise BadSettings("B is missing: name both sides, or none to compare HEAD with the working tree")
     with ExitStack() as stack:
-        reader, (old, new) = _open_all(stack, args, (args.old, args.new), args.path)
+        reader, (old, new) = _open_all(stack, args, sides, args.path)
         with console.spinner("Comparing"):
             result = compare_locations(reader, old, new, build_all=args.build_all)
         _PRINTERS[args.form](
@@ -261,7 +269,12 @@ def _summarize_unrelated(level: str, problems: Collection[Problem]) -> None:
 def _open_all(
     stack: ExitStack, args: DiffOptions | ValidateOptions, arguments: Sequence[str], folder: str = ""
 ) -> tuple[SideReader, list[Location]]:
-    """Open the arguments, and return them with a reader for the pipeline's settings and the options."""
+    """Open the arguments, and return them with a reader for the pipeline's settings and the options.
+
+    No arguments stand for HEAD and the working tree.
+    """
+    checkout = None if arguments else find_working_tree()
+    arguments = arguments or ["HEAD"]
     if arguments.count(STANDARD_INPUT) > 1:
         raise BadSettings("standard input can be read only once; give the other input as a file or as <(…)")
     # One side of a comparison is often a copy of the source in some other folder.
@@ -270,6 +283,7 @@ def _open_all(
         args.config,
         args.pipeline,
         lambda found: enough(is_in_source(argument, folder, found.source.paths) for argument in arguments),
+        checkout,
     )
     kinds = known_kinds(
         parse_kthena_option(args.kthena) or pipeline.kthena,
@@ -287,7 +301,10 @@ def _open_all(
         config_maps=args.config_maps or pipeline.config_maps,
     )
     reader = SideReader(kinds, pipeline, settings)
-    locations = [reader.open(stack, argument, folder) for argument in arguments]
+    if checkout is not None:
+        locations = open_uncommitted(stack, reader, checkout, folder)
+    else:
+        locations = [reader.open(stack, argument, folder) for argument in arguments]
     values = [Path(os.path.expanduser(path)) for path in args.values or ()]
     return reader, reader.name_charts(locations, values, args.release)
 
