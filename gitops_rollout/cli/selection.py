@@ -43,7 +43,7 @@ from gitops_rollout.cli.options import (
     parsing_option,
 )
 from gitops_rollout.cli.printing.each_pipeline import run_for_each_pipeline
-from gitops_rollout.cli.selected import SelectedPipeline
+from gitops_rollout.cli.selected import SelectedPipeline, SelectedWorkload
 from gitops_rollout.cli.user_token import token_host, user_token, warn_of_missing_ca_files, with_user_token
 from gitops_rollout.errors import BadSettings, RolloutError
 from gitops_rollout.kinds.registry import parse_workload_reference
@@ -132,7 +132,7 @@ def with_workload(command: Callable[..., None]) -> Callable[..., None]:
         # Imported lazily: commands that only read files do not load the planner.
         from gitops_rollout.cli.pipeline_search import find_one  # noqa: PLC0415
 
-        target = find_one(selections, workload, namespace)
+        target: SelectedWorkload = find_one(selections, workload, namespace)
         with _completing_commands(target.selected_pipeline.cli_options):
             command(target, **arguments)
 

@@ -12,6 +12,7 @@ from gitops_rollout.report.pass_report import Report, WorkloadReport
 from gitops_rollout.report.workload_status import status_of
 from gitops_rollout.rollout.state.inputs import Command, CommandKind
 from gitops_rollout.rollout.state.model import State
+from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.rollout.state.timestamps import format_timestamp
 
 _HEADLINES = {
@@ -135,7 +136,7 @@ def _why_unapplied(report: Report, key: WorkloadKey, root: str) -> str:
 
 def _awaits_first_gate(workload: WorkloadReport) -> bool:
     state = workload.state
-    return state is not None and state.offered is not None and state.offered != state.candidate
+    return state is not None and state.phase in (RolloutPhase.OFFERED, RolloutPhase.REPLACING)
 
 
 def _gated_rollback(workload: WorkloadReport, command: Command) -> CommandResult:

@@ -8,13 +8,14 @@ import re
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from datetime import datetime, timedelta
-from typing import NamedTuple
+from typing import NamedTuple, assert_never
 
 from gitops_rollout.api.failures import Component, Failure
 from gitops_rollout.api.hold import HoldKind
 from gitops_rollout.api.policy.policy import STEP_ALL
 from gitops_rollout.api.text.wording import plural
 from gitops_rollout.gates.text.downtime_notice import begins_downtime
+from gitops_rollout.gates.text.step_phrases import describe_pod_update
 from gitops_rollout.report.check_rows import CheckResult, CheckRow
 from gitops_rollout.report.conditions import AWAITED_FACTS
 from gitops_rollout.report.pass_report import WorkloadReport
@@ -23,7 +24,8 @@ from gitops_rollout.report.revision_rows import RevisionRow
 from gitops_rollout.report.room_wait import RoomStage, find_room_wait
 from gitops_rollout.rollout.state.facts import LIVE, Answer, FactType, PodState
 from gitops_rollout.rollout.state.gate import COMPLETE, DRAINED
-from gitops_rollout.rollout.state.model import Rejected
+from gitops_rollout.rollout.state.model import Rejected, State
+from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.rollout.state.timestamps import format_timestamp, parse_timestamp
 
 
@@ -37,7 +39,6 @@ class Diagnosis(NamedTuple):
 
 
 _GATE_EFFECTS = {
-    STEP_ALL.name: "update all pods",
     COMPLETE: "finish the rollout",
     DRAINED: "remove idle pods",
 }
@@ -185,8 +186,7 @@ def _phase(evidence: Evidence) -> Iterator[Diagnosis]:
     report, reason = evidence.report, evidence.reason
     if report.gate is not None and report.gate_branch and reason != Reason.PASS_DUE:
         number = re.search(r"\d+$", report.pull_request_url)
-        effect = _GATE_EFFECTS.get(report.gate.step, f"gate {report.gate.step}")
-        gate = f"pull request {number[0]}" if number else effect
+        gate = f"pull request {number[0]}" if number else _describe_gate(report, report.gate.step)
         if reason == Reason.ROLLING_BACK:
             yield Diagnosis(Health.WARNING, f"returning to stable; approve {gate if number else 'its gate'}")
         need = "deletion needs approval" if reason == Reason.WITHDRAWING else "needs approval"
@@ -214,6 +214,12 @@ def _phase(evidence: Evidence) -> Iterator[Diagnosis]:
     yield from _convergence(evidence)
 
 
+def _describe_gate(report: WorkloadReport, step: str) -> str:
+    if step == STEP_ALL.name and report.state is not None:
+        return describe_pod_update(report.state, report.impact)
+    return _GATE_EFFECTS.get(step, f"gate {step}")
+
+
 def _awaited_check(report: WorkloadReport) -> Diagnosis:
     check = min(report.awaited_checks, key=lambda check: check.is_running)
     if check.obstacle:
@@ -225,10 +231,22 @@ def _awaited_check(report: WorkloadReport) -> Diagnosis:
 
 def _due_pass(report: WorkloadReport) -> Diagnosis:
     state = report.state
-    is_abandoned = state is not None and state.offered is None and (state.rejected or state.candidate)
+    is_abandoned = state is not None and _is_abandoned(state)
     change = report.shown_change or "delete it"
     summary = "publish it" if report.previous_state is None else change
     return Diagnosis(Health.WARNING if is_abandoned else Health.PROGRESSING, f"next pass: {summary}")
+
+
+def _is_abandoned(state: State) -> bool:
+    match state.phase:
+        case RolloutPhase.IDLE:
+            return state.rejected is not None
+        case RolloutPhase.ROLLING_BACK:
+            return True
+        case RolloutPhase.OFFERED | RolloutPhase.ROLLING_OUT | RolloutPhase.REPLACING:
+            return False
+        case _:
+            assert_never(state.phase)
 
 
 def _convergence(evidence: Evidence) -> Iterator[Diagnosis]:
@@ -242,7 +260,8 @@ def _convergence(evidence: Evidence) -> Iterator[Diagnosis]:
     deadline = timedelta(seconds=state.timeouts.progress)
     is_late = evidence.now - parse_timestamp(state.since.changed) > deadline
     # Under Manual proof a gate opens although the pods of the previous step are not ready.
-    invites_approval = state.candidate is not None and evidence.report.gate_branch and state.offered
+    is_under_way = state.phase in (RolloutPhase.ROLLING_OUT, RolloutPhase.REPLACING)
+    invites_approval = is_under_way and evidence.report.gate_branch
     yield Diagnosis(Health.WARNING if is_late or invites_approval else Health.PROGRESSING, lag)
 
 

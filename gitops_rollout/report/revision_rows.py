@@ -11,6 +11,7 @@ from gitops_rollout.report.pass_report import WorkloadReport
 from gitops_rollout.report.replica_counts import ComponentReplicas
 from gitops_rollout.report.workload_status import describe_candidate_extent
 from gitops_rollout.rollout.state.model import State
+from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.rollout.strategies.candidate_size import component_sizes
 from gitops_rollout.rollout.strategies.graphs import graph_name_of
 from gitops_rollout.rollout.traffic import routing
@@ -115,7 +116,7 @@ def _total_replicas(report: WorkloadReport, components: Iterable[str]) -> Thresh
 def _desired_replicas(report: WorkloadReport, state: State, revision: str) -> Thresholds:
     """Return a revision's replicas by component: as observed if that is current, or else as published."""
     observed, before = report.seen.desired_replicas.get(revision), report.previous_state or state
-    is_aborting = state.candidate is not None and state.offered is None and not state.graphs
+    is_aborting = state.phase is RolloutPhase.ROLLING_BACK and not state.graphs
     if observed is not None and is_aborting and not describe_candidate_extent(report.key, state):
         # Stable's template is restored above the partition, where the observer expects the candidate.
         return _total_replicas(report, observed) if revision == state.stable else dict.fromkeys(observed, 0)

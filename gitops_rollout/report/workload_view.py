@@ -8,6 +8,7 @@ from collections.abc import Iterable
 from dataclasses import asdict, dataclass, field
 from datetime import datetime
 from enum import StrEnum
+from typing import assert_never
 
 from gitops_rollout.api.failures import Failure
 from gitops_rollout.api.json_values import Json, Object
@@ -26,6 +27,7 @@ from gitops_rollout.report.room_wait import RoomWait, find_room_wait
 from gitops_rollout.report.workload_status import Tense, WorkloadStatus, describe_candidate_extent, status_of
 from gitops_rollout.rollout.state.gate import TRAFFIC_SUFFIX
 from gitops_rollout.rollout.state.model import State
+from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.rollout.state.timestamps import parse_timestamp
 from gitops_rollout.rollout.strategies.candidate_size import component_sizes
 
@@ -203,20 +205,31 @@ def _position(report: WorkloadReport, state: State) -> Position | None:
     # An abort records the gate that was due, which does not tell how far the rollout had come.
     if not steps or not (state.offered or (state.rejected and state.rejected.why != "aborted")):
         return None
-    next_step = report.gate.base_step if report.gate is not None and report.gate_branch else None
-    if state.rejected is not None:
-        name: str | None = (state.rejected.step or names[0]).removesuffix(TRAFFIC_SUFFIX)
-        name, step_state = name if name in names else state.published.step, StepState.STOPPED
-    elif next_step in names and (next_step != state.published.step or state.candidate != state.offered):
-        name, step_state = next_step, StepState.WAITING
-    elif state.candidate == state.offered:
-        name, step_state = state.published.step, StepState.CURRENT
-    else:
-        name, step_state = None, StepState.WAITING
+    name, step_state = _shown_step(report, state, names)
     index = names.index(name) if name in names else 0
     states = [*[StepState.DONE] * index, step_state, *[StepState.UPCOMING] * (len(steps) - index - 1)]
     views = (StepView(step.name, step.label, shown) for step, shown in zip(steps, states, strict=True))
     return Position(index + 1, tuple(views))
+
+
+def _shown_step(report: WorkloadReport, state: State, names: list[str]) -> tuple[str | None, StepState]:
+    """Return the step that a rollout is at, or None for the first, and its state."""
+    published = state.published.step
+    if state.rejected is not None:
+        stopped = (state.rejected.step or names[0]).removesuffix(TRAFFIC_SUFFIX)
+        return stopped if stopped in names else published, StepState.STOPPED
+    next_step = report.gate.base_step if report.gate is not None and report.gate_branch else None
+    match state.phase:
+        case RolloutPhase.ROLLING_OUT:
+            if next_step in names and next_step != published:
+                return next_step, StepState.WAITING
+            return published, StepState.CURRENT
+        case RolloutPhase.OFFERED | RolloutPhase.REPLACING:
+            return next_step, StepState.WAITING
+        case RolloutPhase.IDLE | RolloutPhase.ROLLING_BACK:
+            return None, StepState.STOPPED
+        case _:
+            assert_never(state.phase)
 
 
 def _change(report: WorkloadReport) -> Change | None:
@@ -237,11 +250,16 @@ def _describe_images(old: tuple[str, ...], new: tuple[str, ...]) -> list[str]:
     changes = []
     for image in (image for image in new if image not in old):
         name, version = split_image(image)
-        old_name, old_version = next((pair for pair in removed if pair[0] == name), (*removed, ("", ""))[0])
-        if (old_name, old_version) == (name, version):  # only the registry or the digest differs
+        if not removed:
+            changes.append(f"→ {name} {version}")
+            continue
+        old_name, old_version = next((pair for pair in removed if pair[0] == name), removed[0])
+        if old_name != name:
+            changes.append(f"{old_name} {old_version} → {name} {version}")
+        elif old_version != version:
+            changes.append(f"{name} {old_version} → {version}")
+        else:  # only the registry or the digest differs
             changes.append(f"{name} → {image}")
-        else:
-            changes.append(f"{old_name} {old_version} → {f'{name} ' * (name != old_name)}{version}".strip())
     return list(dict.fromkeys(changes))
 
 

@@ -4,7 +4,7 @@ import re
 from collections.abc import Callable
 from typing import Annotated
 
-from pydantic import AfterValidator, BeforeValidator, ConfigDict, Field, ValidationInfo
+from pydantic import AfterValidator, BeforeValidator, ConfigDict, Field, ValidationInfo, WithJsonSchema
 from pydantic.alias_generators import to_camel
 
 from gitops_rollout.api.base_model import AnyCaseModel
@@ -88,5 +88,9 @@ Root = Annotated[str, AfterValidator(_normalize_root)]
 KthenaName = Annotated[Kthena | None, _optional(parse_kthena_version)]
 DynamoName = Annotated[Dynamo | None, _optional(parse_dynamo_mode)]
 DynamoVersion = Annotated[str | None, _optional(parse_dynamo_version)]
-RelaxedRuleEntry = Annotated[RelaxedRule, BeforeValidator(lambda value: parse_relaxed_rule(str(value)))]
+RelaxedRuleEntry = Annotated[
+    RelaxedRule,
+    BeforeValidator(lambda value: parse_relaxed_rule(str(value))),
+    WithJsonSchema({"type": "string"}),
+]
 Address = Annotated[tuple[str, int], BeforeValidator(_parse_address)]

@@ -282,7 +282,7 @@ class SettingsModel(StrictModel):
         description="The pipelines to run. Each reads one source and writes one output."
     )
     identity: IdentityModel = Field(
-        default=IdentityModel(), description="The author and committer of the service's commits."
+        default=IdentityModel(), description="The name and address with which the service commits."
     )
     signing: SigningModel | None = Field(
         default=None, description="The key that signs the service's commits; unsigned by default."

@@ -274,7 +274,7 @@ def _open_all(
     No arguments stand for HEAD and the working tree.
     """
     checkout = None if arguments else find_working_tree()
-    arguments = arguments or ["HEAD"]
+    arguments = arguments or [os.devnull]  # like a stream, it is in any source unless --path leads outside
     if arguments.count(STANDARD_INPUT) > 1:
         raise BadSettings("standard input can be read only once; give the other input as a file or as <(…)")
     # One side of a comparison is often a copy of the source in some other folder.

@@ -33,6 +33,7 @@ from gitops_rollout.revision.record import Revision, build_copy
 from gitops_rollout.rollout.controller_profile import select_profile
 from gitops_rollout.rollout.state.inputs import PublishedState
 from gitops_rollout.rollout.state.model import State
+from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.rollout.strategies.registry import strategy_of
 from gitops_rollout.rollout.strategies.traits import strategy_traits
 
@@ -201,7 +202,7 @@ def _revision_of_ordinal(kind: Kind, published: PublishedState, ordinal: int, co
 
 def _published_revision(state: State) -> str:
     """Return the revision from which the published object is rendered. A rollback publishes stable."""
-    return state.candidate if state.offered is not None and state.candidate else state.stable
+    return state.stable if state.phase is RolloutPhase.ROLLING_BACK else state.candidate or state.stable
 
 
 def _read_published_state(target: SelectedWorkload) -> PublishedState:

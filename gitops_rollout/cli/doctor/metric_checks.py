@@ -24,6 +24,7 @@ from gitops_rollout.rollout.state.facts import Answer, Finding
 from gitops_rollout.rollout.state.inputs import PublishedState
 from gitops_rollout.rollout.state.metric_subjects import subject_of
 from gitops_rollout.rollout.state.metric_window import metric_checks
+from gitops_rollout.rollout.state.phase import RolloutPhase
 
 _NO_SERVER = "no Prometheus is configured: add one under `metrics:` in the settings"
 
@@ -79,7 +80,9 @@ def _try_check(
         return Finding(Answer.UNKNOWN, "it is scaled to zero, so it exports no metrics")
     # `candidate` has published replicas, and `offered` is the revision that the rollout is heading for. They
     # differ before the first step and during a rollback. Between rollouts both are None.
-    uses_candidate = state.candidate == state.offered and published.history.get(state.candidate) is not None
+    uses_candidate = (
+        state.phase is RolloutPhase.ROLLING_OUT and published.history.get(state.candidate) is not None
+    )
     subject = subject_of(
         location.key, published.history, state, state.candidate if uses_candidate else state.stable, kind
     )

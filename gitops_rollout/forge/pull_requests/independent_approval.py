@@ -29,6 +29,7 @@ from gitops_rollout.revision.identity import revision_digest
 from gitops_rollout.revision.record import Revision
 from gitops_rollout.rollout.state.gate import ATTACH, DETACH, REPLICAS, TAKE_OVER, UNPROTECTED
 from gitops_rollout.rollout.state.model import State
+from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.source.config_maps import find_config_map
 from gitops_rollout.source.parsed_source import Source
 
@@ -133,8 +134,7 @@ def missing_approval(authors: Authors, approvers: Collection[str], *, comparable
 
 def _continues_as_approved(state: State, lineage: Lineage) -> bool:
     """Return whether a step of this rollout was approved already, under a policy that is no weaker."""
-    # The revision that the rollout is heading for (`offered`) is already published (`candidate`).
-    began = state.candidate == state.offered and state.published.step is not None
+    began = state.phase is RolloutPhase.ROLLING_OUT and state.published.step is not None
     return began and not lineage.weakenings(state)
 
 

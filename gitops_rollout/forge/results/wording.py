@@ -4,6 +4,7 @@ import re
 from collections.abc import Mapping, Sequence
 from datetime import datetime, timedelta
 from hashlib import sha256
+from typing import assert_never
 
 from gitops_rollout.api.policy.policy import Proof
 from gitops_rollout.gates.text.pull_request_body import MAX_BODY_CHARS
@@ -15,6 +16,7 @@ from gitops_rollout.report.room_wait import MAX_MESSAGE, RoomStage, RoomWait, fi
 from gitops_rollout.rollout.state.facts import Answer
 from gitops_rollout.rollout.state.gate import rollout_steps
 from gitops_rollout.rollout.state.model import State
+from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.rollout.state.timestamps import parse_timestamp
 
 _MARK = "<!-- rollout-result "
@@ -95,11 +97,16 @@ def describe_result(attempt: AttemptRecord, after: State, subject: str, cli_targ
         label = _FAILED if attempt.rejection.why == "failed" else "**Aborted:**"
         retry = f" To try it again, run `gitops-rollout gate retry {cli_target}`."
         return f"{label} {subject} {describe_setback(attempt)}.{returning}{retry}"
-    if after.offered is not None:
-        return f"**Replaced:** {subject} gave way to a rollout of {quote(after.offered)}."
-    if after.origin is not None and after.origin != attempt.last.origin:  # it is offered after the drain
-        return f"**Replaced:** {subject} gave way to {quote(after.origin.revision)}.{returning}"
-    return f"**Stopped:** {subject} is no longer requested.{returning}"
+    match after.phase:
+        case RolloutPhase.OFFERED | RolloutPhase.ROLLING_OUT | RolloutPhase.REPLACING:
+            return f"**Replaced:** {subject} gave way to a rollout of {quote(after.offered or '')}."
+        case RolloutPhase.IDLE | RolloutPhase.ROLLING_BACK:
+            # A candidate with an object of its own leaves before its successor is offered.
+            if after.origin is not None and after.origin != attempt.last.origin:
+                return f"**Replaced:** {subject} gave way to {quote(after.origin.revision)}.{returning}"
+            return f"**Stopped:** {subject} is no longer requested.{returning}"
+        case _:
+            assert_never(after.phase)
 
 
 def is_result(body: str) -> bool:

@@ -15,6 +15,7 @@ from gitops_rollout.output.render.diff_text import component_display_name
 from gitops_rollout.revision.record import Revision
 from gitops_rollout.rollout.phases.source_spec.image_updates import components_sharing_labels
 from gitops_rollout.rollout.state.gate import Gate
+from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.rollout.strategies import graphs
 from gitops_rollout.rollout.strategies.traits import strategy_traits
 
@@ -30,7 +31,7 @@ def leftover_pod_commands(key: WorkloadKey, context: GateContext) -> list[str]:
     stable, candidate = history.get(state.stable), history.get(state.candidate)
     if count_labels is None or stable is None or candidate is None:
         return []
-    is_rollback = state.offered is None
+    is_rollback = state.phase is RolloutPhase.ROLLING_BACK
     retired, remaining = (candidate, stable) if is_rollback else (stable, candidate)
     name_label, component_label = count_labels
     lines = []
@@ -94,7 +95,7 @@ def _compare_images_lines(key: WorkloadKey, context: GateContext) -> list[str]:
 def _complete_by_pod_count(context: GateContext, pod_commands: list[str]) -> list[str]:
     """Ask the reviewer to count pods, because the workload's status does not show which revision runs."""
     state, guarantees = context.state, context.kind.guarantees(context.state.accepted.controls)
-    is_rollback = state.offered is None
+    is_rollback = state.phase is RolloutPhase.ROLLING_BACK
     retired = state.candidate if is_rollback else state.stable
     abort_again = f"run `gitops-rollout abort {context.cli_target}` again"
     lines = [
@@ -128,7 +129,7 @@ def _complete_by_pod_count(context: GateContext, pod_commands: list[str]) -> lis
 def parallel_complete_lines(context: GateContext) -> list[str]:
     """Return the body of a Parallel rollout's `complete` gate: confirm that the retired pods are gone."""
     state = context.state
-    retired = state.candidate if state.offered is None else state.stable
+    retired = state.candidate if state.phase is RolloutPhase.ROLLING_BACK else state.stable
     remaining = state.offered or state.stable
     serving = state.graph(remaining)
     all_serving = f"every replica of {serving.name if serving else remaining} is updated, ready and serving"

@@ -106,7 +106,7 @@ def describe_acceptance(state: State) -> str:
 def step_section(state: State, gate: Gate, moves: Iterable[str]) -> list[str]:
     """List the replicas that a step moves within one object, and the candidate that it abandons."""
     lines = list(moves)
-    if state.candidate not in (None, gate.revision):
+    if state.phase.abandons_candidate:
         lines.append(f"- {state.candidate} is abandoned: its pods restart")
     return [STEP_HEADING, *(lines or [f"- no pod moves: {gate.revision} continues from its current step"])]
 

@@ -1,6 +1,7 @@
 """The effect of merging each gate that is not one of the policy's steps, for the summary."""
 
 from dataclasses import dataclass
+from typing import assert_never
 
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.gates.text.context import GateContext
@@ -24,6 +25,7 @@ from gitops_rollout.rollout.state.gate import (
     UNPROTECTED,
     Gate,
 )
+from gitops_rollout.rollout.state.phase import RolloutPhase
 
 
 @dataclass(frozen=True, slots=True)
@@ -69,17 +71,22 @@ def describe_gate_effect(key: WorkloadKey, context: GateContext, gate: Gate) -> 
 
 def _describe_completion(context: GateContext, gate: Gate) -> GateEffect:
     stable = version_names(context, context.state.stable)[0]
-    if context.state.offered is None:  # the rollout was aborted
-        return GateEffect(f"the aborted rollout ends, and {stable} remains the stable revision")
-    return GateEffect(
-        f"the rollout ends, and {version_names(context, gate.revision)[0]} becomes the stable revision",
-        next=f"returning to {stable} then takes a rollback instead of an abort",
-    )
+    match context.state.phase:
+        case RolloutPhase.IDLE | RolloutPhase.ROLLING_BACK:
+            return GateEffect(f"the aborted rollout ends, and {stable} remains the stable revision")
+        case RolloutPhase.OFFERED | RolloutPhase.ROLLING_OUT | RolloutPhase.REPLACING:
+            version = version_names(context, gate.revision)[0]
+            return GateEffect(
+                f"the rollout ends, and {version} becomes the stable revision",
+                next=f"returning to {stable} then takes a rollback instead of an abort",
+            )
+        case _:
+            assert_never(context.state.phase)
 
 
 def _describe_drain(key: WorkloadKey, context: GateContext, gate: Gate) -> GateEffect:
     state = context.state
-    if state.offered is None:  # the rollout was aborted
+    if state.phase is RolloutPhase.ROLLING_BACK:
         candidate = version_names(context, state.candidate or "")[0]
         return GateEffect(f"{candidate}, which gets no more traffic, is removed", "the candidate's pods stop")
     stable = version_names(context, state.stable)[0]

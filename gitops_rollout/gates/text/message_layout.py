@@ -11,6 +11,7 @@ the service more careful: a branch without it counts as a user's and is not over
 import re
 from collections.abc import Iterator
 from itertools import groupby, takewhile
+from typing import assert_never
 
 from gitops_rollout.api.text.markdown import break_closing_keywords
 from gitops_rollout.api.workload import WorkloadKey
@@ -53,6 +54,7 @@ from gitops_rollout.revision.describe import describe_revision_by_id
 from gitops_rollout.rollout.state.facts import Answer, Fact, FactType
 from gitops_rollout.rollout.state.gate import REPLICAS, Gate, is_automatic
 from gitops_rollout.rollout.state.origin import landing_commit
+from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.rollout.transitions import required_facts
 
 _BASE_TRAILER, OUTPUT_TRAILER = "Gate-Base", "Rollout-Output"
@@ -143,6 +145,8 @@ def _summarize(
     evidence = []
     if "Checks" in items and is_checked_by_service(context.state, gate):
         evidence = [f"- Checks: {items['Checks']}", *evidence_lines(context)]
+    if "On failure" in items:
+        evidence.append(f"- On failure: {items['On failure']}")
     return MemberSummary(
         effect=shorten_line(gate_title(name, gate, context).removeprefix(name)),
         version=shorten_line(version_names(context, gate.revision)[0]),
@@ -239,10 +243,14 @@ def _instructions(key: WorkloadKey, context: GateContext, gate: Gate, wait_reaso
     # These gates change the route or the owner of the replica counts, and roll out no revision.
     if gate.route_digest or gate.step == REPLICAS:
         return [f"{approve} Nothing changes until you do."]
-    if state.offered is None:  # no new revision is proposed: a rollback to stable
-        retry = ["", f"    gitops-rollout gate retry {context.cli_target}"]
-        return [f"{approve} To try the aborted revision again:", *retry] if state.rejected else [approve]
-    return [approve, *mid_update_rollback_lines(key, context)]
+    match state.phase:
+        case RolloutPhase.IDLE | RolloutPhase.ROLLING_BACK:
+            retry = ["", f"    gitops-rollout gate retry {context.cli_target}"]
+            return [f"{approve} To try the aborted revision again:", *retry] if state.rejected else [approve]
+        case RolloutPhase.OFFERED | RolloutPhase.ROLLING_OUT | RolloutPhase.REPLACING:
+            return [approve, *mid_update_rollback_lines(key, context)]
+        case _:
+            assert_never(state.phase)
 
 
 def base_of(message: str) -> str:

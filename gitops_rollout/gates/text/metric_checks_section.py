@@ -26,6 +26,7 @@ from gitops_rollout.rollout.state.metric_window import (
     query_window_seconds,
 )
 from gitops_rollout.rollout.state.model import State
+from gitops_rollout.rollout.state.phase import RolloutPhase
 
 CHECK_RESULT_LABELS = {Answer.NO: "failed", Answer.UNKNOWN: "undecided", Answer.YES: "passed"}
 _NOT_FAILED = re.compile(
@@ -81,7 +82,7 @@ def _checked_step(context: GateContext) -> Step | None:
     """Return the published step if the rollout is advancing and the step has metric checks."""
     state = context.state
     step = current_step(context.kind, state)
-    is_advancing = state.candidate == state.offered and state.withdraw is None
+    is_advancing = state.phase is RolloutPhase.ROLLING_OUT and state.withdraw is None
     is_recorded = context.history.get(state.candidate) is not None
     return step if step is not None and is_advancing and is_recorded and metric_checks(step) else None
 

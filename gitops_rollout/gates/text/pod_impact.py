@@ -1,13 +1,15 @@
 """The "Pods" line of a gate's summary: the pods and GPUs that its merge restarts, adds or stops."""
 
 from gitops_rollout.api.impact import Verdict
-from gitops_rollout.api.policy.policy import ReplicasFrom
+from gitops_rollout.api.policy.policy import STEP_ALL, ReplicasFrom
 from gitops_rollout.api.workload import WHOLE, Thresholds, WorkloadKey
 from gitops_rollout.gates.text.context import GateContext
 from gitops_rollout.gates.text.step_phrases import (
+    describe_pod_update,
     describe_step_restarts,
     describe_surge,
     format_pods_and_gpus,
+    later_approved_steps,
     sum_pods_and_gpus,
 )
 from gitops_rollout.rollout.state.gate import Gate
@@ -21,21 +23,37 @@ NO_RESTART = "no pod restarts"
 def describe_moved_pods(key: WorkloadKey, context: GateContext, gate: Gate) -> str:
     """Describe the pods and GPUs that a gate with a partition restarts or adds."""
     is_parallel = strategy_traits(context.kind).object_per_revision
+    outcome = _describe_outcome(context, gate)
     if context.impact is None or "COUNT_UNKNOWN" in {warning.code for warning in context.impact.warnings}:
         verb = "adds" if is_parallel else "restarts"
-        return f"{verb} pods; their number is unknown, because the spec does not set the replica count"
+        return (
+            f"{verb} pods{outcome}; their number is unknown, because the spec does not set the replica count"
+        )
     if is_parallel:
         peak = f"; {describe_surge(context.impact.surge)}" if context.impact.surge else ""
         added = _describe_added_pods(key, context, gate)
         if kept := stable_replicas_making_room(context, gate):
-            return f"first {describe_stopped_pods(key, context, kept)}, then {added}{peak}"
-        return added + peak
+            added = f"first {describe_stopped_pods(key, context, kept)}, then {added}"
+        elif added != NO_RESTART:
+            added += " next to stable" if outcome else " and restarts none"
+        return added + outcome + peak
     restarting = [
         component for component in context.impact.components if component.verdict is Verdict.RESTART
     ]
     total = format_pods_and_gpus(*sum_pods_and_gpus(restarting))
     this_step = describe_step_restarts(context, gate) or total
-    return f"restarts {this_step}" + ("" if this_step == total else f" (whole rollout: {total})")
+    return f"restarts {this_step}{outcome}" + ("" if this_step == total else f" (whole rollout: {total})")
+
+
+def _describe_outcome(context: GateContext, gate: Gate) -> str:
+    """Name the effect of the whole rollout where the pods of this step would understate it."""
+    update = describe_pod_update(context.state, context.impact)
+    if later_approved_steps(context, gate):
+        return f", and later steps {update}"
+    is_full_size = strategy_traits(context.kind).object_per_revision and not any(
+        (gate.partition or {}).values()
+    )
+    return f", to {update}" if gate.step == STEP_ALL.name or is_full_size else ""
 
 
 def stable_replicas_making_room(context: GateContext, gate: Gate) -> Thresholds:
@@ -94,7 +112,7 @@ def _describe_added_pods(key: WorkloadKey, context: GateContext, gate: Gate) -> 
         undivided = [part for part in context.impact.components if part.name not in counts]
         pods += sum(part.pods for part in undivided)
         gpus += sum(part.gpus for part in undivided)
-    return f"adds {format_pods_and_gpus(pods, gpus)} and restarts none" if pods > 0 else NO_RESTART
+    return f"adds {format_pods_and_gpus(pods, gpus)}" if pods > 0 else NO_RESTART
 
 
 def _pods_and_gpus(

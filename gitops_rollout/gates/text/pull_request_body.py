@@ -26,7 +26,7 @@ MAX_BODY_CHARS = 60_000
 _MAX_TITLE_CHARS = 200
 _LABEL = re.compile(
     r"^- (Retry|Policy weakened|Rollback|Warning|Waiting|On merge|Change|Pods|Checks|Next|To abort|To decline"
-    r"|Downtime|Waits|Merge|Then|Restarts|To stop):",
+    r"|On failure|Downtime|Waits|Merge|Then|Restarts|To stop):",
     re.MULTILINE,
 )
 _FORGE_ALTERNATIVES = (

@@ -12,6 +12,7 @@ from gitops_rollout.api.text.masking import mask_text
 from gitops_rollout.output.attempts import AttemptRecord
 from gitops_rollout.rollout.state.gate import targets_former_stable
 from gitops_rollout.rollout.state.model import State
+from gitops_rollout.rollout.state.phase import RolloutPhase
 
 _TOO_LATE = "not serving at its progress deadline"
 _CONTACT = re.compile(r" [<(].*")
@@ -28,7 +29,7 @@ class RollbackCause:
 
 def is_abandoning_candidate(state: State) -> bool:
     """Return whether the candidate is no longer proposed, and so is being replaced by stable again."""
-    return state.candidate is not None and state.offered is None
+    return state.phase is RolloutPhase.ROLLING_BACK
 
 
 def is_rollback(state: State) -> bool:

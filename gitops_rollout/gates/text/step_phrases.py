@@ -9,11 +9,13 @@ from collections.abc import Sequence
 from gitops_rollout.api.duration import format_duration
 from gitops_rollout.api.impact import ComponentImpact, Impact, Surge, Verdict
 from gitops_rollout.api.policy.policy import GateMode, Proof
-from gitops_rollout.api.text.wording import plural
+from gitops_rollout.api.policy.strategy import is_parallel
+from gitops_rollout.api.text.wording import first_few, plural
 from gitops_rollout.api.workload import WHOLE
 from gitops_rollout.gates.text.context import GateContext
 from gitops_rollout.revision.describe import list_images
 from gitops_rollout.rollout.state.gate import COMPLETE, Gate, rollout_steps
+from gitops_rollout.rollout.state.model import State
 
 COMPLETE_COMES_NEXT = f"the gate `{COMPLETE}` ends the rollout"
 _MAX_TITLE_CHARS = 72
@@ -62,9 +64,26 @@ def _split_image(image: str) -> tuple[str, str]:
 
 
 def fit_title(prefix: str, endings: list[str]) -> str:
-    """Append to `prefix` the first of `endings` that fits the title length, or the last one if none fits."""
+    """Append to `prefix` the first of `endings` that fits the title length, or the shortest if none fits."""
     lines = [f"{prefix}{ending}" for ending in endings]
-    return next((line for line in lines if len(line) <= _MAX_TITLE_CHARS), lines[-1])
+    return next((line for line in lines if len(line) <= _MAX_TITLE_CHARS), min(lines, key=len))
+
+
+def fit_version_title(prefixes: Sequence[str], versions: list[str]) -> str:
+    """Like `fit_title`, but shorten the prefix before the version gives way to the revision's name."""
+    titles = (fit_title(prefix, versions[:-1] or versions) for prefix in prefixes)
+    fitting = next((title for title in titles if len(title) <= _MAX_TITLE_CHARS), None)
+    return fitting or fit_title(prefixes[-1], versions)
+
+
+def describe_pod_update(state: State, impact: Impact | None) -> str:
+    """Describe what a rollout does to the pods. `status` and the gate both use these words."""
+    verb = "replace" if is_parallel(state.strategy) else "update"
+    changing = [component.name for component in restarting_components(impact)]
+    components = impact.components if impact is not None else ()
+    if changing and any(component.verdict is Verdict.NO_CHANGE for component in components):
+        return f"{verb} the pods of {first_few(changing)}"
+    return f"{verb} all pods"
 
 
 def later_approved_steps(context: GateContext, gate: Gate) -> list[str]:
@@ -112,7 +131,7 @@ def describe_next_gate(context: GateContext, gate: Gate) -> str:
 def describe_step_restarts(context: GateContext, gate: Gate) -> str:
     """Describe the pods and GPUs that this step alone restarts; empty if none can be attributed to it."""
     state, after = context.state, gate.partition or {}
-    replaces_candidate = state.candidate is not None and state.candidate != gate.revision
+    replaces_candidate = state.phase.abandons_candidate
     # A partition is the number of replicas that stay on stable. Without one, all of them do.
     current = (state.partition or {}) if state.candidate == gate.revision else {}
     pods, gpus, exact, moves_all = 0, 0, True, True

@@ -1,16 +1,18 @@
 """The title of a gate, and the summary at the top of its text.
 
 The summary is meant to be enough for a reviewer who reads no further. Its lines are "On merge", "Change",
-"Pods", "Checks", "Next", "To abort" and "To decline"; a gate leaves out those that do not apply to it.
+"Pods", "Checks", "On failure", "Next", "To abort" and "To decline"; a gate omits those that do not apply.
 
 A gate without a partition moves no replicas.
 """
 
 from collections.abc import Mapping
+from itertools import dropwhile
 
 from gitops_rollout.api.json_values import text
+from gitops_rollout.api.policy.checks import OnFailure
 from gitops_rollout.api.policy.gateway import Traffic
-from gitops_rollout.api.policy.policy import Proof
+from gitops_rollout.api.policy.policy import GateMode, Proof
 from gitops_rollout.api.text.wording import plural
 from gitops_rollout.api.workload import Thresholds, WorkloadKey
 from gitops_rollout.gates.text.context import GateContext, is_checked_by_service
@@ -22,6 +24,7 @@ from gitops_rollout.gates.text.step_gates.checklist import describe_waived_facts
 from gitops_rollout.gates.text.step_phrases import (
     describe_next_gate,
     fit_title,
+    fit_version_title,
     later_approved_steps,
     step_position,
     version_names,
@@ -44,6 +47,7 @@ from gitops_rollout.rollout.state.gate import (
     rollout_steps,
 )
 from gitops_rollout.rollout.state.partition_math import build_stages
+from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.rollout.strategies.bounds import replica_bounds
 from gitops_rollout.rollout.strategies.candidate_size import describe_candidate_size, describe_size_at
 from gitops_rollout.rollout.strategies.parallel import sizing
@@ -83,9 +87,11 @@ def gate_title(name: str, gate: Gate, context: GateContext) -> str:
         and moves != _ALL_REPLICAS
     ):
         moves += f", {traffic.weight}% of traffic"
+    step = f"{name} {step_position(context, gate)}"
     if later := later_approved_steps(context, gate):  # a group's table shows only the title
-        moves += f", then {plural(len(later), 'more step')}"
-    return fit_title(f"{name} {step_position(context, gate)}: {moves} → ", versions)
+        more = plural(len(later), "more step")
+        return fit_version_title([f"{step}: {moves}, then {more} → ", f"{step} and {more} → "], versions)
+    return fit_title(f"{step}: {moves} → ", versions)
 
 
 def summary_lines(key: WorkloadKey, context: GateContext, gate: Gate, *, is_draft: bool = False) -> list[str]:
@@ -109,8 +115,10 @@ def summary_items(
     effect = _describe_step(key, context, gate) if is_step else describe_gate_effect(key, context, gate)
     if effect is None:
         return {}
-    # `offered` is None after an abort, when nothing is left to abort or decline.
-    advances = is_step or (gate.step in (COMPLETE, DRAINED) and context.state.offered is not None)
+    # After an abort, nothing is left to abort or decline.
+    advances = is_step or (
+        gate.step in (COMPLETE, DRAINED) and context.state.phase is not RolloutPhase.ROLLING_BACK
+    )
     on_merge = effect.on_merge
     if later := later_approved_steps(context, gate):
         on_merge += (
@@ -122,6 +130,7 @@ def summary_items(
         "Change": describe_change(context, gate) if advances else "",
         "Pods": effect.pods,
         "Checks": "" if is_draft else _describe_checks(context, gate),
+        "On failure": _describe_safeguards(context, gate) if is_step else "",
         "Next": effect.next,
         "To abort": f"run {abort_command(context)}{_describe_abort_cost(context)}" if advances else "",
         "To decline": f"run `gitops-rollout gate decline {context.cli_target}`; {STAYS}" if advances else "",
@@ -168,6 +177,31 @@ def _describe_checks(context: GateContext, gate: Gate) -> str:
     else:
         cluster = "the cluster was checked automatically before this gate opened"
     return "; ".join([*summarize_metric_checks(context), cluster])
+
+
+def _describe_safeguards(context: GateContext, gate: Gate) -> str:
+    """Name the failures that stop the steps which this merge approves, if the service watches them."""
+    if context.state.accepted.parsed_policy.proof is not Proof.CLUSTER:
+        return ""
+    first, *later = dropwhile(
+        lambda step: step.name != gate.base_step, rollout_steps(context.kind, context.state)
+    )
+    checks = [*first.checks]
+    for step in later:
+        if gate.approves_rest and step.gate is GateMode.ONCE:
+            checks += step.checks
+
+    def names(reaction: OnFailure) -> str:
+        return " or ".join(
+            dict.fromkeys(f"`{check.name}`" for check in checks if check.on_failure is reaction)
+        )
+
+    safeguards = "the service rolls back if the new pods keep crashing or do not serve in time"
+    if fatal := names(OnFailure.ROLLBACK):
+        safeguards += f", or if check {fatal} fails"
+    if holding := names(OnFailure.HOLD):
+        safeguards += f"; it only holds the rollout if check {holding} fails"
+    return safeguards
 
 
 def _included_traffic(context: GateContext, gate: Gate) -> Traffic | None:

@@ -15,6 +15,7 @@ from gitops_rollout.gates.text.metric_checks_section import in_flight_note
 from gitops_rollout.gates.text.route_gates import picker_facts, pool_of_gate
 from gitops_rollout.output.render.diff_text import component_display_name
 from gitops_rollout.rollout.state.gate import Gate
+from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.rollout.strategies import graphs
 from gitops_rollout.rollout.strategies.parallel import sizing
 from gitops_rollout.rollout.traffic import routing
@@ -47,7 +48,7 @@ def drained_gate_lines(_key: WorkloadKey, context: GateContext, gate: Gate) -> l
     if gate.stable_replicas is not None:
         return parallel_drained_lines(context, gate.stable_replicas)
     # Stable drains in a rollout. The candidate drains in a rollback, when no revision is `offered`.
-    retires_stable = gate.partition is not None or state.offered is not None
+    retires_stable = gate.partition is not None or state.phase is not RolloutPhase.ROLLING_BACK
     draining = state.stable if retires_stable else state.candidate
     facts = [
         f"the route without {draining} is applied, and {describe_acceptance(state)}",

@@ -23,7 +23,7 @@ from gitops_rollout.rollout.strategies.live_ordinals import describe_renumbering
 def ordinal_lines(context: GateContext, gate: Gate) -> list[str]:
     """List the ordinals that the merge moves to the candidate, followed by any warnings."""
     state = context.state
-    replaces_candidate = state.candidate is not None and state.candidate != gate.revision
+    replaces_candidate = state.phase.abandons_candidate
     # A partition equal to the replica count means that no replica runs this gate's revision yet.
     partition_before = gate.counts if replaces_candidate else state.partition or gate.counts
     lowest = None if replaces_candidate else state.lowest_partition

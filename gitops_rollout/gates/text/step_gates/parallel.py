@@ -18,6 +18,7 @@ from gitops_rollout.gates.text.pod_impact import stable_replicas_making_room
 from gitops_rollout.kinds.autoscalers.counts import observed_counts
 from gitops_rollout.output.render.diff_text import component_display_name
 from gitops_rollout.rollout.state.gate import REPLICAS, Gate
+from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.rollout.strategies import graphs
 from gitops_rollout.rollout.strategies.bounds import replica_bounds, step_reached
 from gitops_rollout.rollout.strategies.parallel import sizing
@@ -71,7 +72,9 @@ def _stable_scale_down_lines(context: GateContext, gate: Gate) -> list[str]:
     if sizing.is_unrouted(kind, state):
         # Merging confirms that the candidate's current replicas serve, so count their share of the traffic.
         confirmed = (
-            sizing.with_confirmed_split(kind, history, state) if state.candidate == state.offered else state
+            sizing.with_confirmed_split(kind, history, state)
+            if state.phase is RolloutPhase.ROLLING_OUT
+            else state
         )
         stable_replicas = sizing.stable_replicas_after_step(kind, history, confirmed, gate.partition or {})
     current = {**kind.counts(state.accepted.controls), **graphs.replicas_of(state, state.stable)}
@@ -124,7 +127,7 @@ def _preconditions(context: GateContext) -> list[str]:
     if state.stops_stable_first:
         return [facts[0], "the workload may be down from now on"]
     # The revision that the rollout is heading for (`offered`) has no replicas to check yet.
-    if state.candidate is None or state.candidate != state.offered:
+    if state.phase is not RolloutPhase.ROLLING_OUT:
         return facts
     candidate_ready = f"every current replica of {state.candidate} is ready and serving"
     if sizing.is_unrouted(context.kind, state):

@@ -25,6 +25,7 @@ from gitops_rollout.rollout.state.builder import PlanBuilder, end_attempt
 from gitops_rollout.rollout.state.facts import Answer, Fact, FactType
 from gitops_rollout.rollout.state.inputs import PlanInput, Presence
 from gitops_rollout.rollout.state.model import Origin, State, Withdraw
+from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.rollout.state.router_state import needs_revision_labels
 from gitops_rollout.rollout.state.timestamps import format_timestamp, parse_timestamp
 from gitops_rollout.rollout.strategies.registry import strategy_of
@@ -136,7 +137,7 @@ def scale_down(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
     Nothing is accepted if the revision that would have to be rendered is unreadable.
     """
     spec, state, kind = inputs.desired.spec, builder.state, inputs.kind
-    rendered = state.candidate if state.offered is not None else None
+    rendered = None if state.phase is RolloutPhase.ROLLING_BACK else state.candidate
     if spec is None or builder.history.get(rendered or state.stable) is None:
         return builder
     revisions = [builder.history.get(revision) for revision in (state.stable, state.candidate, state.offered)]
@@ -307,7 +308,7 @@ def _has_to_wait(builder: PlanBuilder, state: State, wanted: Revision) -> bool:
     Rollbacks do not wait, whether by command or to a former stable revision. Nothing waits for a declined
     rollout or one that lacks room, which may never end.
     """
-    rolling_out = state.candidate is not None and state.offered == state.candidate
+    rolling_out = state.phase is RolloutPhase.ROLLING_OUT
     # A `rollback` command has chosen a target that is not offered yet.
     commanded = state.held is not None and state.held.revision != state.offered
     waits = builder.policy.on_new_revision is OnNewRevision.WAIT and wanted.id not in state.stables
