@@ -33,7 +33,7 @@ def changed_aspect(before: State | None, after: State | None) -> Aspect | None:
     new = after.accepted
     if old.commit == new.commit:
         return None
-    if _requested_revision(before) != _requested_revision(after):
+    if after.held is None and _requested_revision(before) != _requested_revision(after):
         return Aspect.REVISION
     if with_observed_counts(old.controls, {}) != with_observed_counts(new.controls, {}):
         return Aspect.CONTROLS
@@ -41,4 +41,5 @@ def changed_aspect(before: State | None, after: State | None) -> Aspect | None:
 
 
 def _requested_revision(state: State) -> str:
-    return state.offered or (state.rejected.revision if state.rejected else state.stable)
+    set_aside = state.rejected or state.postponed
+    return state.offered or (set_aside.revision if set_aside else state.stable)

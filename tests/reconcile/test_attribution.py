@@ -141,6 +141,15 @@ def test_history_names_who_added_scaled_reconfigured_and_removed(world):
     assert [last_event(world, name).who.split()[0] for name in changes] == [*changes]
 
 
+def test_a_squash_is_the_change(world):
+    publish(world, {CHAT: serving()})
+    gitrepo.point(world.source, "side", gitrepo.head(world.source))
+    commit_as(world, "ana", {CHAT: NEW}, "side")
+    squash = gitrepo.squash(world.source, "main", "side", "Update the engine")
+    publish(world, README)
+    assert f"commit {squash[:10]}), written by `Ada`: `Update the engine`" in gate_text(world)
+
+
 def test_a_rewritten_source_is_searched_as_it_is_now(world):
     publish(world, {CHAT: serving()})
     gitrepo.point(world.source, "main", None)

@@ -41,7 +41,7 @@ class PlaceModel(StrictModel):
     )
     namespace: Name = Field(
         default=ClusterSettings().namespace,
-        description="The namespace of the Leases, and of the inventory of apply; gitops-rollout by default.",
+        description="The namespace of the Leases, and of the inventory of apply; by default gitops-rollout.",
     )
 
     @model_validator(mode="after")

@@ -252,7 +252,7 @@ class LimitsModel(StrictModel):
 class IdentityModel(StrictModel):
     """The author and committer of the service's commits."""
 
-    name: Line = Field(default=Identity().name, description="The name in commits; gitops-rollout by default.")
+    name: Line = Field(default=Identity().name, description="The name in commits; by default gitops-rollout.")
     mail: Line = Field(
         default=Identity().mail, description="The address in commits; gitops-rollout@localhost by default."
     )

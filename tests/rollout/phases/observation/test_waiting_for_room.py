@@ -9,6 +9,7 @@ from gitops_rollout.api.hold import HoldKind
 from gitops_rollout.api.policy.amounts import Amount
 from gitops_rollout.api.policy.policy import GateMode, OnNewRevision, Timeouts
 from gitops_rollout.api.policy.strategy import Capacity
+from gitops_rollout.reconcile.attribution import changed_aspect
 from gitops_rollout.rollout.state.inputs import Command, CommandKind
 from tests.rollout.support.gpu_pool import NEW, NO_ROOM, OLD, STEPS, Pool, Worker, gpu_graph
 
@@ -66,6 +67,14 @@ def test_tries_become_rare_and_gate_retry_starts_one_now():
     assert (chat.state.postponed.retries, chat.split) == (4, (4, 0, 0))
     chat.run_pass(Command.RETRY)
     pool.run(0.2, lambda: chat.split == (3, 1, 0))
+
+
+def test_a_postponement_is_no_change_of_the_source():
+    pool = Pool(2)
+    chat = pool.add(NO_SURGE, gpus=2).settle()
+    before = replace(chat.state, accepted=replace(chat.state.accepted, commit="older"))
+    pool.run(8, lambda: chat.state.is_postponed)
+    assert changed_aspect(before, chat.state) is None
 
 
 def test_a_late_round_keeps_the_replicas_that_it_has_replaced():
