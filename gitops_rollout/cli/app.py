@@ -6,6 +6,7 @@ import typer
 
 from gitops_rollout import __version__
 from gitops_rollout.cli.registry import LazyCommandGroup
+from gitops_rollout.rollout.state.format_version import FORMAT
 
 app = typer.Typer(
     name="gitops-rollout",
@@ -23,13 +24,18 @@ app = typer.Typer(
 def _print_version(wanted: bool) -> None:
     if wanted:
         typer.echo(f"gitops-rollout {__version__}")
+        # On stderr, because scripts take the version from the last word of stdout.
+        typer.echo(f"output format {FORMAT}", err=True)
         raise typer.Exit
 
 
 @app.callback()
 def main(
     version: Annotated[
-        bool, typer.Option("--version", callback=_print_version, is_eager=True, help="Print the version")
+        bool,
+        typer.Option(
+            "--version", callback=_print_version, is_eager=True, help="Print the version and format"
+        ),
     ] = False,
 ) -> None:
     """Roll out Kthena and Dynamo workloads from Git, one pull request per step.

@@ -10,6 +10,8 @@ from pathlib import Path
 
 import pytest
 
+from gitops_rollout import __version__
+from gitops_rollout.rollout.state.model import FORMAT
 from tests.cli.shell import BIN, Team, run, start_process
 from tests.reconcile.support.specs import serving
 
@@ -90,7 +92,8 @@ def test_a_second_pass_has_nothing_to_do(stable: Team) -> None:
 @pytest.mark.parametrize("command", [[BIN / "gitops-rollout"], [sys.executable, "-m", "gitops_rollout"]])
 def test_console_script_and_python_m_both_start(command: list[object]) -> None:
     result = subprocess.run([*map(str, command), "--version"], capture_output=True, text=True, check=True)
-    assert result.stdout.startswith("gitops-rollout ")
+    assert result.stdout == f"gitops-rollout {__version__}\n"
+    assert result.stderr == f"output format {FORMAT}\n"
 
 
 @pytest.mark.parametrize("encoding", ["ascii", "utf-8"])

@@ -19,6 +19,7 @@ from gitops_rollout.api.policy.strategy import Contract, Strategy
 from gitops_rollout.api.workload import WHOLE, Thresholds, WorkloadKey
 from gitops_rollout.rollout.state.autoscaling import Autoscaling
 from gitops_rollout.rollout.state.check_verdict import CheckVerdict
+from gitops_rollout.rollout.state.format_version import FORMAT as FORMAT  # noqa: PLC0414  # re-exported
 from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.rollout.state.postponement import Postponement
 from gitops_rollout.rollout.state.quiet_steps import QuietStep
@@ -27,12 +28,6 @@ from gitops_rollout.rollout.state.stable_answers import StableAnswers
 from gitops_rollout.semantics.canonical import canonical_bytes
 from gitops_rollout.traffic.pools import Pool
 
-FORMAT = 3
-"""The version of the rollout file's format. Raise it with every new key or value, in the policy too.
-
-A release drops the keys that it does not know, then takes the file for damaged and restores an earlier state.
-Only a higher format makes it leave the workload alone.
-"""
 OLDEST_FORMAT = 1
 """The oldest format that is read. Such a file keeps its format until the workload's next commit."""
 _NO_SURGE_FORMAT = 3
