@@ -12,11 +12,15 @@ from zlib import crc32
 
 
 class SqliteCache:
-    """A persistent cache of bytes by key. New entries are committed by `close`."""
+    """A persistent cache of bytes by key. New entries are committed by `close`.
 
-    def __init__(self, path: Path) -> None:
+    With `durable`, even a power cut keeps all of them or none.
+    """
+
+    def __init__(self, path: Path, *, durable: bool = False) -> None:
+        self._durable = durable
         self._path = path
-        self._database = _open_database(path)
+        self._database = _open_database(path, durable=durable)
 
     def get(self, key: str) -> bytes | None:
         """Return the cached value, or None if it is missing or corrupt."""
@@ -48,26 +52,27 @@ class SqliteCache:
         with suppress(sqlite3.Error):
             self._database.close()
         _remove(self._path)
-        self._database = _open_database(self._path)
+        self._database = _open_database(self._path, durable=self._durable)
 
 
-def _open_database(path: Path) -> sqlite3.Connection:
+def _open_database(path: Path, *, durable: bool) -> sqlite3.Connection:
     """Open the database. If that fails, delete the file and retry once, then fall back to memory."""
     for location in (path, path, Path(":memory:")):
         try:
             if location == path:
                 path.parent.mkdir(parents=True, exist_ok=True)
-            return _connect(location)
+            return _connect(location, durable=durable)
         except (sqlite3.Error, OSError):
             _remove(path)
     raise AssertionError("a database in memory can always be opened")
 
 
-def _connect(location: Path) -> sqlite3.Connection:
+def _connect(location: Path, *, durable: bool) -> sqlite3.Connection:
     """Open a database and create its table. The connection is closed if the file is not usable."""
     database = sqlite3.connect(location)
     try:
-        database.execute("PRAGMA synchronous = OFF")
+        if not durable:
+            database.execute("PRAGMA synchronous = OFF")
         database.execute("CREATE TABLE IF NOT EXISTS kept (key TEXT PRIMARY KEY, value BLOB, sum INT)")
     except sqlite3.Error:
         database.close()

@@ -1,6 +1,6 @@
 """Git access: the Repository protocol, implemented with git plumbing commands in a disposable bare clone.
 
-Start with `repository.GitRepository`. It reads through `objects` and `first_parent`, writes through
+Start with `repository.GitRepository`. It reads through `objects` and `history_index`, writes through
 `fast_import`, and reaches a `remote.Remote` through `transport`. `clone` owns the directory, and `process`
 runs git in isolation.
 

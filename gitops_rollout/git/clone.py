@@ -101,6 +101,11 @@ class Clone:
         """Check whether there are so many pack files that reads become slow."""
         return sum(name.endswith(".pack") for name in os.listdir(self.path / "objects/pack")) > _MANY_PACKS
 
+    def is_mostly_one_pack(self) -> bool:
+        """Check whether the largest pack file holds over four fifths of the data."""
+        sizes = [pack.stat().st_size for pack in self.path.glob("objects/pack/*.pack")]
+        return max(sizes, default=0) > 0.8 * sum(sizes)
+
     def close(self) -> None:
         """Release the lock."""
         if self._lock >= 0:

@@ -54,6 +54,9 @@ _OPTIONS = (
     "fetch.unpackLimit=1",
     "fastimport.unpackLimit=1",
     "fetch.writeCommitGraph=false",
+    # To label a fetch as forced, git would visit every commit since the base of a merged gate.
+    "fetch.showForcedUpdates=false",
+    "advice.fetchShowForcedUpdates=false",
     # The defaults map whole packs and cache 96 MB of delta bases, which counts against a container's limit.
     "core.packedGitWindowSize=256k",
     "core.packedGitLimit=2m",

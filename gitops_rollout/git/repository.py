@@ -18,9 +18,9 @@ from pathlib import Path
 from typing import TypeVar
 
 from gitops_rollout.errors import CloneDamaged, PushRejected, Refused, RemoteUnavailable
-from gitops_rollout.git import first_parent
 from gitops_rollout.git.clone import CacheUnwritable, Clone
 from gitops_rollout.git.fast_import import CommitIdentity, FastImporter
+from gitops_rollout.git.history_index import HistoryIndex
 from gitops_rollout.git.objects import ObjectReader, run_in_clone
 from gitops_rollout.git.process import GitCommand
 from gitops_rollout.git.ref_names import checked_oid, checked_pattern, checked_ref
@@ -32,6 +32,7 @@ from gitops_rollout.ports import CommitInfo, Content, Entry, NewCommit, RefUpdat
 T = TypeVar("T")
 
 _LOCAL_TIMEOUT_SECONDS = 300.0  # a local command that takes longer is assumed to hang
+_NEAR_COMMITS = 10
 
 
 def open_repository(remote: Remote, clone_path: Path, identity: CommitIdentity) -> "GitRepository":
@@ -60,6 +61,13 @@ class GitRepository:
         self._importer = FastImporter(self._local, identity)
         self._fetched: dict[str, str] = {}  # the refs that callers fetched, to fetch again after a repair
         self._local_refs: dict[str, str] | None = None  # the clone's own refs; None until they are listed
+        self._indexed_ref = ""
+        self._history = HistoryIndex(self._local, clone.sibling("history"), "")
+
+    def index_history(self, ref: str, root: str) -> None:
+        """Keep an index of the changes below `root` on a branch, from its next fetch on."""
+        self._indexed_ref = ref
+        self._history = HistoryIndex(self._local, self._clone.sibling("history"), root)
 
     def close(self) -> None:
         self._importer.close()
@@ -136,19 +144,26 @@ class GitRepository:
         return self._with_repair(lambda: self._objects.read(checked_oid(commit), path))
 
     def changed_on_first_parent(self, head: str, path: str, most: int) -> tuple[str, ...]:
-        return self._with_repair(
-            lambda: first_parent.commits_changing(self._run, checked_oid(head), path, most)
-        )
+        return self._with_repair(lambda: self._history.commits_changing(checked_oid(head), path, most))
 
     def removed_on_first_parent(self, head: str, path: str, name: str) -> Mapping[str, str]:
-        return self._with_repair(lambda: first_parent.deleted_files(self._run, checked_oid(head), path, name))
+        return self._with_repair(lambda: self._history.deleted_files(checked_oid(head), path, name))
 
     def has(self, commit: str) -> bool:
         return self._objects.has(checked_oid(commit))
 
     def is_ancestor(self, old: str, new: str) -> bool:
-        if checked_oid(old) == checked_oid(new) or old in self.info(new).parents:
+        if checked_oid(old) == checked_oid(new):
             return True
+        # Usually `old` is near. Git would still visit every commit since the base of a merged gate.
+        commit = new
+        for _ in range(_NEAR_COMMITS):
+            parents = self.info(commit).parents
+            if old in parents:
+                return True
+            if not parents:
+                break
+            commit = parents[0]
         arguments = ("merge-base", "--is-ancestor", old, new)
         return self._with_repair(
             lambda: run_in_clone(self._local, *arguments, ok_statuses=(0, 1)).status == 0
@@ -248,6 +263,9 @@ class GitRepository:
             self._local_refs |= outdated
         if (absent or outdated) and self._clone.has_many_packs():
             self._collect_garbage()
+        has_moved = self._indexed_ref in absent or _local_ref(self._indexed_ref) in outdated
+        if has_moved and not gone:
+            self._history.update(refs[self._indexed_ref])
         return gone
 
     def _download_all(self, absent: Mapping[str, str]) -> None:
@@ -290,7 +308,11 @@ class GitRepository:
             "update-ref", "--stdin", stdin="".join(f"delete {local_ref}\n" for local_ref in unused).encode()
         )
         self._local_refs = None
-        self._run("gc", "--quiet", "--prune=1.hour.ago")
+        if self._clone.is_mostly_one_pack():
+            # gc visits the whole history, so it waits until the clone has grown in proportion.
+            self._run("repack", "--quiet", "-d", "-n", "--geometric=2", "--no-write-bitmap-index")
+        else:
+            self._run("gc", "--quiet", "--prune=1.hour.ago")
 
     def _check_update(self, update: RefUpdate) -> None:
         checked_ref(update.ref)

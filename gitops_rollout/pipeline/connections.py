@@ -95,6 +95,7 @@ def open_output(settings: Settings, pipeline: Pipeline, clone: Path) -> Reposito
     output = open_repository(
         configured_remote(settings, pipeline, "output"), clone, commit_identity(settings)
     )
+    output.index_history(f"refs/heads/{pipeline.output.branch}", pipeline.output.root)
     return SigningRepository(output, clone, settings.signing) if settings.signing else output
 
 
