@@ -3,9 +3,9 @@
 Start with `Reconciler` in `reconciler`. A pass has three stages:
 
 - Read. `snapshot` holds all inputs (`Snapshot`), and `desired_state` derives each workload's desired state
-  from them. `pass_cache` lets a pass skip unchanged work, and `waiting_rollouts` reuses the reports of
-  rollouts that only wait. `lost_branch` and `removal_guard` keep an accident, such as a deleted output branch
-  or a mass deletion, from reaching the cluster.
+  from them. `reuse` decides which workloads must be planned, from the earlier decisions in `pass_cache` and
+  `waiting_rollouts`. `lost_branch` and `removal_guard` keep an accident, such as a deleted output branch or a
+  mass deletion, from reaching the cluster.
 - Plan. `workload_planner` gathers one workload's inputs, `planning` adds observations, and `rules` decides.
   `concurrency` and `environments` make rollouts wait for each other, and `rendered_plan` turns a plan into
   file changes, which `decisions` collects.

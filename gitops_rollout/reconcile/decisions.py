@@ -22,6 +22,14 @@ from gitops_rollout.revision.config_maps import plain_names_in
 from gitops_rollout.rollout.state.model import State
 
 
+@dataclass(frozen=True, slots=True, kw_only=True)
+class CarriedOver(WaitingRollout):
+    """A change that an earlier attempt of this pass has staged, and that waits for its push."""
+
+    staged: StagedWorkload
+    attempt: "PassDecisions"
+
+
 @dataclass
 class PassDecisions:
     """The decisions of one pass, reduced to the data that publishing and reporting need."""
@@ -31,7 +39,7 @@ class PassDecisions:
     staged: list[StagedWorkload] = field(default_factory=list)
     """The staged changes of the workloads that were planned."""
     needs: PackedNeeds = field(default_factory=PackedNeeds)
-    """The objects that each changed workload references, if they matter; None if it is removed."""
+    """The objects that each changed workload references; None if it is removed."""
     warnings: list[Problem] = field(default_factory=list)
     _reported: set[Problem] = field(default_factory=set)
     """Warnings already collected. Workloads that share a policy would otherwise repeat its warnings."""
@@ -39,6 +47,7 @@ class PassDecisions:
     """Reports of the rollouts that wait as they did in the last pass."""
     _unchanged: dict[WorkloadKey, WaitingRollout] = field(default_factory=dict)
     """Each workload that has a gate, and whose folder stays as it is."""
+    _warnings_of: dict[WorkloadKey, tuple[Problem, ...]] = field(default_factory=dict)
 
     @property
     def states(self) -> dict[WorkloadKey, State | None]:
@@ -57,6 +66,9 @@ class PassDecisions:
         if isinstance(decision, WorkloadReport):
             self.unplanned_reports.append(decision)
             return
+        if isinstance(decision, CarriedOver):
+            self.carry_over(decision.staged, decision.attempt)
+            return
         if isinstance(decision, WaitingRollout):
             self.reused_reports.append(decision.report)
             self.warn(decision.warnings)
@@ -64,20 +76,28 @@ class PassDecisions:
         staged = publisher.stage(location, decision, snapshot.gate_refs)
         self.staged.append(staged)
         warnings = tuple(_plan_warnings(snapshot, location, decision))
-        self.warn(warnings)
+        self._warn_for(decision.key, warnings)
         if not staged.has_changes and decision.plan.gate is not None:
             config_maps, valid_until = _config_map_names(decision), decision.plan.valid_until
             self._unchanged[decision.key] = WaitingRollout(staged.report, warnings, config_maps, valid_until)
         if decision.plan.deletes_folder:
             self.needs[decision.key] = None
-        elif staged.has_changes and _may_hold_objects(snapshot, decision):
+        elif staged.has_changes:
             self.needs[decision.key] = needs_of(decision.state, decision.plan.pruned_history, decision.key)
 
     def carry_over(self, staged: StagedWorkload, earlier: "PassDecisions") -> None:
         """Add a change that an earlier attempt of this pass has staged."""
         self.staged.append(staged)
-        if staged.report.key in earlier.needs:
-            self.needs[staged.report.key] = earlier.needs[staged.report.key]
+        key = staged.report.key
+        self._warn_for(key, earlier._warnings_of.get(key, ()))
+        if key in earlier.needs:
+            self.needs[key] = earlier.needs[key]
+
+    def list_changes(self) -> Iterator[CarriedOver]:
+        """Yield the staged changes, as decisions for a later attempt."""
+        for staged in self.staged:
+            if staged.has_changes:
+                yield CarriedOver(staged.report, (), (), staged=staged, attempt=self)
 
     def unchanged_rollouts(self, gate_reports: Iterable[WorkloadReport]) -> Iterator[WaitingRollout]:
         """Yield the planned workloads whose folder stays as it is, and whose gate branches gave no trouble.
@@ -94,12 +114,10 @@ class PassDecisions:
                 self._reported.add(warning)
                 self.warnings.append(warning)
 
-
-def _may_hold_objects(snapshot: Snapshot, rendered: RenderedPlan) -> bool:
-    """Return whether this pass uses a workload's needs. A new one holds only removals and plain names."""
-    if rendered.previous_state is not None or snapshot.passthrough.removed:
-        return True
-    return bool(_config_map_names(rendered))
+    def _warn_for(self, key: WorkloadKey, warnings: tuple[Problem, ...]) -> None:
+        if warnings:
+            self._warnings_of[key] = warnings
+            self.warn(warnings)
 
 
 def _config_map_names(rendered: RenderedPlan) -> tuple[str, ...]:

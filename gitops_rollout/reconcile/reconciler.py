@@ -12,7 +12,7 @@ from collections.abc import Callable, Collection, Iterator, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field, replace
 from datetime import datetime
-from functools import cache
+from functools import cache, partial
 from typing import TypeVar
 
 from gitops_rollout.analysis.observer import MetricsObserver
@@ -71,11 +71,11 @@ from gitops_rollout.reconcile.pass_cache import PassCache
 from gitops_rollout.reconcile.publisher import (
     GATE_REF_PATTERN,
     Publisher,
-    StagedWorkload,
     gate_refs_by_workload,
 )
 from gitops_rollout.reconcile.removal_guard import guard_removals, hold_objects
 from gitops_rollout.reconcile.rendered_plan import RenderedPlan
+from gitops_rollout.reconcile.reuse import AtRest, DecisionReuse
 from gitops_rollout.reconcile.snapshot import (
     RemoteRefs,
     Snapshot,
@@ -150,8 +150,6 @@ class Reconciler:
     """The reader behind `read_source`. Without it, a folder that has lost its last reference is built."""
     shown: WorkloadKey | None = None
     """The workload that a dry run is for. Others are skipped only if the report loses no warning by it."""
-    _last_attempt: list[tuple[Snapshot, PassDecisions]] = field(default_factory=list, init=False)
-    """During `reconcile`, the inputs and decisions of the attempt that lost its race, if any."""
 
     def reconcile(self, now: datetime, listed_refs: RemoteRefs | None = None) -> Report:
         """Reconcile once, and start again from the new heads if a concurrent push wins.
@@ -161,19 +159,20 @@ class Reconciler:
         Raises BranchProtected if the server accepts no push, PushRejected if every attempt lost the race, and
         Refused if a command cannot be carried out.
         """
-        listed = [listed_refs] if listed_refs else []
+        reuse = self._new_reuse()
 
         def attempt_unless_idle() -> Report:
-            remote_refs = listed.pop() if listed else self.list_refs()
-            has_work = self.commands or self.urgent_report is not None
-            if not has_work and self.pass_cache.can_skip_pass(remote_refs.fingerprint, now):
+            nonlocal listed_refs
+            remote_refs = listed_refs or self.list_refs()
+            listed_refs = None
+            if reuse.is_idle(remote_refs, now):
                 return self._idle_report(remote_refs)
-            return self.attempt(remote_refs, now)
+            return self.attempt(remote_refs, now, reuse)
 
-        try:
-            return retry_lost_races(attempt_unless_idle)
-        finally:
-            self._last_attempt.clear()
+        return retry_lost_races(attempt_unless_idle)
+
+    def _new_reuse(self) -> DecisionReuse:
+        return DecisionReuse(self.pipeline, self.pass_cache, self.commands, self.urgent_report, self.shown)
 
     def list_refs(self) -> RemoteRefs:
         """List the refs of both remotes. An idle pass makes no other request."""
@@ -211,12 +210,14 @@ class Reconciler:
             raise Refused(f"{why}, and nothing is published yet: push one, or name another")
         return RemoteRefs({}, "", refs, branch, why)
 
-    def attempt(self, remote_refs: RemoteRefs, now: datetime) -> Report:
+    def attempt(self, remote_refs: RemoteRefs, now: datetime, reuse: DecisionReuse | None = None) -> Report:
         """Make one attempt to read, plan and publish."""
+        reuse = reuse or self._new_reuse()
+
         # Read every input of the planner.
         report_progress("fetching the source")
         remote_refs = self._fetch_source(remote_refs)
-        snapshot = self.read_snapshot(remote_refs)
+        snapshot = self.read_snapshot(remote_refs, reuse.last_snapshot)
         for key in self.commands.keys() - snapshot.workload_kinds.keys():
             if key in snapshot.unknown_workloads:
                 raise Refused(unknown_kind_problem(snapshot.output, key.namespace, key.name).message)
@@ -226,9 +227,6 @@ class Reconciler:
 
         # Plan. Each workload's files go straight into the object store, which keeps memory use flat. They
         # stay invisible until the push.
-        earlier, kept = self._still_valid_changes(snapshot)
-        decided = {**self._urgent_reports(snapshot), **{key: staged.report for key, staged in kept.items()}}
-        unchanged = dict(self._unchanged_workloads(snapshot, decided))
         publisher = Publisher(
             self.output, self.source, self.pipeline, self.committer, remote_refs.output_head, self.commands
         )
@@ -242,16 +240,15 @@ class Reconciler:
             now,
             metrics=self.metrics_observer,
         )
-        total = len(snapshot.workload_kinds) - len(unchanged)
-        for done, (location, decision) in enumerate(
-            self._plan_workloads(snapshot, unchanged, decided, waiting, now), 1
-        ):
-            report_progress(f"planning workload {done} of {total}")
-            if location.key in kept:
-                decisions.carry_over(kept[location.key], earlier)
-            else:
-                decisions.add(snapshot, publisher, location, decision)
-        decisions.warn(earlier.warnings if kept else ())
+        reusable = reuse.find(snapshot, waiting)
+        unchanged = {
+            str(key): found.fingerprint for key, found in reusable.items() if isinstance(found, AtRest)
+        }
+        decide = partial(self._decide, snapshot, reusable, waiting)
+        in_order = decide_within_limit(snapshot, unchanged, self.pipeline.max_concurrent, decide, now)
+        for done, (location, decision) in enumerate(in_order, 1):
+            report_progress(f"planning workload {done} of {len(snapshot.workload_kinds) - len(unchanged)}")
+            decisions.add(snapshot, publisher, location, decision)
         if held := hold_new_output(snapshot, decisions, self.kinds, self.cluster_observer, self.source):
             problems = (*snapshot.problems, *snapshot.source.problems, OUTPUT_HELD)
             return Report(
@@ -271,7 +268,7 @@ class Reconciler:
         trailers += tuple(author_trailers(snapshot.change_search, changed))
         origin = replace(origin, command_trailers=trailers)
         report_progress("writing commits and gates")
-        self._last_attempt[:] = [(snapshot, decisions)]
+        reuse.record_attempt(snapshot, decisions)
         published = publisher.publish(decisions.staged, files, origin, now)
         gate_reports, changed_gates = publisher.sync_gate_branches(
             published, decisions.staged, snapshot.gate_refs
@@ -304,43 +301,6 @@ class Reconciler:
         )
         return publisher.gate_pushes.add_to(pass_report)
 
-    def _still_valid_changes(
-        self, snapshot: Snapshot
-    ) -> tuple[PassDecisions, dict[WorkloadKey, StagedWorkload]]:
-        """Return the last attempt's decisions, and those of its changes whose inputs in Git are the same.
-
-        Planning all of them again would take so long that the next step of an abort wins the race again.
-        """
-        before, decisions = self._last_attempt.pop() if self._last_attempt else (None, PassDecisions())
-        if before is None or before.source is not snapshot.source or snapshot.force_push_warnings:
-            return decisions, {}
-        if snapshot.passthrough.removed and not before.passthrough.removed:
-            return decisions, {}  # the needs of new workloads were not collected
-        kept = {}
-        for staged in decisions.staged:
-            key, state, folder = staged.report.key, staged.report.state, staged.location.folder
-            may_need_slot = self.pipeline.max_concurrent is not None and state is not None and state.offered
-            if (
-                staged.has_changes
-                and not may_need_slot
-                and key in snapshot.workload_kinds
-                and snapshot.own_commits.is_untouched(folder) >= before.own_commits.is_untouched(folder)
-                and snapshot.fingerprint_of(key) == before.fingerprint_of(key)
-            ):
-                kept[key] = staged
-        return decisions, kept
-
-    def _urgent_reports(self, snapshot: Snapshot) -> dict[WorkloadKey, WorkloadReport]:
-        """Return the reports of the urgent pass for the workloads that nobody has changed since."""
-        if (urgent := self.urgent_report) is None:
-            return {}
-        then = read_output(self.output, urgent.output_commit, snapshot.output.root)
-        return {
-            report.key: report
-            for report in urgent.workloads
-            if then.tree(report.key) == snapshot.output.tree(report.key)
-        }
-
     def command_trailers(self, decisions: PassDecisions) -> Iterator[str]:
         """Record each command. A rollback is recorded with its target's id, however it was named."""
         states = decisions.states
@@ -352,8 +312,8 @@ class Reconciler:
                 revision = state.held.revision if state.held else state.offered or revision or state.stable
             yield from command_trailers(key, replace(command, revision=revision))
 
-    def read_snapshot(self, remote_refs: RemoteRefs) -> Snapshot:
-        """Fetch and read both repositories at these refs."""
+    def read_snapshot(self, remote_refs: RemoteRefs, before: Snapshot | None = None) -> Snapshot:
+        """Fetch and read both repositories at these refs. `before` is the snapshot of the last attempt."""
         report_progress("fetching the output branch")
         self.output.fetch(remote_refs.output_refs)
         # If a branch that an earlier pass saw has vanished, it is restored from the clone.
@@ -364,7 +324,7 @@ class Reconciler:
             owner = GateOwner(self.committer, self.pipeline.output.branch_and_root)
             refuse_if_branch_lost(self.output, owner, remote_refs.output_refs, self.pipeline.name)
         output = read_output(self.output, remote_refs.output_head, self.pipeline.output.root)
-        source, dropped_folders = self._read_source(remote_refs, output)
+        source, dropped_folders = self._read_source(remote_refs, output, before)
         keys, problems = list_workloads(self.kinds, source, output)
         published_workloads = [key for key in keys if output.tree(key) is not None]
         # A workload without a folder is new, or its folder was deleted. The branch's history tells which.
@@ -423,14 +383,15 @@ class Reconciler:
             lambda key: own_commits.is_untouched(output.path(key.namespace, key.name)),
         )
 
-    def _read_source(self, remote_refs: RemoteRefs, output: Output) -> tuple[Source, frozenset[str] | None]:
+    def _read_source(
+        self, remote_refs: RemoteRefs, output: Output, before: Snapshot | None
+    ) -> tuple[Source, frozenset[str] | None]:
         """Return the source, and its dropped folders if they are known."""
         if remote_refs.source_error:
             return unreachable_source(remote_refs.source_error, self.kinds), None
         # A failed build is not cached, and would take its time again in each attempt.
-        for before, _ in self._last_attempt:
-            if before.source.commit == remote_refs.source_commit:
-                return before.source, before.passthrough.dropped_folders
+        if before is not None and before.source.commit == remote_refs.source_commit:
+            return before.source, before.passthrough.dropped_folders
         self.source.fetch(remote_refs.source_refs)
         report_progress("building and validating the specs")
         commit = remote_refs.source_commit
@@ -464,32 +425,6 @@ class Reconciler:
                 )
             )
         return tuple(warnings), rewound_head
-
-    def _unchanged_workloads(
-        self, snapshot: Snapshot, decided: Collection[WorkloadKey]
-    ) -> Iterator[tuple[str, str]]:
-        """Yield the workloads whose inputs are unchanged since the last pass, with their fingerprints."""
-        cached_fingerprints = self.pass_cache.load_workload_fingerprints()
-        for key in snapshot.workload_kinds:
-            name = str(key)
-            cached = cached_fingerprints.get(name)
-            if (
-                cached is not None
-                and cached == snapshot.fingerprint_of(key)
-                and key not in self.commands
-                and key not in decided
-                and not self._is_needed_for_display(snapshot, key)
-                and snapshot.own_commits.is_untouched(snapshot.output.path(key.namespace, key.name))
-            ):
-                yield name, cached
-
-    def _is_needed_for_display(self, snapshot: Snapshot, key: WorkloadKey) -> bool:
-        if self.shown is None:
-            return False
-        # An unknown name is answered with the similar ones.
-        if key == self.shown or self.shown not in snapshot.workload_kinds:
-            return True
-        return bool(snapshot.gates_of(key) or snapshot.desired_state.policy_warnings(key))
 
     def _idle_report(self, remote_refs: RemoteRefs) -> Report:
         return Report(
@@ -531,30 +466,22 @@ class Reconciler:
         )
         return planner.plan(snapshot, location, now, queue_reason)
 
-    def _plan_workloads(
+    def _decide(
         self,
         snapshot: Snapshot,
-        unchanged: Mapping[str, str],
-        decided: Mapping[WorkloadKey, WorkloadReport],
+        reusable: Mapping[WorkloadKey, AtRest | WaitingRollout],
         waiting: WaitingRollouts,
-        now: datetime,
-    ) -> Iterator[WorkloadDecision]:
-        """Plan every workload whose inputs changed, in the order that `maxConcurrent` requires."""
-        reusable = waiting.find(key for key in snapshot.workload_kinds if str(key) not in unchanged)
-        reusable |= {key: WaitingRollout(report, (), ()) for key, report in decided.items()}
-
-        def plan_one(key: WorkloadKey, queue_reason: Hold | str) -> WorkloadDecision:
-            location = WorkloadLocation(
-                self.output, self.pipeline.output.root, key, snapshot.workload_kinds[key]
-            )
-            if key in reusable:
-                return location, reusable[key]
-            with waiting.recording(key):
-                decision = self.plan_workload(snapshot, location, now, queue_reason)
-            kind = decision.render_context.kind if isinstance(decision, RenderedPlan) else location.kind
-            return replace(location, kind=kind), decision
-
-        return decide_within_limit(snapshot, unchanged, self.pipeline.max_concurrent, plan_one, now)
+        key: WorkloadKey,
+        queue_reason: Hold | str,
+    ) -> WorkloadDecision:
+        """Return the reusable decision of a workload that is not at rest, or else plan it."""
+        location = WorkloadLocation(self.output, self.pipeline.output.root, key, snapshot.workload_kinds[key])
+        if isinstance(reused := reusable.get(key), WaitingRollout):
+            return location, reused
+        with waiting.recording(key):
+            decision = self.plan_workload(snapshot, location, waiting.now, queue_reason)
+        kind = decision.render_context.kind if isinstance(decision, RenderedPlan) else location.kind
+        return replace(location, kind=kind), decision
 
     @property
     def _ignores_passthrough(self) -> bool:
