@@ -1,9 +1,6 @@
 """Serve /metrics: the values of the `MetricsStore` and of the process, in Prometheus' exposition formats."""
 
-import io
-import sys
-from collections import defaultdict
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 from datetime import UTC, datetime
 
@@ -24,8 +21,6 @@ PROCESS_GAUGES = {
     "rollout_settings_accepted": "0 while the settings file is refused, and the previous one is in effect.",
 }
 """Name → help text of the gauges about the service as a whole."""
-_SAMPLES_AT_ONCE = 200
-"""While it is encoded, a sample takes several times the memory of its line."""
 
 
 @dataclass(frozen=True, slots=True, eq=False)
@@ -42,32 +37,19 @@ class MetricsEndpoint(Collector):
     def answer_scrape(self, request: Request) -> Response:
         """Return all metrics, in the format that the Accept header asks for."""
         registry = CollectorRegistry(auto_describe=False)
+        registry.register(self)
         ProcessCollector(registry=registry)
         encode, content_type = choose_encoder(request.headers.get("accept", ""))
-        body, previous_name = io.BytesIO(), ""
-        for family in self._families(_SAMPLES_AT_ONCE):
-            part = encode(_OneFamily(family)).removesuffix(b"# EOF\n")
-            # Only the first part of a family keeps its HELP and TYPE lines.
-            body.write(part.split(b"\n", 2)[2] if family.name == previous_name else part)
-            previous_name = family.name
-        body.write(encode(registry))
-        return Response(body.getvalue(), headers={"Content-Type": content_type})
+        return Response(encode(registry), headers={"Content-Type": content_type})
 
     def collect(self) -> Iterable[Metric]:
         """Yield every metric family that has a sample."""
-        return self._families(sys.maxsize)
-
-    def _families(self, max_samples: int) -> Iterator[Metric]:
-        """Yield the families, a larger one in consecutive parts."""
-        by_name = defaultdict(list)
+        families = {}
         for name, labels, value in self.store.samples(datetime.now(UTC)):
-            by_name[name].append((labels, value))
-        for name, samples in by_name.items():
-            for start in range(0, len(samples), max_samples):
-                family = _new_family(name)
-                for labels, value in samples[start : start + max_samples]:
-                    family.add_metric(labels, value)
-                yield family
+            if name not in families:
+                families[name] = _new_family(name)
+            families[name].add_metric(labels, value)
+        yield from families.values()
         build = GaugeMetricFamily(
             "rollout_build_info", PROCESS_GAUGES["rollout_build_info"], labels=["version"]
         )
@@ -75,14 +57,6 @@ class MetricsEndpoint(Collector):
         yield build
         name = "rollout_settings_accepted"
         yield GaugeMetricFamily(name, PROCESS_GAUGES[name], self.settings_accepted())
-
-
-@dataclass(frozen=True, slots=True)
-class _OneFamily(Collector):
-    family: Metric
-
-    def collect(self) -> Iterable[Metric]:
-        return [self.family]
 
 
 def _new_family(name: str) -> CounterMetricFamily | GaugeMetricFamily:
