@@ -100,12 +100,8 @@ def measure_check(run: CheckRun, now: int, query: Query) -> tuple[Plot, ...]:
     return tuple(_plot_preset(run, preset, grid, query))
 
 
-def _moments(grid: TimeGrid) -> list[int]:
-    return [grid.start + grid.step * (index + 1) for index in range(grid.slice_count)]
-
-
 def _plot_custom_query(run: CheckRun, grid: TimeGrid, query: Query) -> Plot:
-    check, window, moments = run.check, query_window_seconds(run.soak), _moments(grid)
+    check, window, moments = run.check, query_window_seconds(run.soak), grid.ends
 
     def worst_values(promql: str) -> _Values:
         by_moment: dict[int, list[float]] = {}
@@ -126,7 +122,7 @@ def _plot_custom_query(run: CheckRun, grid: TimeGrid, query: Query) -> Plot:
 
 
 def _plot_preset(run: CheckRun, preset: Preset, grid: TimeGrid, query: Query) -> Iterator[Plot]:
-    check, measure, moments = run.check, MEASURES[preset], _moments(grid)
+    check, measure, moments = run.check, MEASURES[preset], grid.ends
     candidate, stable = _read_both(run, preset, grid, query)
     size = max(1, min(SHORT_WINDOW, run.soak) // grid.step)
     windows = [(max(0, end - size), end) for end in range(1, grid.slice_count + 1)]
@@ -189,7 +185,7 @@ def _plot_answers(run: CheckRun, grid: TimeGrid, query: Query) -> Iterator[Plot]
     ):
         if role in candidate.by_role or role in stable.by_role:
             sides = per_answer(candidate, role), per_answer(stable, role)
-            yield Plot(name, unit, size * grid.step, _points(run, _moments(grid), sides))
+            yield Plot(name, unit, size * grid.step, _points(run, grid.ends, sides))
 
 
 def _plot_means(
@@ -201,7 +197,7 @@ def _plot_means(
         for log in (work.candidate, work.stable)
     )
     limits = [limit if 0 < limit < inf else None for limit in allowed_means(work, ratio)]
-    points = _points(run, _moments(grid), (own, stable), limits, absolute=False)
+    points = _points(run, grid.ends, (own, stable), limits, absolute=False)
     start, end = windows[-1]
     return Plot("mean, with the limit at equal work", SECONDS, (end - start) * grid.step, points)
 
@@ -221,7 +217,7 @@ def _read_both(run: CheckRun, preset: Preset, grid: TimeGrid, query: Query) -> t
     if source is None or not source.shared:
         return candidate, read(run.subject.stable)
     # The same pods serve both revisions, so their requests are stable's until the candidate starts.
-    before = [moment <= run.started for moment in _moments(grid)]
+    before = [moment <= run.started for moment in grid.ends]
     return _only(candidate, [not earlier for earlier in before]), _only(candidate, before)
 
 

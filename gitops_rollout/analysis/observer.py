@@ -86,6 +86,8 @@ class MetricsObserver:
     """The reasons why queries of this pass returned no usable result."""
     repeatable: dict[WorkloadKey, StepChecks] = field(default_factory=dict)
     """The checks of this pass that a later one can run again, while Git and the cluster stay the same."""
+    _results: dict[WorkloadKey, tuple[StepChecks, dict[Fact, Finding]]] = field(default_factory=dict)
+    """The checks that have run in this pass. Planning a rollout for a new answer does not repeat them."""
 
     def add_check_results(self, inputs: PlanInput, published: PublishedState) -> PlanInput:
         """Add the results of the current step's checks to the plan input.
@@ -103,7 +105,10 @@ class MetricsObserver:
         checks = StepChecks(soak, policy.timeouts.progress if cluster_proof else None)
         if not soak.interrupted:  # time alone ends an interruption
             self.repeatable[inputs.key] = checks
-        return _with_findings(inputs, self.run_checks({inputs.key: checks})[inputs.key])
+        measured, results = self._results.get(inputs.key, (None, {}))
+        if measured != checks:
+            results = self.run_checks({inputs.key: checks})[inputs.key]
+        return _with_findings(inputs, results)
 
     def run_checks(self, steps: Mapping[WorkloadKey, StepChecks]) -> dict[WorkloadKey, dict[Fact, Finding]]:
         """Return the results of each workload's checks."""
@@ -114,6 +119,7 @@ class MetricsObserver:
             findings = pool.map(lambda job: self._check_result(*job), jobs)
             for (key, check, _), finding in zip(jobs, findings, strict=True):
                 results[key][Fact(FactType.PASSED, check.name)] = finding
+        self._results |= {key: (step, results[key]) for key, step in steps.items()}
         return results
 
     def add_drain_status(self, inputs: PlanInput, published: PublishedState) -> PlanInput:

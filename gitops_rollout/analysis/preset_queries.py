@@ -64,6 +64,11 @@ class TimeGrid:
         first = -(-start // step)  # rounded up
         return cls(first * step, step, max(0, end // step - first))
 
+    @property
+    def ends(self) -> range:
+        """Return the end of each slice, in seconds since 1970."""
+        return range(self.start + self.step, self.start + self.step * (self.slice_count + 1), self.step)
+
     def time(self, slices: int) -> datetime:
         """Return the time at which the first `slices` slices end."""
         return datetime.fromtimestamp(self.start + slices * self.step, UTC)
@@ -72,7 +77,7 @@ class TimeGrid:
 @lru_cache(64)
 def slice_ends(grid: TimeGrid) -> tuple[datetime, ...]:
     """Return the moments at which a query over the grid is evaluated."""
-    return tuple(grid.time(index + 1) for index in range(grid.slice_count))
+    return tuple(datetime.fromtimestamp(end, UTC) for end in grid.ends)
 
 
 def read_counts(
@@ -89,7 +94,7 @@ def read_counts(
     scraped: set[int] = set()
     by_role: dict[str, list[float]] = {}
     buckets: dict[float, list[float]] = {}
-    ends = tuple(float(grid.start + grid.step * (index + 1)) for index in range(grid.slice_count))
+    ends = tuple(map(float, grid.ends))
     for series in _fetch(query, terms, grid) if ends else ():
         values, filled = _by_slice(series, grid, ends)
         role = series.labels.get("part", "")

@@ -1,6 +1,8 @@
 """A comparison with stable must allow for a colder cache and a higher load, and for nothing else."""
 
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
+from threading import Barrier
 
 import pytest
 
@@ -187,3 +189,23 @@ def test_one_burst_of_hits_on_stable_does_not_prove_a_lost_cache(stable_hits, is
         Preset.TTFT, log([0] * 40), log(stable_hits), concurrent=False, read_earlier=lambda: None
     )
     assert has_lost_cache(work, MetricSource(Engine.DYNAMO, "")) is is_lost
+
+
+def test_two_checks_read_the_earlier_work_of_stable_side_by_side():
+    both_in_flight = Barrier(2, timeout=30)
+
+    def log(tokens):
+        return WorkLog(Counts([True] * 40, {"prompt_tokens": [tokens] * 40}, {float("inf"): [300] * 40}), 15)
+
+    def read_earlier():
+        arrivals.append(both_in_flight.wait())
+
+    def expect(preset):
+        return EqualWork(
+            preset, log(9000), log(3000), concurrent=True, read_earlier=read_earlier
+        ).expectations
+
+    arrivals = []
+    with ThreadPoolExecutor(2) as pool:
+        assert all(pool.map(expect, (Preset.TTFT, Preset.ITL)))
+    assert sorted(arrivals) == [0, 1]

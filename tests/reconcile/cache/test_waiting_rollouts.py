@@ -333,6 +333,16 @@ def test_a_check_that_does_not_pass_makes_the_rollout_stuck_at_its_deadline(wait
         assert (names, bool(chat_of(report).stuck)) == (planned, is_stuck)
 
 
+def test_a_new_answer_is_not_queried_again_for_the_plan(waiting):
+    start_soak(waiting, 0.0)
+    waiting.later(minutes=1)
+    waiting.metrics.value = 5.0
+    with patch.object(waiting.metrics, "at", wraps=waiting.metrics.at) as query:
+        assert chat_of(waiting.poll()).state.rejected is not None
+    sent = [(call.args[0], tuple(call.args[1])) for call in query.call_args_list]
+    assert len(sent) == len(set(sent)) > 0
+
+
 def test_a_failed_check_rolls_back_before_a_new_source_commit_is_built(waiting):
     start_soak(waiting, 0.0)
     assert poll(waiting)[1] == set()
