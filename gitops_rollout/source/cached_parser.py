@@ -6,7 +6,7 @@ content of each document is stored separately and loaded on demand.
 """
 
 import hashlib
-from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cached_property, lru_cache
 from typing import TypeAlias
@@ -187,10 +187,15 @@ class CachedParser:
         return parsed_file
 
 
-@lru_cache(512)
 def _decode_batch(raw: bytes, paths: tuple[str, ...]) -> Sequence[ParsedFile]:
     """Decode a batch. From one pass to the next, the service meets nearly all of them again."""
-    return decode_parsed_files(raw, paths)
+    return _batch_decoder(paths)(raw)
+
+
+@lru_cache(512)
+def _batch_decoder(paths: tuple[str, ...]) -> Callable[[bytes], Sequence[ParsedFile]]:
+    """Remember only the last two versions of a batch, or each source commit would leave one behind."""
+    return lru_cache(2)(lambda raw: decode_parsed_files(raw, paths))
 
 
 def _batches(files: Sequence[SourceFile]) -> Iterable[Sequence[SourceFile]]:
