@@ -1,12 +1,13 @@
-"""Print every performance goal beside its measured figure, as Markdown tables (`make bench`)."""
+"""Print each measured figure beside its limit, as Markdown tables (`make bench`). Fail if one is exceeded."""
 
+import sys
 from collections.abc import Iterator
 from contextlib import contextmanager
 
 import pytest
 
-from tests.bench import abort, builds, cluster, peak_memory, run, soak
-from tests.bench.measuring import print_comparison_header, print_row
+from tests.bench import abort, age, builds, cluster, memory, peak_memory, run, soak
+from tests.bench.measuring import misses, print_comparison_header, print_row
 
 
 @contextmanager
@@ -21,6 +22,8 @@ def unless_missing(part: str) -> Iterator[None]:
 print_comparison_header()
 run.print_rows()
 peak_memory.print_rows()
+memory.print_rows()
+age.print_rows()
 abort.print_rows()
 for name, layout in builds.LAYOUTS.items():
     with unless_missing(name):
@@ -29,3 +32,4 @@ with unless_missing("soaking rollouts"):
     soak.print_rows()
 with unless_missing("observed rollouts"):
     cluster.print_passes(cluster.print_rows())
+sys.exit(f"limits exceeded: {len(misses)}" if misses else 0)

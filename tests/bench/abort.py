@@ -73,10 +73,10 @@ def print_rows(others: int = 500) -> None:
             large.source, "main", {spec_path(number): spec(number, "2") for number in range(others)}
         )
         busy = lowest(time_abort(large, number, beside_pass=True) for number in range(RUNS))
-        print_comparison(f"`abort`, {others} workloads changing", busy, "alone", alone, 2)
+        print_comparison(f"`abort`, {others} workloads changing", busy, "alone", alone, 2, by_cpu=False)
         small.commit(chart(settings=config_map("a: b")) | {"specs/release.yaml": release()})
         hanging = lowest(time_abort(small, RUNS + number, beside_pass=True) for number in range(RUNS))
-        print_comparison("`abort`, a chart that hangs", hanging, "alone", alone, 2)
+        print_comparison("`abort`, a chart that hangs", hanging, "alone", alone, 2, by_cpu=False)
 
 
 if __name__ == "__main__":

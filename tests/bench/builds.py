@@ -19,7 +19,7 @@ from tests.gitrepo import commit_files, make_bare
 from tests.programs import program
 from tests.source.helm.charts import SERVING
 
-GOAL = 1.5
+LIMIT = 1.5
 RUNS = 3
 
 
@@ -124,7 +124,7 @@ def print_rows(layout: Layout, few: int = 20, many: int = 200) -> None:
     among_few, among_many = measure_one_change(layout, few), measure_one_change(layout, many)
     for action, cost in among_many.items():
         subject = f"{action}, one changed {layout.noun} among {many}"
-        print_comparison(subject, cost, f"one among {few}", among_few[action], GOAL)
+        print_comparison(subject, cost, f"one among {few}", among_few[action], LIMIT)
 
 
 def main() -> None:

@@ -1,5 +1,7 @@
 """Clocks and table printing that the benchmarks share."""
 
+import os
+import re
 import resource
 import time
 from collections.abc import Callable, Iterable, Iterator
@@ -7,6 +9,9 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
+
+misses: list[float] = []
+"""The figures that exceeded their limits."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -50,18 +55,33 @@ def print_row(*cells: object) -> None:
 
 
 def print_comparison_header() -> None:
-    print_header("measured", "compared with", "figures", "ratio", "CPU ratio", "goal")
+    print_header("measured", "compared with", "figures", "ratio", "CPU ratio", "limit")
 
 
-def print_comparison(subject: str, cost: Cost, baseline_name: str, baseline: Cost, goal: float) -> None:
-    """Print a ratio beside its goal. On a busy machine, the CPU ratio is the steadier one."""
+def print_comparison(
+    subject: str, cost: Cost, baseline_name: str, baseline: Cost, limit: float, *, by_cpu: bool = True
+) -> None:
+    """Print a ratio beside its limit. It is that of CPU times, which are steadier, unless waiting matters."""
     ratio = cost.seconds / baseline.seconds
-    ratios = f"{ratio:.2f}", f"{cost.cpu / baseline.cpu:.2f}"
-    print_row(subject, baseline_name, f"{cost} / {baseline}", *ratios, describe_goal(ratio, goal))
+    cpu_ratio = cost.cpu / baseline.cpu
+    figures = f"{cost} / {baseline}; CPU {cost.cpu:.3g} s / {baseline.cpu:.3g} s"
+    verdict = check_limit(cpu_ratio, limit, " in CPU") if by_cpu else check_limit(ratio, limit)
+    print_row(subject, baseline_name, figures, f"{ratio:.2f}", f"{cpu_ratio:.2f}", verdict)
 
 
-def describe_goal(value: float, goal: float, unit: str = "") -> str:
-    return f"{goal:g}{unit}: {'met' if value <= goal else 'MISSED'}"
+def check_limit(value: float, limit: float, unit: str = "") -> str:
+    """Return the verdict for a table, and record a miss."""
+    if value > limit:
+        misses.append(value)
+    return f"{limit:g}{unit}: {'met' if value <= limit else 'MISSED'}"
+
+
+def image_environment() -> dict[str, str]:
+    """Return this process's environment, with the allocator's settings of the image."""
+    dockerfile = (Path(__file__).parents[2] / "Dockerfile").read_text(encoding="utf-8")
+    variables = dict(re.findall(r"(MALLOC_\w+)=(\d+)", dockerfile))
+    assert variables
+    return os.environ | variables
 
 
 @dataclass(frozen=True, slots=True)

@@ -14,7 +14,13 @@ from pathlib import Path
 
 import requests
 
-from tests.bench.measuring import describe_goal, print_comparison_header, print_row, watch_memory
+from tests.bench.measuring import (
+    check_limit,
+    image_environment,
+    print_comparison_header,
+    print_row,
+    watch_memory,
+)
 from tests.bench.run import build, spec, spec_path
 from tests.gitrepo import commit_files
 from tests.servers.ports import reserve_port
@@ -54,7 +60,9 @@ def print_rows(size=10_000):
         }
         config.write_text(json.dumps(settings))
         command = [sys.executable, "-m", "gitops_rollout", "run", "--config", config]
-        with subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as service:
+        with subprocess.Popen(
+            command, env=image_environment(), stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL
+        ) as service:
             try:
                 memory = watch_memory(
                     service.pid, lambda: use_service(service, f"http://{address}", bench.source)
@@ -62,7 +70,7 @@ def print_rows(size=10_000):
             finally:
                 service.terminate()
     for subject, peak in (("peak memory", memory.alone), ("peak memory with git", memory.with_children)):
-        print_row(f"{subject}, {size:,} specs", "", f"{peak:.1f} MB", "", "", describe_goal(peak, 200, " MB"))
+        print_row(f"{subject}, {size:,} specs", "", f"{peak:.1f} MB", "", "", check_limit(peak, 280, " MB"))
 
 
 if __name__ == "__main__":

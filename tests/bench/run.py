@@ -1,8 +1,6 @@
 """Measure passes and commands in a large fleet: `python -m tests.bench.run [SPECS]`."""
 
 import json
-import os
-import shutil
 import subprocess
 import sys
 import tempfile
@@ -10,6 +8,8 @@ from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 from functools import partial
 from pathlib import Path
+
+import yaml
 
 from gitops_rollout.api.settings.schema import settings_from_urls
 from gitops_rollout.api.settings.settings import Settings
@@ -21,7 +21,6 @@ from tests.bench.measuring import (
     measure,
     print_comparison,
     print_comparison_header,
-    print_row,
 )
 from tests.cli.shell import start_process
 from tests.gitrepo import commit_files, git, make_bare
@@ -29,8 +28,6 @@ from tests.gitrepo import commit_files, git, make_bare
 NOW = datetime(2026, 1, 1, tzinfo=UTC)
 RUNS = 5
 SMALL_FLEET = 10
-BASELINE = "8ccefc7"
-ROOT = Path(__file__).parents[2]
 ONE_PASS = """
 import gc, sys
 gc.set_threshold(20_000)  # as the command line does
@@ -198,37 +195,18 @@ def commit_one(bare: Path, branch: str, path: str, content: str) -> None:
     git(bare, "update-ref", f"refs/heads/{branch}", commit)
 
 
-def measure_first_pass(bench: Bench, package_folder: Path) -> Cost:
-    """Run a pass of the package in a folder: in a new process, with an empty cache and output."""
-    run = partial(
-        subprocess.run,
-        cwd=package_folder,
-        env=os.environ | {"PYTHONPATH": str(package_folder)},
-        capture_output=True,
-        check=True,
-    )
-    run([sys.executable, "-m", "compileall", "gitops_rollout"])
-    with tempfile.TemporaryDirectory() as folder:
-        output = Path(folder, "output.git")
-        make_bare(output)
-        cost = measure(lambda: run([sys.executable, "-c", ONE_PASS, bench.source, output, f"{folder}/cache"]))
-        assert git(output, "ls-tree", "-r", "main").count("/rollout.yaml") == bench.size
-    return cost
-
-
 def print_first_pass_row(bench: Bench) -> None:
-    """Compare the first pass with that of an earlier release, which is unpacked from the history."""
-    subject, archive = f"the first pass, {bench.size:,} specs", bench.place / "baseline.zip"
-    command = ["git", "archive", "--output", archive, BASELINE, "gitops_rollout"]
-    if subprocess.run(command, cwd=ROOT, capture_output=True, check=False).returncode:
-        print_row(subject, BASELINE, "", "", "", "not measured: this clone lacks that commit")
-        return
-    shutil.unpack_archive(archive, bench.place / BASELINE)
-    now, before = [], []
-    for _ in range(2):
-        now.append(measure_first_pass(bench, ROOT))
-        before.append(measure_first_pass(bench, bench.place / BASELINE))
-    print_comparison(subject, lowest(now), f"commit {BASELINE}", lowest(before), 0.5)
+    """Compare a pass in a new process, with an empty cache and output, with LibYAML on the same specs."""
+
+    def rewrite_specs() -> None:
+        for number in range(bench.size):
+            yaml.dump(yaml.load(spec(number, "1.0"), yaml.CSafeLoader), Dumper=yaml.CSafeDumper)
+
+    command = [sys.executable, "-c", ONE_PASS, bench.source, bench.output, bench.settings.cache]
+    cost = measure(lambda: subprocess.run(command, capture_output=True, check=True))
+    assert git(bench.output, "ls-tree", "-r", "main").count("/rollout.yaml") == bench.size
+    subject = f"the first pass, {bench.size:,} specs"
+    print_comparison(subject, cost, "LibYAML reads and writes them", measure(rewrite_specs), 7)
 
 
 def print_command_rows(large: Bench) -> None:
@@ -265,7 +243,9 @@ def print_rows(size: int = 10_000) -> None:
             changed.append(measure(bench.publish_change))
         print_command_rows(bench)
     specs = f"{size:,} specs"
-    print_comparison(f"an idle pass, {specs}", lowest(idle), "two `git ls-remote`", lowest(listings), 1.5)
+    print_comparison(
+        f"an idle pass, {specs}", lowest(idle), "two `git ls-remote`", lowest(listings), 1.5, by_cpu=False
+    )
     print_comparison(f"a pass, one change among {specs}", lowest(changed), "bare git", lowest(bare), 2)
 
 

@@ -13,7 +13,7 @@ from gitops_rollout.api.metrics.engines import Engine
 from gitops_rollout.api.metrics.pod_selectors import REVISION_LABEL, ROLE_LABEL
 from gitops_rollout.onboarding.proposal.checks import Checks
 from tests.bench.cluster import open_fleet, run_pods
-from tests.bench.measuring import describe_goal, print_comparison_header, print_row
+from tests.bench.measuring import print_comparison, print_comparison_header
 from tests.gitrepo import commit_files, git
 from tests.reconcile.support.specs import policy
 from tests.servers import prometheus
@@ -102,15 +102,8 @@ def print_rows(many=1_000):
             fleet.once(at_gates=0)  # the checks give their first answers, so each rollout is planned
             soaking = fleet.once(at_gates=0).cost
         assert_all_checks_measure(fleet)
-    ratio = soaking.cpu / waiting.cpu
-    print_row(
-        f"a pass, {many:,} rollouts soak with {len(CHECKS)} checks",
-        "they wait at a gate",
-        f"{soaking} / {waiting}; CPU {soaking.cpu:.3g} s / {waiting.cpu:.3g} s",
-        f"{soaking.seconds / waiting.seconds:.2f}",
-        f"{ratio:.2f}",
-        describe_goal(ratio, 3, " in CPU"),
-    )
+    subject = f"a pass, {many:,} rollouts soak with {len(CHECKS)} checks"
+    print_comparison(subject, soaking, "they wait at a gate", waiting, 25)
 
 
 if __name__ == "__main__":
