@@ -360,7 +360,9 @@ class Reconciler:
         )
         if observer := self.cluster_observer:
             snapshot = replace(snapshot, read_sync_tools=cache(lambda: read_sync_tools(observer.cluster)))
-        if not source.repository_error:
+        if before is not None and before.source is source:
+            snapshot = replace(snapshot, change_search=before.change_search)
+        elif not source.repository_error:
             read = (
                 replace(self.reader, dropped=dropped_folders).read
                 if self.reader and dropped_folders

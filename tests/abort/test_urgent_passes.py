@@ -93,7 +93,7 @@ def test_a_pass_with_an_abort_pushes_that_first(world, work):
     change_others(world, replicas=5)
     work.clear()
     report = world.poll(Command.ABORT)
-    assert work == ["chat", "source", *OTHERS]
+    assert work == ["chat", "source", *OTHERS, "source"]  # the parent commit shows who changed them
     assert [subject.split()[0] for subject in world.log()[:2]] == ["Update", "serving/chat:"]
     assert (len(report.commits), sum(bool(each.change_summary) for each in report.workloads)) == (2, 4)
 
