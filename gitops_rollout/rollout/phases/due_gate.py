@@ -33,6 +33,8 @@ from gitops_rollout.rollout.transitions import required_facts
 
 def next_gate_due(kind: Kind, history: History, state: State) -> Gate | None:
     """Return the next gate, or None if there is nothing to do. It may still have to wait before it opens."""
+    if any(history.get(revision) is None for revision in (state.stable, state.offered) if revision):
+        return None  # the workload is blocked until the lost record is restored
     policy = state.accepted.parsed_policy
     if state.withdraw is not None:  # the workload is being deleted
         stage = state.withdraw.stage
