@@ -312,7 +312,8 @@ class PipelineParts:
         if (settings := source_forge(self.pipeline)) is not None:
             forge_of_source = stack.enter_context(closing(self._connect_source_forge(settings)))
         authors = ChangeAuthors(self.source, self.pipeline.source.branch, self.reader.read, forge_of_source)
-        cache = self.pass_cache_file.with_name("authors.json")
+        # The authors.json of earlier releases lacks the editors of ConfigMaps.
+        cache = self.pass_cache_file.with_name("gate-authors.json")
         return IndependentApproval(forge, self.output, self.pipeline, self.kinds, authors, cache)
 
     @contextmanager

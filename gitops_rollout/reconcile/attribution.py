@@ -17,7 +17,7 @@ def author_trailers(search: ChangeSearch | None, reports: Iterable[WorkloadRepor
         aspect = changed_aspect(report.previous_state, report.state)
         if aspect is None:
             continue
-        commit, _ = search.find(report.key, aspect)
+        commit = search.find(report.key, aspect)
         if commit != search.head.commit:
             author = search.author_of(commit) if commit else ""
             yield f"{CHANGED_BY}: {report.key.namespace}/{report.key.name} {author or 'unknown'}"

@@ -35,6 +35,7 @@ from gitops_rollout.rollout.state.inputs import Command, CommandKind
 from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.state.origin import as_requested
 from gitops_rollout.rollout.state.timestamps import format_timestamp
+from gitops_rollout.source.hydrator import read_dry_commit
 from gitops_rollout.source.unversioned_config import CONFIG_UNVERSIONED
 from gitops_rollout.traffic.kthena.resolve import ROUTE_BYPASSED
 
@@ -75,6 +76,7 @@ class PendingGate:
     """The command that this pass executes for the workload."""
     may_be_grouped: bool = False
     """Whether the pipeline combines gates in groups."""
+    source_paths: tuple[str, ...] = ()
 
     def select_gate(self, plan: Plan) -> tuple[Gate | None, str]:
         """Return the gate that should have a branch, if any, and why it must wait (empty if mergeable).
@@ -182,7 +184,9 @@ class PendingGate:
         if not commit or not self.source.has(commit):
             return ""
         info = self.source.info(commit)
-        subject, author = info.message.strip().partition("\n")[0], info.author.partition(" <")[0]
+        dry = read_dry_commit(self.source, commit, self.source_paths)
+        author = (dry.author if dry is not None and dry.author else info.author).partition(" <")[0]
+        subject = info.message.strip().partition("\n")[0]
         return (
             f"written by {code_span(break_autolinks(author), 60)}: "
             f"{code_span(break_autolinks(mask_text(subject)), 100)}"

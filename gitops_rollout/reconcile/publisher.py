@@ -161,6 +161,7 @@ class Publisher:
             lineage=Lineage(location, self.head),
             command=self.commands.get(rendered.key),
             may_be_grouped=self.pipeline.gate_group,
+            source_paths=self.pipeline.source.paths,
         )
         gate, wait_reason = pending.select_gate(rendered.plan)
         if gate is None:

@@ -2,27 +2,29 @@
 
 Commits are compared by the parsed workload, not by file. So an edit of a kustomize base or of Helm values
 counts, and a comment, a rename or another workload in the same file does not. Each commit is read once for
-all workloads. The result names people and groups gates; it never permits a step.
+all workloads. A search that fails or reaches its limits names nobody, and the pass goes on.
 """
 
 import time
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from enum import Enum, auto
+from functools import cache, cached_property
 from typing import assert_never
 
 from gitops_rollout.api.workload import WorkloadKey
-from gitops_rollout.errors import BadSettings
+from gitops_rollout.errors import BadSettings, RolloutError
 from gitops_rollout.ports import Repository
 from gitops_rollout.semantics.canonical import forms_equal
 from gitops_rollout.source.config_maps import bind_spec_pair, config_map_key
+from gitops_rollout.source.confined_process import OutOfTime, limit_total_time
 from gitops_rollout.source.parsed_source import Source
 
 _MAX_COMMITS = 500
 _MAX_DOCUMENTS = 200_000
 """The documents of all commits that one search keeps in memory."""
 _MAX_SECONDS = 30
-"""Reading an old commit may run kustomize or helm. No read starts after this much time was spent on them."""
+"""The time for all reads of one search, which may run kustomize or helm."""
 
 
 class Aspect(Enum):
@@ -47,20 +49,18 @@ class ChangeSearch:
     effort: float = 1.0
     """The share of the limits that this search may use."""
     _sources: dict[str, Source | None] = field(default_factory=dict, init=False)
+    _tried: set[str] = field(default_factory=set, init=False)
     _seconds: float = field(default=0.0, init=False)
     _found: dict[tuple[WorkloadKey, Aspect], tuple[str, str]] = field(default_factory=dict, init=False)
 
-    def find(self, key: WorkloadKey, aspect: Aspect = Aspect.REVISION) -> tuple[str, str]:
-        """Return the commit of the change, and the one that brought it to the branch: itself, or a merge.
+    def find(self, key: WorkloadKey, aspect: Aspect = Aspect.REVISION) -> str:
+        """Return the commit of the change; empty if it is out of reach."""
+        return self._search(key, aspect)[0]
 
-        Both are empty if the change is out of reach, so that nobody else is named for it.
-        """
-        if (key, aspect) not in self._found:
-            try:
-                self._found[key, aspect] = self._walk(key, aspect)
-            except _OutOfReach:
-                self._found[key, aspect] = "", ""
-        return self._found[key, aspect]
+    def find_landing(self, key: WorkloadKey) -> str:
+        """Return the commit that brought a workload's revision to the branch: the change, or its merge."""
+        commit, merge = self._search(key, Aspect.REVISION)
+        return merge or commit
 
     def author_of(self, commit: str) -> str:
         """Return the author of a commit that `find` returned; on a hydrated branch, of its dry commit."""
@@ -69,35 +69,53 @@ class ChangeSearch:
             return source.dry_commit.author
         return self.repository.info(commit).author
 
-    def _walk(self, key: WorkloadKey, aspect: Aspect) -> tuple[str, str]:
-        """Follow the parents that equal the head, as `git log -- PATH` does."""
-        commit = self.head.commit
+    def _search(self, key: WorkloadKey, aspect: Aspect) -> tuple[str, str]:
+        if (key, aspect) not in self._found:
+            try:
+                self._found[key, aspect] = self._walk(self.head, key, aspect)
+            except (_OutOfReach, OutOfTime, RolloutError, OSError):
+                self._found[key, aspect] = "", ""
+        return self._found[key, aspect]
+
+    def _walk(self, start: Source, key: WorkloadKey, aspect: Aspect, merge: str = "") -> tuple[str, str]:
+        """Follow the parents that equal `start`, as `git log -- PATH` does. Return the change and merge."""
+        commit = start.commit
         oldest_equal = commit
-        merge = ""
         while parents := self.repository.info(commit).parents:
-            equal = next((parent for parent in parents if self._equals_head(parent, key, aspect)), None)
+            equal = next((parent for parent in parents if self._equals(parent, start, key, aspect)), None)
             if equal is not None:
                 if equal != parents[0] and not merge:
                     merge = commit
                 commit = oldest_equal = equal
-            elif _is_broken(self._source_at(parents[0]), key):
+            elif _is_broken(self._source_at(parents[0]), start, key):
                 commit = parents[0]  # the repair may only have restored an earlier change
             else:
                 break
-        return oldest_equal, merge or oldest_equal
+        if len(parents) == 2 and commit == oldest_equal:
+            # The merge combines two changes. Name that of the pull request, which is the first parent if
+            # the merge only brought its branch up to date.
+            ours, theirs = parents if merge else reversed(parents)
+            if (branch := self._source_at(ours)) is not None:
+                change, landing = self._walk(branch, key, aspect, merge or commit)
+                if not self._is_ancestor(change, theirs):
+                    return change, landing
+        return oldest_equal, merge
 
-    def _equals_head(self, commit: str, key: WorkloadKey, aspect: Aspect) -> bool:
+    @cached_property
+    def _is_ancestor(self) -> Callable[[str, str], bool]:
+        return cache(self.repository.is_ancestor)
+
+    def _equals(self, commit: str, new: Source, key: WorkloadKey, aspect: Aspect) -> bool:
         old = self._source_at(commit)
-        new = self.head
         if old is None or key not in old.specs:
-            return key not in new.specs and not _is_broken(old, key)
+            return key not in new.specs and not _is_broken(old, new, key)
         if key not in new.specs:
             return False
         match aspect:
             case Aspect.PRESENCE:
                 return True
             case Aspect.REVISION:
-                return self._has_same_revision(old, key)
+                return self._has_same_revision(old, new, key)
             case Aspect.CONTROLS:
                 return old.specs[key].controls == new.specs[key].controls
             case Aspect.POLICY:
@@ -105,8 +123,7 @@ class ChangeSearch:
             case _:
                 assert_never(aspect)
 
-    def _has_same_revision(self, old: Source, key: WorkloadKey) -> bool:
-        new = self.head
+    def _has_same_revision(self, old: Source, new: Source, key: WorkloadKey) -> bool:
         if self._digests(old, key) == self._digests(new, key):
             return True
         specs = (
@@ -127,14 +144,17 @@ class ChangeSearch:
         if commit == self.head.commit:
             return self.head
         if commit not in self._sources:
-            if self._is_exhausted() or not self.repository.has(commit):
+            if commit in self._tried or self._is_exhausted() or not self.repository.has(commit):
                 raise _OutOfReach
+            self._tried.add(commit)
             started = time.monotonic()
             try:
-                self._sources[commit] = self.read(commit)
+                with limit_total_time(_MAX_SECONDS * self.effort - self._seconds):
+                    self._sources[commit] = self.read(commit)
             except BadSettings:
                 self._sources[commit] = None
-            self._seconds += time.monotonic() - started
+            finally:
+                self._seconds += time.monotonic() - started
         return self._sources[commit]
 
     def _is_exhausted(self) -> bool:
@@ -144,10 +164,11 @@ class ChangeSearch:
         return used >= self.effort
 
 
-def _is_broken(source: Source | None, key: WorkloadKey) -> bool:
-    if source is None or key in source.specs:
+def _is_broken(old: Source | None, new: Source, key: WorkloadKey) -> bool:
+    """Return whether `old` may hide a spec. A file that `new` cannot read either is another workload's."""
+    if old is None or key in old.specs:
         return False
-    return key in source.refused or source.partly_unreadable
+    return key in old.refused or not set(old.unreadable_files) <= set(new.unreadable_files)
 
 
 def _stored_policy(source: Source, key: WorkloadKey) -> object:

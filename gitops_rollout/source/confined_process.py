@@ -11,8 +11,10 @@ import subprocess
 import sys
 import tempfile
 import threading
-from collections.abc import Sequence
-from contextlib import suppress
+import time
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager, suppress
+from contextvars import ContextVar
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -22,6 +24,21 @@ _MAX_ERROR_BYTES = 1 << 16
 _MIN_MEMORY_LIMIT = 2**30
 """A few YAML aliases or a loop in a template can ask for any amount of memory, so it is limited."""
 _MEMORY_PER_OUTPUT_BYTE = 256
+_deadline = ContextVar("deadline", default=float("inf"))
+
+
+class OutOfTime(Exception):
+    """The time of `limit_total_time` is used up. This says nothing about the files."""
+
+
+@contextmanager
+def limit_total_time(seconds: float) -> Iterator[None]:
+    """Stop the programs that run within this block after `seconds` in total, and raise OutOfTime."""
+    token = _deadline.set(time.monotonic() + seconds)
+    try:
+        yield
+    finally:
+        _deadline.reset(token)
 
 
 @dataclass(frozen=True, slots=True)
@@ -47,6 +64,7 @@ def run_confined(command: Sequence[str], empty_folder: Path, timeout: float, max
     environment = dict.fromkeys(("PATH", "HOME", "TMPDIR"), str(empty_folder)) | {"LC_ALL": "C", "TZ": "UTC"}
     environment |= dict.fromkeys(_PROXIES, _DEAD_PROXY)
     environment["GOMAXPROCS"] = "4"  # the stack of every thread counts against the memory limit
+    remaining = _deadline.get() - time.monotonic()
     memory = max(_MIN_MEMORY_LIMIT, _MEMORY_PER_OUTPUT_BYTE * max_bytes)
     with (
         tempfile.TemporaryFile() as errors,
@@ -61,9 +79,11 @@ def run_confined(command: Sequence[str], empty_folder: Path, timeout: float, max
         ) as process,
     ):
         _limit_memory(process.pid, memory)
-        output, timed_out = _read_output(process, timeout, max_bytes)
+        output, timed_out = _read_output(process, min(timeout, remaining), max_bytes)
         errors.seek(0)
         message = errors.read(_MAX_ERROR_BYTES)
+    if timed_out and remaining < timeout:
+        raise OutOfTime
     if out_of_memory := _is_out_of_memory(message):
         message = f"it needs more than {memory >> 20} MiB of memory; look for aliases or loops".encode()
     return Finished(process.returncode, output, message, timed_out, out_of_memory)

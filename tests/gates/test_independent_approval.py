@@ -13,7 +13,7 @@ from gitops_rollout.forge.pull_requests.change_authors import ChangeAuthors, Sou
 from gitops_rollout.forge.pull_requests.independent_approval import IndependentApproval
 from gitops_rollout.gates.branches import GateOwner, read_open_gates
 from gitops_rollout.reconcile.publisher import GATE_REF_PATTERN
-from gitops_rollout.rollout.state.inputs import Command
+from gitops_rollout.rollout.state.inputs import Command, CommandKind
 from tests import gitrepo
 from tests.reconcile.support.authors import commit_as, reading_notes
 from tests.reconcile.support.specs import config, policy, routed, serving
@@ -116,6 +116,19 @@ def test_rewritten_history_counts_only_if_it_still_has_the_change(world, value, 
     with world.open() as pipeline:
         authors = ChangeAuthors(pipeline.source, "main", pipeline.reader.read, FakeForge(world)).find(change)
     assert (authors.logins, not authors.unknown_addresses) == ({"first"}, is_certain)
+
+
+def test_a_rollback_to_an_aborted_revision_looks_up_its_pull_request(world, monkeypatch):
+    gitrepo.point(world.source, "side", gitrepo.head(world.source))
+    commit_as(world, "ana", chat(2), "side")
+    merge = gitrepo.merge(world.source, "main", "side", "merger")
+    revision = world.poll().workloads[0].state.offered
+    commit_as(world, "bob", chat(1))
+    world.poll()
+    world.poll(Command(CommandKind.ROLLBACK, revision=revision))
+    looked_up = []
+    monkeypatch.setattr(FakeForge, "merged_request", lambda _, commit: looked_up.append(commit))
+    assert (missing_approval(world), merge in looked_up) == ("ana", True)
 
 
 def test_a_co_author_without_an_account_fails_closed(world):

@@ -15,7 +15,7 @@ from gitops_rollout.source.reader import SourceReader
 from tests import gitrepo
 from tests.programs import program
 from tests.reconcile.support.authors import commit_as, reading_notes
-from tests.reconcile.support.specs import config, policy, serving
+from tests.reconcile.support.specs import config, policy, routed, serving
 from tests.reconcile.support.world import World, key
 
 CHAT = "specs/chat.yaml"
@@ -102,17 +102,17 @@ def test_a_config_map_counts_if_it_is_versioned(world, mode, who):
     assert_names(world, who, commits[who])
 
 
-def test_a_merge_names_the_authors_and_groups_their_gates(world):
+def test_a_merge_names_the_authors_and_one_pass_groups_its_gates(world):
     world.configure(gate_group=True)
     publish(world, {f"specs/{name}.yaml": serving(name) for name in ("chat", "code", "search")})
     gitrepo.point(world.source, "side", gitrepo.head(world.source))
     commit = commit_as(world, "ana", {CHAT: NEW}, "side")
     commit_as(world, "bob", {"specs/code.yaml": serving("code", "engine:2")}, "side")
-    merge = gitrepo.merge(world.source, "main", "side")
-    commit_as(world, "cy", {"specs/search.yaml": serving("search", "engine:2")})
+    gitrepo.merge(world.source, "main", "side")
+    head = commit_as(world, "cy", {"specs/search.yaml": serving("search", "engine:2")})
     assert_names(world, "ana", commit)
-    (group,) = (branch for branch in world.refs() if merge[:10] in branch)
-    assert world.log(group)[0].startswith("2 workloads")
+    (group,) = (branch for branch in world.refs() if head[:10] in branch)
+    assert world.log(group)[0].startswith("3 workloads")
 
 
 def test_a_revert_is_no_retry_and_a_returning_revision_names_its_new_commit(world):
@@ -139,6 +139,56 @@ def test_history_names_who_added_scaled_reconfigured_and_removed(world):
         commit_as(world, who, change)
     publish(world, README)
     assert [last_event(world, name).who.split()[0] for name in changes] == [*changes]
+
+
+def test_the_routes_of_a_first_pass_share_a_gate(world):
+    world.configure(gate_group=True)
+    for name in ("chat", "code"):
+        route = routed(name).replace("chat.example", f"{name}.example")
+        head = commit_as(world, name, {f"specs/{name}.yaml": f"{serving(name)}---\n{route}"})
+    world.settle()
+    (group,) = (branch for branch in world.refs() if head[:10] in branch)
+    assert world.log(group)[0].startswith("2 workloads")
+
+
+@pytest.mark.parametrize("updates_branch", [False, True])
+def test_a_merge_of_two_changes_names_that_of_the_pull_request(world, updates_branch):
+    publish(world, {CHAT: serving()})
+    gitrepo.point(world.source, "side", gitrepo.head(world.source))
+    commit = commit_as(world, "ana", {CHAT: NEW}, "side")
+    publish(world, {CHAT: serving().replace("  containers:", "  hostIPC: true\n          containers:")})
+    if updates_branch:
+        gitrepo.merge(world.source, "side", "main")
+    gitrepo.merge(world.source, "main", "side")
+    assert_names(world, "ana", commit)
+
+
+def test_a_file_that_stays_broken_does_not_prolong_the_search(world, monkeypatch):
+    monkeypatch.setattr(change_search, "_MAX_COMMITS", 1)
+    publish(world, {"specs/code.yaml": serving("code")})
+    publish(world, {"specs/notes.yaml": config() + "{"})
+    commit_as(world, "ana", {CHAT: serving()})
+    world.poll()
+    assert last_event(world).who.startswith("ana ")
+
+
+def test_an_old_build_that_hangs_ends_the_search(world, monkeypatch):
+    monkeypatch.setattr(change_search, "_MAX_SECONDS", 0.2)
+    hanging = world.folder / "kustomize"
+    hanging.write_text("#!/bin/sh\nexec /bin/sleep 60\n")
+    hanging.chmod(0o755)
+    world.settings = replace(world.settings, kustomize=str(hanging))
+    commit_as(world, "ana", {CHAT: serving(), "specs/kustomization.yaml": "resources: [chat.yaml]"})
+    publish(world, {"specs/kustomization.yaml": None})
+    assert last_event(world).who == "unknown (source)"
+
+
+def test_a_hydrated_source_names_the_author_of_the_dry_commit(world):
+    publish(world, {CHAT: serving()})
+    publish(
+        world, {CHAT: NEW, "hydrator.metadata": f'{{"drySha": "{"a" * 40}", "author": "Grace <g@x.test>"}}'}
+    )
+    assert "written by `Grace`" in gate_text(world)
 
 
 def test_a_squash_is_the_change(world):

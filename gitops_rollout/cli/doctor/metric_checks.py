@@ -78,8 +78,6 @@ def _try_check(
     kind = location.kind.under(state.strategy)
     if not any(kind.counts(state.accepted.controls).values()):
         return Finding(Answer.UNKNOWN, "it is scaled to zero, so it exports no metrics")
-    # `candidate` has published replicas, and `offered` is the revision that the rollout is heading for. They
-    # differ before the first step and during a rollback. Between rollouts both are None.
     uses_candidate = (
         state.phase is RolloutPhase.ROLLING_OUT and published.history.get(state.candidate) is not None
     )

@@ -21,6 +21,7 @@ from gitops_rollout.gates.metadata import GateBranch
 from gitops_rollout.gates.text.rollback_notice import is_rollback
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.kinds.registry import workload_ref
+from gitops_rollout.output.attempts import read_attempts
 from gitops_rollout.output.lineage import Lineage
 from gitops_rollout.output.workload_folder import WorkloadLocation
 from gitops_rollout.ports import Forge, Repository
@@ -143,9 +144,12 @@ def _revision_change(lineage: Lineage, state: State, *, is_versioned: bool) -> S
     location = lineage.location
     stable, offered = (lineage.revision(name) for name in (state.stable, state.offered or state.stable))
     _, attempt_start = lineage.first_of_streak(lambda past: past.attempt == state.attempt) or ("", state)
-    # `held` is set by a `rollback` command, whose target is not the source's current spec and came from an
-    # earlier commit. Otherwise use the source commit at which this attempt began.
-    last_commit = offered.commit if state.held is not None and offered else attempt_start.accepted.commit
+    last_commit = attempt_start.accepted.commit
+    if state.held is not None and offered is not None:
+        # A `rollback` command: go back to when the source asked for its target. The revision's own commit
+        # may lie before the merge that leads to its pull request.
+        starts = (past.first for past in read_attempts(lineage) if past.revision == offered.id)
+        last_commit = next((start.accepted.commit for start in starts if start.held is None), offered.commit)
 
     def digest(version: Revision | Spec) -> str:
         return revision_digest(location.kind.canonical(version.text))

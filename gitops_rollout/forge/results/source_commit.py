@@ -31,5 +31,4 @@ class ResultSource:
             self._searches[commit] = ChangeSearch(
                 self.repository, self.read, self.read(commit), self.versions_config_maps
             )
-        _, landed = self._searches[commit].find(key)
-        return landed
+        return self._searches[commit].find_landing(key)

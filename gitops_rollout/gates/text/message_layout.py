@@ -53,7 +53,7 @@ from gitops_rollout.output.commit_message import shorten_line
 from gitops_rollout.revision.describe import describe_revision_by_id
 from gitops_rollout.rollout.state.facts import Answer, Fact, FactType
 from gitops_rollout.rollout.state.gate import REPLICAS, Gate, is_automatic
-from gitops_rollout.rollout.state.origin import landing_commit
+from gitops_rollout.rollout.state.origin import as_requested, grouping_commit
 from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.rollout.transitions import required_facts
 
@@ -109,7 +109,7 @@ def render_gate_message(
         f"Rollout-Step: {gate.step}",
         f"Rollout-Attempt: {gate.attempt}",
         f"Rollout-Effect: {gate.effect}",
-        f"Rollout-Source: {landing_commit(context.state, context.history[gate.revision])}",
+        f"Rollout-Source: {_source_commit(context, gate)}",
         *external_check_trailers(context.external_checks if running else ()),
         *(["Rollout-Gate: Automatic"] if is_automatic(context.kind, context.state, gate) else []),
         *([f"Rollout-Pipeline: {context.pipeline}"] if context.pipeline else []),
@@ -117,6 +117,13 @@ def render_gate_message(
         f"{OUTPUT_TRAILER}: {output}",
     ]
     return "\n".join(map(break_closing_keywords, lines)) + "\n"
+
+
+def _source_commit(context: GateContext, gate: Gate) -> str:
+    revision = context.history[gate.revision]
+    if context.may_be_grouped:
+        return grouping_commit(context.state, revision)
+    return as_requested(context.state, revision).commit
 
 
 def _split_details(body: list[str]) -> tuple[list[str], list[str]]:

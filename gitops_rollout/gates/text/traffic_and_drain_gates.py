@@ -47,7 +47,7 @@ def drained_gate_lines(_key: WorkloadKey, context: GateContext, gate: Gate) -> l
     # Only the Parallel strategy sets `stable_replicas`.
     if gate.stable_replicas is not None:
         return parallel_drained_lines(context, gate.stable_replicas)
-    # Stable drains in a rollout. The candidate drains in a rollback, when no revision is `offered`.
+    # Stable drains in a rollout. The candidate drains in a rollback.
     retires_stable = gate.partition is not None or state.phase is not RolloutPhase.ROLLING_BACK
     draining = state.stable if retires_stable else state.candidate
     facts = [

@@ -37,7 +37,7 @@ def choose_first_publication(inputs: PlanInput, spec: Spec) -> FirstPublication:
     running = inputs.live_workload
     if running is None:
         return FirstPublication(
-            _unlabelled_revision(inputs, spec, inputs.find_change()[0]),
+            _unlabelled_revision(inputs, spec, inputs.find_change()),
             spec.controls,
             (_CLUSTER_NOT_CHECKED,),
         )
@@ -53,7 +53,7 @@ def choose_first_publication(inputs: PlanInput, spec: Spec) -> FirstPublication:
         )
     spelled = spec if is_spelled_as(spec.text, live.text) else live
     return FirstPublication(
-        _unlabelled_revision(inputs, spelled, inputs.find_change()[0]),
+        _unlabelled_revision(inputs, spelled, inputs.find_change()),
         spec.controls,
         notes,
         running.uid or None,
@@ -93,7 +93,7 @@ def _unlabelled_revision(inputs: PlanInput, spec: Spec, commit: str) -> Revision
 
 def _labelled_revision(inputs: PlanInput, spec: Spec) -> Revision:
     """Build a labelled revision. No pod runs yet, so the labels restart nothing."""
-    unlabelled = _unlabelled_revision(inputs, spec, inputs.find_change()[0])
+    unlabelled = _unlabelled_revision(inputs, spec, inputs.find_change())
     policy = inputs.desired.policy or BUILT_IN_POLICY
     kind = inputs.kind.under(policy.strategy)
     workload_label = None if kind.labels_by_component(spec.controls) else unlabelled.id

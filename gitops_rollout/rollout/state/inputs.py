@@ -264,18 +264,16 @@ class PlanInput:
     """The results of probes of the published candidate, by the name of the check."""
     stable_answers: tuple[StableAnswers, ...] = ()
     """The answers that probes have just taken from a stable that is about to stop."""
-    search_change: Callable[[WorkloadKey], tuple[str, str]] | None = field(default=None, compare=False)
+    search_change: Callable[[WorkloadKey], str] | None = field(default=None, compare=False)
     """Searches the source's history for `find_change`. Without it, the head counts as the change."""
 
     def __post_init__(self) -> None:
         if Kind not in type(self.kind).__mro__:
             adapt_kinds([self.kind])
 
-    def find_change(self) -> tuple[str, str]:
-        """Return the commit that made the source's revision, and the one that landed it; empty if unknown."""
-        if self.search_change is None:
-            return self.source_commit, self.source_commit
-        return self.search_change(self.key)
+    def find_change(self) -> str:
+        """Return the commit that made the source's revision; empty if it is unknown."""
+        return self.search_change(self.key) if self.search_change is not None else self.source_commit
 
     def with_holds(self, *holds: Hold) -> "PlanInput":
         return replace(self, desired=replace(self.desired, holds=(*self.desired.holds, *holds)))

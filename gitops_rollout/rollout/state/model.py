@@ -281,8 +281,8 @@ class Origin:
     revision: str
     commit: str = ""
     """The commit that made the change; empty if it is unknown."""
-    landed: str = ""
-    """The commit that brought the change to the source branch, such as a merge."""
+    head: str = ""
+    """The source's head when the revision was offered; empty before that."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -1,23 +1,21 @@
-"""The source commits to show for a revision that is being rolled out."""
+"""The source commits by which a rollout is shown and grouped."""
 
 from dataclasses import replace
 
 from gitops_rollout.revision.record import Revision
-from gitops_rollout.rollout.state.model import Origin, State
+from gitops_rollout.rollout.state.model import State
 
 
 def as_requested(state: State, revision: Revision) -> Revision:
     """Return a revision for display, with the commit that brought it back if it is an earlier one."""
-    commit = _origin_of(state, revision).commit
-    return replace(revision, commit=commit) if commit else revision
+    origin = state.origin
+    if origin is not None and origin.head and origin.revision == revision.id != state.stable:
+        return replace(revision, commit=origin.commit)
+    return revision
 
 
-def landing_commit(state: State, revision: Revision) -> str:
-    """Return the commit with which a revision reached the source branch. Gates are grouped by it."""
-    return _origin_of(state, revision).landed or revision.commit
-
-
-def _origin_of(state: State, revision: Revision) -> Origin:
-    if state.origin is not None and state.origin.revision == revision.id != state.stable:
-        return state.origin
-    return Origin(revision.id)
+def grouping_commit(state: State, revision: Revision) -> str:
+    """Return the source's head at the pass that offered a gate's revision, or else at the last commit."""
+    if revision.id != state.offered or state.held is not None:
+        return state.accepted.commit
+    return state.origin.head if state.origin is not None else revision.commit

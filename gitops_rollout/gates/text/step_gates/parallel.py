@@ -126,7 +126,7 @@ def _preconditions(context: GateContext) -> list[str]:
     ]
     if state.stops_stable_first:
         return [facts[0], "the workload may be down from now on"]
-    # The revision that the rollout is heading for (`offered`) has no replicas to check yet.
+    # Before its first step, the new revision has no replicas to check.
     if state.phase is not RolloutPhase.ROLLING_OUT:
         return facts
     candidate_ready = f"every current replica of {state.candidate} is ready and serving"

@@ -262,13 +262,13 @@ def _move_towards(inputs: PlanInput, builder: PlanBuilder, wanted: Revision) -> 
 
 def _offer_from_source(inputs: PlanInput, builder: PlanBuilder, revision: Revision) -> PlanBuilder:
     """Offer the source's revision, and record the change that asks for it."""
-    commit, landed = inputs.find_change()
+    commit = inputs.find_change()
     if builder.history.get(revision.id) is None:
         revision = replace(revision, commit=commit)
     builder = offer_revision(builder, revision)
-    if commit and revision.commit == commit == landed:
+    if revision.commit == commit == inputs.source_commit:
         return builder
-    return builder.with_state(origin=Origin(revision.id, commit, landed or inputs.source_commit))
+    return builder.with_state(origin=Origin(revision.id, commit, inputs.source_commit))
 
 
 def _why_rollout_ends_first(inputs: PlanInput, builder: PlanBuilder, state: State, wanted: Revision) -> str:
