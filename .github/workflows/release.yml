@@ -29,7 +29,10 @@ jobs:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
-      # The runner has Python, Helm and Docker, so no third party's action runs with these permissions.
+      - uses: actions/setup-python@v6
+        with:
+          python-version: "3.11"
+      # The runner has Helm and Docker, so no third party's action runs with these permissions.
       - run: make dist image
       - run: make publish
         env:
