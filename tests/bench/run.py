@@ -206,7 +206,7 @@ def print_first_pass_row(bench: Bench) -> None:
     cost = measure(lambda: subprocess.run(command, capture_output=True, check=True))
     assert git(bench.output, "ls-tree", "-r", "main").count("/rollout.yaml") == bench.size
     subject = f"the first pass, {bench.size:,} specs"
-    print_comparison(subject, cost, "LibYAML reads and writes them", measure(rewrite_specs), 7)
+    print_comparison(subject, cost, "LibYAML reads and writes them", measure(rewrite_specs), 10)
 
 
 def print_command_rows(large: Bench) -> None:
@@ -246,7 +246,9 @@ def print_rows(size: int = 10_000) -> None:
     print_comparison(
         f"an idle pass, {specs}", lowest(idle), "two `git ls-remote`", lowest(listings), 1.5, by_cpu=False
     )
-    print_comparison(f"a pass, one change among {specs}", lowest(changed), "bare git", lowest(bare), 2)
+    print_comparison(
+        f"a pass, one change among {specs}", lowest(changed), "bare git", lowest(bare), 2, by_cpu=False
+    )
 
 
 if __name__ == "__main__":

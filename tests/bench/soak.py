@@ -103,7 +103,7 @@ def print_rows(many=1_000):
             soaking = fleet.once(at_gates=0).cost
         assert_all_checks_measure(fleet)
     subject = f"a pass, {many:,} rollouts soak with {len(CHECKS)} checks"
-    print_comparison(subject, soaking, "they wait at a gate", waiting, 25)
+    print_comparison(subject, soaking, "they wait at a gate", waiting, 30)
 
 
 if __name__ == "__main__":

@@ -171,7 +171,7 @@ def test_configured_forge_has_an_overlay_of_its_name(service: dict[str, Any]) ->
 
 def test_a_cold_start_over_10_000_specs_fits_into_the_request(service: dict[str, Any]) -> None:
     page = (ROOT / "docs/reference/performance.md").read_text(encoding="utf-8")
-    (peak,) = re.findall(r"peak memory with git, 10,000 specs \|\s+\| (\d+) MB", page)
+    (peak,) = re.findall(r"peak memory with git, 10,000 specs \| (\d+) MB", page)
     (container,) = pod(service)["containers"]
     request, limit = (container["resources"][section]["memory"] for section in ("requests", "limits"))
     assert int(peak) <= int(request.removesuffix("Mi")) <= int(limit.removesuffix("Mi")) / 2
