@@ -17,6 +17,7 @@ from gitops_rollout.rollout.state.inputs import PublishedState
 from gitops_rollout.rollout.state.metric_subjects import subject_of
 from gitops_rollout.rollout.state.metric_window import DEFAULT_SOAK_SECONDS, metric_checks
 from gitops_rollout.rollout.state.model import State
+from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.rollout.state.timestamps import parse_timestamp
 
 
@@ -50,9 +51,8 @@ def find_latest_attempt(kind: Kind, published: PublishedState, states: Iterable[
     during: list[State] = []
     after = None
     for state in states:
-        if state.candidate == state.offered == revision and (
-            not during or state.attempt == during[0].attempt
-        ):
+        is_rolling_out = state.phase is RolloutPhase.ROLLING_OUT and state.candidate == revision
+        if is_rolling_out and (not during or state.attempt == during[0].attempt):
             during.insert(0, state)
         elif during:
             break

@@ -17,6 +17,7 @@ from gitops_rollout.report.revision_rows import build_revision_rows
 from gitops_rollout.revision.history import History
 from gitops_rollout.rollout.controller_profile import select_profile
 from gitops_rollout.rollout.state.model import RolloutFile, State
+from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.rollout.state.timestamps import parse_timestamp
 from gitops_rollout.rollout.strategies.candidate_size import component_sizes
 from gitops_rollout.rollout.traffic import routing
@@ -51,7 +52,7 @@ def _latest_rollout(versions: Iterable[RolloutFile]) -> list[RolloutFile]:
     in_rollout = False
     for version in versions:
         state = version.state
-        is_idle = state.offered is None and state.candidate is None
+        is_idle = state.phase is RolloutPhase.IDLE
         if is_idle and not in_rollout:
             selected = [version]  # of the idle versions after the rollout, keep only the oldest
             continue
@@ -89,7 +90,7 @@ def _phase(state: State, step_names: list[str]) -> str:
     """Name the part of the rollout that a state belongs to, such as `step 2`."""
     if state.candidate is None:
         return IDLE
-    if state.offered is None:
+    if state.phase is RolloutPhase.ROLLING_BACK:
         return "abort"
     step = state.published.step
     return f"step {step_names.index(step) + 1}" if step in step_names else "rollout"

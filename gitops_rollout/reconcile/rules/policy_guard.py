@@ -29,6 +29,7 @@ from gitops_rollout.reconcile.rules.surroundings import ClusterReader, Surroundi
 from gitops_rollout.rollout.plan import Plan
 from gitops_rollout.rollout.state.inputs import PlanInput, PublishedState
 from gitops_rollout.rollout.state.model import State
+from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.rollout.traffic import routing
 
 IS_LOST = "Requests can be served without it now"
@@ -105,7 +106,7 @@ def guard_policies(
     before = published.file.state
     state = planned.state
     gateways = [routing.published_route(state), routing.wanted_route(state)]
-    is_rolling_out = state.candidate is not None and state.candidate == state.offered
+    is_rolling_out = state.phase is RolloutPhase.ROLLING_OUT
     is_affected = any(
         gateway.route_kind == HTTP_ROUTE and (gateway.replaces or gateway.picker or is_rolling_out)
         for gateway in filter(None, gateways)

@@ -18,6 +18,7 @@ from gitops_rollout.rollout.controller_profile import select_profile
 from gitops_rollout.rollout.state.gate import rollout_steps
 from gitops_rollout.rollout.state.inputs import PublishedState
 from gitops_rollout.rollout.state.model import State
+from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.service.dashboard.pages import render_page
 from gitops_rollout.service.dashboard.timeline_chart import build_timeline_chart
 from gitops_rollout.service.dashboard.wording import describe_replicas, describe_traffic
@@ -120,7 +121,7 @@ def _stages(kind: Kind, state: State) -> tuple[Stage, ...]:
     steps = rollout_steps(kind, state) if kind.splits else rollout_steps(kind, state)[-1:]
     names = [step.name for step in steps]
     reached = names.index(state.published.step) if state.published.step in names else -1
-    if state.candidate != state.offered:
+    if state.phase is not RolloutPhase.ROLLING_OUT:
         reached = -1
     return tuple(
         Stage(
