@@ -6,9 +6,10 @@ repaired like any damaged clone. Parsed specs are left out.
 
 import os
 import shutil
+import sqlite3
 import time
 from collections.abc import Iterator
-from contextlib import contextmanager, suppress
+from contextlib import closing, contextmanager, suppress
 from dataclasses import replace
 from pathlib import Path
 from tempfile import TemporaryDirectory
@@ -18,6 +19,7 @@ from gitops_rollout.git.clone import CacheUnwritable
 from gitops_rollout.pipeline.connections import pipeline_cache_folder
 
 _PREFIX = "borrowed-"
+_HISTORY_INDEX = "output.git.history"
 _ABANDONED_SECONDS = 3600
 """The age at which the copy of a killed process is removed."""
 
@@ -46,8 +48,20 @@ def _copy_cache(original: Path, copy: Path) -> None:
         copy.mkdir(mode=0o700)
         for file in original.glob("*.json"):
             shutil.copy(file, copy)
+    _copy_database(original / _HISTORY_INDEX, copy / _HISTORY_INDEX)
     for name in ("cluster", "source.git", "output.git"):
         with suppress(OSError):
             shutil.copytree(original / name, copy / name, ignore=shutil.ignore_patterns("objects"))
         with suppress(OSError):
             shutil.copytree(original / name / "objects", copy / name / "objects", copy_function=os.link)
+
+
+def _copy_database(original: Path, copy: Path) -> None:
+    """Copy a consistent state of a SQLite file, or nothing if it is missing or being written."""
+    read_only = f"{original.absolute().as_uri()}?mode=ro"
+    with suppress(sqlite3.Error), closing(sqlite3.connect(read_only, timeout=0.1, uri=True)) as source:
+        # Take the read lock first, because `backup` would wait for it without a limit.
+        source.execute("BEGIN")
+        source.execute("SELECT count(*) FROM sqlite_master").fetchall()
+        with closing(sqlite3.connect(copy)) as target:
+            source.backup(target)

@@ -3,12 +3,14 @@
 import random
 import sqlite3
 from contextlib import closing
+from pathlib import Path
 from unittest.mock import patch
 
 import pytest
 
 from gitops_rollout.git import first_parent, history_index
 from gitops_rollout.git.process import GitCommand
+from gitops_rollout.pipeline.borrowed_cache import borrow_cache
 from tests import gitrepo
 from tests.reconcile.support.specs import serving
 from tests.reconcile.support.world import World
@@ -125,6 +127,25 @@ def test_a_pass_does_not_search_the_old_commits_of_the_output(tmp_path):
     assert world.gates()
     assert {search[1] for search in searches} == {"log", "rev-list"}
     assert all("--no-walk=unsorted" in search for search in searches)
+
+
+@pytest.mark.parametrize("is_being_written", [False, True])
+def test_an_abort_beside_a_pass_borrows_the_index(tmp_path, is_being_written):
+    world = World(tmp_path)
+    world.commit({"specs/chat.yaml": serving()})
+    world.settle()
+    grow(world.output, random.Random(0), 10)
+    world.settle()
+    (index,) = world.cache.rglob("*.history")
+    with closing(sqlite3.connect(index)) as original:
+        if is_being_written:
+            original.execute("BEGIN EXCLUSIVE")
+        with borrow_cache(world.settings, world.pipeline) as borrowed:
+            copies = []
+            for file in Path(borrowed.cache).rglob(index.name):
+                with closing(sqlite3.connect(file)) as copy:
+                    copies.append(list(copy.iterdump()))
+        assert copies == ([] if is_being_written else [list(original.iterdump())])
 
 
 def test_small_packs_are_joined_without_rewriting_a_large_one(local, bare, tmp_path, monkeypatch):
