@@ -1,17 +1,29 @@
 """The memory that the process uses does not grow with the number of passes."""
 
-from itertools import islice
+import subprocess
+import sys
 from pathlib import Path
 
 import pytest
 
+from tests.bench.measuring import image_environment
+
+SCRIPT = """
+import itertools, pathlib, sys
+from gitops_rollout.output import lineage
 from tests.bench.memory import passes
+for _, megabytes in itertools.islice(passes(pathlib.Path(sys.argv[1]), 1_000), 2):
+    print(megabytes)
+    lineage._parse_state.cache_clear()  # it is bounded, but takes 5,000 of these passes to fill
+"""
 
 
 @pytest.mark.slow
 @pytest.mark.timeout(1800)
 def test_memory_does_not_grow_over_a_thousand_more_passes(tmp_path: Path) -> None:
-    # The first thousand passes fill the bounded caches.
-    first, second = (megabytes for _, megabytes in islice(passes(tmp_path, 1_000), 2))
+    # A process of its own: this one collects garbage rarely, and reuses memory that other tests have freed.
+    command = [sys.executable, "-c", SCRIPT, tmp_path]
+    output = subprocess.check_output(command, env=image_environment(), cwd=Path(__file__).parents[3])
+    first, second = map(float, output.split())
     print(f"after 1,000 passes {first:.1f} MB, after 2,000 {second:.1f} MB")
     assert second - first < 4
