@@ -61,7 +61,7 @@ def _copy_database(original: Path, copy: Path) -> None:
     read_only = f"{original.absolute().as_uri()}?mode=ro"
     with suppress(sqlite3.Error), closing(sqlite3.connect(read_only, timeout=0.1, uri=True)) as source:
         # Take the read lock first, because `backup` would wait for it without a limit.
-        source.execute("BEGIN")
+        source.execute("BEGIN DEFERRED")
         source.execute("SELECT count(*) FROM sqlite_master").fetchall()
         with closing(sqlite3.connect(copy)) as target:
             source.backup(target)
