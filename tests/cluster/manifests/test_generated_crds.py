@@ -2,6 +2,7 @@
 
 import json
 import os
+import re
 import subprocess
 import sys
 
@@ -59,4 +60,4 @@ def test_rollouts_run_without_the_outside_data(tmp_path):
     command = [sys.executable, "-m", "pytest", "--quiet", f"--basetemp={tmp_path / 'tests'}", *SAMPLE]
     environment = os.environ | {"GITOPS_ROLLOUT_SHARED": str(tmp_path / "absent")}
     result = subprocess.run(command, cwd=ROOT, env=environment, capture_output=True, text=True, check=False)
-    assert f"\n{len(SAMPLE)} passed in " in result.stdout, result.stdout + result.stderr
+    assert re.search(rf"^=* ?{len(SAMPLE)} passed in ", result.stdout, re.M), result.stdout + result.stderr
