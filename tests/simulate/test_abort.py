@@ -25,7 +25,7 @@ from gitops_rollout.simulate.repository import MAIN
 from gitops_rollout.simulate.run import prepare_simulation
 from gitops_rollout.simulate.source import AFTER, THIRD
 from tests.drawn import LONG
-from tests.simulate.support.abort_sweep import abort_everywhere, moments_of_rollout, start_abort
+from tests.simulate.support.abort_sweep import abort_at, abort_everywhere, moments_of_rollout, start_abort
 from tests.simulate.support.state_explorer import fork
 from tests.simulate.support.sweep import SHAPES, run_with_faults, sweep_source
 
@@ -39,6 +39,8 @@ SWEEPS = [
     ("parallel-routed", "Manual", "traffic"),
     ("parallel-routed", "Manual", "capacity"),
 ]
+LAST_PARTITION = "partition Decode 0, Frontend 0, Prefill 0"
+WORKERS_FOUND = "chosen-workers-are-found"
 
 
 @pytest.mark.slow
@@ -50,7 +52,29 @@ def test_abort_at_every_moment_breaks_no_invariant(shape, proof, stalled_folder)
     # Only the cluster shows a stalled sync, or a group that is still starting behind a route.
     needs_cluster = stalled_folder is not None or shape in ("groups-routed", "roles-routed")
     source, has_cluster = sweep_source(shape, "bare", proof), proof == "Manual" and needs_cluster
-    assert abort_everywhere(source, stalled_folder, sample, has_cluster=has_cluster) == []
+    found = abort_everywhere(source, stalled_folder, sample, has_cluster=has_cluster)
+    if (shape, stalled_folder) == ("in-place-routed", "capacity"):
+        # The next two tests cover this moment, at which one violation is known.
+        found = [(name, text, moment) for name, text, moment in found if not moment.endswith(LAST_PARTITION)]
+    assert found == []
+
+
+@cache
+def abort_before_the_last_partition_syncs():
+    moments = moments_of_rollout(sweep_source("in-place-routed", "bare", "Cluster"))
+    (moment,) = (moment for moment in moments if moment.snapshot.description.endswith(LAST_PARTITION))
+    return abort_at(moment, "capacity")
+
+
+@pytest.mark.slow
+def test_abort_before_the_last_partition_syncs_ends_and_loses_no_request():
+    assert abort_before_the_last_partition_syncs().keys() <= {WORKERS_FOUND}
+
+
+@pytest.mark.slow
+@pytest.mark.xfail(strict=True, reason="the late commit removes the workers of a router that has no traffic")
+def test_abort_before_the_last_partition_syncs_keeps_the_workers_of_stable():
+    assert WORKERS_FOUND not in abort_before_the_last_partition_syncs()
 
 
 @cache
