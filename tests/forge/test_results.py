@@ -175,10 +175,39 @@ def test_a_failure_is_one_new_comment_despite_a_crash(asked, monkeypatch, writes
     assert "in progress" not in new.body
 
 
-def test_a_failure_that_an_earlier_release_posted_is_only_edited():
-    posted = "- **Failed:** r1. Returning. <!-- rollout-result a -->\n- Running <!-- rollout-result b -->"
-    assert place_lines([posted], {"a": "**Failed:** r1."}) == [posted.replace(" Returning.", "")]
-    _, new = place_lines([posted], {"b": "**Failed:** r2.", "c": "**Failed:** r3."})
+@pytest.mark.any_forge
+@pytest.mark.parametrize("shows_progress", [False, True])
+def test_a_failed_check_that_holds_the_rollout_is_one_new_comment(asked, monkeypatch, shows_progress):
+    check = "{name: eval, external: true}"
+    asked.commit({"specs/policy.yaml": specs.policy(spec=f"{{steps: [1, 100%], checks: [{check}]}}")})
+    asked.poll()
+    monkeypatch.setattr(wording, "needs_no_more_gates", lambda *_: shows_progress)
+    forge, request = asked.on.forge, asked.request()
+    merge(asked)
+    before = len(forge.comments(request))
+    set_status(asked.on, asked.refs()[asked.gate()], "failure")
+    asked.poll()
+    lose_cache(asked)
+    asked.poll()
+    (new,) = forge.comments(request)[before:]
+    assert new.body.startswith("- **Held:**")
+    assert "check eval failed" in new.body
+
+
+def test_a_check_that_fails_repeatedly_notifies_once_and_so_does_the_rollback():
+    bodies, counts = [], []
+    for number, alert in enumerate([None, "held", None, "held", "failed", "failed"]):
+        bodies = place_lines(bodies, {"a": f"text {number}"}, {"a": alert} if alert else {})
+        counts.append(len(bodies))
+    assert counts == [1, 2, 2, 2, 3, 3]
+    assert bodies[-1].startswith("- text 5 ")
+
+
+def test_a_failure_that_an_earlier_release_posted_is_not_repeated():
+    posted = "- **Failed:** r1. <!-- rollout-result a -->\n- Running <!-- rollout-result b -->"
+    alerts = dict.fromkeys("abc", "failed")
+    assert place_lines([posted], {"a": "**Failed:** r1."}, alerts) == [posted]
+    _, new = place_lines([posted], {"b": "**Failed:** r2.", "c": "**Failed:** r3."}, alerts)
     assert new.count("**Failed:**") == 2
 
 

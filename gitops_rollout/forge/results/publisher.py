@@ -11,6 +11,7 @@ from dataclasses import dataclass, replace
 from datetime import datetime, timedelta
 from hashlib import sha256
 from itertools import islice
+from typing import Literal
 
 from gitops_rollout.api.pull_request import PullRequest, PullRequestState
 from gitops_rollout.errors import BadSettings, ForgeRefused
@@ -26,9 +27,9 @@ from gitops_rollout.output.attempts import AttemptRecord, follow_attempt
 from gitops_rollout.output.lineage import Lineage
 from gitops_rollout.output.workload_folder import WorkloadLocation
 from gitops_rollout.ports import Forge, Repository
-from gitops_rollout.report.pass_report import Report
-from gitops_rollout.report.room_wait import RoomWait
+from gitops_rollout.report.pass_report import Report, WorkloadReport
 from gitops_rollout.revision.describe import describe_revision
+from gitops_rollout.rollout.state.facts import Answer
 from gitops_rollout.rollout.state.gate import ATTACH, DELETE, DETACH, REPLICAS, TAKE_OVER, UNPROTECTED
 from gitops_rollout.rollout.state.origin import as_requested
 from gitops_rollout.rollout.state.timestamps import parse_timestamp
@@ -46,6 +47,8 @@ class _Update:
     """The cache entry to store once its `text` is posted."""
     source_head: str = ""
     """Set if the source pull request gets the text too."""
+    alert: Literal["failed", "held"] | None = None
+    """Set if the text must notify the pull request's subscribers."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -71,8 +74,7 @@ class ResultComments:
         for number, updates in by_gate.items():
             with failures.cosmetic(_write_name(number)):
                 request = recent.get(number) or self.forge.find(updates[0].rollout.branch)
-                lines = {self._line_name(update.rollout): update.rollout.text for update in updates}
-                _write_lines(self.forge, request, lines)
+                _write_lines(self.forge, request, {self._line_name(each.rollout): each for each in updates})
                 self._write_to_source(updates, f" [Last gate]({request.url})" if request else "")
                 watched.update({update.rollout.name: update.rollout for update in updates})
 
@@ -98,7 +100,7 @@ class ResultComments:
                 lineage = Lineage(location, snapshot.head)
                 attempts = follow_attempt(lineage, rollout.attempt)
                 update = _describe(
-                    replace(rollout, tree=tree, obstacle=obstacle), lineage, attempts, room, now
+                    replace(rollout, tree=tree, obstacle=obstacle), lineage, attempts, reports.get(key), now
                 )
                 for later in attempts[1:]:
                     if number := last_gates.get((key, later.last.attempt)):
@@ -113,16 +115,16 @@ class ResultComments:
     def _write_to_source(self, updates: Sequence[_Update], link: str) -> None:
         if self.source is None:
             return
-        by_commit: dict[str, dict[str, str]] = {}
+        by_commit: dict[str, dict[str, _Update]] = {}
         for update in updates:
             rollout = update.rollout
             with suppress(BadSettings):  # the source's paths did not exist at an earlier commit
                 if commit := self.source.find_cause(rollout.key, update.source_head):
-                    by_commit.setdefault(commit, {})[self._line_name(rollout)] = rollout.text + link
+                    by_commit.setdefault(commit, {})[self._line_name(rollout)] = update
         try:
             for commit, lines in by_commit.items():
                 forge = self.source.connect()
-                _write_lines(forge, forge.merged_request(commit), lines)
+                _write_lines(forge, forge.merged_request(commit), lines, link)
         except ForgeRefused:
             if self.source.expects_comments:
                 raise
@@ -161,7 +163,7 @@ def _describe(
     rollout: WatchedRollout,
     lineage: Lineage,
     attempts: Sequence[AttemptRecord],
-    room: RoomWait | None,
+    report: WorkloadReport | None,
     now: datetime,
 ) -> _Update:
     """Return the rollout with the text that it should have now. With nothing to report, the text stays."""
@@ -176,6 +178,7 @@ def _describe(
     revision = lineage.revision(attempt.revision)
     version = quote(describe_revision(as_requested(state, revision)) if revision else attempt.revision)
     subject = f"{version} of {in_pipeline(f'{key.namespace}/{key.name}', rollout.pipeline)}"
+    room = wording.find_lasting_wait(report, now) if report else None
     if attempt.is_postponed or (room is not None and after is None):
         return _Update(replace(rollout, text=wording.describe_wait(room, subject) if room else rollout.text))
     if after is not None:
@@ -184,22 +187,28 @@ def _describe(
             text += f" However, {wording.describe_shortage(room)}"
         # No source commit causes the rollout of a `rollback` command.
         source_head = attempts[0].first.accepted.commit if state.held is None else ""
-        return _Update(replace(rollout, text=text, is_final=not attempt.is_rolling_back), source_head)
+        has_failed = attempt.rejection is not None and attempt.rejection.why == "failed"
+        ended = replace(rollout, text=text, is_final=not attempt.is_rolling_back)
+        return _Update(ended, source_head, "failed" if has_failed else None)
     kind = lineage.location.kind.under(state.strategy)
-    if rollout.text or wording.needs_no_more_gates(kind, state):
-        return _Update(
-            replace(rollout, text=wording.describe_progress(kind, state, subject, rollout.obstacle))
-        )
+    has_failed_check = report and any(finding.answer is Answer.NO for finding in report.checks.values())
+    if rollout.text or has_failed_check or wording.needs_no_more_gates(kind, state):
+        text = wording.describe_progress(kind, state, subject, rollout.obstacle)
+        return _Update(replace(rollout, text=text), alert="held" if has_failed_check else None)
     return _Update(rollout)
 
 
-def _write_lines(forge: Forge, request: PullRequest | None, lines: Mapping[str, str]) -> None:
+def _write_lines(
+    forge: Forge, request: PullRequest | None, updates: Mapping[str, _Update], link: str = ""
+) -> None:
     if request is None or request.locked:
         return
     ours = [
         comment for comment in forge.comments(request) if comment.ours and wording.is_result(comment.body)
     ]
-    bodies = wording.place_lines([comment.body for comment in ours], lines)
+    lines = {name: update.rollout.text + link for name, update in updates.items()}
+    alerts = {name: update.alert for name, update in updates.items() if update.alert}
+    bodies = wording.place_lines([comment.body for comment in ours], lines, alerts)
     # New comments go first. After a crash, a failure that is already posted then causes only edits.
     for body in bodies[len(ours) :]:
         forge.comment(request, body, None)

@@ -20,8 +20,8 @@ from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.rollout.state.timestamps import parse_timestamp
 
 _MARK = "<!-- rollout-result "
-_FAILED = "**Failed:**"
-"""Begins the line of a failed rollout, also in the comments of earlier releases."""
+_ALERTS = re.compile(r"<!-- rollout-alerts ([a-z ]+) -->$")
+"""Precedes a line's marker, and names the events for which the line has begun a new comment."""
 _SEE_BELOW = "- The result of this rollout is in a later comment."
 _BRIEF_WAIT = timedelta(minutes=2)
 _WAIT_LABELS = {
@@ -94,7 +94,7 @@ def describe_result(attempt: AttemptRecord, after: State, subject: str, cli_targ
         return f"**Completed:** {subject} is now the stable revision."
     returning = " The return to stable is in progress." if attempt.is_rolling_back else ""
     if attempt.rejection is not None:
-        label = _FAILED if attempt.rejection.why == "failed" else "**Aborted:**"
+        label = "**Failed:**" if attempt.rejection.why == "failed" else "**Aborted:**"
         retry = f" To try it again, run `gitops-rollout gate retry {cli_target}`."
         return f"{label} {subject} {describe_setback(attempt)}.{returning}{retry}"
     match after.phase:
@@ -114,23 +114,31 @@ def is_result(body: str) -> bool:
     return body.startswith("- ") and _MARK in body
 
 
-def place_lines(bodies: Sequence[str], lines: Mapping[str, str]) -> list[str]:
+def place_lines(
+    bodies: Sequence[str], lines: Mapping[str, str], alerts: Mapping[str, str] | None = None
+) -> list[str]:
     """Return the comments with each rollout's line replaced or appended.
 
-    A full comment gets a sequel. A new failure begins one too, because an edit notifies nobody.
+    A full comment gets a sequel. `alerts` names, for some lines, an event that people must hear of. An edit
+    notifies nobody, so such a line moves to a new comment, once for each event.
     """
     comments = [body.splitlines() for body in bodies]
     for name, text in lines.items():
         marker = f"{_MARK}{name} -->"
-        line = f"- {text} {marker}"
         places = [
             (comment, index)
             for comment in comments
             for index, old in enumerate(comment)
             if old.endswith(marker)
         ]
-        is_posted = any(comment[index].startswith(f"- {_FAILED}") for comment, index in places)
-        must_notify = text.startswith(_FAILED) and not is_posted
+        posted = [comment[index].removesuffix(marker) for comment, index in places]
+        if posted == [f"- {text} "]:
+            continue  # nothing is new, even if an earlier release wrote the line and recorded no alert
+        sent = {event for old in posted for events in _ALERTS.findall(old) for event in events.split()}
+        due = sent | {alerts[name]} if alerts and name in alerts else sent
+        must_notify = due != sent
+        record = f"<!-- rollout-alerts {' '.join(sorted(due))} -->" if due else ""
+        line = f"- {text} {record}{marker}"
         for comment, index in places:
             comment[index] = _SEE_BELOW
         usable = comments[len(bodies) :] if must_notify else comments
