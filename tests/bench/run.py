@@ -1,5 +1,6 @@
 """Measure passes and commands in a large fleet: `python -m tests.bench.run [SPECS]`."""
 
+import gc
 import json
 import subprocess
 import sys
@@ -227,6 +228,8 @@ def print_command_rows(large: Bench) -> None:
 
 
 def print_rows(size: int = 10_000) -> None:
+    thresholds = gc.get_threshold()
+    gc.set_threshold(20_000)  # as the command line does
     with tempfile.TemporaryDirectory() as folder:
         bench = build(Path(folder), size)
         print_first_pass_row(bench)
@@ -242,6 +245,7 @@ def print_rows(size: int = 10_000) -> None:
             commit_files(bench.source, "main", {spec_path(number): spec(number, "2.0")})
             changed.append(measure(bench.publish_change))
         print_command_rows(bench)
+    gc.set_threshold(*thresholds)
     specs = f"{size:,} specs"
     print_comparison(
         f"an idle pass, {specs}", lowest(idle), "two `git ls-remote`", lowest(listings), 1.5, by_cpu=False
