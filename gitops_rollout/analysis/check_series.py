@@ -6,10 +6,12 @@ revision once, at no more than `MAX_POINTS` moments.
 """
 
 from collections.abc import Callable, Iterator, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
+from datetime import UTC, datetime
 from functools import partial
 from math import inf, isfinite
 
+from gitops_rollout.analysis._stored_labels import prefer_labels
 from gitops_rollout.analysis.comparisons import allowed_means, find_tails
 from gitops_rollout.analysis.custom_check import excess_over_limits
 from gitops_rollout.analysis.equal_work import EqualWork
@@ -93,6 +95,9 @@ def measure_check(run: CheckRun, now: int, query: Query) -> tuple[Plot, ...]:
     grid, preset = run.grid(now), run.check.preset
     if not grid.slice_count:
         return ()
+    run = replace(
+        run, subject=prefer_labels(run.subject, query, datetime.fromtimestamp(run.ended or now, UTC))
+    )
     if preset is None:
         return (_plot_custom_query(run, grid, query),)
     if preset is Preset.ANSWERS:

@@ -11,8 +11,9 @@ who merges the gate (`Manual`).
 from collections.abc import Mapping
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field, replace
-from datetime import datetime, timedelta
+from datetime import UTC, datetime, timedelta
 
+from gitops_rollout.analysis._stored_labels import prefer_labels
 from gitops_rollout.analysis.arrivals import (
     check_arrivals_stopped,
     count_gauge_rises,
@@ -187,6 +188,8 @@ class MetricsObserver:
                 return []
             return [series for query in queries if query for series in self.metrics.samples(query, now)]
 
+        if self.metrics is not None and not self._outage and now > since:
+            subject = prefer_labels(subject, self.metrics.at, now)
         engine_gauges = read(*in_flight_selectors(subject, since, now))
         router_gauges = read(
             router_in_flight_selector(subject.namespace, state, subject.revision, since, now)
@@ -228,6 +231,8 @@ class MetricsObserver:
             self._record_failure(_NO_PROMETHEUS_MESSAGE)
             return Finding(Answer.UNKNOWN, _NO_PROMETHEUS_MESSAGE)
         try:
+            now = datetime.fromtimestamp(soak.now, UTC)
+            soak = replace(soak, subject=prefer_labels(soak.subject, self.metrics.at, now))
             finding = evaluate_check(check, soak, self.metrics.at)
             if finding.answer is Answer.UNKNOWN and deadline and check.on_failure is OnFailure.ROLLBACK:
                 return replace(finding, has_timed_out=has_timed_out(check, soak, deadline, self.metrics.at))

@@ -56,11 +56,12 @@ def test_queries_separate_the_candidate_from_stable_and_similar_names(tmp_path, 
     specs = (serving(image=f"vllm:{number}", policy="steps") for number in (1, 2))
     message, state = begin_rollout(tmp_path, *specs, f"{{steps: [1, 100%], {strategy} {CHECKS}}}")
     name = state.graph(state.candidate).name if strategy else "chat"
-    ours = [f"{name}-3-decode-0-0", ""]
+    ours = [f"{name}-3-decode-0-0", *([] if strategy else [""])]
     twins = [f"{twin}-3-decode-0-0" for twin in ("paid", f"{name}-2", f"{name}-paid", f"x-{name}")]
     errors, old = query(message, "errors"), query(message, "old")
     assert [pod for pod in ours + twins if selects(errors, pod, revision=state.candidate)] == ours
     assert not selects(errors, "chat-0-decode-0-0")
+    assert selects(errors, ours[0]) == bool(strategy)  # without the labels
     assert selects(old, "chat-0-decode-0-0")
     assert not selects(old, ours[0], revision=state.candidate)
     assert not any(selects(old, pod) for pod in ["", *twins])

@@ -3,6 +3,7 @@
 Metric checks compare the candidate with stable. The service labels pods with their revision. That is not
 enough, because workloads with equal templates get equal labels, and pods that ran before the service adopted
 the workload have none. The pod's name is therefore matched too: it identifies the workload and the component.
+Where each revision is an object of its own, the name identifies the revision as well, and no label is needed.
 """
 
 import re
@@ -69,6 +70,8 @@ class QuerySubject:
     """The stable revision to compare it with, if any."""
     backend: RouterCounter | None = None
     """The counter that a router or gateway may keep for the revision's backend."""
+    by_name: bool = False
+    """Whether the names of its pods suffice to select them, because no other revision shares its object."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -127,7 +130,7 @@ def pod_matchers(subject: QuerySubject, among: Sequence[Exporter] = ()) -> str:
         return f"{namespace},{_revision_matcher(subject.role_revisions, [subject.revision])}"
     changed = [exporter for exporter in exporters if not exporter.shared]
     names = "|".join(dict.fromkeys(exporter.pod_pattern for exporter in changed or exporters))
-    if not changed:
+    if not changed or subject.by_name:
         return f'{namespace},pod=~"{names}"'
     roles = [exporter.role_revision for exporter in changed]
     revisions = [exporter.revision for exporter in changed]

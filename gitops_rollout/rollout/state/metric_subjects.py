@@ -60,6 +60,7 @@ def subject_of(
         exporters,
         stable,
         _router_counter(key, state, revision.id),
+        by_name=bool(exporters and kind and kind.parallel and state.graph(revision.id)),
     )
 
 
@@ -75,7 +76,8 @@ def _revision_exporters(
     kind: Kind, key: WorkloadKey, state: State, revision: Revision, other: Revision | None
 ) -> Iterator[Exporter]:
     """Yield a revision's exporters, including those of workers that it borrows from another graph."""
-    graph = state.graph(revision.id)
+    # After a switch from the parallel strategy, all revisions share the object that stable had.
+    graph = state.graph(revision.id if kind.parallel else state.stable)
     own_components = graph.holds if graph else ()  # only set for a graph that has just routers
     for component, exporter in list_exporters(kind, revision.text, graph.name if graph else key.name):
         labels = revision.injection.labels_for(component)
@@ -84,7 +86,7 @@ def _revision_exporters(
                 exporter,
                 revision=labels.get(REVISION_LABEL, ""),
                 role_revision=labels.get(ROLE_LABEL, ""),
-                shared=graph is None
+                shared=not (graph and kind.parallel)
                 and other is not None
                 and labels == other.injection.labels_for(component),
             )
