@@ -8,7 +8,7 @@ The policy's `proof` says who verifies a step: the service, by reading the clust
 who merges the gate (`Manual`).
 """
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime, timedelta
@@ -33,6 +33,7 @@ from gitops_rollout.analysis.preset_check import SHORT_WINDOW
 from gitops_rollout.analysis.router_in_flight import check_router_idle, router_in_flight_selector
 from gitops_rollout.analysis.starvation import has_timed_out
 from gitops_rollout.api.failures import Component, Failure
+from gitops_rollout.api.metrics.engines import Engine
 from gitops_rollout.api.metrics.pod_selectors import QuerySubject
 from gitops_rollout.api.policy.checks import Check, OnFailure, why_unmeasurable
 from gitops_rollout.api.policy.policy import Proof
@@ -43,7 +44,7 @@ from gitops_rollout.kinds.registry import list_exporters
 from gitops_rollout.ports import Metrics, Series
 from gitops_rollout.rollout.phases.due_gate import awaited_drain
 from gitops_rollout.rollout.state.clocks import traffic_changed
-from gitops_rollout.rollout.state.facts import Answer, Fact, FactType, Finding, Observation, PodState
+from gitops_rollout.rollout.state.facts import Answer, Fact, FactType, Finding, ObservedPod, PodState
 from gitops_rollout.rollout.state.inputs import PlanInput, PublishedState
 from gitops_rollout.rollout.state.metric_subjects import subject_of
 from gitops_rollout.rollout.state.metric_window import Soak, current_soak, probe_spans
@@ -55,6 +56,8 @@ from gitops_rollout.rollout.transitions import soak_facts
 
 _MIN_LOOKBACK = 600
 """The seconds of samples that a drain is judged by, unless `timeouts.drain` is longer."""
+_ENDED_AFTER = 60
+"""The seconds without a sample after which the series of a deleted pod counts as ended."""
 _NO_PROMETHEUS_MESSAGE = (
     "checks cannot run, so the rollout waits: name a Prometheus under `metrics` in the settings"
 )
@@ -139,20 +142,25 @@ class MetricsObserver:
         policy = state.accepted.parsed_policy
         cluster_proof = policy.proof is Proof.CLUSTER
         default_since = "" if cluster_proof else state.since.changed
-        since = observation.findings[fact].since if fact in observation.findings else default_since
+        by_cluster = observation.findings.get(fact)
+        since = by_cluster.since if by_cluster else default_since
+        if by_cluster and not since and by_cluster.answer is not Answer.UNKNOWN:
+            return inputs  # it goes by the pods that send work, whose series end with them
         # Gateways need `timeouts.settle` to apply the change, and may send new requests until then.
         settled = parse_timestamp(since or traffic_changed(state)) + timedelta(seconds=policy.timeouts.settle)
         subject = subject_of(inputs.key, published.history, state, fact.subject, kind)
         # Under Manual proof the number of pods is unknown, so one is enough.
         replicas = _pods_that_must_report(inputs, published, subject) if cluster_proof else 1
         try:
-            finding, count = self._measure_drain(published, subject, replicas, settled, inputs.now)
+            finding, count = self._measure_drain(inputs, published, subject, replicas, settled)
         except MetricsUnavailable as error:  # the other queries alone could look idle
             self._record_failure(f"Prometheus: {error}", inputs.key if isinstance(error, NoAnswer) else None)
             finding = Finding(Answer.UNKNOWN, "its requests cannot be counted")
             count = None
-        if finding.has_arrivals and fact.subject == state.stable and state.published.traffic_percent < 100:
-            return inputs  # stable is meant to get them: only some replicas are leaving
+        is_stable = fact.subject == state.stable
+        keeps_traffic = state.published.traffic_percent < 100 if is_stable else state.published.has_traffic
+        if finding.has_arrivals and keeps_traffic:
+            return inputs  # it is meant to get them: only some replicas are leaving
         # Before the route is in effect, and after the drain time, only arrivals change the cluster's finding.
         # Behind a Service, they come over open connections, which only a pod's end closes.
         may_extend = finding.has_arrivals and not state.has_service_route
@@ -160,7 +168,7 @@ class MetricsObserver:
             return inputs
         if count is not None:
             inputs = replace(inputs, observation=replace(observation, in_flight={fact.subject: count}))
-        if not count and since and inputs.now > settled and _runs_no_server(observation, fact.subject):
+        if not count and since and inputs.now > settled and _runs_no_server(inputs, published, subject):
             finding = Finding(Answer.YES, "none of its pods runs a server", since)
         # Without evidence, keep the cluster's finding, which goes by the drain timeout.
         return (
@@ -171,14 +179,16 @@ class MetricsObserver:
 
     def _measure_drain(
         self,
+        inputs: PlanInput,
         published: PublishedState,
         subject: QuerySubject,
         replicas: int,
         settled: datetime,
-        now: datetime,
     ) -> tuple[Finding, float | None]:
         """Return whether a revision is drained, and its requests in flight. Raises MetricsUnavailable."""
         state = published.file.state
+        now = inputs.now
+        pods = inputs.observation.observed_pods
         drain = state.accepted.parsed_policy.timeouts.drain
         lookback = max(drain, _MIN_LOOKBACK)
         since = max(settled, now - timedelta(seconds=lookback))
@@ -190,7 +200,7 @@ class MetricsObserver:
 
         if self.metrics is not None and not self._outage and now > since:
             subject = prefer_labels(subject, self.metrics.at, now)
-        engine_gauges = read(*in_flight_selectors(subject, since, now))
+        engine_gauges = _without_ended_pods(read(*in_flight_selectors(subject, since, now)), pods, now)
         router_gauges = read(
             router_in_flight_selector(subject.namespace, state, subject.revision, since, now)
         )
@@ -202,7 +212,7 @@ class MetricsObserver:
 
         window = f"[{2 * lookback}s]"
         selectors = engine_counter_selectors(subject, published.history[subject.revision].text)
-        engine_counters = read(*(selector + window for selector in selectors))
+        engine_counters = _without_ended_pods(read(*(selector + window for selector in selectors)), pods, now)
         if spans := probe_spans(state):  # a repeated probe also calls a stable that has no traffic
             engine_counters = [without_rises(counter, spans) for counter in engine_counters]
         backend = subject.backend
@@ -258,22 +268,50 @@ def _pods_that_must_report(inputs: PlanInput, published: PublishedState, subject
     ready = ready_instances(kind, controls, inputs.observation, subject.revision)
     components = {routing.serving_component(state, kind.counts(controls))}
     if WHOLE in components:
-        exporters = list_exporters(kind, published.history[subject.revision].text, inputs.key.name)
-        components = {
-            role
-            for role, exporter in exporters
-            if exporter.serves_requests and exporter.engine in (None, subject.engine)
-        }
+        components = _list_measured_components(inputs, published, subject)
     # A pod that is not ready may still finish requests, so some pod must report even if none serves.
     return max(1, sum(ready.get(name, 0) for name in components)) if ready else 0
 
 
-def _runs_no_server(observation: Observation, revision: str) -> bool:
-    """Return whether all pods of a revision are gone or crashing, so that none can report metrics."""
-    pods = observation.observed_pods
-    return pods is not None and all(
-        pod.state is PodState.FAILING for pod in pods if revision in pod.revisions or not pod.revisions
-    )
+def _list_measured_components(
+    inputs: PlanInput, published: PublishedState, subject: QuerySubject
+) -> set[str]:
+    """Return the components whose metrics count a revision's requests. In a graph, these are frontends."""
+    kind = inputs.kind.under(published.file.state.strategy)
+    exporters = list_exporters(kind, published.history[subject.revision].text, inputs.key.name)
+    return {
+        role
+        for role, exporter in exporters
+        if exporter.serves_requests and exporter.engine in (None, subject.engine)
+    }
+
+
+def _runs_no_server(inputs: PlanInput, published: PublishedState, subject: QuerySubject) -> bool:
+    """Return whether all pods that take a revision's requests are gone or crashing, and so cannot report."""
+    pods = inputs.observation.observed_pods
+    if pods is None:
+        return False
+    own = [pod for pod in pods if subject.revision in pod.revisions or not pod.revisions]
+    # The workers of a revision's own graph get work only from its frontends.
+    is_graph = subject.engine is Engine.DYNAMO and published.file.state.graph(subject.revision) is not None
+    if is_graph and (frontends := _list_measured_components(inputs, published, subject)):
+        own = [pod for pod in own if pod.component in frontends or not pod.component]
+    return all(pod.state is PodState.FAILING for pod in own)
+
+
+def _without_ended_pods(
+    result: list[Series], pods: Sequence[ObservedPod] | None, now: datetime
+) -> list[Series]:
+    """Drop the series of pods that are gone. Their last samples would look like requests that never end."""
+    if pods is None:
+        return result
+    existing = {None, *(pod.name for pod in pods)}  # without the label, a series may be any pod's
+    return [
+        series
+        for series in result
+        if series.labels.get("pod") in existing
+        or any(time > now.timestamp() - _ENDED_AFTER for time, _ in series.samples)
+    ]
 
 
 def _add_health(soak: Soak, inputs: PlanInput, state: State) -> Soak:

@@ -265,9 +265,8 @@ def _message_for_reason(reason: Reason, report: WorkloadReport, state: State) ->
         template = "{offered} serves all traffic, and becomes stable when the old pods have had time to stop"
     is_automatic = report.follows or missing_proof
     room = find_room_wait(report)
-    is_promoted = state.published.traffic_percent == 100 and not state.phase.abandons_candidate
     message = template.format(
-        draining=_display_name(report, state.stable if is_promoted else state.candidate),
+        draining=_display_name(report, state.draining_revision),
         stable=_display_name(report, state.stable),
         candidate=_display_name(report, state.candidate),
         offered=_display_name(report, state.offered or state.candidate or state.stable),

@@ -57,7 +57,7 @@ def _facts_for(state: State, transition: "Transition", candidate: str) -> tuple[
     subjects = {
         _CANDIDATE: candidate,
         _STABLE: state.stable,
-        _OUTGOING: candidate if state.phase is RolloutPhase.ROLLING_BACK else state.stable,
+        _OUTGOING: state.draining_revision,
         _ACKNOWLEDGED.subject: str(state.routerPolicy.version) if state.routerPolicy is not None else "",
     }
     resolved = (Fact(fact.type, subjects.get(fact.subject, fact.subject)) for fact in required)

@@ -12,7 +12,15 @@ from gitops_rollout.api.metrics.engines import Engine
 from gitops_rollout.api.metrics.pod_selectors import QuerySubject
 from gitops_rollout.api.policy.gateway import Backend
 from gitops_rollout.api.settings.settings import MetricsSettings
-from gitops_rollout.rollout.state.facts import Answer, Fact, FactType, Finding, Observation
+from gitops_rollout.rollout.state.facts import (
+    Answer,
+    Fact,
+    FactType,
+    Finding,
+    Observation,
+    ObservedPod,
+    PodState,
+)
 from tests.rollout.support.routed import ALL_GATES, RoutedStage, routed_policy
 from tests.rollout.support.stage import KEY, groups
 from tests.servers.prometheus import serve
@@ -70,6 +78,15 @@ CASES = {
         },
         "no unknown yes",
     ),
+    "deleted-pod": (
+        {
+            RUNNING: zero,
+            SERVED: stopping,
+            RUNNING.replace("POD", "DELETED"): lambda t: 1 if t < 70 else None,
+            SERVED.replace("POD", "DELETED"): lambda t: stopping(t) if t < 70 else None,
+        },
+        "no no yes",
+    ),
     "dynamo-unused": ({"dynamo_frontend_disconnected_clients{POD}": zero}, "yes yes yes"),
     **{
         engine: ({gauge: zero, counter: lambda t: rising(min(t, 120))}, "arriving yes yes")
@@ -92,7 +109,8 @@ def observer(stage, tmp_path_factory):
     for case, (series, _) in CASES.items():
         pod = f'namespace="{case}",pod="chat-0",gitops_rollout_io_revision="{pool.revision}"'
         for name, value in series.items():
-            history[name.replace("POD", pod).replace("POOL", f"{case}/{pool.name}")] = [
+            labelled = name.replace("DELETED", pod.replace("chat-0", "chat-1"))
+            history[labelled.replace("POD", pod).replace("POOL", f"{case}/{pool.name}")] = [
                 (stage.now.timestamp() + second, float(value(second)))
                 for second in range(-600, 901, 15)
                 if value(second) is not None
@@ -101,7 +119,7 @@ def observer(stage, tmp_path_factory):
         yield MetricsObserver(PrometheusClient(MetricsSettings(url), 20))
 
 
-def judge(observer, stage, case, minute, by_cluster=None):
+def judge(observer, stage, case, minute, by_cluster=None, *, pods=None):
     head = stage.head()
     pools = tuple(
         replace(pool, server={"model": "chat"}, backend=Backend.MODEL_SERVER)
@@ -112,6 +130,7 @@ def judge(observer, stage, case, minute, by_cluster=None):
     seen = (
         Observation({fact: by_cluster.answer}, findings={fact: by_cluster}) if by_cluster else Observation()
     )
+    seen = replace(seen, observed_pods=pods)
     now = stage.now + timedelta(minutes=minute, seconds=1)
     inputs = replace(stage.plan_input(), key=replace(KEY, namespace=case), observation=seen, now=now)
     seen = observer.add_drain_status(inputs, replace(head, file=replace(head.file, state=state))).observation
@@ -134,6 +153,17 @@ def test_only_arrivals_override_the_drain_time_and_an_unread_route(observer, sta
     assert judge(observer, stage, "gauges-only", 15, passed) == "yes"
     assert judge(observer, stage, "short-requests", 15, Finding(Answer.UNKNOWN)) == "arriving"
     assert judge(observer, stage, "stopped", 15, Finding(Answer.UNKNOWN)) == "unknown"
+
+
+def test_the_last_samples_of_a_deleted_pod_do_not_hold_a_drain(observer, stage):
+    pods = [ObservedPod(f"chat-{n}", "server", (stage.state.stable,), PodState.READY) for n in (0, 1)]
+    assert judge(observer, stage, "deleted-pod", 3, pods=pods) == "no"
+    assert judge(observer, stage, "deleted-pod", 3, pods=pods[:1]) == "yes"
+
+
+def test_the_last_samples_of_stopped_senders_do_not_override_their_end(observer, stage):
+    assert judge(observer, stage, "lost-scrape", 3, Finding(Answer.YES, "they are gone")) == "yes"
+    assert judge(observer, stage, "stopped", 3, Finding(Answer.NO, "one is terminating")) == "no"
 
 
 @pytest.mark.parametrize(

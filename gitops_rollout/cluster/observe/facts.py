@@ -13,7 +13,8 @@ Facts about one revision:
 - REGISTERED: all of its replicas exist and its workers are serving. Its routers, the pods that pass requests
   to the workers, may still be waiting for the policy that we send them.
 - GONE: no pod is left that serves only this revision.
-- DRAINED: the requests sent under the previous route have had time to finish.
+- DRAINED: the requests sent under the previous route have had time to finish. For the components that stop
+  last: no pod is left that could send them work.
 """
 
 from collections import Counter
@@ -94,7 +95,7 @@ from gitops_rollout.rollout.state.timestamps import format_timestamp
 from gitops_rollout.rollout.strategies import graphs
 from gitops_rollout.rollout.strategies.traits import strategy_traits
 from gitops_rollout.rollout.traffic import routing
-from gitops_rollout.rollout.traffic._open_connections import closing_frontends
+from gitops_rollout.rollout.traffic._open_connections import stopped_senders
 from gitops_rollout.timeline.rows import ReplicaCount
 
 ROUTE, POOL = "HTTPRoute", "InferencePool"
@@ -429,24 +430,32 @@ class FactEvaluator:
         return finding
 
     def _check_drained(self, revision: str) -> Finding:
-        """Check that the route is accepted, and that its drain time has passed or no frontend is left."""
+        """Check that the route is accepted, and that its drain time has passed or no sender is left."""
         if self._check_accepted().answer is not Answer.YES:
             return Finding(Answer.UNKNOWN, "its route is not in effect yet")
-        if frontends := closing_frontends(self.state, revision):
-            return self._check_frontends_gone(revision, frontends)
+        if senders := self._list_stopped_senders(revision):
+            return self._check_senders_gone(revision, senders)
         routes = [*(live for _, live in self._routes), *self._services.of_route]
         route = max((live for live in routes if isinstance(live, dict)), key=last_spec_write, default=None)
         # `accepted` holds the settings that were last accepted from the source; it is unrelated to the route.
         wait = timedelta(seconds=self.state.accepted.parsed_policy.timeouts.drain)
         return check_drain_time(route, traffic_changed(self.state), wait, self.now)
 
-    def _check_frontends_gone(self, revision: str, frontends: Collection[str]) -> Finding:
+    def _list_stopped_senders(self, revision: str) -> list[str]:
+        """Leave out those that run until their graph is deleted, such as an endpoint picker."""
+        replicas = self.replicas
+        kept = {} if isinstance(replicas, Unreadable) else replicas.published_counts.get(revision, {})
+        senders = stopped_senders(self.kind, self.history, self.state, revision)
+        return sorted(name for name in senders if not kept.get(name))
+
+    def _check_senders_gone(self, revision: str, senders: Collection[str]) -> Finding:
         pods = self._observed_pods()
         if pods is None:
             return Finding(Answer.UNKNOWN, "its pods cannot be listed")
-        if left := [pod.name for pod in pods if pod.component in frontends and revision in pod.revisions]:
-            return Finding(Answer.NO, f"pod {left[0]} may still have open connections")
-        return Finding(Answer.YES)
+        for pod in pods:
+            if pod.component in senders and (revision in pod.revisions or not pod.revisions):
+                return Finding(Answer.NO, f"pod {pod.name} has not ended, and may still need the workers")
+        return Finding(Answer.YES, f"the pods of {', '.join(senders)} are gone")
 
     def _replica_fact(self, revision: str, fact_type: FactType) -> Finding:
         """Evaluate a fact about the replicas of one revision."""

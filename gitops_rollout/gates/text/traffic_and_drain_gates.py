@@ -16,11 +16,10 @@ from gitops_rollout.gates.text.metric_checks_section import in_flight_note
 from gitops_rollout.gates.text.route_gates import picker_facts, pool_of_gate
 from gitops_rollout.output.render.diff_text import component_display_name
 from gitops_rollout.rollout.state.gate import Gate
-from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.rollout.strategies import graphs
 from gitops_rollout.rollout.strategies.parallel import sizing
 from gitops_rollout.rollout.traffic import routing
-from gitops_rollout.rollout.traffic._open_connections import closing_frontends
+from gitops_rollout.rollout.traffic._open_connections import stopped_senders
 from gitops_rollout.rollout.traffic._rounds import weight_to_publish
 
 
@@ -50,13 +49,13 @@ def drained_gate_lines(_key: WorkloadKey, context: GateContext, gate: Gate) -> l
     # Only the Parallel strategy sets `stable_replicas`.
     if gate.stable_replicas is not None:
         return parallel_drained_lines(context, gate.stable_replicas)
-    # Stable drains in a rollout. The candidate drains in a rollback.
-    retires_stable = gate.partition is not None or state.phase is not RolloutPhase.ROLLING_BACK
-    draining = state.stable if retires_stable else state.candidate
+    draining = state.draining_revision
     facts = [
         f"the route without {draining} is applied, and {describe_acceptance(state)}",
         f"the in-flight requests of {draining} have finished{in_flight_note(context, draining)}",
     ]
+    if senders := stopped_senders(context.kind, context.history, state, draining):
+        facts[1] = f"its pods of {', '.join(sorted(senders))} are gone, not only terminating"
     if gate.partition is not None:
         return confirmation_lines(
             *facts, then=f"The merge moves the last replicas of {draining} to {gate.revision}."
@@ -135,8 +134,6 @@ def parallel_drained_lines(context: GateContext, stable_replicas: Thresholds) ->
         if state.published.traffic_percent == 100
         else "stable's pods finish their requests when they are deleted (preStop)",
     )
-    if frontends := closing_frontends(state, state.stable):
-        facts = (facts[0], f"the old pods of {', '.join(sorted(frontends))} are gone, not only terminating")
     if sizing.is_unrouted(context.kind, state):
         facts = (
             f"every replica of {state.candidate} is ready and serving",

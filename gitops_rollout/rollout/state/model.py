@@ -632,6 +632,13 @@ class State:
         return self.published.traffic_percent > (0 if self.can_select_both else SWITCH_WEIGHT)
 
     @property
+    def draining_revision(self) -> str:
+        """Return the revision whose pods the gate `drained` removes."""
+        has_lost_traffic = self.phase.abandons_candidate or self.published.traffic_percent < 100
+        is_candidate = self.phase is RolloutPhase.ROLLING_BACK or (self.since.drain and has_lost_traffic)
+        return self.candidate if is_candidate and self.candidate else self.stable
+
+    @property
     def has_deadlines(self) -> bool:
         """Return whether the next gate may pass at a deadline, without a merge or a proof."""
         is_immediate = self.approvals.is_immediate and self.published.traffic_percent < 100

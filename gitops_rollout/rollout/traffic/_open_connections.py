@@ -1,10 +1,12 @@
-"""Order the shutdown of a graph whose clients connect to its frontends through a Service.
+"""Order the shutdown of a graph: the components that send work stop before those that receive it.
 
-An open connection stays on its frontend until that process ends, and fails once the workers have left. So the
-frontends stop first, and the other components after the frontends' pods are gone.
+Prefill always outlasts decode. If clients connect through a Service, all workers outlast the frontends: an
+open connection stays on its frontend until that process ends, and fails once the workers have left.
 """
 
 from gitops_rollout.api.policy.policy import Proof
+from gitops_rollout.kinds.protocol import Kind
+from gitops_rollout.revision.history import History
 from gitops_rollout.rollout.state.model import Graph, State
 from gitops_rollout.rollout.state.router_state import manages_routers
 from gitops_rollout.rollout.strategies import graphs
@@ -17,17 +19,19 @@ def components_behind_frontends(state: State, graph: Graph) -> frozenset[str]:
     return names - frontends if frontends else frozenset()
 
 
-def closing_frontends(state: State, revision: str | None) -> frozenset[str]:
-    """Return a revision's frontends if they are scaled to zero, while its other components still run."""
-    running = {
-        name
-        for graph in graphs.graphs_of(state, revision)
-        if components_behind_frontends(state, graph)
-        for name, count in graphs.exclusive_replicas(state, graph, revision).items()
-        if count
-    }
-    frontends, replicas = list_frontends(state), graphs.replicas_of(state, revision)
-    return frontends if running and not any(replicas.get(name) for name in frontends) else frozenset()
+def stopped_senders(kind: Kind, history: History, state: State, revision: str | None) -> frozenset[str]:
+    """Return the components that a revision's shutdown has stopped first, while the others still run.
+
+    Only their pods can send the others any work. So the others are drained once those pods are gone.
+    """
+    recorded = history.get(revision)
+    if kind.parallel is None or recorded is None:
+        return frozenset()
+    replicas = graphs.replicas_of(state, revision)
+    own = graphs.unshared_components(state, replicas)
+    senders = own & list_frontends(state) or own - kind.parallel.components_stopped_last(recorded.text)
+    running = {name for name in own if replicas[name]}
+    return senders if running and not running & senders else frozenset()
 
 
 def list_frontends(state: State) -> frozenset[str]:

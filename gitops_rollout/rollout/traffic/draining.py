@@ -34,7 +34,7 @@ from gitops_rollout.rollout.state.timestamps import format_timestamp, parse_time
 from gitops_rollout.rollout.strategies.parallel import sizing
 from gitops_rollout.rollout.strategies.traits import strategy_traits
 from gitops_rollout.rollout.traffic import routing, stable_capacity, stepwise_return
-from gitops_rollout.rollout.traffic._open_connections import closing_frontends
+from gitops_rollout.rollout.traffic._open_connections import stopped_senders
 
 _FIRST_SAMPLES = timedelta(minutes=1)
 """The time in which metrics, if there are any, show the requests in flight."""
@@ -245,8 +245,8 @@ def _keeps_clients_on_candidate(inputs: PlanInput, builder: PlanBuilder) -> bool
         return False
     if must_unbind_candidate(state) or stable_capacity.why_stable_cannot_serve(inputs, builder):
         return False
-    if closing_frontends(state, state.candidate):
-        return False  # they are stopping already, and need the workers until they are gone
+    if stopped_senders(inputs.kind, builder.history, state, state.candidate):
+        return False  # its frontends are stopping, and need the workers until they are gone
     waited = inputs.now - parse_timestamp(max(state.since.drain or "", live.changed_at))
     if waited < builder.limits.settle:
         return False
