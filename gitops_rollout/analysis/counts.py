@@ -20,6 +20,8 @@ class Counts:
     """The growth of each histogram bucket, keyed by its upper edge."""
     tokens_per_step: Sequence[float] = ()
     """For each slice, if the buckets hold engine steps that yield several tokens, as with speculation."""
+    mixes_mistakes: bool = False
+    """Whether the failures may include mistakes of the clients."""
 
     def growth_of(self, role: CounterRole) -> Sequence[float]:
         """Return one counter's growth in each slice; zeros if it has no series."""

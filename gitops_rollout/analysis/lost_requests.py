@@ -20,6 +20,7 @@ from math import copysign, log, sqrt
 from operator import add
 from statistics import fmean
 
+from gitops_rollout.analysis._client_mistakes import USUAL_MISTAKES
 from gitops_rollout.analysis.preset_queries import Counts, Query, TimeGrid, read_counts
 from gitops_rollout.analysis.significance import (
     FEW_REQUESTS_REMARK,
@@ -41,8 +42,6 @@ _MARGIN = 0.04
 _WITHOUT_BASELINE = 0.5
 """The tolerance if nothing shows how many mistakes the clients make."""
 _SEVERAL = 3
-_USUAL_MISTAKES = 0.15
-"""Without a baseline, a small sample with a clearly higher share does not pass."""
 _Z_PASS, _Z_FAIL, _Z_FAIL_FAST = 2.5, 3.5, 4.5
 _PASS_DISPERSION = 3
 """The largest discount for bursts when passing."""
@@ -273,7 +272,7 @@ class _Comparison:
         if self.least_tolerance < _WITHOUT_BASELINE and self.has_passed(end):
             return Finding(Answer.YES, described)
         own = self.estimate(end)
-        tolerance = min(_USUAL_MISTAKES, self._tolerance(0, end))
+        tolerance = min(USUAL_MISTAKES, self._tolerance(0, end))
         is_stuck = self.backlog is not None and self.backlog.likely_stuck(end) >= _SEVERAL
         score = _z_score(own, self._baseline(0, end), tolerance)
         is_repeated = round(own[0]) >= (2 if _share(own) >= MOST else _SEVERAL)

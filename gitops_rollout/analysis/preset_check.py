@@ -21,6 +21,12 @@ from dataclasses import dataclass, field, replace
 from functools import cached_property
 from math import inf
 
+from gitops_rollout.analysis._client_mistakes import (
+    BASELINE_REQUESTS,
+    allow_for_mistakes,
+    latest_failures,
+    relabel_mistakes,
+)
 from gitops_rollout.analysis.answer_endings import compare_endings, judge_lengths
 from gitops_rollout.analysis.comparisons import (
     Comparison,
@@ -63,6 +69,7 @@ QUANTILE = 0.95
 _QUIET_RATE = 0.1
 """Below this many requests a second, the baseline is `_LONG_BASELINE` seconds long."""
 _LONG_BASELINE = 4 * 3600
+_MISTAKES_NOTE = "before runtime 1.6, Dynamo counts clients' mistakes as failures"
 _WORST_FIRST = (Answer.NO, Answer.UNKNOWN, Answer.YES)
 
 
@@ -197,10 +204,11 @@ class _Evaluation:
             subject = self.soak.subject
             revision = subject if source is self.source else subject.stable or subject
             return read_work(self.query, revision, self.preset, source, grid)
-        counters = dict(COUNTERS[self.preset, source.engine])
-        if self.preset is Preset.ERRORS:
-            counters |= LOST_REQUESTS[source.engine]
-        return read_counts(self.query, source, counters, grid)
+        counters = COUNTERS[self.preset, source.engine]
+        if self.preset is not Preset.ERRORS:
+            return read_counts(self.query, source, counters, grid)
+        counts = read_counts(self.query, source, {**counters, **LOST_REQUESTS[source.engine]}, grid)
+        return counts if source is self.source else relabel_mistakes(counts, self._candidate)
 
     @property
     def _compares_latency(self) -> bool:
@@ -306,10 +314,25 @@ class _Evaluation:
                 verdict = self._decide(Tally(rest, counts.total), Limit(1 - share))
             else:
                 verdict = self._decide(tally, Limit(share))
+                if verdict.answer is not Answer.YES and (limit := self._limit_with_mistakes(share)):
+                    yield self._compare(compare_shares(measure.description, tally, limit), _MISTAKES_NOTE)
+                    continue
             span = verdict.start, verdict.end
             value = counts.quantile(QUANTILE, *span) if measure.unit else tally.share(*span)
             measured = f"{measure.description} {format_value(check, value)} ({describe_bounds(check)})"
             yield self._build_finding(verdict, tally, measured)
+
+    def _limit_with_mistakes(self, maximum: float) -> Limit | None:
+        """Raise the limit of failures by stable's share, if the candidate counts mistakes among them."""
+        source = self._stable_source
+        if source is None or not self._candidate.mixes_mistakes or not any(self._candidate.bad):
+            return None
+        stable, is_concurrent = self._stable_baseline
+        if stable is not None and sum(stable.total) >= BASELINE_REQUESTS:
+            return allow_for_mistakes(maximum, Tally(stable.bad, stable.total), is_concurrent=is_concurrent)
+        end = self.soak.step_started if self.source.shared else self.soak.now
+        hours = self._read(source, TimeGrid.between(end - _LONG_BASELINE, end, 4 * SLICE_SECONDS))
+        return allow_for_mistakes(maximum, latest_failures(hours), is_concurrent=False)
 
     def _judge_ratio(self) -> Iterator[Finding]:
         """Judge `maxRatio` by comparing the candidate with stable."""

@@ -19,6 +19,7 @@ from gitops_rollout.api.metrics.pod_selectors import MetricSource
 from gitops_rollout.api.metrics.presets import (
     ALWAYS_EXPORTED,
     BATCH_SIZE,
+    CLASSIFIED_FAILURES,
     COUNTERS,
     IN_FLIGHT,
     MODEL_READY,
@@ -181,6 +182,7 @@ def _build_terms(
         served = counters[CounterRole.GOOD].selectors(pod_matchers)[0]
         gone = f"group({served}) and group(last_over_time({gauge}[1d]))"
         terms[CounterRole.OUTAGE] = f"1 - min(max by (model) ({gauge})) or {gone}"
+        terms[CounterRole.CLASSIFIED] = f"group({CLASSIFIED_FAILURES}{{{pod_matchers}}})"
     return terms
 
 

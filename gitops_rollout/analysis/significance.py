@@ -75,11 +75,13 @@ class Limit:
     stable: Tally | None = None
     stable_is_concurrent: bool = False
     """Stable was measured in the same slices as the candidate."""
+    margin: float = 0
+    """A share that is allowed on top of stable's. Only a significant excess over both fails."""
 
     def allowed_share(self, start: int, end: int) -> float:
         """Return the allowed share for a range of slices."""
         bad, total = self.stable_counts(start, end)
-        return min(1, max(self.share, self.ratio * bad / total)) if total else self.share
+        return min(1, max(self.share, self.ratio * bad / total + self.margin)) if total else self.share
 
     def stable_counts(self, start: int, end: int) -> tuple[float, float]:
         """Return stable's bad and total requests: in the same slices if it has any there, otherwise
@@ -282,7 +284,8 @@ class Judge:
             )
             # Fail if chance is ruled out, if no bad request is allowed at all, or if the excess has lasted
             # for `MAX_INCONCLUSIVE_SOAKS` without any pass and rests on enough bad requests.
-            if significant or not allowed or (overdue and not has_passed and bad >= MIN_REQUESTS):
+            has_lasted = overdue and not has_passed and bad >= MIN_REQUESTS
+            if significant or not allowed or (has_lasted and not self.limit.margin):
                 return Judgement(Answer.NO, start, end)
             return Judgement(Answer.UNKNOWN, start, end, "this may be chance, so the soak is extended")
         # The share is within the limit. It passes unless there is a reason for doubt.

@@ -46,7 +46,13 @@ def convert_units(raw: Counts, engine: Engine, *, counts_failures: bool) -> Coun
         by_role.update(_count_vllm_outcomes(raw, size))
     if CounterRole.DECODED in by_role:
         by_role[CounterRole.REJECTED] = _count_rejected(raw)
-    return replace(raw, by_role=by_role, buckets=buckets, tokens_per_step=_tokens_per_step(raw))
+    return replace(
+        raw,
+        by_role=by_role,
+        buckets=buckets,
+        tokens_per_step=_tokens_per_step(raw),
+        mixes_mistakes=engine is Engine.DYNAMO and counts_failures and CounterRole.CLASSIFIED not in by_role,
+    )
 
 
 def _answers_per_request(raw: Counts) -> float:

@@ -54,6 +54,14 @@ def judge(server, check, revision, stable="DYNAMO-typos", weight=0):
     return evaluate_check(parse_check(check), soak, server.at)
 
 
+@pytest.mark.parametrize(
+    ("stable", "candidate", "answer"),
+    [("old", "old", "yes"), ("old", "new", "yes"), ("new", "old", "yes"), ("old", "new-failing", "no")],
+)
+def test_only_a_frontend_before_1_6_may_fail_as_often_as_stable(server, stable, candidate, answer):
+    assert judge(server, "errors", f"DYNAMO-{candidate}", f"DYNAMO-{stable}", weight=50).answer == answer
+
+
 @pytest.mark.parametrize("engine", ENGINES)
 @pytest.mark.parametrize("preset", ["errors", "ttft", "itl"])
 @pytest.mark.parametrize(("fate", "answer"), [("good", "yes"), ("bad", "no")])

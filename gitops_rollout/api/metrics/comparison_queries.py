@@ -50,6 +50,12 @@ def comparison_queries(
 
     if preset is Preset.ERRORS:
         yield f"share of refused requests (4xx) minus stable's, at most {tolerance:g}", both(_refused, "-")
+        if candidate.source.engine is stable.source.engine is Engine.DYNAMO:
+            yield (
+                "if a runtime is older than 1.6, use this instead of both: share of failed and refused "
+                f"requests minus stable's, at most {tolerance:g}",
+                both(lambda side: f"({_value(preset, side)}) + ({_refused(side)})", "-"),
+            )
         if Engine.TRTLLM not in (candidate.source.engine, stable.source.engine):
             yield (
                 f"share of unfinished requests minus stable's, at most {tolerance:g}",

@@ -100,6 +100,8 @@ class CounterRole(StrEnum):
     """The seconds of all observations of a latency. For `errors`, that is the time to the first token."""
     PODS = "pods"
     """Not a counter: the pods that share the work."""
+    CLASSIFIED = "classified"
+    """Not a counter: present if a Dynamo frontend tells the clients' mistakes from its own failures."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -161,6 +163,8 @@ TensorRT-LLM only answers.
 """
 
 MODEL_READY = "dynamo_frontend_model_ready"
+CLASSIFIED_FAILURES = "dynamo_frontend_failures_total"
+"""Exported from runtime 1.6 on, once a request has failed or was refused."""
 VLLM_FAILURES = (_VLLM.where('finished_reason="error"'), _VLLM_HTTP)
 """A vLLM that exports neither cannot report a failure, so its successes prove nothing."""
 

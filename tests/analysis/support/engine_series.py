@@ -106,6 +106,17 @@ REVISIONS = {
         **SERVED,
         **{FAILED % why: counter(2) for why in ("not_found", "validation", "cancelled")},
     },
+    "DYNAMO-old": {**SERVED, FAILED % "internal": counter(0.3)},
+    "DYNAMO-new": {
+        **SERVED,
+        FAILED % "validation": counter(0.3),
+        'dynamo_frontend_failures_total class="InvalidRequest"': counter(0.3),
+    },
+    "DYNAMO-new-failing": {
+        **SERVED,
+        FAILED % "internal": counter(0.3),
+        'dynamo_frontend_failures_total class="Internal"': counter(0.3),
+    },
     "DYNAMO-renamed": {FAILED % "not_found": counter(10)},
     "DYNAMO-outage": {**SERVED, 'dynamo_frontend_model_ready model="m"': lambda second: int(second < 400)},
     "DYNAMO-empty": {
