@@ -167,13 +167,12 @@ def test_monitors_get_the_labels_that_prometheus_selects(tmp_path):
         served=("PrometheusRule", "ModelServing", "DynamoGraphDeployment"),
     )
     pipeline = {**PIPELINE, "metrics": {"url": "http://prometheus.obs:9090"}}
-    installation, objects = install(tmp_path, [pipeline], SyncTool.FLUX, cluster)
+    _, objects = install(tmp_path, [pipeline], SyncTool.FLUX, cluster)
     monitors = {name: value for (kind, name), value in objects.items() if kind == "PodMonitor"}
     assert monitors.keys() == {"gitops-rollout", "rollout-checks-kthena", "rollout-checks-kthena-router"}
     assert {value["metadata"]["labels"]["release"] for value in monitors.values()} == {"stack"}
     (rule,) = objects["NetworkPolicy", "gitops-rollout-metrics"]["spec"]["ingress"]
     assert rule["from"][0]["namespaceSelector"]["matchLabels"] == {"kubernetes.io/metadata.name": "obs"}
-    assert any("dynamo-system/dynamo-frontend" in line for line in installation.notes.to_do)
 
 
 def test_the_sync_tool_is_the_one_that_reads_the_source():

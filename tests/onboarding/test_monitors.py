@@ -11,6 +11,7 @@ from gitops_rollout.onboarding.proposal.cluster_facts import ClusterFacts
 from gitops_rollout.onboarding.survey import SourceFiles
 from tests.onboarding.specs import GRAPH, serving
 from tests.project.checkout import build_kustomization
+from tests.reconcile.support.specs import policy
 
 PIPELINE = {
     "source": {"url": "https://git.test/specs", "paths": ["specs"]},
@@ -116,7 +117,29 @@ def test_each_engine_is_scraped_once(tmp_path, objects, place, skipped):
     monitors, notes = install(tmp_path, workloads, objects, place)
     names = ("chat", "coder", "bare", "r0123456789-chat")
     assert {name for name in names if not scraped_port(monitors["kthena"], {NAME: name})} == skipped
-    assert any("Monitor serving/own" in task for task in notes.to_do) == bool(skipped)
+    assert any("Monitor serving/own" in line for line in notes.found) == bool(skipped)
+
+
+def label_map(regex):
+    return {"relabelings": [{"action": "labelmap", "regex": regex}]}
+
+
+@pytest.mark.parametrize(
+    ("terms", "endpoint", "is_advised"),
+    [
+        ("checks: [errors]", {}, True),
+        ("checks: [errors]", label_map("__meta_kubernetes_pod_label_(.+)"), False),
+        ("checks: [errors]", label_map("__meta_kubernetes_pod_label_(app.*)"), True),
+        ("steps: [1, 100%]", {}, False),
+        ("checks: [errors], strategy: Parallel, renames: Accepted", {}, False),
+    ],
+)
+def test_the_labels_are_advised_only_if_checks_lack_them(tmp_path, terms, endpoint, is_advised):
+    workload = engine("chat", **HTTP)
+    workload["metadata"]["annotations"] = {"gitops-rollout.io/policy": "steps"}
+    documents = [workload, yaml.safe_load(policy(spec=f"{{{terms}}}"))]
+    _, notes = install(tmp_path, documents, [pod_monitor({}, **endpoint)])
+    assert any("kubectl -n serving patch podmonitor own" in task for task in notes.to_do) == is_advised
 
 
 def test_router_and_frontends_are_scraped_once(tmp_path):

@@ -94,7 +94,7 @@ def _check_fields(crd: Object | Unreadable, version: str, manifests: Sequence[Ob
             Answer.NO,
             f"it does not know {first_few(unknown, _MAX_LISTED)}: upgrade the CRD, or leave the field out",
         )
-    return Finding(Answer.YES, "it knows every field that is published")
+    return Finding(Answer.YES, "it knows every field that is published" if manifests else "it is installed")
 
 
 def _unknown_fields(value: Json, schema: Object, path: str) -> Iterator[str]:
@@ -191,6 +191,8 @@ def _check_pools(observer: ClusterObserver, key: WorkloadKey, gateway: Gateway) 
     own = [pod for pod in pods if is_object_of(key.name, text(at(pod, "metadata", "labels", NAME_LABEL)))]
     parents = [parent for route in gateway.routes for parent in route.parents]
     finding = check_pods_served(own, parents, key.namespace, observer.router_objects(key.namespace))
+    if finding.answer is Answer.YES and not own:
+        return Finding(Answer.UNKNOWN, "untested, because none of its pods runs yet")
     if finding.answer is Answer.YES:
         return Finding(Answer.YES, "a ModelServer selects each running pod, and no ModelRoute overrides it")
     return finding

@@ -9,12 +9,16 @@ from collections.abc import Iterator
 from dataclasses import replace
 from datetime import datetime
 
+from gitops_rollout.analysis._stored_labels import prefer_labels
+from gitops_rollout.api.metrics.pod_selectors import QuerySubject
 from gitops_rollout.api.policy.checks import Check
 from gitops_rollout.api.policy.policy import Policy, Proof
+from gitops_rollout.cli.doctor._label_checks import check_monitors
 from gitops_rollout.cli.doctor.fleet import Fleet
 from gitops_rollout.cli.doctor.series_probe import SeriesProbe
 from gitops_rollout.errors import NoAnswer
 from gitops_rollout.kinds.registry import workload_ref
+from gitops_rollout.onboarding.deploy.monitors import needs_labels
 from gitops_rollout.output.own_commits import OwnCommits
 from gitops_rollout.output.published_state import read_published_state
 from gitops_rollout.output.workload_folder import WorkloadLocation
@@ -54,6 +58,18 @@ def try_metric_checks(runner: PipelineRunner, fleet: Fleet, now: datetime) -> It
             else:
                 finding = Finding(Answer.UNKNOWN, "its revisions cannot be read: see gitops-rollout status")
             yield f"check {name}: {workload_ref(workload.key)}", finding
+        if (
+            runner.metrics is not None
+            and isinstance(published, PublishedState)
+            and published.history.get(published.file.state.stable) is not None
+            and needs_labels(workload.state.accepted.parsed_policy)
+        ):
+            subject = _tried_subject(location, published)
+            finding = Finding(Answer.YES, "its series have the revision labels")
+            if not SeriesProbe(runner.metrics, now).has_revision_labels(subject):
+                spec = published.history[subject.revision].text
+                finding = check_monitors(runner.cluster_observer, workload.key, spec)
+            yield f"labels: {workload_ref(workload.key)}", finding
 
 
 def _distinct_checks(policy: Policy) -> dict[str, Check]:
@@ -78,20 +94,27 @@ def _try_check(
     kind = location.kind.under(state.strategy)
     if not any(kind.counts(state.accepted.controls).values()):
         return Finding(Answer.UNKNOWN, "it is scaled to zero, so it exports no metrics")
-    uses_candidate = (
-        state.phase is RolloutPhase.ROLLING_OUT and published.history.get(state.candidate) is not None
-    )
-    subject = subject_of(
-        location.key, published.history, state, state.candidate if uses_candidate else state.stable, kind
-    )
+    subject = _tried_subject(location, published)
+    uses_candidate = subject.revision != state.stable
     try:
+        subject = prefer_labels(subject, probe.metrics.at, probe.now)
         finding = probe.examine(check, subject)
+        excess = (
+            probe.describe_excess(check, subject.stable or subject) if finding.answer is Answer.YES else ""
+        )
     except NoAnswer as error:
         finding = Finding(Answer.NO, f"Prometheus cannot answer its query: {error}")
+        excess = ""
     message = f"{'candidate' if uses_candidate else 'stable'} {subject.revision}: {finding.description}"
     if uses_candidate and finding.answer is Answer.NO:
         message += ". If its pods are still starting, try again when they are Ready"
-    # `injection.labels` are the labels that the service added to this revision's pod templates.
-    if finding.answer is Answer.YES and not published.history[subject.revision].injection.labels:
-        message += "; podTargetLabels is untested, because pods get revision labels with their first rollout"
-    return replace(finding, description=message)
+    return (
+        Finding(Answer.UNKNOWN, f"{message}; {excess}") if excess else replace(finding, description=message)
+    )
+
+
+def _tried_subject(location: WorkloadLocation, published: PublishedState) -> QuerySubject:
+    state = published.file.state
+    candidate = published.history.get(state.candidate) if state.phase is RolloutPhase.ROLLING_OUT else None
+    revision = candidate.id if candidate is not None else state.stable
+    return subject_of(location.key, published.history, state, revision, location.kind.under(state.strategy))

@@ -54,14 +54,18 @@ def run_doctor_checks(runner: PipelineRunner) -> dict[str, Finding]:
     findings = {name: _run_check(check) for name, check in _connection_checks(runner)}
     runner.refresh_schemas()
     fleet, report = cache(partial(read_fleet, runner)), None
-    reachable = all(findings.get(name, _YES).answer is Answer.YES for name in ("source", "output", "metrics"))
+    reachable = all(
+        findings.get(name, _YES).answer is not Answer.NO for name in ("source", "output", "metrics")
+    )
     try:
         findings.update(try_metric_checks(runner, fleet(), datetime.now(UTC)) if reachable else ())
     except RolloutError as error:
         findings["checks"] = Finding(Answer.UNKNOWN, f"not all of them could be tried: {error}")
     try:
-        has_repositories = all(findings[name].answer is Answer.YES for name in ("source", "output"))
+        has_repositories = all(findings[name].answer is not Answer.NO for name in ("source", "output"))
         report = fleet().report if has_repositories else None
+        if report and report.refused:
+            findings["refused input"] = Finding(Answer.UNKNOWN, "it is untested: see gitops-rollout validate")
         findings.update(check_programs(report) if report else ())
         findings.update(check_attached_policies(runner, report) if report and report.source_commit else ())
         findings.update(
@@ -163,7 +167,7 @@ def _check_gate_branches(runner: PipelineRunner) -> Finding:
     output, branch = runner.output, runner.pipeline.output.branch
     refs = output.refs(f"refs/heads/{branch}")
     if not refs:
-        return Finding(Answer.YES, f"the first pass creates branch {branch}")
+        return Finding(Answer.UNKNOWN, f"pushing is untested until the first pass creates branch {branch}")
     output.fetch(refs)
     (head,), ref = refs.values(), f"{GATE_REF_PREFIX}/doctor/{secrets.token_hex(4)}"
     output.push([RefUpdate(ref, None, head)])
@@ -179,7 +183,9 @@ def _check_forge(runner: PipelineRunner, forge_settings: ForgeSettings) -> Findi
         forge.latest()
         may_publish = forge.may_publish()
     if may_publish is None and not runner.output.refs(f"refs/heads/{runner.pipeline.output.branch}"):
-        return Finding(Answer.YES, "the output branch does not exist yet; the first pass creates it")
+        return Finding(
+            Answer.UNKNOWN, "the right to publish is untested until the first pass creates the branch"
+        )
     if may_publish is None:
         return Finding(Answer.UNKNOWN, f"pull requests are readable; output branch: {_HIDDEN_RULE_MESSAGE}")
     return _YES if may_publish else Finding(Answer.NO, f"the output branch: {_PROTECTED_MESSAGE}")

@@ -13,15 +13,25 @@ from math import isnan
 
 import promql_parser as promql
 
+from gitops_rollout.analysis._client_mistakes import USUAL_MISTAKES
+from gitops_rollout.analysis.custom_check import excess_over_limits
+from gitops_rollout.analysis.wording import describe_bounds, format_value
 from gitops_rollout.api.metrics.engines import Engine
 from gitops_rollout.api.metrics.pod_selectors import (
     REVISION_LABEL,
     ROLE_LABEL,
     QuerySubject,
     find_metric_source,
+    pod_matchers,
 )
-from gitops_rollout.api.metrics.presets import REQUESTS, VLLM_FAILURES, Preset
-from gitops_rollout.api.policy.checks import Check, build_check_query, required_series, why_unmeasurable
+from gitops_rollout.api.metrics.presets import CLASSIFIED_FAILURES, REQUESTS, VLLM_FAILURES, Preset
+from gitops_rollout.api.policy.checks import (
+    Check,
+    build_check_query,
+    needs_stable,
+    required_series,
+    why_unmeasurable,
+)
 from gitops_rollout.ports import Metrics
 from gitops_rollout.revision import history
 from gitops_rollout.rollout.state.facts import Answer, Finding
@@ -81,6 +91,32 @@ class SeriesProbe:
         if self._has_only_first_tokens(check, subject):
             return _NO_LATER_TOKENS
         return self._examine_query(check, subject)
+
+    def describe_excess(self, check: Check, stable: QuerySubject) -> str:
+        """Say that stable itself is beyond a check's `max` or `min`; empty if it is not."""
+        if why_unmeasurable(check, stable) or (check.query and needs_stable(check)):
+            return ""
+        values = self._values(build_check_query(check, stable, _WINDOW))
+        worst = max(values, key=lambda value: excess_over_limits(check, value), default=None)
+        if worst is None or excess_over_limits(check, worst) <= 0:
+            return ""
+        excess = f"stable itself has {format_value(check, worst)} ({describe_bounds(check)})"
+        source = find_metric_source(stable, check.preset, check.engine)
+        if (
+            check.preset is Preset.ERRORS
+            and source is not None
+            and source.engine is Engine.DYNAMO
+            and worst <= USUAL_MISTAKES
+            and not self._values(f"count({CLASSIFIED_FAILURES}{{{source.matchers}}})")
+        ):
+            return f"{excess}. Before runtime 1.6 that includes clients' mistakes, so the check allows for it"
+        return f"{excess}, so a candidate like it would fail: repair stable, or change the limit"
+
+    def has_revision_labels(self, subject: QuerySubject) -> bool:
+        """Return whether the pods that count a revision's requests have series with a revision label."""
+        source = find_metric_source(subject, None)
+        matchers = source.matchers if source else pod_matchers(subject)
+        return any(self._values(f'count({{{matchers},{label}!=""}})') for label in _POD_LABELS)
 
     def _examine_query(self, check: Check, subject: QuerySubject) -> Finding:
         query = build_check_query(check, subject, _WINDOW)

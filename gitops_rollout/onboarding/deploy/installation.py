@@ -13,9 +13,10 @@ from gitops_rollout.api.settings.settings import ForgeKind, Pipeline
 from gitops_rollout.documents.emit import emit
 from gitops_rollout.forge.protection_script import protection_script
 from gitops_rollout.onboarding.deploy import service, shipped
+from gitops_rollout.onboarding.deploy.monitors import advise_on_labels, find_monitors
 from gitops_rollout.onboarding.deploy.pod_settings import build_pod_settings, is_same_cluster, list_urls
 from gitops_rollout.onboarding.deploy.secrets_script import render_secrets_script
-from gitops_rollout.onboarding.deploy.source_objects import with_source_objects
+from gitops_rollout.onboarding.deploy.source_objects import keep_workloads_needing_labels, with_source_objects
 from gitops_rollout.onboarding.deploy.sync import SyncSetup, SyncTool, build_request_rights, build_sync_setup
 from gitops_rollout.onboarding.proposal.cluster_facts import ClusterFacts
 from gitops_rollout.onboarding.proposal.settings import Notes
@@ -96,6 +97,8 @@ def build_installation(  # noqa: PLR0913
     if any(pipeline.metrics for pipeline in at_home):
         known = with_source_objects(cluster, source, at_home) if source else cluster
         monitoring = service.render_monitoring(known, notes)
+        checked = keep_workloads_needing_labels(known, source, at_home) if source else known
+        notes.to_do += [edit for monitor in find_monitors(checked) for edit in advise_on_labels(monitor)]
         files |= monitoring
         resources += ["monitoring"] if monitoring else []
     setups = _plan_sync(pipelines, at_home, tool, cluster, notes)

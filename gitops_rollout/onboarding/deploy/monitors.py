@@ -5,11 +5,16 @@ monitors therefore drop the pods that another one selects, by repeating its sele
 workload or revision is then scraped by exactly one of the two.
 """
 
+import json
 import re
+import shlex
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
+from gitops_rollout.api.metrics.pod_selectors import REVISION_LABEL, ROLE_LABEL
+from gitops_rollout.api.policy.policy import Policy
+from gitops_rollout.api.policy.strategy import is_parallel
 from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.kinds.observation.pod_labels import PodLabels
 from gitops_rollout.onboarding.deploy.scrape_targets import (
@@ -25,6 +30,7 @@ from gitops_rollout.onboarding.proposal.settings import Notes
 
 MONITOR_KINDS = ("PodMonitor", "ServiceMonitor")
 _REVISION_LABELS = ("gitops-rollout.io/revision", "gitops-rollout.io/role-revision")
+_SHIPPED = (ENGINE_MONITOR, ROUTER_MONITOR, GRAPH_MONITOR)
 _NAMESPACE = "__meta_kubernetes_namespace"
 _ANY = "[^;]*"
 
@@ -54,12 +60,12 @@ def fit_monitor(name: str, known: ClusterFacts, notes: Notes) -> list[Json]:
     scraped: list[ScrapeTarget] = []
     for scrape in _list_scrapes(known):
         selected = list(filter(scrape.selects, targets))
-        if not (covered := list(filter(scrape.reads_port, selected))):
+        covered = list(filter(scrape.reads_port, selected))
+        if not covered or name_of(scrape.monitor) in _SHIPPED:
             continue
         scraped += covered
         titles = first_few(sorted({target.title for target in covered}))
         notes.found.append(f"{_title(scrape.monitor)} scrapes {titles}, so the new monitors skip those pods.")
-        notes.to_do += advise_on_labels(scrape.monitor) if name != ROUTER_MONITOR else []
         if covered == selected:
             rules += _drop(scrape.namespaces, scrape.selector, {}, len(rules))
         else:
@@ -76,11 +82,66 @@ def fit_monitor(name: str, known: ClusterFacts, notes: Notes) -> list[Json]:
     return rules
 
 
+def needs_labels(policy: Policy) -> bool:
+    """Return whether a policy's checks select pods by the revision labels."""
+    return any(
+        not is_parallel(policy.strategy) or re.search(f"{REVISION_LABEL}|{ROLE_LABEL}", check.query or "")
+        for step in policy.steps
+        for check in step.checks
+        if not check.external
+    )
+
+
+def find_monitors(known: ClusterFacts) -> list[Object]:
+    """Return the monitors that checks read the workloads' pods through."""
+    scrapes = list(_list_scrapes(known))
+    found = {}
+    for target in (target for target in list_targets(known) if target.monitor != ROUTER_MONITOR):
+        monitors = [
+            scrape.monitor for scrape in scrapes if scrape.selects(target) and scrape.reads_port(target)
+        ]
+        # Ours skip the pods that another one scrapes.
+        monitors = [monitor for monitor in monitors if not _is_fitted(monitor)] or monitors
+        for monitor in [monitor for monitor in monitors if not advise_on_labels(monitor)] or monitors:
+            found[_title(monitor)] = monitor
+    return list(found.values())
+
+
+def _is_fitted(monitor: Object) -> bool:
+    return name_of(monitor) in _SHIPPED and any(
+        rule.get("action") == "drop" for rule in _relabelings(monitor)
+    )
+
+
 def advise_on_labels(monitor: Object) -> list[str]:
     """Return the edit that lets checks use the user's monitor; none if it keeps the labels already."""
     kept = sequence(at(monitor, "spec", "podTargetLabels"))
-    missing = " and ".join(label for label in _REVISION_LABELS if label not in kept)
-    return [f"Add {missing} to the podTargetLabels of {_title(monitor)}."] if missing else []
+    missing = [label for label in _REVISION_LABELS if label not in kept and not _is_copied(label, monitor)]
+    if not missing:
+        return []
+    patch = json.dumps({"spec": {"podTargetLabels": [*kept, *missing]}}, separators=(",", ":"))
+    namespace = ["-n", namespace_of(monitor)] if namespace_of(monitor) else []
+    command = ["kubectl", *namespace, "patch", text(monitor["kind"]).lower(), name_of(monitor)]
+    command += ["--type", "merge", "-p", patch]
+    return [f"Let {_title(monitor)} keep the revision labels: `{shlex.join(command)}`"]
+
+
+def _is_copied(label: str, monitor: Object) -> bool:
+    """Return whether a relabeling stores a pod label under the name that `podTargetLabels` would give it."""
+    source = _meta_label(label)
+    for rule in _relabelings(monitor):
+        if rule.get("targetLabel") == source.removeprefix(_meta_label("")):
+            return True
+        if text(rule.get("action")).lower() == "labelmap" and rule.get("replacement") in (None, "$1", "${1}"):
+            prefix, _, group = text(rule.get("regex")).partition("(")
+            if prefix == _meta_label("") and source.startswith(prefix + group.rstrip(".+*)")):
+                return True
+    return False
+
+
+def _relabelings(monitor: Object) -> list[Object]:
+    endpoints = sequence(at(monitor, "spec", "podMetricsEndpoints") or at(monitor, "spec", "endpoints"))
+    return [mapping(rule) for endpoint in endpoints for rule in sequence(at(endpoint, "relabelings"))]
 
 
 def _title(monitor: Object) -> str:
@@ -89,7 +150,7 @@ def _title(monitor: Object) -> str:
 
 def _list_scrapes(known: ClusterFacts) -> Iterator[_Scrape]:
     for monitor in known.of_kind(*MONITOR_KINDS):
-        if name_of(monitor) in (ENGINE_MONITOR, ROUTER_MONITOR, GRAPH_MONITOR) or _is_unused(monitor, known):
+        if _is_unused(monitor, known):
             continue
         spec = mapping(monitor.get("spec"))
         selector = mapping(spec.get("selector"))

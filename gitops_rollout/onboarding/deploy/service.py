@@ -7,7 +7,7 @@ from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence
 from gitops_rollout.api.settings.settings import Pipeline
 from gitops_rollout.documents.emit import emit
 from gitops_rollout.onboarding.deploy import shipped
-from gitops_rollout.onboarding.deploy.monitors import advise_on_labels, fit_monitor
+from gitops_rollout.onboarding.deploy.monitors import fit_monitor
 from gitops_rollout.onboarding.deploy.pod_settings import PodSettings, list_urls
 from gitops_rollout.onboarding.proposal.cluster_facts import ClusterFacts, name_of, namespace_of
 from gitops_rollout.onboarding.proposal.settings import Notes
@@ -73,8 +73,8 @@ def render_monitoring(cluster: ClusterFacts, notes: Notes) -> dict[str, str]:
     """Return the files of the folder `monitoring`; none without the Prometheus operator."""
     if not {"PodMonitor", "PrometheusRule"} <= cluster.served:
         notes.to_do.append(
-            "No Prometheus operator was found. Let your Prometheus scrape the serving pods with their "
-            "revision labels, and the service: docs/operate/alerts.md."
+            "No Prometheus operator was found. Let your Prometheus scrape the serving pods and "
+            "the service: docs/operate/alerts.md."
         )
         return {}
     folders = ["deploy/monitoring"]
@@ -83,7 +83,6 @@ def render_monitoring(cluster: ClusterFacts, notes: Notes) -> dict[str, str]:
     if "DynamoGraphDeployment" in cluster.served:
         own = [value for value in cluster.of_kind("PodMonitor") if name_of(value) in _DYNAMO_MONITORS]
         folders += [] if own else ["deploy/checks/dynamo"]
-        notes.to_do += [advice for value in own for advice in advise_on_labels(value)]
     if "ServiceMonitor" in cluster.forbidden:
         notes.to_do.append(
             "You may not list ServiceMonitors. Check that none scrapes the serving pods or Kthena's router, "

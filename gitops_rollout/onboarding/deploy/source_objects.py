@@ -6,9 +6,11 @@ from dataclasses import replace
 from gitops_rollout.api.json_values import Object, mapping, text
 from gitops_rollout.api.settings.settings import Pipeline
 from gitops_rollout.documents.load import load_published
-from gitops_rollout.onboarding.deploy.monitors import MONITOR_KINDS
+from gitops_rollout.kinds.registry import kind_of
+from gitops_rollout.onboarding.deploy.monitors import MONITOR_KINDS, needs_labels
 from gitops_rollout.onboarding.proposal.cluster_facts import ClusterFacts, name_of, namespace_of
 from gitops_rollout.onboarding.survey import SourceFiles
+from gitops_rollout.source.parsed_source import Source
 from gitops_rollout.source.workload_mentions import read_manifest_like
 
 _KINDS = (*MONITOR_KINDS, "Service")
@@ -17,7 +19,7 @@ _KINDS = (*MONITOR_KINDS, "Service")
 def with_source_objects(
     cluster: ClusterFacts, files: SourceFiles, pipelines: Sequence[Pipeline]
 ) -> ClusterFacts:
-    built = [value for pipeline in pipelines for value in _read_pipeline(files, pipeline)]
+    built = [value for source in read_sources(files, pipelines) for value in _list_objects(source)]
     objects = {_key(value): value for value in (*cluster.objects, *built)}
     # A file outside the pipelines is not built, so it may lack the namespace of the object that it became.
     placed = {(kind, "", name) for kind, _, name in objects}
@@ -30,10 +32,26 @@ def with_source_objects(
     return replace(cluster, objects=tuple(objects.values()))
 
 
-def _read_pipeline(files: SourceFiles, pipeline: Pipeline) -> Iterator[Object]:
-    if not all(map(files.has_files, pipeline.source.paths)):
-        return
-    source = files.read(pipeline)
+def keep_workloads_needing_labels(
+    known: ClusterFacts, files: SourceFiles, pipelines: Sequence[Pipeline]
+) -> ClusterFacts:
+    """Leave out the workloads whose checks work without the revision labels."""
+    needing = [
+        _named(spec.text, key.namespace, key.name)
+        for source in read_sources(files, pipelines)
+        for key, spec in source.specs.items()
+        if needs_labels(source.policy(key).policy)
+    ]
+    return replace(known, objects=(*(value for value in known.objects if kind_of(value) is None), *needing))
+
+
+def read_sources(files: SourceFiles, pipelines: Sequence[Pipeline]) -> list[Source]:
+    return [
+        files.read(pipeline) for pipeline in pipelines if all(map(files.has_files, pipeline.source.paths))
+    ]
+
+
+def _list_objects(source: Source) -> Iterator[Object]:
     for workload, spec in source.specs.items():
         yield _named(spec.text, workload.namespace, workload.name)
     for key in source.passthrough:

@@ -49,9 +49,12 @@ def test_each_cause_of_missing_data_is_named(tmp_path: Path) -> None:
             "embed.yaml": serving("embed", "vllm:1", policy="tokens"),
             "busy.yaml": serving("busy", "vllm:1", policy="more"),
             "off.yaml": serving("unused", "vllm:1", policy="errors", replicas=0),
-            "assist.yaml": GRAPH.replace(
-                "spec:", "  annotations: {gitops-rollout.io/policy: errors}\nspec:", 1
-            ),
+            **{
+                f"{name}.yaml": GRAPH.replace("assist", name).replace(
+                    "spec:", "  annotations: {gitops-rollout.io/policy: errors}\nspec:", 1
+                )
+                for name in ("assist", "old", "new")
+            },
             **{
                 f"{name}.yaml": serving(name, "vllm:1", policy="errors")
                 for name in ("idle", "unscraped", "kept", "dropped")
@@ -73,6 +76,11 @@ def test_each_cause_of_missing_data_is_named(tmp_path: Path) -> None:
     history['dynamo_frontend_model_ready{namespace="serving",pod="assist-frontend-6d5f7c9b8-x2x4z"}'] = (
         counter_samples(0.0)
     )
+    for name in ("old", "new"):
+        labels = f'namespace="serving",pod="{name}-frontend-6d5f7c9b8-x2x4z"'
+        for status, rate in (("success", 0.97), ("error", 0.03)):
+            history[f'dynamo_frontend_requests_total{{{labels},status="{status}"}}'] = counter_samples(rate)
+    history[f"dynamo_frontend_failures_total{{{labels}}}"] = counter_samples(0.03)
     for edge in ("1.0", "+Inf"):
         labels = f'namespace="serving",pod="embed-3-decode-0-0",le="{edge}"'
         history[f"vllm:time_to_first_token_seconds_bucket{{{labels}}}"] = counter_samples(1.0)
@@ -87,7 +95,9 @@ def test_each_cause_of_missing_data_is_named(tmp_path: Path) -> None:
     assert result.code == 3, result.err
     rows = {row["check"]: row for row in result.json["checks"]}
     for name, fine, words in (
-        ("errors: ms/busy", "yes", "its query returns 0.25; podTargetLabels is untested"),
+        ("errors: ms/busy", "unknown", "stable itself has 25% (limit 1%), so a candidate like it would fail"),
+        ("errors: dgd/old", "unknown", "3% (limit 1%). Before runtime 1.6 that includes clients' mistakes"),
+        ("errors: dgd/new", "unknown", "3% (limit 1%), so a candidate like it would fail"),
         ("errors: ms/kept", "yes", f"candidate {revision}: its query returns 0.25"),
         ("errors: ms/dropped", "no", "add gitops-rollout.io/revision to podTargetLabels"),
         ("errors: ms/unscraped", "no", 'but not with pod=~"unscraped'),
@@ -102,3 +112,6 @@ def test_each_cause_of_missing_data_is_named(tmp_path: Path) -> None:
     ):
         row = rows[f"check {name} -n serving"]
         assert (row["fine"].lower(), words in row["what"]) == (fine, True), row
+    assert rows["labels: ms/kept -n serving"]["fine"] == "yes"
+    assert rows["labels: ms/busy -n serving"]["fine"] == "unknown"
+    assert "untested: no cluster" in rows["labels: ms/busy -n serving"]["what"]
