@@ -4,6 +4,7 @@ They give the step's position (`2/3`), a readable version name (`vllm 0.10.2`), 
 with 8 GPUs`), and the gate that comes next.
 """
 
+import re
 from collections.abc import Sequence
 
 from gitops_rollout.api.duration import format_duration
@@ -12,6 +13,7 @@ from gitops_rollout.api.policy.policy import GateMode
 from gitops_rollout.api.policy.strategy import is_parallel
 from gitops_rollout.api.text.wording import first_few, plural
 from gitops_rollout.api.workload import WHOLE
+from gitops_rollout.gates.text._changed_settings import describe_changed_setting
 from gitops_rollout.gates.text._next_merge import needs_merge
 from gitops_rollout.gates.text.context import GateContext
 from gitops_rollout.revision.describe import list_images
@@ -40,7 +42,7 @@ def position_of_step(context: GateContext, name: str) -> str:
 def version_names(context: GateContext, revision: str) -> list[str]:
     """Return display names for a revision, the most descriptive first: `vllm 0.10.2`, `0.10.2`, its own name.
 
-    If no image distinguishes it from the other revision, the first changed field is used.
+    If no image distinguishes it from the other revision, a changed flag, variable or field is used.
     """
     state, history = context.state, context.history
     other = state.stable if revision != state.stable else state.candidate or state.offered
@@ -50,8 +52,11 @@ def version_names(context: GateContext, revision: str) -> list[str]:
         image for image in all_images if other_record is None or image not in list_images(other_record.text)
     ]
     if not new_images:
+        if record and other_record and (setting := describe_changed_setting(record.text, other_record.text)):
+            return [f"{revision} ({setting})", setting]
         changes = context.impact.changes if context.impact is not None else ()
-        return [*[f"{revision} ({change.path.rpartition('/')[2]})" for change in changes[:1]], revision]
+        fields = [re.sub(r"\[\d+\]", "", change.path.rpartition("/")[2]) for change in changes[:1]]
+        return [*[f"{revision} ({field})" for field in fields], revision]
     name, tag = _split_image(new_images[0])
     more = f" and {len(new_images) - 1} more" if len(new_images) > 1 else ""
     return [f"{name} {tag}{more}", f"{tag}{more}", revision]

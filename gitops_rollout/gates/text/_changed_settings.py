@@ -1,0 +1,60 @@
+"""Name the flag or environment variable that sets one revision apart from another, for titles."""
+
+import re
+from collections import Counter
+from collections.abc import Iterator
+from itertools import takewhile
+
+from gitops_rollout.api.json_values import Json, at, mapping, sequence, text
+from gitops_rollout.api.text.masking import mask_pair
+
+_NAME = r"[A-Za-z][\w.-]{0,47}"
+_FLAG = re.compile(rf"(?!-[a-z]?c$)(--?{_NAME})(?:=(.*))?", re.ASCII)
+"""Matches a flag, except the `-c` of a shell."""
+_VARIABLE = re.compile(r"([A-Z][A-Z\d_]{0,47})=(.*)")
+_PLAIN_VALUE = re.compile(r"[\w.,:/+-]{1,40}", re.ASCII)
+"""Values that a title shows. That leaves out masked credentials, markup and mentions."""
+_SHELL_WORD = re.compile(r"[;&|<>]+|[^\s;&|<>\\]+")
+
+
+def describe_changed_setting(own: Json, other: Json) -> str:
+    """Return `--flag value`, `NAME=value` or `without --flag`; empty if no such setting differs."""
+    new, old = (Counter(_list_settings(spec)) for spec in mask_pair(own, other))
+    added = list(new - old)
+    names = {name for name, _ in added}
+    phrases = [_describe(name, value) for name, value in added]
+    phrases += dict.fromkeys(f"without {name}" for name, _ in old - new if name not in names)
+    if len(phrases) > 1:
+        return f"{phrases[0]} and {len(phrases) - 1} more"
+    return "".join(phrases)
+
+
+def _describe(name: str, value: str) -> str:
+    if _PLAIN_VALUE.fullmatch(value):
+        return f"{name} {value}" if name.startswith("-") else f"{name}={value}"
+    return f"{name} changed" if value else name
+
+
+def _list_settings(value: Json) -> Iterator[tuple[str, str]]:
+    fields = mapping(value)
+    command = " ".join(map(str, (*sequence(fields.get("command")), *sequence(fields.get("args")))))
+    yield from _parse_command([word.strip("\"'") for word in _SHELL_WORD.findall(command)])
+    for entry in (*sequence(fields.get("env")), *sequence(fields.get("envs"))):
+        if re.fullmatch(_NAME, name := text(at(entry, "name")), re.ASCII):
+            yield name, str(at(entry, "valueFrom") or at(entry, "value") or "")
+    for member in (*fields.values(), *sequence(value)):
+        if isinstance(member, dict | list):
+            yield from _list_settings(member)
+
+
+def _parse_command(words: list[str]) -> Iterator[tuple[str, str]]:
+    for index, word in enumerate(words):
+        if flag := _FLAG.fullmatch(word):
+            values = takewhile(_is_value, words[index + 1 :])
+            yield flag[1], " ".join(values) if flag[2] is None else flag[2].strip("\"'")
+        elif variable := _VARIABLE.fullmatch(word):
+            yield variable[1], variable[2].strip("\"'")
+
+
+def _is_value(word: str) -> bool:
+    return not _FLAG.fullmatch(word) and not word.startswith((";", "&", "|", "<", ">"))

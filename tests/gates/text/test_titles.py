@@ -1,0 +1,71 @@
+"""A gate's title names the flag or variable that its revision changes."""
+
+import pytest
+import yaml
+
+from gitops_rollout.gates.text._changed_settings import describe_changed_setting
+from tests import gitrepo
+from tests.reconcile.support.specs import policy, serving
+from tests.reconcile.support.world import World
+
+
+def shell(script):
+    return {"command": ["sh", "-c"], "args": [script]}
+
+
+def env(**values):
+    return {"env": [{"name": name, "value": value} for name, value in values.items()]}
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "expected"),
+    [
+        ({"args": ["--a", "1", "--len", "8"]}, {"args": ["--a", "1", "--len", "16"]}, "--len 16"),
+        ({"args": ["--len=8"]}, {"args": ["--len=-1"]}, "--len -1"),
+        ({"args": ["--len", "8"]}, {"args": ["--eager", "--len", "8"]}, "--eager"),
+        ({"args": ["--eager", "--len", "8"]}, {"args": ["--len", "8"]}, "without --eager"),
+        ({"args": ["--a", "1", "--b", "1"]}, {"args": ["--a", "2", "--b", "2"]}, "--a 2 and 1 more"),
+        (shell("serve m \\\n --len 8 && x"), shell("serve m \\\n --len '16' && x"), "--len 16"),
+        (shell("LEVEL=info serve"), shell("LEVEL=debug serve"), "LEVEL=debug"),
+        (shell("serve one"), shell("serve two"), ""),
+        ({"args": ["--config", '{"a": 1}']}, {"args": ["--config", '{"a": 2}']}, "--config changed"),
+        ({"args": ["--tag", "a"]}, {"args": ["--tag", "@team"]}, "--tag changed"),
+        (env(LEVEL="info"), env(LEVEL="debug"), "LEVEL=debug"),
+        (env(HF_TOKEN="first"), env(HF_TOKEN="second"), "HF_TOKEN changed"),
+        ({"args": ["--api-key", "first"]}, {"args": ["--api-key", "second"]}, "--api-key changed"),
+        (shell("serve --api-key first"), shell("serve --api-key 'x -second y'"), "--api-key changed"),
+        (env(URL="http://a"), env(URL="http://ada:second@a"), "URL changed"),
+    ],
+)
+def test_the_changed_setting_is_named_without_any_credential(old, new, expected):
+    assert describe_changed_setting({"containers": [new]}, {"containers": [old]}) == expected
+
+
+def offer(world):
+    for length in ("8192", "16384"):
+        spec = yaml.safe_load(serving(policy="steps"))
+        (role,) = spec["spec"]["template"]["roles"]
+        role["entryTemplate"]["spec"]["containers"][0]["args"] = ["--max-model-len", length]
+        world.commit({"specs/steps.yaml": policy(), "specs/chat.yaml": yaml.safe_dump(spec)})
+        world.settle()
+
+
+def last_commit(world, part):
+    return gitrepo.git(world.output, "log", "-1", f"--format={part}", world.gate()).strip()
+
+
+def test_a_title_names_the_flag_and_its_new_value(tmp_path):
+    world = World(tmp_path)
+    offer(world)
+    assert last_commit(world, "%s").endswith("→ --max-model-len 16384")
+
+
+def test_a_gate_with_the_title_of_an_earlier_release_stays_open(tmp_path, monkeypatch):
+    world = World(tmp_path)
+    with monkeypatch.context() as earlier:
+        earlier.setattr("gitops_rollout.gates.text.step_phrases.describe_changed_setting", lambda *_: "")
+        offer(world)
+    before = last_commit(world, "%H %s")
+    world.commit({"specs/other.yaml": serving("other")})
+    world.settle()
+    assert (last_commit(world, "%H %s"), before.endswith("(args)")) == (before, True)
