@@ -90,6 +90,10 @@ class PipelineRunner(PipelineParts):
             return self._apply_to_cluster(self._reconcile(commands, now, refs))
         return add_earlier_writes(urgent, self._apply_to_cluster(self._reconcile({}, now, urgent=urgent)))
 
+    def publish(self, now: datetime) -> Report:
+        """Push the output and its gates, and apply nothing."""
+        return self._reconcile({}, now)
+
     # Urgent passes
 
     def run_urgent_pass(self, now: datetime, commands: Commands, turn: int = 0) -> Report | None:

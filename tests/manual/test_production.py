@@ -12,6 +12,7 @@ from itertools import islice
 
 import pytest
 
+from tests.drawn import LONG
 from tests.manual.guide import DOCS, follows, read_commands
 from tests.manual.production import BAD, SET_UP, WORKLOADS, install, open_production
 from tests.servers.gateways import GATEWAY
@@ -135,6 +136,24 @@ def test_a_sync_tool_that_does_not_know_the_repository_gets_access(guide, produc
         production.until(lambda: len(production.list(GATEWAY, "httproutes")) == 2)
         production.serve_requests()
         guide.run()
+
+
+@pytest.mark.skipif(not LONG, reason="the guide to direct apply covers it; set GITOPS_ROLLOUT_LONG=1")
+@pytest.mark.parametrize("production", ["argocd"], indirect=True)
+@follows("start/production.md", *SET_UP)
+def test_the_set_up_works_in_the_same_order_with_direct_apply(guide, production, tmp_path):
+    production.sync_folder("models", "models")
+    production.until(lambda: len(production.pods()) == 4)
+    adopted = production.pods()
+    production.serve_requests()
+    guide.replace("--commit", "--commit --apply")
+    guide.remaining[1] = replace(guide.remaining[1], shown=())  # no sync tool applies the output
+    with production.service(install(guide, production, tmp_path)):
+        guide.run()
+    production.run_until("Stable")
+    assert production.pods() == adopted
+    (first, second) = production.list(WORKLOADS, "modelservings")
+    assert all("gitops-rollout.io/owner" in value["metadata"]["annotations"] for value in (first, second))
 
 
 def abort_while_traffic_is_stalled(guide, production):

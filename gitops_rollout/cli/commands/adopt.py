@@ -3,10 +3,11 @@
 It is meant for onboarding. It previews the next pass, dry-runs the resulting output against the cluster, and
 prints one row per workload, so a team can see that nothing would restart before it lets the service apply
 anything. It also names the old owners, the objects of Flux and Argo CD that applied them so far. With
-`--take` it hands the objects over from those and, under `apply: true`, makes identical objects ours.
+`--take` it hands the objects over from those and, under `apply: true`, publishes the output and makes
+identical objects ours.
 """
 
-from contextlib import closing
+from contextlib import closing, suppress
 from dataclasses import replace
 from datetime import UTC, datetime
 from typing import TYPE_CHECKING, Annotated
@@ -31,11 +32,12 @@ from gitops_rollout.cluster.apply.adoption import (
     workload_folder,
 )
 from gitops_rollout.cluster.apply.messages import sanitize_cluster_text
+from gitops_rollout.cluster.apply.port import Applier
 from gitops_rollout.cluster.sync_tools.hand_over import HandOver, Survey
 from gitops_rollout.cluster.sync_tools.holds import OwnerReviewer
 from gitops_rollout.cluster.sync_tools.messages import describe_carried, describe_next_step, describe_owner
 from gitops_rollout.cluster.sync_tools.owners import OldOwner, OwnerState
-from gitops_rollout.errors import Refused
+from gitops_rollout.errors import NotReadable, Refused
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.kinds.registry import workload_ref
 from gitops_rollout.output.listing import Output, read_output
@@ -44,7 +46,7 @@ from gitops_rollout.output.object_names import ObjectName
 from gitops_rollout.pipeline.connections import resolve_repository_url
 from gitops_rollout.pipeline.runner import PipelineRunner, open_pipeline
 from gitops_rollout.report.json_output import problems_json
-from gitops_rollout.report.pass_report import WorkloadReport
+from gitops_rollout.report.pass_report import Report, WorkloadReport
 from gitops_rollout.report.printed_commands import complete_text
 from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.strategies.traits import strategy_traits
@@ -104,7 +106,7 @@ def adopt(
         _open_editor(runner) as editor,
     ):
         report = runner.preview(datetime.now(UTC))
-        if takes_fields and report.commits:
+        if takes_fields and report.commits and (former_pipeline or _has_rollout(report)):
             raise Refused(
                 f"some changes are not published yet; first run: gitops-rollout once{where.cli_options}"
             )
@@ -117,6 +119,7 @@ def adopt(
         _check_options(hand_over, survey, take=take)
         is_held = any(owner.holds and owner.obstacle for owner in survey.owners)
         takes_fields = takes_fields and not is_held
+        output = _prepare_taking(runner, cluster, report) if takes_fields else output
         by_folder = plan_adoption(output, cluster, take=takes_fields, adopter=adopter)
         would_change = any(
             adoption.effect in (AdoptionEffect.CHANGES, AdoptionEffect.REFUSED)
@@ -163,6 +166,22 @@ def adopt(
     raise typer.Exit(
         ExitCode.REFUSED if is_refused or (is_incomplete and not takes_fields) else ExitCode.FINE
     )
+
+
+def _has_rollout(preview: Report) -> bool:
+    """Return whether publishing could move a rollout, which is left to the service's passes."""
+    states = (state for workload in preview.workloads for state in (workload.previous_state, workload.state))
+    return any(state and state.candidate for state in states)
+
+
+def _prepare_taking(runner: PipelineRunner, cluster: Applier, preview: Report) -> Output:
+    """Publish the output, and create the namespace of the inventory, if that has not happened yet."""
+    namespace = (runner.pipeline.cluster or ClusterSettings()).namespace
+    with suppress(NotReadable):  # an account that may not read it may not create it either
+        if cluster.live("v1", ObjectName("", "Namespace", "", namespace)) is None:
+            cluster.apply({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": namespace}})
+    report = runner.publish(datetime.now(UTC)) if preview.commits else preview
+    return read_output(runner.output, report.output_commit, runner.pipeline.output.root)
 
 
 def _build_reviewer(

@@ -47,10 +47,8 @@ class NextSteps:
         if self.deployment is not None:
             # The forge's plan may refuse this, which must show before any sync is suspended.
             yield from self.deployment.protection_commands()
-            yield from self._hand_over_lines(applies=False)
+            yield from self._hand_over_lines()
             yield from self.deployment.cluster_commands()
-            # A pipeline that applies can take only what it has published.
-            yield from self._hand_over_lines(applies=True)
             return
         for pipeline in self._pipelines:
             selection = self._selection(pipeline)
@@ -76,9 +74,9 @@ class NextSteps:
         option = "" if self.config == DEFAULT_SETTINGS_FILE else f" --config {shlex.quote(str(self.config))}"
         return option + (f" -p {text(at(pipeline, 'name'))}" if len(self._pipelines) > 1 else "")
 
-    def _hand_over_lines(self, *, applies: bool) -> Iterator[str]:
+    def _hand_over_lines(self) -> Iterator[str]:
         for pipeline in self._pipelines:
-            if at(pipeline, "cluster") and bool(at(pipeline, "apply")) == applies:
+            if at(pipeline, "cluster"):
                 yield f"gitops-rollout adopt --take{self._selection(pipeline)}  # for running workloads"
 
     def _git_lines(self, checkout: Checkout) -> Iterator[str]:
