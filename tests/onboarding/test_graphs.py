@@ -48,6 +48,16 @@ def test_frontend_without_a_type_is_found_among_routers_and_a_planner(user):
     assert (gateway["component"], gateway["backend"], gateway["targetPort"]) == ("Api", "Service", 8000)
 
 
+@pytest.mark.parametrize(
+    ("frontend", "is_advised"),
+    [(FRONTEND, True), (part("Frontend", "frontend", "--migration-limit=2"), False)],
+)
+def test_request_migration_is_advised_unless_it_is_set(user, frontend, is_advised):
+    user.has(files(graph(frontend, WORKER)))
+    (workload,) = user.init("--dry-run", *GATEWAY)["workloads"]
+    assert ("`DYN_MIGRATION_LIMIT=3` on Frontend" in str(workload["notes"])) == is_advised
+
+
 def test_several_frontends_need_one_option(user):
     user.has(files(graph(FRONTEND, part("Internal", "frontend"), WORKER)))
     (workload,) = user.init("--dry-run", *GATEWAY)["workloads"]

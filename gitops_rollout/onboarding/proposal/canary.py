@@ -30,7 +30,7 @@ from gitops_rollout.passthrough import selectors
 from gitops_rollout.passthrough.reference_index import key_of
 from gitops_rollout.passthrough.ways_in import SenderIndex
 from gitops_rollout.revision.record import NO_INJECTION, Revision
-from gitops_rollout.source.lint.graceful_stop import describe_abrupt_stop
+from gitops_rollout.source.lint.graceful_stop import describe_abrupt_stop, describe_missing_migration
 from gitops_rollout.source.lint.readiness import describe_missing_probe
 from gitops_rollout.source.lint.second_graph import describe_conflicts, describe_dependent_planners
 from gitops_rollout.source.parsed_source import Source
@@ -232,6 +232,7 @@ def with_stop_advice(source: Source, canary: Canary, cluster: ClusterFacts | Non
     key, spec = canary.key, source.specs[canary.key]
     advice = (
         describe_abrupt_stop(source.kinds[key.kind], source.policy(key).policy, spec),
+        describe_missing_migration(source.kinds[key.kind], source.policy(key).policy, spec),
         describe_missing_probe(spec),
     )
     notes = [f"Its {text}." for text in advice if text]

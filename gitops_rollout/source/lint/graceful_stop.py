@@ -5,6 +5,7 @@ InferencePool and a Service cannot leave out single pods, but all stop sending t
 From then on, only the pod itself can keep its requests alive.
 """
 
+import re
 from collections.abc import Iterator
 
 from gitops_rollout.api.json_values import Object, at, mapping, sequence
@@ -23,6 +24,7 @@ from gitops_rollout.source.lint.steps import StepForecast
 
 _KUBERNETES_GRACE, _DYNAMO_GRACE = 30, 60
 """The default `terminationGracePeriodSeconds`."""
+_MIGRATION = re.compile("DYN_MIGRATION_LIMIT|--migration-limit")
 _EDIT = (
     "add `lifecycle: {preStop: {sleep: {seconds: 60}}}` to the serving container and "
     "`terminationGracePeriodSeconds: 90` to the pod, or as long as your longest answer takes"
@@ -50,6 +52,25 @@ def describe_abrupt_stop(kind: Kind, policy: Policy, spec: Spec) -> str:
     return (
         f"steps stop pods of {' and '.join(names)} while they serve, which cuts their requests. "
         f"With your next change, {_EDIT}"
+    )
+
+
+def describe_missing_migration(kind: Kind, policy: Policy, spec: Spec) -> str:
+    """Name the frontends that would not retry a request to a stopping worker; empty if there are none."""
+    if kind.kind == modelserving.KIND or policy.gateway is None:
+        return ""
+    graph = GraphManifest(spec.text)
+    names = [
+        component.name
+        for component in graph.components()
+        if component.type == "frontend"
+        and not _MIGRATION.search(str([component.as_written, graph.spec.get(graph.env_field)]))
+    ]
+    if not names or not _stops_serving_pods(StepForecast(policy, kind.under(policy.strategy), spec)):
+        return ""
+    return (
+        "steps stop workers while they serve, and a request that reaches one fails with 503. "
+        f"With your next change, set `DYN_MIGRATION_LIMIT=3` on {' and '.join(names)}"
     )
 
 
