@@ -8,9 +8,11 @@ import yaml
 from gitops_rollout.api.settings.schema import read_settings
 from gitops_rollout.cluster.observe.attached_policies import PolicyReader
 from gitops_rollout.errors import BadSettings
+from gitops_rollout.git.local_trees import DiskTree
 from gitops_rollout.onboarding.deploy.installation import build_installation
 from gitops_rollout.onboarding.deploy.sync import SyncTool, detect_sync_tool
 from gitops_rollout.onboarding.proposal.cluster_facts import ClusterFacts
+from gitops_rollout.onboarding.survey import SourceFiles
 from tests.cli.shell import run
 from tests.onboarding.specs import serving
 from tests.project.checkout import build_kustomization
@@ -35,9 +37,11 @@ def cluster_with(*objects, served=()):
     return ClusterFacts(objects, served=frozenset({*served, *(value["kind"] for value in objects)}))
 
 
-def install(folder, pipelines, tool=None, cluster=None, image="registry.test:5000/rollout:1.2"):
+def install(folder, pipelines, tool=None, cluster=None, image="registry.test:5000/rollout:1.2", **options):
     """Write an installation. Return it, and its built objects by kind and name."""
-    installation = build_installation({"pipelines": pipelines}, image, tool, cluster or ClusterFacts())
+    installation = build_installation(
+        {"pipelines": pipelines}, image, tool, cluster or ClusterFacts(), **options
+    )
     for name, content in installation.files.items():
         (folder / name).parent.mkdir(parents=True, exist_ok=True)
         (folder / name).write_text(content, encoding="utf-8")
@@ -196,6 +200,29 @@ def test_init_commits_the_folder_and_uses_an_app_over_https(user):
     assert in_pod["credentials"]["output"] == {"githubApp": {"id": "Iv23li", "keyFile": f"{SECRETS}/key"}}
     assert user.git("status", "--porcelain") == ""
     assert "the private key" not in user.git("show")
+
+
+@pytest.mark.parametrize("applies", [True, False])
+def test_the_role_may_apply_every_kind_of_the_source(tmp_path, applies):
+    kinds = {
+        "DynamoModel": "nvidia.com/v1alpha1",
+        "NetworkPolicy": "networking.k8s.io/v1",
+        "Ingress": "networking.k8s.io/v1",
+        "ConfigMap": "v1",
+        "Secret": "v1",
+    }
+    objects = (
+        {"apiVersion": version, "kind": kind, "metadata": {"name": "other", "namespace": "serving"}}
+        for kind, version in kinds.items()
+    )
+    (tmp_path / "specs").mkdir()
+    (tmp_path / "specs/objects.yaml").write_text(yaml.safe_dump_all(objects))
+    pipeline = {**PIPELINE, "source": {"url": URL, "paths": ["specs"]}, "apply": applies}
+    installation, built = install(tmp_path, [pipeline], source=SourceFiles(DiskTree(tmp_path), ""))
+    rules = built.get(("ClusterRole", "gitops-rollout-apply-others"), {}).get("rules", [])[1:]
+    added = {"networking.k8s.io": ["ingresses", "networkpolicies"], "nvidia.com": ["dynamomodels"]}
+    assert {rule["apiGroups"][0]: rule["resources"] for rule in rules} == (added if applies else {})
+    assert ("dynamomodels.nvidia.com" in str(installation.notes.found)) == applies
 
 
 def test_existing_settings_are_deployed_as_they_are(user):

@@ -13,10 +13,15 @@ from gitops_rollout.api.settings.settings import ForgeKind, Pipeline
 from gitops_rollout.documents.emit import emit
 from gitops_rollout.forge.protection_script import protection_script
 from gitops_rollout.onboarding.deploy import service, shipped
+from gitops_rollout.onboarding.deploy._applied_kinds import list_resources
 from gitops_rollout.onboarding.deploy.monitors import advise_on_labels, find_monitors
 from gitops_rollout.onboarding.deploy.pod_settings import build_pod_settings, is_same_cluster, list_urls
 from gitops_rollout.onboarding.deploy.secrets_script import render_secrets_script
-from gitops_rollout.onboarding.deploy.source_objects import keep_workloads_needing_labels, with_source_objects
+from gitops_rollout.onboarding.deploy.source_objects import (
+    keep_workloads_needing_labels,
+    read_sources,
+    with_source_objects,
+)
 from gitops_rollout.onboarding.deploy.sync import SyncSetup, SyncTool, build_request_rights, build_sync_setup
 from gitops_rollout.onboarding.proposal.cluster_facts import ClusterFacts
 from gitops_rollout.onboarding.proposal.settings import Notes
@@ -88,8 +93,9 @@ def build_installation(  # noqa: PLR0913
         if probing.get(pipeline.name) and pipeline not in at_home
     ]
     probed = {port for pipeline in at_home for port in probing.get(pipeline.name, ())}
+    applied = _find_applied_resources(source, at_home, notes) if source else []
     files = service.render_service(
-        pod, at_home, image or f"{service.PLACEHOLDER_IMAGE}:{__version__}", cluster, probed
+        pod, at_home, image or f"{service.PLACEHOLDER_IMAGE}:{__version__}", cluster, probed, applied=applied
     )
     resources = ["service"]
     if any(pipeline.cluster and pipeline.cluster.status for pipeline in at_home):
@@ -119,6 +125,16 @@ def build_installation(  # noqa: PLR0913
     files[SECRETS_SCRIPT] = render_secrets_script(pod.files, list(here.values()), kubectl)
     files[shipped.KUSTOMIZATION] = emit(shipped.kustomization(resources=[*resources, *here]), sort=False)
     return Installation(dict(sorted(files.items())), kubectl, tuple(scripts), notes)
+
+
+def _find_applied_resources(source: SourceFiles, pipelines: Sequence[Pipeline], notes: Notes) -> list[str]:
+    """Return the resources in the source that the service will apply, and its shipped roles lack."""
+    applying = [pipeline for pipeline in pipelines if pipeline.apply and pipeline.publishes_passthrough]
+    resources = service.find_ungranted("apply", list_resources(read_sources(source, applying)))
+    if resources:
+        names = ", ".join(name.rstrip(".") for name in resources)
+        notes.found.append(f"The source has {names}, so the service may write those in the whole cluster.")
+    return resources
 
 
 def _plan_sync(

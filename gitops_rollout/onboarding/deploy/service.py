@@ -1,6 +1,6 @@
 """Write the kustomize overlay of the service: image, settings, permissions, open ports and scraping."""
 
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from urllib.parse import urlsplit
 
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence
@@ -24,20 +24,24 @@ _SETTINGS_HEADER = (
 _DYNAMO_MONITORS = ("dynamo-frontend", "dynamo-worker")
 """The PodMonitors of Dynamo's chart. A second one would count every request twice."""
 _OBSERVE_ROLE = "gitops-rollout-observe"
+_OTHERS_ROLE = "gitops-rollout-apply-others"
 _OPEN_PORTS = (443, 22)
 """The ports that deploy/base allows to any address."""
 
 
-def render_service(
+def render_service(  # noqa: PLR0913
     pod: PodSettings,
     pipelines: Sequence[Pipeline],
     image: str,
     cluster: ClusterFacts,
     probed: Collection[tuple[str, int]] = (),
+    *,
+    applied: Sequence[str] = (),
 ) -> dict[str, str]:
     """Return the files of the folder `service`.
 
     `pipelines` are those of the service's own cluster, and `probed` the namespaces and ports of its probes.
+    `applied` are the resources to add to its role for pass-through objects.
     """
     components = [f"deploy/components/{name}" for name in _choose_components(pipelines)]
     if "SecurityContextConstraints" in (*cluster.served, *cluster.forbidden):  # OpenShift
@@ -52,8 +56,13 @@ def render_service(
     ]
     opened += [{"op": "add", "path": "/spec/egress/-", "value": rule} for rule in _probe_rules(probed)]
     patches = [_patch("NetworkPolicy", opened)] if opened else []
-    if "deploy/components/observe" in components and (rules := _grant_policy_kinds(cluster)):
-        patches.append(_patch("ClusterRole", rules, name=_OBSERVE_ROLE))
+    policy_kinds = find_ungranted("observe", cluster.policies.resources if cluster.policies else ())
+    if "deploy/components/observe" in components and policy_kinds:
+        patches.append(_patch("ClusterRole", _grant(policy_kinds, "list"), name=_OBSERVE_ROLE))
+    if applied:
+        patches.append(
+            _patch("ClusterRole", _grant(applied, "get list create patch delete"), name=_OTHERS_ROLE)
+        )
     overlay = shipped.kustomization(
         namespace=NAMESPACE,
         resources=[f"../{_SHIPPED}/deploy/base"],
@@ -135,28 +144,32 @@ def _choose_components(pipelines: Sequence[Pipeline]) -> Iterator[str]:
         yield "status"
 
 
-def _grant_policy_kinds(cluster: ClusterFacts) -> list[Json]:
-    """Return the operations that let the role list those of the cluster's policy kinds that it lacks."""
-    objects = shipped.read_objects("manifests/rbac/observe/roles.yaml")
-    role = next(value for value in objects if name_of(value) == _OBSERVE_ROLE)
+def find_ungranted(component: str, resources: Iterable[str]) -> list[str]:
+    """Return those of `resources`, each as `plural.group`, that a component's shipped roles may not list."""
     granted = {
         f"{resource}.{group}"
+        for role in shipped.read_objects(f"manifests/rbac/{component}/roles.yaml")
         for rule in sequence(role["rules"])
-        if "list" in sequence(at(rule, "verbs"))
+        if role["kind"] == "ClusterRole" and "list" in sequence(at(rule, "verbs"))
         for group in sequence(at(rule, "apiGroups"))
         for resource in sequence(at(rule, "resources"))
     }
-    missing: dict[str, list[Json]] = {}
-    for name in sorted(set(cluster.policies.resources if cluster.policies else ()) - granted):
+    return sorted(set(resources) - granted)
+
+
+def _grant(resources: Iterable[str], verbs: str) -> list[Json]:
+    """Return the operations that add rules for these resources to a role."""
+    by_group: dict[str, list[Json]] = {}
+    for name in resources:
         resource, _, group = name.partition(".")
-        missing.setdefault(group, []).append(resource)
+        by_group.setdefault(group, []).append(resource)
     return [
         {
             "op": "add",
             "path": "/rules/-",
-            "value": {"apiGroups": [group], "resources": names, "verbs": ["list"]},
+            "value": {"apiGroups": [group], "resources": names, "verbs": [*verbs.split()]},
         }
-        for group, names in missing.items()
+        for group, names in by_group.items()
     ]
 
 
