@@ -317,7 +317,7 @@ def _without_ended_pods(
 def _add_health(soak: Soak, inputs: PlanInput, state: State) -> Soak:
     """Add to a soak whether stable is serving, and whether the candidate's pods were interrupted."""
     observation, health = inputs.observation, state.health or Health()
-    stable_ready = observation.serving_replicas.get(state.stable, {}).values()
+    stable_ready = observation.request_replicas(state.stable).values()
     lost_pods = observation.pods is not None and observation.pods.ready < health.readyPods
     # A recovery is recorded by a commit, so a recent commit may mean a recent interruption.
     just_changed = inputs.now - parse_timestamp(state.since.changed) < timedelta(seconds=SHORT_WINDOW)

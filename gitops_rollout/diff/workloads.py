@@ -353,6 +353,8 @@ def _replica_owner_warnings(
     The published counts then stay in place until a gate approves their new owner.
     """
     old, new = specs
+    if message := replica_ownership.describe_planned_edit(kind, new.text, old.controls, new.controls):
+        yield Problem(code="REPLICAS_PLANNED", message=message)
     if message := replica_ownership.describe_retained_counts(kind, now, new.controls, old.controls):
         yield Problem(new.file, new.document, "", "REPLICAS_KEPT", message)
     counts = kind.written_counts(published_controls)

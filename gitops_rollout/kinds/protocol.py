@@ -156,6 +156,18 @@ class ReplicaOwnership(Protocol):
         """Return the components whose count is owned by a scaling adapter from their creation on."""
         return frozenset()
 
+    def with_adapters(self, controls: Object, adapters: Mapping[str, bool]) -> Object:
+        """Return the controls with the scaling adapters of these components added or removed."""
+        return controls
+
+    def planners(self, text: Object) -> frozenset[str]:
+        """Return the components that set the replica counts of others in the same object."""
+        return frozenset()
+
+    def planned_components(self, text: Object, controls: Object) -> frozenset[str]:
+        """Return the components whose replica counts the `planners` set."""
+        return frozenset()
+
     def git_owned_counts(self, controls: Object) -> Thresholds:
         """Return the counts that Git owns even when an autoscaler scales the rest: the roles in a group."""
         return {}

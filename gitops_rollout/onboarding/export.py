@@ -179,6 +179,8 @@ def _describe_unfinished(state: State, ref: str) -> str:
         change = "its deletion"
     elif state.candidate is not None or state.autoscaling is not None:
         change = "a rollout or rollback"
+    elif any(record.target is not None for records in state.planned.values() for record in records.values()):
+        change = "the resizing of its workers"
     elif state.orphans or any(graph.stage != "serving" for graph in state.graphs):
         change = "the removal of an old object"
     elif routed is not None and routed.stage != "alone":
@@ -196,6 +198,12 @@ def _list_caveats(state: State) -> Iterator[str]:
             yield (
                 f"Service {service.name} may still belong to the original object. Apply the export only once "
                 "that is gone from the cluster"
+            )
+    for records in state.planned.values():
+        if names := sorted(name for name, record in records.items() if record.count is not None):
+            yield (
+                f"its planner has not scaled {' and '.join(names)} yet, so the export still sets `replicas` "
+                "there. Remove that once it has, with any `scalingAdapter` that the source lacks"
             )
     if state.is_parked:
         yield "it is parked, so a changed template reaches no pod until you remove its partition"

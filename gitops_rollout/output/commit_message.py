@@ -92,6 +92,7 @@ def summarize_transition(
         (before.since.drain is not None and after.since.drain is None, Wording.DRAINED),
         (bool(_describe_autoscaling(before, after)), _describe_autoscaling(before, after)),
         (_hands_over_replicas(before, after), Wording.HAND_OVER),
+        (bool(_describe_totals(before, after)), _describe_totals(before, after)),
         (before.accepted.controls != after.accepted.controls, Wording.CONTROLS),
         (before.accepted.policy != after.accepted.policy, Wording.POLICY),
         (before.routerPolicy != after.routerPolicy, _describe_router_policy(after)),
@@ -101,6 +102,7 @@ def summarize_transition(
             before.since.paused != after.since.paused,
             f"{'pause' if after.since.paused else 'resume'} its soak",
         ),
+        (before.planned != after.planned, _describe_planned(before, after)),
         # Any other change to the managed traffic (`routed`) or to a Parallel rollout's objects (`graphs`).
         (_changes_only_services(before, after), "update the Services that follow it"),
         (before.routed != after.routed, "update its pools"),
@@ -203,6 +205,25 @@ def _describe_autoscaling(before: State, after: State) -> _Summary:
             "moved": f"move its autoscaler to {after.candidate}",
         }[new.stage]
     return Wording.AUTOSCALER if old != new else ""
+
+
+def _describe_totals(before: State, after: State) -> _Summary:
+    totals = observed_counts(after.accepted.controls)
+    is_resized = totals and totals != observed_counts(before.accepted.controls)
+    return Wording.RESIZE.format(counts=_format_counts(totals)) if is_resized else ""
+
+
+def _describe_planned(before: State, after: State) -> str:
+    """Describe the first change in how the workers of a planner are published."""
+    for holder, records in after.planned.items():
+        earlier = before.planned.get(holder, {})
+        changed = {name: record for name, record in records.items() if record != earlier.get(name)}
+        targets = {name: record.target for name, record in changed.items() if record.target is not None}
+        if targets:
+            return f"resize {holder} to {_format_counts(targets)}"
+        if any(name in earlier and not earlier[name].is_settled for name in changed):
+            return f"hand the workers of {holder} over to its planner"
+    return "record its planner's counts"
 
 
 def _hands_over_replicas(before: State, after: State) -> bool:

@@ -82,7 +82,9 @@ def _needs_live_counts(inputs: PlanInput, published: PublishedState) -> bool:
     """Return whether a command, such as `rollback --now`, may start a rollout that the cluster must size."""
     state = published.file.state
     kind = inputs.kind.under(state.strategy)
-    return inputs.command is not None and bool(autoscaled_components(kind, published.history, state))
+    return inputs.command is not None and bool(
+        state.planned or autoscaled_components(kind, published.history, state)
+    )
 
 
 def plan_new_workload(  # noqa: PLR0913

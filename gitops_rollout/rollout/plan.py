@@ -39,6 +39,7 @@ from gitops_rollout.rollout.phases import (
 from gitops_rollout.rollout.phases.blocked import apply_safe_changes
 from gitops_rollout.rollout.phases.commands import baselines, dispatch, rollback
 from gitops_rollout.rollout.phases.observation import advance, autoscaler, stuck_rollback
+from gitops_rollout.rollout.phases.observation._planned_totals import follow_planners
 from gitops_rollout.rollout.phases.observation.checks import warn_of_low_traffic
 from gitops_rollout.rollout.phases.output_branch.manual_edits import handle_manual_edits
 from gitops_rollout.rollout.phases.output_branch.merges import apply_merges
@@ -66,6 +67,7 @@ from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.rollout.state.retention import prune_history
 from gitops_rollout.rollout.state.timestamps import format_timestamp
 from gitops_rollout.rollout.strategies import live_ordinals
+from gitops_rollout.rollout.strategies._planned_sizes import update_planned_counts
 from gitops_rollout.rollout.traffic import _rounds, pool_lifecycle, routing
 from gitops_rollout.rollout.transitions import required_facts
 from gitops_rollout.semantics.memoize import shared_copy
@@ -80,12 +82,14 @@ PHASES: tuple[Phase, ...] = (
     postponement.update_postponement,  # carry the approvals of a rollout that found no room into its next try
     unattended.void_lost_approvals,  # ask for a new merge if the output branch has lost commits
     autoscaler.follow_autoscaler,  # size a parallel rollout from the live counts, and move its autoscaler
+    follow_planners,  # size a parallel rollout from the workers that Dynamo's planners run
     rollback.publish_now,  # skip the gate of a `rollback --now`
     retire_orphans,  # remove objects that were committed without approval
     advance.act_on_observation,  # advance or roll back based on cluster observations
     rollback.continue_at_deadline,  # move the traffic of a `rollback --now` without a merge
     cleanup.clean_up_at_deadline,  # remove unused pods and objects without a merge
     pool_lifecycle.retire_pickers,  # remove the endpoint pickers that no route needs
+    update_planned_counts,  # resize a planner's workers for the step, and hand their counts back
     parking.update_parking,  # postpone the parking partition while it would do harm
     config_maps.release_plain_names,  # point former revisions at the copies of their ConfigMaps
     startup_deadlines.record_deadlines,  # allow for the pods' startup probes
@@ -179,6 +183,8 @@ class Plan(Progress):
         is_observed = state.accepted.parsed_policy.proof is Proof.CLUSTER
         if state.has_deadlines or (state.unparked and is_observed) or due_probes(state, lambda: self.gate):
             return True
+        if any(not record.is_settled for records in state.planned.values() for record in records.values()):
+            return True
         return self.watches_cluster or state.autoscaling is not None or (pending_change and is_observed)
 
     @property
@@ -220,6 +226,7 @@ def plan_initial_state(inputs: PlanInput, spec: Spec, last_seq: int) -> Plan:
     )
     builder = parking.postpone_for_new_workload(inputs, builder)
     builder = update_capacity_and_pools(with_accepted_strategy(inputs, builder), builder)
+    builder = update_planned_counts(with_accepted_strategy(inputs, builder), builder)
     is_new = bool(publication.revision.injection.labels) and not publication.uid
     if is_new and routing.wants_service_route(state):  # no pod runs yet that the label would restart
         graphs = tuple(replace(graph, serves=inputs.key.name) for graph in builder.state.graphs)
@@ -283,6 +290,7 @@ def _start_plan(inputs: PlanInput, published: PublishedState) -> tuple[Published
 
 def _blocked_plan(inputs: PublishedPlanInput, builder: PlanBuilder) -> Plan:
     """Build the plan of a workload with damaged history: safe changes only, and no gate."""
+    builder = update_planned_counts(inputs, builder)
     if builder.state != inputs.published.file.state:  # otherwise nothing is committed
         builder = clocks.start_clocks(
             inputs.published.file.state, retire_orphans(inputs, builder), inputs.now

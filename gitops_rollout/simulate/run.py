@@ -7,7 +7,6 @@ from typing import TypeVar
 
 from gitops_rollout.api.controllers import LATEST_KTHENA, Kthena, parse_dynamo_mode, parse_kthena_version
 from gitops_rollout.api.controllers import Dynamo as DynamoMode
-from gitops_rollout.api.policy.policy import ReplicasFrom
 from gitops_rollout.api.policy.strategy import is_parallel, uses_component_partitions
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.errors import BadSettings
@@ -82,22 +81,8 @@ def _unsupported_feature(source: SimulatedSource, name: str) -> str:
     desired, kind = source.state(name).desired, source.kind
     if desired.spec is None:
         return ""
-    strategy_kind = kind.under(desired.policy.strategy if desired.policy is not None else None)
     unsupported = (
         (kind.kind not in _CONTROLLERS, f"a {kind.kind}"),
-        (
-            strategy_kind.parallel is not None
-            and desired.policy is not None
-            and desired.policy.replicas_from is ReplicasFrom.CLUSTER,
-            "a parallel rollout with replicasFrom: Cluster",
-        ),
-        (
-            # Neither the adapter nor the autoscaler through which a rollout sizes it is simulated.
-            strategy_kind.parallel is not None
-            and bool(strategy_kind.adapter_components(desired.spec.controls))
-            and len(_file_names_by_revision(source)) > 1,
-            "a parallel rollout of a graph with a scalingAdapter",
-        ),
         (
             _rolls_by_component(source, name) != _rolls_by_component(source, BEFORE),
             "a change of rolloutStrategy.type",

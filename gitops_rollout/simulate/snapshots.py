@@ -383,7 +383,10 @@ class WorldSnapshot:
     def serving_counts(self) -> Mapping[str, Mapping[str, ReplicaCount]]:
         """Return the replicas that serve each revision, by component. Shared workers count for both."""
         return count_replicas(
-            (revision, pod) for pod in self.pods for revision in self.revisions_served_by(pod)
+            (revision, pod)
+            for pod in self.pods
+            if not pod.is_planner
+            for revision in self.revisions_served_by(pod)
         )
 
     def revisions_served_by(self, pod: Pod) -> frozenset[str]:

@@ -28,8 +28,10 @@ from gitops_rollout.rollout.strategies.graphs import pod_injection, published_te
 from gitops_rollout.rollout.traffic import routing
 from gitops_rollout.semantics.canonical import canonical_bytes, forms_equal
 from gitops_rollout.simulate._meter import CapacityMeter
+from gitops_rollout.simulate.actors._scalers import has_scalers, render_users_autoscalers
 from gitops_rollout.simulate.actors.service import ROOT, SimulatedService
 from gitops_rollout.simulate.actors.users import Users
+from gitops_rollout.simulate.cluster._counts import list_planners
 from gitops_rollout.simulate.cluster._services import render_users_services, share_by_endpoints
 from gitops_rollout.simulate.cluster.api_server import LastWrite, SimulatedApiServer, record_writes
 from gitops_rollout.simulate.cluster.gateway import NOWHERE, POOLS, Shares, SimulatedGateway, find_route
@@ -53,7 +55,7 @@ from gitops_rollout.simulate.controllers.protocol import (
     admission_check_for,
 )
 from gitops_rollout.simulate.faults import Faults
-from gitops_rollout.simulate.invariants.catalog import NO_FORCE, check_commit, check_step
+from gitops_rollout.simulate.invariants.catalog import COUNT_IS_KEPT, NO_FORCE, check_commit, check_step
 from gitops_rollout.simulate.invariants.commit_checks import CommitChange, approved_by_policy
 from gitops_rollout.simulate.invariants.coverage import Coverage
 from gitops_rollout.simulate.invariants.definition import Invariant, Violation
@@ -69,7 +71,7 @@ from gitops_rollout.simulate.snapshots import (
     read_published_commit,
     sum_counts,
 )
-from gitops_rollout.simulate.source import BEFORE, SimulatedSource, SourceState
+from gitops_rollout.simulate.source import AFTER, BEFORE, SimulatedSource, SourceState
 
 NOON = datetime(2026, 1, 5, 12, tzinfo=UTC)
 
@@ -95,7 +97,7 @@ class World:
     revision_specs: dict[str, Object] = field(default_factory=dict)
     """The recorded spec of each revision."""
     components_by_revision: dict[str, frozenset[str]] = field(default_factory=dict)
-    """The components of each revision."""
+    """The components of each revision, without planners."""
     worker_graphs: dict[str, str] = field(default_factory=dict)
     """For each router-only graph ever published, the graph whose workers it uses."""
     routers: SimulatedRouters = field(default_factory=SimulatedRouters)
@@ -121,6 +123,7 @@ class World:
     snapshot: WorldSnapshot = field(init=False)
     _commit_cache: dict[str, PublishedCommit] = field(default_factory=dict)
     _template_sets: dict[Manifest, frozenset[str]] = field(default_factory=dict)
+    _autoscalers: dict[bytes, Manifest] = field(default_factory=dict)
     _known_revisions: set[str] = field(default_factory=set)
     _selection_cache: dict[object, PoolSelection] = field(default_factory=dict)
     _deaths_reported: int = 0
@@ -141,8 +144,15 @@ class World:
     """How many pods a node drain has evicted."""
     may_list_nodes: bool = True
     """Whether the service has that permission, without which it cannot check for room."""
+    has_scalers: bool = False
+    """Whether a Dynamo planner or, in a parallel rollout, an autoscaler sizes each object for the `load`."""
+    load: int = 0
+    """The replicas that all traffic needs. 0 means those of the old spec."""
 
     def __post_init__(self) -> None:
+        self.has_scalers = self.cluster.guards_counts = any(
+            has_scalers(self.source.kind, self.source.state(name).desired) for name in (BEFORE, AFTER)
+        )
         self.cluster.admission_check = admission_check_for(self.controller)
         self.cluster.owned_by = self._operator_pools
         self.scheduler.namespace = self.source.key.namespace
@@ -161,10 +171,26 @@ class World:
             SyncAgent(f"{folder}/{subfolder}", annotation, self.branch, self.cluster, self.manifest_cache)
             for subfolder, annotation in subfolders
         ]
-        self.sync_agents[-1].read_others = lambda commit: self._users_services(self.read_commit(commit).state)
+        self.sync_agents[-1].read_others = self._read_others
         self.gateway.divide_by_endpoints = self._divide_by_endpoints
         self.users = Users(self.branch, self.location, self.manifest_cache)
         self.snapshot = self._take_snapshot("start", "")
+
+    def _read_others(self, commit: str) -> Mapping[KindAndName, Manifest]:
+        published = self.read_commit(commit)
+        others = dict(self._users_services(published.state))
+        if self.has_scalers and published.state is not None:
+            for autoscaler in render_users_autoscalers(
+                self.kind_of(published), self.source.key, published.state
+            ):
+                others[autoscaler.key] = self._autoscalers.setdefault(autoscaler.raw, autoscaler)
+        return others
+
+    def set_load(self, replicas: int) -> None:
+        """Change the replicas that all traffic needs, which planners and autoscalers then follow."""
+        before = self.snapshot.assured_replicas
+        self.load = replicas
+        self.ledger = self.ledger.with_scaling(before, dict.fromkeys(before, replicas))
 
     @property
     def pods(self) -> tuple[Pod, ...]:
@@ -217,6 +243,13 @@ class World:
             self.pod_statuses = update_statuses(self.pod_statuses, self.snapshot.pods, self.now, pending)
             self.pods_down = self.pods_down.intersection(self.pod_statuses)
         self.meter = self.meter.after_step(before, self.snapshot)
+        if self.has_scalers:
+            self.judge(
+                COUNT_IS_KEPT,
+                next(iter(self.cluster.resets), ""),
+                (Excuse.CARELESS_USER,) if self.ledger.careless_user else (),
+            )
+            self.cluster.resets = ()
         violations = {
             (violation.invariant.id, violation.description): violation
             for violation in check_step(before, self.snapshot, self.coverage)
@@ -255,7 +288,7 @@ class World:
 
     def _expire_excuses(self) -> None:
         snapshot = self.snapshot
-        is_current = set(self.reconciled) == set(self.cluster.of_kind(self.controller.kind).values())
+        is_current = set(self.reconciled) == set(self.cluster.list_stored(self.controller.kind))
         is_idle = any(
             service.idle_pass
             and not service.is_blocked
@@ -423,9 +456,8 @@ class World:
         for revision in getattr(head, "history", ()):
             rendered = kind.render(revision.text, {}, revision.injection, None)
             self.revision_specs[revision.id] = revision.text
-            self.components_by_revision[revision.id] = frozenset(
-                self._register_templates(rendered, revision.id)
-            )
+            components = frozenset(self._register_templates(rendered, revision.id))
+            self.components_by_revision[revision.id] = components - list_planners(rendered)
         self._known_revisions |= after.controller_revisions.keys()
 
     def _register_routers(self, after: PublishedCommit) -> None:
@@ -537,7 +569,7 @@ class World:
         # `dead` holds the templates of pods that died without a ready replacement, or are kept unready.
         live, dead = self.cluster.live, frozenset(self.controller.hurt)
         dead |= {pod.made_from for pod in pods if pod.uid in self.pods_down}
-        objects = self.cluster.of_kind(self.controller.kind).values()
+        objects = self.cluster.list_stored(self.controller.kind)
         recovering = dead | self.routers.update_recovering(pods, self.revisions_by_template, dead)
         killed = [death.pod for death in deaths if death.cause in (DeathCause.DIED, DeathCause.RENAMED)]
         self._lost_pods = tuple(pod for pod in (*self._lost_pods, *killed) if pod.made_from in recovering)
@@ -568,7 +600,7 @@ class World:
             self.controller.prunes,
             self.routers.policies,
             self.routers.accepted,
-            self.cluster.refused,
+            self.cluster.list_faulty(),
             self.controller.wedged,
             self.controller.strays,
             lost_pods=(*self._lost_pods, *(pod for pod in pods if pod.uid in self.pods_down)),

@@ -21,8 +21,6 @@ SAMPLE = (
 )
 PLANNED = "dgd/examples__backends__sglang__deploy__disagg_planner.yaml:0"
 """It has two replicas of each worker, which a Dynamo planner scales."""
-_UNDIVIDED = pytest.mark.xfail(strict=True, reason="steps do not divide the workers of a planner")
-ALL = [pytest.param(name, marks=_UNDIVIDED if name == PLANNED else ()) for name in WORKLOADS]
 
 
 @pytest.fixture(autouse=True)
@@ -84,7 +82,7 @@ def test_workers_of_a_planner_are_replaced_with_downtime_whatever_their_number()
 
 
 @pytest.mark.parametrize("has_spare_replica", [False, True])
-@pytest.mark.parametrize("name", ALL if LONG else SAMPLE)
+@pytest.mark.parametrize("name", WORKLOADS if LONG else SAMPLE)
 def test_finishes_and_aborts(name, has_spare_replica):
     workload = WORKLOADS[name]
     files = propose_canary(workload, spare_gpus=0)

@@ -12,7 +12,7 @@ survive it (`counts_to_keep`).
 
 from collections.abc import Collection, Iterator
 
-from gitops_rollout.api.json_values import Object, at, mapping
+from gitops_rollout.api.json_values import Json, Object, at, mapping
 from gitops_rollout.cluster.apply.inventory import MANAGER, content_of
 from gitops_rollout.cluster.apply.port import Applier
 from gitops_rollout.cluster.apply.results import Refusal
@@ -24,6 +24,9 @@ from gitops_rollout.cluster.observe.fields.drift import (
 )
 from gitops_rollout.cluster.observe.fields.managers import Path, managers_of, value_at
 from gitops_rollout.cluster.observe.fields.scaled_counts import ChangedCount, changed_counts
+from gitops_rollout.kinds.dynamograph._planner import find_planners
+from gitops_rollout.kinds.dynamograph.manifest import GraphManifest, map_components
+from gitops_rollout.kinds.dynamograph.schema import KIND as GRAPH
 from gitops_rollout.kinds.rendering.prune_protection import is_protected
 from gitops_rollout.output.object_names import change_number_of
 
@@ -35,6 +38,27 @@ def shuts_down_autoscaled(published: Object, previous: Object) -> bool:
     """Return whether a manifest shuts down an object whose count belonged to an autoscaler until now."""
     is_leaving = at(published, "spec", "replicas") == 0 and not is_protected(published)
     return is_leaving and change_number_of(published) is not None and not at(previous, "spec", "replicas")
+
+
+def resolve_planned_counts(published: Object, previous: Object, live: Object) -> Object | None:
+    """Return the manifest to force if a Dynamo planner has changed counts that it sets; else None.
+
+    A count that the output only repeats is about to be handed over, and stays the planner's. Any other is
+    the rollout's decision, such as the zero of a shutdown.
+    """
+    if published.get("kind") != GRAPH or not (find_planners(live) or find_planners(previous)):
+        return None
+    before = GraphManifest(previous).by_name()
+    running = GraphManifest(live).by_name()
+
+    def keep(name: str, entry: Json) -> Json:
+        count = mapping(entry).get("replicas")
+        is_repeated = name in before and before[name].as_written.get("replicas") == count
+        if count and is_repeated and name in running and running[name].is_worker:
+            return {**mapping(entry), "replicas": running[name].replicas}
+        return entry
+
+    return {**published, "spec": map_components(published.get("spec"), keep)}
 
 
 def counts_to_keep(published: Object, previous: Object, live: Object) -> dict[Path, ChangedCount]:

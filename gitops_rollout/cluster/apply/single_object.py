@@ -18,6 +18,7 @@ from gitops_rollout.cluster.apply.field_conflicts import (
     foreign_partitions,
     is_in_effect,
     only_respelled,
+    resolve_planned_counts,
     shuts_down_autoscaled,
 )
 from gitops_rollout.cluster.apply.inventory import (
@@ -267,6 +268,9 @@ def _force_if_allowed(
     only_replicas = all(path.endswith("spec.replicas") for path, _ in refusal.conflicts)
     if only_replicas and shuts_down_autoscaled(manifest.value, context.previous):
         return replace(prepared, force=True)
+    only_counts = all(path.endswith(".replicas") for path, _ in refusal.conflicts)
+    if only_counts and (resolved := resolve_planned_counts(manifest.value, context.previous, live)):
+        return replace(prepared, request_body=_request_body(manifest, resolved, live, context), force=True)
     if is_controllers_address(manifest, live) or is_reset_address(manifest, live, refusal.conflicts):
         return replace(prepared, force=True)
     # In a rollback, a replica count that was changed in the cluster does not count as an edit.

@@ -20,6 +20,7 @@ from gitops_rollout.api.policy.strategy import uses_component_partitions
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.cluster.client.batching import BatchedCluster
+from gitops_rollout.cluster.observe._planned_counts import add_planned_counts
 from gitops_rollout.cluster.observe._reading import or_empty
 from gitops_rollout.cluster.observe.adoption import inspect_running_workload
 from gitops_rollout.cluster.observe.attached_policies import PolicyReader
@@ -208,6 +209,7 @@ class ClusterObserver:
                 partial(self.list_if_allowed, namespace=""),
             )
             observation = replace(observation, capacity_waits=finder.find())
+        observation = add_planned_counts(observation, kind, published.file, object_pairs, self._list)
         return add_autoscaling(observation, kind, published, object_pairs, self._list)
 
     def router_observation(self, key: WorkloadKey, published: PublishedState) -> Observation:

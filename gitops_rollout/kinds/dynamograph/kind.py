@@ -17,7 +17,7 @@ from gitops_rollout.api.policy.strategy import Contract, Strategy
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.workload import Spec, Thresholds, WorkloadKey
 from gitops_rollout.kinds.autoscalers.counts import observed_counts
-from gitops_rollout.kinds.dynamograph import manifest, schema
+from gitops_rollout.kinds.dynamograph import _planner, manifest, schema
 from gitops_rollout.kinds.dynamograph.constants import WORKLOAD_PROVIDER
 from gitops_rollout.kinds.dynamograph.observation import live_object, observer, pod_labels
 from gitops_rollout.kinds.dynamograph.observation.metrics import list_graph_exporters
@@ -165,6 +165,15 @@ class DynamoGraphKind(Kind):
     def adapter_components(self, controls: Object) -> frozenset[str]:
         return _controls.components_with_scaling_adapter(controls)
 
+    def with_adapters(self, controls: Object, adapters: Mapping[str, bool]) -> Object:
+        return _controls.with_scaling_adapters(controls, adapters)
+
+    def planners(self, text: Object) -> frozenset[str]:
+        return frozenset(planner.name for planner in _planner.find_planners(text))
+
+    def planned_components(self, text: Object, controls: Object) -> frozenset[str]:
+        return _planner.planned_components(text, controls)
+
     def retain(self, old: Object, new: Object, components: Collection[str]) -> Object:
         return _controls.retain_removed_components(old, new, components)
 
@@ -267,6 +276,10 @@ class InPlaceKind(DynamoGraphKind):
 
     def counts(self, controls: Object) -> Thresholds:
         return _parallel.component_counts(controls)
+
+    def planned_components(self, text: Object, controls: Object) -> frozenset[str]:  # noqa: ARG002
+        """Return none: the partitions are computed from the published counts."""
+        return frozenset()
 
     def floors(self, controls: Object) -> Thresholds:
         return in_place.in_place_floors(controls)

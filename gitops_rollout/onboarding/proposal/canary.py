@@ -5,7 +5,7 @@ and read like any other source, and `find_objections` collects the resulting ref
 """
 
 import re
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass, field, replace
 
 from gitops_rollout.api.json_values import Object, at, mapping, text
@@ -15,6 +15,8 @@ from gitops_rollout.api.policy.policy import BUILT_IN_POLICY
 from gitops_rollout.api.policy.strategy import UNLIMITED, Capacity, Strategy
 from gitops_rollout.api.workload import Spec, WorkloadKey
 from gitops_rollout.kinds.autoscalers import targets
+from gitops_rollout.kinds.autoscalers.counts import with_observed_counts
+from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.kinds.registry import deletion_labels
 from gitops_rollout.onboarding.proposal import frontend, probe, steps
 from gitops_rollout.onboarding.proposal._service_routes import (
@@ -64,6 +66,8 @@ class Canary:
     route: Route | None = None
     checks: Checks | None = None
     is_autoscaled: bool = False
+    is_planned: bool = field(default=False, kw_only=True)
+    """A Dynamo planner scales its workers."""
     needs_manual_proof: bool = False
     """The cluster is observed, but without Prometheus the checks would hold every rollout."""
     automatic: bool = False
@@ -110,7 +114,9 @@ def list_options(finder: RouteFinder, key: WorkloadKey, capabilities: Capabiliti
     possible_routes = finder.find(spec)
     single = _single_step(finder, spec, capabilities, possible_routes)
     parallel_kind = kind.under(Strategy.PARALLEL)
-    count = None if single.is_autoscaled else max(parallel_kind.counts(spec.controls).values(), default=0)
+    spec = with_running_counts(parallel_kind, spec, finder.cluster, single)
+    is_scaled = single.is_autoscaled or single.is_planned
+    count = None if is_scaled else max(parallel_kind.counts(spec.controls).values(), default=0)
 
     endpoints = role_endpoints(parallel_kind, spec.text, key.name).values()
     merges_address = not capabilities.observes and any(endpoint.service for endpoint in endpoints)
@@ -127,9 +133,7 @@ def list_options(finder: RouteFinder, key: WorkloadKey, capabilities: Capabiliti
     options += [parallel(steps.header_steps(count), route) for route in routes]
     if not possible_routes and not finder.gateways_for(key.namespace):
         for route in find_service_routes(finder, spec, capabilities.frontends):
-            kept = steps.service_steps(
-                parallel_kind, spec, route.selected, is_autoscaled=single.is_autoscaled
-            )
+            kept = steps.service_steps(parallel_kind, spec, route.selected, is_autoscaled=is_scaled)
             options.append(parallel(kept, route))
     if options and capabilities.observes and probe.can_answer_probe(finder, spec):
         notes = (*single.notes, *probe.advise_on_key(spec), *probe.advise_on_adapters(spec))
@@ -143,6 +147,16 @@ def list_options(finder: RouteFinder, key: WorkloadKey, capabilities: Capabiliti
     return [*options, single, Canary(key, has_cluster_proof=capabilities.observes)]
 
 
+def with_running_counts(kind: Kind, spec: Spec, cluster: ClusterFacts, canary: Canary) -> Spec:
+    """Return the spec with the workers that its planner runs now, if the steps will divide those."""
+    if not canary.is_planned or not canary.has_cluster_proof:
+        return spec
+    running = kind.observed.read(cluster.workloads[spec.key]) if spec.key in cluster.workloads else None
+    counts = {**kind.counts(spec.controls), **(kind.counts(running.controls) if running else {})}
+    totals = {name: max(1, counts[name]) for name in kind.planned_components(spec.text, spec.controls)}
+    return replace(spec, controls=with_observed_counts(kind.with_counts(spec.controls, totals), totals))
+
+
 def _single_step(
     finder: RouteFinder, spec: Spec, capabilities: Capabilities, routes: Sequence[Route]
 ) -> Canary:
@@ -154,21 +168,25 @@ def _single_step(
         kind, spec, declared, rolls_back=capabilities.observes and capabilities.has_metrics
     )
     is_autoscaled = any(_autoscalers(source, finder.cluster, key))
+    planned = kind.planned_components(spec.text, spec.controls)
     lacks_metrics = capabilities.observes and not capabilities.has_metrics
     notes = []
     if checks is None:
         notes.append(
             "No checks: the spec does not reveal vLLM, SGLang, TensorRT-LLM or Dynamo. Add your own."
         )
-    elif lacks_metrics and is_autoscaled:
+    elif lacks_metrics and (is_autoscaled or planned):
         checks = None
-        notes.append("No checks: an autoscaler needs Cluster proof, and checks then need --prometheus.")
+        scaler = "a planner" if planned else "an autoscaler"
+        notes.append(f"No checks: {scaler} needs Cluster proof, and checks then need --prometheus.")
     elif checks.remedy:
         notes.append(f"The checks have no data until you {checks.remedy}. Do that with your next change.")
     if not any("route" in route.fields for route in routes):
         notes += finder.advise_on_unknown_pools(spec)
     if is_autoscaled and not capabilities.observes:
         notes.append("It is autoscaled, so name its cluster with --context.")
+    if planned:
+        notes.append(_describe_planner(planned, is_observed=capabilities.observes))
     if (capabilities.automatic or capabilities.approves_once) and checks is None:
         notes.append("Without checks, its gates still need your approval.")
     if any(kind.floors(spec.controls).values()):
@@ -177,6 +195,7 @@ def _single_step(
         key,
         checks=checks,
         is_autoscaled=is_autoscaled,
+        is_planned=bool(planned),
         needs_manual_proof=lacks_metrics and checks is not None,
         automatic=capabilities.automatic and checks is not None,
         approves_once=capabilities.approves_once and checks is not None,
@@ -184,6 +203,13 @@ def _single_step(
         size=steps.total_size(kind, spec),
         notes=tuple(notes),
     )
+
+
+def _describe_planner(workers: Collection[str], *, is_observed: bool) -> str:
+    note = f"Its planner owns the replicas of {' and '.join(sorted(workers))}"
+    if is_observed:
+        return f"{note}. Steps divide the workers that it runs, through a temporary scalingAdapter."
+    return f"{note}. Name its cluster with --context, or a candidate starts at the counts in the source."
 
 
 def _autoscalers(source: Source, cluster: ClusterFacts, key: WorkloadKey) -> Iterator[tuple[str, str]]:
@@ -250,7 +276,7 @@ def with_merges(source: Source, canary: Canary) -> Canary:
         return replace(canary, merges=0 if canary.automatic else 1)
     kind = source.kinds[canary.key.kind].under(Strategy.PARALLEL if canary.is_parallel else None)
     sizes = len(canary.steps) or 1
-    if canary.steps and not canary.is_autoscaled:
+    if canary.steps and not canary.is_autoscaled and not canary.is_planned:
         sizes = steps.count_sizes(kind, source.specs[canary.key], canary.steps)
     if canary.has_cluster_proof:
         return replace(canary, merges=len(canary.steps) if canary.route else sizes)

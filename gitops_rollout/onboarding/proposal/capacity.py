@@ -8,8 +8,9 @@ from gitops_rollout.api.policy.amounts import Amount
 from gitops_rollout.api.policy.strategy import Capacity, Strategy
 from gitops_rollout.api.text.wording import plural
 from gitops_rollout.api.workload import Spec, Thresholds
+from gitops_rollout.kinds.autoscalers.counts import observed_counts
 from gitops_rollout.kinds.protocol import Kind
-from gitops_rollout.onboarding.proposal.canary import Canary
+from gitops_rollout.onboarding.proposal.canary import Canary, with_running_counts
 from gitops_rollout.onboarding.proposal.cluster_facts import ClusterFacts
 from gitops_rollout.onboarding.proposal.free_gpus import FreeGpus
 from gitops_rollout.onboarding.proposal.steps import ProposedStep, can_limit, surge_size
@@ -27,6 +28,7 @@ def fit_capacity(source: Source, cluster: ClusterFacts, canary: Canary, spare_gp
         return canary
     spec = source.specs[canary.key]
     kind = source.kinds[spec.key.kind].under(Strategy.PARALLEL)
+    spec = with_running_counts(kind, spec, cluster, canary)
     if spare_gpus is not None:
         found = f"{plural(spare_gpus, 'spare GPU')} (--spare-gpus)"
         return _choose(kind, spec, canary, found, lambda option: option.surge.gpus <= spare_gpus)
@@ -118,7 +120,7 @@ def _describe_limit(canary: Canary) -> str:
 
 
 def _explain_shortage(kind: Kind, spec: Spec, canary: Canary) -> str:
-    if canary.is_autoscaled or kind.adapter_components(spec.controls):
+    if canary.is_autoscaled or kind.adapter_components(spec.controls) - observed_counts(spec.controls).keys():
         return "an autoscaler decides when stable shrinks."
     if undividable_workers(kind, spec):
         is_planned = cluster_scaled_components(kind, spec.text, spec.controls)

@@ -97,6 +97,8 @@ def _verdict(workload: WorkloadProposal) -> str:
     if canary.size.gpus and not canary.surge.gpus:
         return "Parallel canary, no extra GPUs"
     scale = " at its written size" if canary.is_autoscaled else ""
+    if canary.is_planned and canary.has_cluster_proof:
+        scale = " at its present size"
     cost = f"adds up to {canary.surge} to its {canary.size.gpus or canary.size.pods}{scale}"
     return f"Parallel canary, {cost}{', and has NO ROOM for that' if canary.lacks_room else ''}"
 
@@ -131,7 +133,7 @@ def _describe(canary: Canary) -> Iterator[str]:
 
 
 def _describe_merges(canary: Canary, merges: int) -> str:
-    bound = "up to " if canary.is_autoscaled and merges > 1 else ""
+    bound = "up to " if (canary.is_autoscaled or canary.is_planned) and merges > 1 else ""
     first = ", and one more for the first, which deletes the original graph" if canary.merges_address else ""
     count = f"Merges: {bound}{merges} for each new revision{first}."
     if merges <= 1 or canary.checks is None:

@@ -39,9 +39,13 @@ def render_pins(context: RenderContext, state: State, seq: int) -> dict[str, byt
 
 
 def _pins(state: State) -> Iterator[tuple[str, Size]]:
-    for size in required_sizes(state):
-        if size.pinned:
-            yield f"{scale_target_name(size.object_name, size.component)}-step", size
+    sizes = [size for size in required_sizes(state) if size.pinned]
+    for graph in state.graphs:
+        for name, record in state.planned.get(graph.name, {}).items():
+            if record.pin is not None:
+                sizes.append(Size(graph.revision, graph.name, name, record.pin, pinned=True))
+    for size in sizes:
+        yield f"{scale_target_name(size.object_name, size.component)}-step", size
 
 
 def _path(name: str) -> str:

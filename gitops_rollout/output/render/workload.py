@@ -37,6 +37,7 @@ from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.rollout.state.rollout_file import render_fenced_folder
 from gitops_rollout.rollout.state.router_bindings import ROUTER_POLICY_PATH, router_policy_body
 from gitops_rollout.rollout.strategies import graphs
+from gitops_rollout.rollout.strategies._planned_counts import apply_to_controls
 from gitops_rollout.rollout.strategies.parallel import sizing
 from gitops_rollout.rollout.strategies.registry import strategy_of
 from gitops_rollout.rollout.strategies.traits import strategy_traits
@@ -247,6 +248,7 @@ def _render_workload_objects(
 def _render_object(context: RenderContext, state: State, history: History, graph: Graph) -> Object | None:
     """Render one workload object; None if its revision cannot be read."""
     kind, controls = context.kind, state.accepted.controls
+    planned = state.planned.get(graph.name, {})
     if not strategy_traits(kind).object_per_revision:
         # Both revisions share one object, and a partition divides the replicas between them.
         revision = history.get(_revision_to_render(kind, state))
@@ -262,14 +264,14 @@ def _render_object(context: RenderContext, state: State, history: History, graph
             # Protect all replicas with a partition, so that a controller upgrade cannot restart them.
             controls = kind.parked(controls)
         partition = state.partition if state.candidate is not None else None
-        controls = kind.without_counts(controls, graph.released)
+        controls = apply_to_controls(kind, text, kind.without_counts(controls, graph.released), planned)
         injection = graphs.pod_injection(revision, graph)
         return kind.render(graphs.published_text(text, graph), controls, injection, partition)
     # Each revision has its own object.
     revision = history.get(graph.revision)
     if revision is None:
         return None
-    controls = graphs.graph_controls(kind, controls, graph)
+    controls = apply_to_controls(kind, revision.text, graphs.graph_controls(kind, controls, graph), planned)
     # Stable stays parked during a rollout: its groups may have the hash of an earlier controller.
     if graph.revision == state.stable and state.accepted.parsed_policy.parking and not state.unparked:
         controls = kind.parked(controls)

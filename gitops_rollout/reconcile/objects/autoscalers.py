@@ -89,7 +89,7 @@ class AutoscalerRewriter:
             for target in targets.find_targets(written):
                 for key, state, component in self._resolve(target.namespace or namespace, target):
                     if not _stays_as_written(target, state, component, taken):
-                        result = _follow(result, target, key, state, component)
+                        result = follow_workload(result, target, key, state, component)
                     in_rollout = in_rollout or state.autoscaling is not None
         except BadRolloutFile:
             return None
@@ -148,7 +148,9 @@ def _stays_as_written(target: Target, state: State, component: str, taken: Colle
     return target.name != scaled and f"{target.kind}/{scaled}" in taken and not target.scales_roles
 
 
-def _follow(autoscaler: Object, target: Target, key: WorkloadKey, state: State, component: str) -> Object:
+def follow_workload(
+    autoscaler: Object, target: Target, key: WorkloadKey, state: State, component: str
+) -> Object:
     """Point one target, and its metrics, at the object that the autoscaler scales in this state."""
     object_name = graphs.graph_name_of(state, autoscaling.scaled_revision(state), component)
     written_name = target.name.removesuffix(scale_target_name("", component))

@@ -24,7 +24,7 @@ from gitops_rollout.rollout.state.gate import (
 )
 from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.state.phase import RolloutPhase
-from gitops_rollout.rollout.strategies import autoscaling
+from gitops_rollout.rollout.strategies import _planned_counts, autoscaling
 from gitops_rollout.rollout.strategies.bounds import replica_bounds
 from gitops_rollout.rollout.strategies.registry import strategy_of
 from gitops_rollout.rollout.traffic import _rounds, route_gates, routing
@@ -85,7 +85,7 @@ def _end_rollback_gate(kind: Kind, history: History, state: State) -> Gate | Non
 
 def _step_gate(kind: Kind, history: History, state: State) -> Gate | None:
     """Return the strategy's next gate, unless the revision was declined or cannot be given traffic."""
-    if autoscaling.awaits_counts(state):
+    if autoscaling.awaits_counts(state) or _planned_counts.awaits_totals(kind, history, state):
         return None
     bounds = replica_bounds(kind, history, state)
     declined = state.rejected is not None and state.rejected.revision == state.offered

@@ -4,6 +4,7 @@ from typing import TypedDict
 
 from gitops_rollout.api.json_values import Object
 from gitops_rollout.rollout.state import model
+from gitops_rollout.rollout.state._planned import PlannedCount
 from gitops_rollout.rollout.state.autoscaling import Autoscaling
 from gitops_rollout.rollout.state.check_verdict import CheckVerdict
 from gitops_rollout.rollout.state.postponement import Postponement
@@ -39,6 +40,7 @@ class StateChanges(TypedDict, total=False):
     resumed: int | None
     unparked: bool
     autoscaling: Autoscaling | None
+    planned: dict[str, dict[str, PlannedCount]]
     immediate: int | None
     promoted: model.Promotion | None
     stableAnswers: tuple[StableAnswers, ...]

@@ -11,6 +11,7 @@ from dataclasses import dataclass, field
 from enum import StrEnum
 
 from gitops_rollout.api.workload import Thresholds
+from gitops_rollout.rollout.state._planned import LiveCount
 from gitops_rollout.rollout.state._room import Shortage
 from gitops_rollout.rollout.state.autoscaling import LiveScale
 from gitops_rollout.rollout.state.model import Crash
@@ -289,6 +290,15 @@ class Observation:
     """The revisions whose backend is missing, does not resolve, or has no ready endpoint picker."""
     capacity_waits: Mapping[str, CapacityWait] = field(default_factory=dict)
     """The revisions that have pods waiting for room."""
+    planned_counts: Mapping[str, Mapping[str, LiveCount]] = field(default_factory=dict)
+    """The components in `State.planned`, where their objects could be read."""
+    planners: frozenset[str] = frozenset()
+    """The components that scale those. No request needs them, and a rollout stops them at times."""
+
+    def request_replicas(self, revision: str) -> Thresholds:
+        """Return a revision's `serving_replicas` without its planners."""
+        ready = self.serving_replicas.get(revision, {})
+        return {name: count for name, count in ready.items() if name not in self.planners}
 
     def answer_to(self, fact: Fact) -> Answer:
         return self.answers.get(fact, Answer.UNKNOWN)
@@ -338,6 +348,8 @@ class Observation:
             is_replacing=self.is_replacing or other.is_replacing,
             unreachable=self.unreachable | other.unreachable,
             capacity_waits={**other.capacity_waits, **self.capacity_waits},
+            planned_counts={**other.planned_counts, **self.planned_counts},
+            planners=self.planners | other.planners,
         )
 
     def missing(self, facts: tuple[Fact, ...]) -> tuple[Fact, ...]:

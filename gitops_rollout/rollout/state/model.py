@@ -19,6 +19,7 @@ from gitops_rollout.api.policy.policy import Cleanup, Policy, Proof, Timeouts
 from gitops_rollout.api.policy.strategy import Contract, Strategy
 from gitops_rollout.api.workload import WHOLE, Thresholds, WorkloadKey
 from gitops_rollout.rollout.state._approvals import Approvals
+from gitops_rollout.rollout.state._planned import PlannedCount
 from gitops_rollout.rollout.state._services import SWITCH_WEIGHT, FollowedService
 from gitops_rollout.rollout.state._time_limits import TimeLimits
 from gitops_rollout.rollout.state.autoscaling import Autoscaling
@@ -503,6 +504,8 @@ class State:
     """The seconds of the timeouts `progress` and `rollback`, where startup probes extend them."""
     origin: Origin | None = None
     """Omitted if the offered revision's record says the same. While a candidate leaves: its successor."""
+    planned: dict[str, dict[str, PlannedCount]] = field(default_factory=dict)
+    """The components that a Dynamo planner scales, by the name of their object."""
 
     @property
     def phase(self) -> RolloutPhase:
@@ -654,6 +657,10 @@ class State:
         """Return the accepted policy's strategy, or None for the kind's default."""
         name = self.accepted.policy.get("strategy")
         return Strategy(text(name)) if name is not None else None
+
+    def is_autoscaled(self, component: str) -> bool:
+        """Return whether the running rollout sizes a component through an autoscaler of the user's."""
+        return self.autoscaling is not None and component in self.autoscaling.components
 
     def graph(self, revision: str | None) -> Graph | None:
         """Return a revision's own object, or None if it has none."""

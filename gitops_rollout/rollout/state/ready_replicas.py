@@ -12,7 +12,7 @@ from gitops_rollout.rollout.state.facts import Observation
 
 def ready_units(kind: Kind, controls: Object, observation: Observation, revision: str) -> Thresholds:
     """Count a revision's serving replicas with the keys of `kind.counts`; empty if they are unknown."""
-    ready = observation.serving_replicas.get(revision, {})
+    ready = observation.request_replicas(revision)
     if not ready or WHOLE not in kind.counts(controls):
         return ready
     instances = ready_instances(kind, controls, observation, revision)

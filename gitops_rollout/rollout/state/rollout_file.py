@@ -46,6 +46,7 @@ _OPTIONAL_FIELDS = {
     "health",
     "resumed",
     "autoscaling",
+    "planned",
     "unparked",
     "immediate",
     "promoted",

@@ -56,8 +56,7 @@ def autoscaled_components(kind: Kind, history: History, state: State) -> frozens
         return frozenset()
     if WHOLE in kind.counts(controls):
         return frozenset({WHOLE} if policy.replicas_from is ReplicasFrom.CLUSTER else ())
-    # Without controls, only the workers of a Dynamo planner count as autoscaled. It scales each graph itself.
-    adapted = kind.adapter_components(controls) - kind.parallel.autoscaled_components(stable.text, {})
+    adapted = kind.adapter_components(controls) - kind.planned_components(stable.text, controls)
     # A graph is created without a count, which Dynamo refuses if `minAvailable` is above the default.
     return frozenset(
         name

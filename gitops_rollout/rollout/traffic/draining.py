@@ -316,7 +316,7 @@ def _wait_for_stable(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
 def _has_candidate_failed(inputs: PlanInput, builder: PlanBuilder) -> bool:
     """Return whether the candidate has lost so many replicas that stable can serve its traffic as well."""
     state, observation = builder.state, inputs.observation
-    serving = observation.serving_replicas.get(state.candidate or "", {})
+    serving = observation.request_replicas(state.candidate or "")
     if sizing.is_unrouted(inputs.kind, state) and any(serving.values()):
         return False  # unready pods get no requests here, and removing the ready ones would cost capacity
     is_short = observation.answer_to(Fact(FactType.ROUTABLE, state.candidate or "")) is Answer.NO

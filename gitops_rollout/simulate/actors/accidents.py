@@ -3,6 +3,7 @@
 from dataclasses import dataclass
 from datetime import timedelta
 
+from gitops_rollout.simulate.actors._scalers import MAX_LOAD
 from gitops_rollout.simulate.snapshots import sum_counts
 from gitops_rollout.simulate.world import World
 
@@ -34,7 +35,11 @@ class Accidents:
     def autoscale(self) -> str:
         """Let the autoscaler choose a random replica count."""
         world = self.world
-        world.controller.scale(world.rng.randrange(1, 9))
+        count = world.rng.randint(1, MAX_LOAD)
+        if world.has_scalers:
+            world.set_load(count)
+            return f"sees a load of {count} replicas"
+        world.controller.scale(count)
         before = world.snapshot.desired_replicas
         after = sum_counts(
             map(world.controller.wanted, world.cluster.of_kind(world.controller.kind).values())

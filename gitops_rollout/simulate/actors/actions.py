@@ -18,6 +18,7 @@ from gitops_rollout.rollout.routers.delivery import policy_to_send
 from gitops_rollout.rollout.state.check_verdict import CheckVerdict
 from gitops_rollout.rollout.state.facts import EMPTY_OBSERVATION, LIVE, Answer, Fact, FactType, Observation
 from gitops_rollout.rollout.state.inputs import Command, CommandKind
+from gitops_rollout.simulate.actors._scalers import Scalers
 from gitops_rollout.simulate.actors.accidents import Accidents
 from gitops_rollout.simulate.actors.mishaps import Mishaps
 from gitops_rollout.simulate.actors.observer import SimulatedObserver
@@ -82,6 +83,7 @@ class Actors:
         return [
             ("service", lambda: self.run_service(world.services[0])),
             *[(self._agent_name(agent), self._syncing(agent)) for agent in world.sync_agents],
+            *([("scaler", Scalers(world).act)] if world.has_scalers else []),
             ("controller", self.run_controller),
             ("gateway", self.run_gateway),
             *self._policy_senders(self.policy_clients[0], "router client"),
@@ -286,7 +288,7 @@ class Actors:
     def run_controller(self) -> str:
         """Let the controller reconcile."""
         world = self.world
-        objects = [manifest for _, manifest in sorted(world.cluster.of_kind(world.controller.kind).items())]
+        objects = world.cluster.list_stored(world.controller.kind)
         world.reconciled = tuple(objects)
         has_changed = world.controller.tick(objects)
         loading = world.loading

@@ -21,6 +21,7 @@ from gitops_rollout.api.hold import Hold, HoldKind
 from gitops_rollout.api.json_values import Object
 from gitops_rollout.api.policy.policy import Proof
 from gitops_rollout.cluster.observe.observer import ClusterObserver
+from gitops_rollout.kinds.autoscalers.targets import SOURCE_SPEC
 from gitops_rollout.rollout.routers import delivery
 from gitops_rollout.rollout.state.facts import (
     EMPTY_OBSERVATION,
@@ -67,7 +68,7 @@ def observe_world(world: World) -> Observation:
 def _observe_cluster(world: World, published: PublishedState) -> Observation:
     """Run the production observer, or reuse a recent result if its inputs are unchanged."""
     snapshot, controller = world.snapshot, world.controller
-    workloads = [controller.live_object(live) for live in world.cluster.of_kind(controller.kind).values()]
+    workloads = [controller.live_object(live) for live in world.cluster.list_stored(controller.kind)]
     objects = (
         snapshot.live,
         snapshot.programmed_route,
@@ -76,6 +77,7 @@ def _observe_cluster(world: World, published: PublishedState) -> Observation:
         world.scheduler.terminating | world.scheduler.partly_placed,
         world.scheduler.pool and world.scheduler.pool.node_due,
         workloads,
+        world.cluster.scaled,
         controller.prunes,
     )
     inputs = (world.branch.head, objects)
@@ -92,7 +94,14 @@ def first_out_of_sync(head: PublishedCommit, live: Mapping[KindAndName, Manifest
     """Return an object that differs between the head and the cluster, or None if they are in sync."""
     published = {**head.capacity, **head.traffic}
     outdated = next((key for key, manifest in published.items() if live.get(key) is not manifest), None)
-    return outdated or next((key for key in live if key not in published and key not in head.pools), None)
+    return outdated or next(
+        (
+            key
+            for key in live
+            if key not in published and key not in head.pools and SOURCE_SPEC not in live[key].annotations
+        ),
+        None,
+    )
 
 
 _FLAPPING_ANSWERS = (Answer.NO, Answer.UNKNOWN)

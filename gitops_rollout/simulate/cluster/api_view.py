@@ -12,6 +12,7 @@ from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence
 from gitops_rollout.errors import NotReadable
 from gitops_rollout.kinds.values import count_pod_gpus
 from gitops_rollout.rollout.state.timestamps import format_timestamp
+from gitops_rollout.simulate.cluster import _counts
 from gitops_rollout.simulate.cluster._nodes import AMPLE_GPUS, choose_node
 from gitops_rollout.simulate.cluster.gateway import ROUTE
 from gitops_rollout.simulate.cluster.manifests import Manifest
@@ -131,12 +132,28 @@ class ApiView:
             }
         ]
         if kind == self.world.controller.kind:
-            value = self.world.controller.live_object(manifest)
-            managers.append(_AUTOSCALER)
+            value = self.world.controller.live_object(self.world.cluster.stored(manifest))
+            managers = self._add_scaler(manifest, mapping(managers[0]))
         elif kind in (ROUTE, "InferencePool"):
             value = {**value, "status": {"parents": self._render_parents(manifest)}}
         server_fields: Object = {"uid": write.uid, "generation": write.generation, "managedFields": managers}
         return {**value, "metadata": {**mapping(value.get("metadata")), **server_fields}}
+
+    def _add_scaler(self, manifest: Manifest, applier: Object) -> list[Json]:
+        """Return the managers of a workload object. A planner's counts have their true owners."""
+        state = self.world.snapshot.state
+        if state is None or manifest.object_name not in state.planned:
+            return [applier, _AUTOSCALER]
+        value = manifest.value
+        applied = _counts.render_owned_fields(value, _counts.read_applied(value), owns_spec=True)
+        # Components that the user's autoscalers scale are handed over beforehand, as in `_AUTOSCALER`.
+        handed_over = dict.fromkeys(_counts.list_adapted(value) - state.planned[manifest.object_name].keys())
+        scaled = {**handed_over, **self.world.cluster.scaled.get(manifest.key, {})}
+        managers: list[Json] = [{**applier, "fieldsV1": {"f:metadata": {}, "f:spec": applied}}]
+        if scaled:
+            fields = _counts.render_owned_fields(value, scaled, owns_spec=False)
+            managers.append({"manager": "planner", "fieldsV1": {"f:spec": fields}})
+        return managers
 
     def _render_parents(self, manifest: Manifest) -> list[Json]:
         """Return the gateway's status of a route or pool. It lags until the route is programmed."""

@@ -342,6 +342,8 @@ class DynamoOperator:
                 for replica in self.running[key]:
                     component_spec = self._desired[key]
                     pod = _pod(key, replica, ready=replica.ticks_to_ready == 0)
+                    if component_spec.type == "planner":
+                        pod = replace(pod, is_planner=True)
                     if component_spec.is_router:
                         reachable = tuple(
                             workers

@@ -25,6 +25,7 @@ from gitops_rollout.kinds.dynamograph.observation.pod_labels import GRAPH_LABEL
 from gitops_rollout.kinds.dynamograph.rendering.parallel import autoscaled_components, dynamo_namespace
 from gitops_rollout.kinds.dynamograph.rendering.router_only import NAMESPACE_PREFIX_VARIABLE
 from gitops_rollout.kinds.dynamograph.revision._update_limits import read_rolling_limits
+from gitops_rollout.kinds.dynamograph.revision.controls import components_with_scaling_adapter, controls_of
 from gitops_rollout.kinds.dynamograph.roles import normalize_roles
 from gitops_rollout.kinds.values import without
 from gitops_rollout.revision.record import LABEL_DOMAIN
@@ -144,10 +145,12 @@ def read_components(graph: GraphManifest, autoscaler_replicas: int | None) -> It
 def components_stopped_by_deletion(manifest: Object) -> frozenset[str]:
     """Return the components that a rollout cannot scale to zero, and that run until their graph is deleted.
 
-    The operator refuses that for an endpoint picker, and a planner owns the counts of its workers.
+    The operator refuses that for an endpoint picker, and an adapter or an unobserved planner owns a count.
     """
     pickers = {part.name for part in GraphManifest(manifest).components() if part.type == "epp"}
-    return autoscaled_components(manifest, {}) | pickers
+    return (
+        autoscaled_components(manifest, {}) | components_with_scaling_adapter(controls_of(manifest)) | pickers
+    )
 
 
 def render_operator_pool(manifest: Object, picker: str, revision: str) -> Object:

@@ -38,6 +38,7 @@ class Pod:
     """Its ordinal (its index, as in a StatefulSet), if its kind has ordinals."""
     lacks_workers: bool = False
     """Whether it is a frontend that is Ready in Kubernetes but finds no complete set of workers."""
+    is_planner: bool = False
 
 
 @dataclass(frozen=True, slots=True)

@@ -9,6 +9,7 @@ from fractions import Fraction
 from math import ceil
 
 from gitops_rollout.api.workload import WHOLE
+from gitops_rollout.kinds.autoscalers.counts import observed_counts
 from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.rollout.state.timestamps import parse_timestamp
@@ -144,6 +145,10 @@ def _replicas_keep_to_capacity(world: World, state: State) -> str:
         if surge or (desired < 2 * smallest and not state.stops_stable_first):
             surge = max(surge, smallest, ceil(desired / 100))
         published = snapshot.desired_replicas.get(pod.component, 0)
+        if pod.component in observed_counts(state.accepted.controls):  # its scaler may ask for more
+            published = min(
+                published, sum((graph.replicas or {}).get(pod.component, 0) for graph in state.graphs)
+            )
         if published > desired + surge:
             return f"{pod.component} has {published} replicas, but capacity allows {desired + surge}"
     return ""

@@ -462,6 +462,7 @@ INVARIANTS = (
 
 SETTLES = Invariant("passes-settle", "passes stop writing when their inputs stop changing")
 NO_FORCE = Invariant("no-force-push", "the service never force-pushes the output branch")
+COUNT_IS_KEPT = Invariant("count-is-kept", "no sync resets a count that a planner or an autoscaler has set")
 SOAKS = Invariant("soak-is-kept", "no gate opens before the previous step has soaked")
 ENDS = Invariant("rollout-ends", "every rollout ends once faults stop and its gates are merged")
 ROLLBACK_ENDS = Invariant("rollback-ends", "an aborted candidate has no traffic after its deadlines")
@@ -511,6 +512,7 @@ PASS_AND_RUN_INVARIANTS = (
     WAITS_FOR_ROOM,
     SETTLES,
     NO_FORCE,
+    COUNT_IS_KEPT,
     SOAKS,
     KEEPS_TO_STEP,
     PROVEN,

@@ -11,6 +11,7 @@ from gitops_rollout.api.json_values import Object, at, mapping, sequence
 from gitops_rollout.api.workload import WHOLE
 from gitops_rollout.cluster.observe.fields.managers import Path, appliers_of, managers_of
 from gitops_rollout.cluster.observe.read_results import Live, Unreadable
+from gitops_rollout.rollout.state._planned import CountOwner
 from gitops_rollout.rollout.state.facts import Answer, Finding
 
 
@@ -34,6 +35,21 @@ def is_count_released(live: Object, name: str) -> bool:
     """Return whether the GitOps tool applies the object without this component's replica count."""
     appliers = set(appliers_of(live))
     return bool(appliers) and appliers.isdisjoint(managers_of(live, _replicas_path(live, name)))
+
+
+def find_count_owner(live: Object, name: str) -> CountOwner:
+    """Return who owns a component's replica count. This also works before the output's first sync.
+
+    An applier owns the component's type too. Flux takes over the fields of `kubectl`, so that counts as one.
+    """
+    path = _replicas_path(live, name)
+    managers = set(managers_of(live, path))
+    appliers = {*appliers_of(live)}
+    for field in ("type", "componentType"):
+        appliers.update(managers_of(live, (*path[:-1], field)))
+    if any(not manager.startswith("kubectl") for manager in managers - appliers):
+        return CountOwner.CONTROLLER
+    return CountOwner.APPLIER if managers else CountOwner.NOBODY
 
 
 def _replicas_path(live: Object, name: str) -> Path:

@@ -13,6 +13,7 @@ from functools import cached_property
 from typing import Protocol
 
 from gitops_rollout.cluster.observe.replicas.published import ReplicaCounts
+from gitops_rollout.kinds.autoscalers.counts import observed_counts
 from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.strategies import graphs
 from gitops_rollout.timeline.rows import ReplicaCount
@@ -60,9 +61,18 @@ class LiveReplicas:
         if published is None or not any(self.full_counts(revision).values()):
             return False
         return all(
-            live_counts[name].ready >= count - self.count_displaced(revision, name)
+            live_counts[name].ready
+            >= self._required(revision, name, count) - self.count_displaced(revision, name)
             for name, count in published.items()
         )
+
+    def _required(self, revision: str, component: str, count: int) -> int:
+        """Return `count` without the workers that a planner wants beyond the step's. They may never fit."""
+        graph = self.state.graph(revision)
+        if graph is None or component not in self.state.planned.get(graph.name, {}):
+            return count
+        sizes = {**observed_counts(self.state.accepted.controls), **(graph.replicas or {})}
+        return min(count, sizes.get(component) or count)
 
     def is_registered(self, revision: str) -> bool:
         """Return whether all published replicas of a revision exist, and it has workers and all of them
@@ -84,8 +94,9 @@ class LiveReplicas:
         """Return whether all replicas run this revision and are serving, with no other replicas left."""
         total, live_counts = self.full_counts(revision), self.live_counts(revision)
         complete = all(
-            live_counts.get(name, ReplicaCount()) == ReplicaCount(count, count)
+            self._required(revision, name, count) <= live.ready and live.existing <= count
             for name, count in total.items()
+            for live in [live_counts.get(name, ReplicaCount())]
         )
         return complete and not (
             self.one_object and any(revision not in replica.matching_revisions for replica in self.replicas)

@@ -57,7 +57,12 @@ def parallel_lines(context: GateContext, gate: Gate) -> list[str]:
     reached = step_reached(context.kind, state, replica_bounds(context.kind, context.history, state), gate)
     if reached != gate.step and not needs_merge(context, gate, gate.step, adds_replicas=True):
         lines.append("- the rest of this step follows automatically, as `capacity` allows")
-    if observed_counts(state.accepted.controls):
+    if state.planned and state.autoscaling is None and observed_counts(state.accepted.controls):
+        lines.append(
+            "- the workers' counts follow the planners. A planner is stopped only while new workers wait "
+            "for their traffic, or while stable makes room for them"
+        )
+    elif observed_counts(state.accepted.controls):
         lines.append(
             "- these counts follow the autoscaler: both revisions grow with the load, and stable keeps more "
             "replicas for as long as the autoscaler wants them"
@@ -100,14 +105,19 @@ def _autoscaled_component_lines(context: GateContext, gate: Gate) -> list[str]:
         if component.name in autoscaled
         and (graph is None or not graph.workers or component.name in graph.holds)
     ]
-    with_scaling_adapter = sorted(
-        component.name for component in components if component.name in kind.adapter_components(controls)
-    )
+    planned = kind.planned_components(spec_text, controls) & autoscaled
+    adapted = kind.adapter_components(controls) - planned
+    with_scaling_adapter = sorted(component.name for component in components if component.name in adapted)
     lines = [
         f"- {component.name}: 0 → {component.pods} pods at once, {component.gpus} GPUs: "
         "its replicas are scaled in the cluster, and no step divides them"
         for component in components
     ]
+    if planned:
+        lines.append(
+            "- these are the source's counts, and stable's planner may run more. Compare them before you "
+            "move traffic, or write `proof: Cluster`"
+        )
     if with_scaling_adapter:
         counts = ", ".join(f"{name} at {kind.counts(controls)[name]}" for name in with_scaling_adapter)
         advice = (

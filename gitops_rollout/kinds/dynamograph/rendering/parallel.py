@@ -9,8 +9,13 @@ from collections.abc import Collection
 
 from gitops_rollout.api.json_values import Json, Object, at, mapping
 from gitops_rollout.api.workload import Thresholds, WorkloadKey
+from gitops_rollout.kinds.dynamograph._planner import planned_components
 from gitops_rollout.kinds.dynamograph.manifest import GraphManifest, map_components
-from gitops_rollout.kinds.dynamograph.revision.controls import component_replicas, controls_of
+from gitops_rollout.kinds.dynamograph.revision.controls import (
+    component_replicas,
+    components_with_scaling_adapter,
+    controls_of,
+)
 from gitops_rollout.kinds.validation.names import revision_object_name
 
 
@@ -81,16 +86,10 @@ def scale_to_zero(published: Object) -> Object:
 def autoscaled_components(source_text: Object, controls: Object) -> frozenset[str]:
     """Return the components whose replicas are owned by something in the cluster.
 
-    That is a scaling adapter, or a planner component, which scales all workers of its graph.
+    That is a scaling adapter, or the graph's planner.
     """
-    components = list(GraphManifest(source_text).components())
-    has_planner = any(component.type == "planner" for component in components)
-    return frozenset(
-        component.name
-        for component in components
-        if at(controls, "components", component.name, "scalingAdapter") is not None
-        or (has_planner and component.is_worker)
-    )
+    adapted = components_with_scaling_adapter(controls) & GraphManifest(source_text).by_name().keys()
+    return adapted | planned_components(source_text, controls)
 
 
 def components_scaled_down_last(source_text: Object) -> frozenset[str]:

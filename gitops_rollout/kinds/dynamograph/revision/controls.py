@@ -11,7 +11,7 @@ The other functions read or edit that form. Its keys are:
   only under strategy InPlace.
 """
 
-from collections.abc import Collection
+from collections.abc import Collection, Mapping
 
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text, with_at
 from gitops_rollout.api.workload import WHOLE, Thresholds
@@ -76,6 +76,15 @@ def explicit_counts(controls: Object) -> Thresholds:
 def components_with_scaling_adapter(controls: Object) -> frozenset[str]:
     components = mapping(controls.get("components"))
     return frozenset(name for name, entry in components.items() if "scalingAdapter" in mapping(entry))
+
+
+def with_scaling_adapters(controls: Object, adapters: Mapping[str, bool]) -> Object:
+    """Add or remove the scaling adapters of the named components."""
+    components = dict(mapping(controls.get("components")))
+    for name in components.keys() & adapters.keys():
+        entry = without(mapping(components[name]), ("scalingAdapter",))
+        components[name] = {**entry, "scalingAdapter": {}} if adapters[name] else entry
+    return {**controls, "components": components}
 
 
 def _normalize_metadata(metadata: Object) -> Object:

@@ -178,6 +178,10 @@ def _lower_weight(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder | None
     if one_object and builder.policy.replicas_from is ReplicasFrom.CLUSTER:  # the splits are percentages
         desired = inputs.observation.desired_replicas.get(state.candidate or "", {})
         published = dict.fromkeys(published, max(desired.values(), default=0)) if desired else published
+    # A planner that removes workers has seen that the others carry the traffic.
+    for graph in graphs.graphs_of(state, state.candidate):
+        for name, live in inputs.observation.planned_counts.get(graph.name, {}).items():
+            published[name] = min(published.get(name, live.replicas), live.replicas)
     degraded = [name for name in ready if name not in published or ready[name] < published[name]]
     # A round without surge has set the weight for stable's new size, which may not be applied yet.
     kept = graphs.replicas_of(state, state.stable) if builder.policy.capacity.forbids_surge else {}

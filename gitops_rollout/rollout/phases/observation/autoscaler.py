@@ -119,7 +119,7 @@ def _resize(
         name: _estimate(state, name, demand, before.get(name, 0), scales[name])
         for name, demand in record.components.items()
     }
-    totals = {name: total for name, (total, _) in estimates.items()}
+    totals = before | {name: total for name, (total, _) in estimates.items()}
     components: dict[str, Demand | None] = {name: demand for name, (_, demand) in estimates.items()}
     builder = builder.with_state(autoscaling=replace(record, components=components))
     if totals == before:

@@ -153,7 +153,8 @@ def _record_serving(inputs: PlanInput, builder: PlanBuilder, health: Health) -> 
         # Pods that an autoscaler adds are worth no commit, which would rebuild an open gate. It may also
         # keep the newer pods when it scales down, so their age proves nothing.
         # `released` lists the components whose replica counts were handed over to an autoscaler.
-        autoscaled = builder.policy.replicas_from is ReplicasFrom.CLUSTER or builder.state.released
+        state = builder.state
+        autoscaled = builder.policy.replicas_from is ReplicasFrom.CLUSTER or state.released or state.planned
         if autoscaled or pods.ready > health.readyPods or pods.ready_at <= health.readyAt:
             return health
         health = _add_interruption(inputs, health)  # a pod failed and recovered between two passes

@@ -69,7 +69,7 @@ def postpone_if_harmful(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder 
 
 
 def _has_ready_candidate(inputs: PlanInput, builder: PlanBuilder) -> bool:
-    return any(inputs.observation.serving_replicas.get(builder.state.candidate or "", {}).values())
+    return any(inputs.observation.request_replicas(builder.state.candidate or "").values())
 
 
 def _patience(builder: PlanBuilder, wait: CapacityWait, *, is_down: bool) -> timedelta:

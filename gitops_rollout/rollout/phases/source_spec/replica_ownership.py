@@ -16,12 +16,13 @@ from dataclasses import replace
 
 from gitops_rollout.api.impact import Impact, Verdict
 from gitops_rollout.api.json_values import Object
-from gitops_rollout.api.policy.policy import Policy, ReplicasFrom
+from gitops_rollout.api.policy.policy import Policy, Proof, ReplicasFrom
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.workload import WHOLE, Thresholds
 from gitops_rollout.kinds.autoscalers.counts import observed_counts, with_observed_counts
 from gitops_rollout.kinds.protocol import DEFAULT_REPLICAS, Kind
 from gitops_rollout.revision.history import History
+from gitops_rollout.rollout.state._planned import PlannedCount
 from gitops_rollout.rollout.state.builder import PlanBuilder
 from gitops_rollout.rollout.state.gate import REPLICAS, Gate
 from gitops_rollout.rollout.state.model import State
@@ -104,6 +105,20 @@ def warn_of_unknown_count(kind: Kind, policy: Policy, controls: Object, impact: 
     return replace(impact, warnings=(*impact.warnings, Problem(code="COUNT_UNKNOWN", message=message)))
 
 
+def describe_planned_edit(kind: Kind, text: Object, old: Object, new: Object) -> str:
+    """Explain that the source changes counts which a planner owns; empty if it changes none."""
+    before = kind.written_counts(old)
+    after = kind.written_counts(new)
+    planned = kind.planned_components(text, old) & kind.planned_components(text, new)
+    edited = {name: after[name] for name in planned & after.keys() if after[name] != before.get(name, 1)}
+    if not edited:
+        return ""
+    return (
+        f"{_format_counts(edited)} scales nothing, because the graph's planner owns the count. Change "
+        "`min_endpoint` or `max_gpu_budget` in the planner's configuration, or give the planner `replicas: 0`"
+    )
+
+
 def describe_handover(counts: Thresholds) -> str:
     """Describe the counts that stay published until the `replicas` gate is merged."""
     resets = ", ".join(
@@ -115,13 +130,23 @@ def describe_handover(counts: Thresholds) -> str:
 def counts_to_release(kind: Kind, state: State) -> dict[str, int]:
     """Return the counts that are still published although the cluster is meant to own them."""
     controls = state.accepted.controls
-    counts = kind.written_counts(controls)
-    if _cluster_owns_replicas(kind, state):
-        return dict(counts)
-    unreleased = {
-        name for name in kind.adapter_components(controls) if name not in _released_components(state, name)
-    }
-    return {name: count for name, count in counts.items() if name in unreleased}
+    planned = _planned_in_stable(state)
+    counts = {name: count for name, count in kind.written_counts(controls).items() if name not in planned}
+    if not _cluster_owns_replicas(kind, state):
+        adapted = kind.adapter_components(controls)
+        unreleased = {name for name in adapted if name not in _released_components(state, name)}
+        counts = {name: count for name, count in counts.items() if name in unreleased}
+    # An observed cluster shows when a planner has taken its count over.
+    if state.accepted.parsed_policy.proof is Proof.MANUAL:
+        for name, record in planned.items():
+            if record.target is None and record.count not in (None, DEFAULT_REPLICAS):
+                counts[name] = record.count or 0
+    return counts
+
+
+def _planned_in_stable(state: State) -> dict[str, PlannedCount]:
+    graph = state.graph(state.stable)
+    return state.planned.get(graph.name, {}) if graph else next(iter(state.planned.values()), {})
 
 
 def is_release_due(kind: Kind, state: State) -> bool:
@@ -172,6 +197,14 @@ def release_counts(kind: Kind, builder: PlanBuilder) -> PlanBuilder:
     state = builder.state
     releasing = counts_to_release(kind, state)
     adapted = kind.adapter_components(state.accepted.controls) & releasing.keys()
+    planned = {
+        holder: {
+            name: replace(record, count=None) if name in releasing else record
+            for name, record in records.items()
+        }
+        for holder, records in state.planned.items()
+    }
+    builder = builder.with_state(planned=planned)
     if _cluster_owns_replicas(kind, state):
         controls = kind.without_replicas(state.accepted.controls)
         builder = builder.with_state(accepted=replace(state.accepted, controls=controls))

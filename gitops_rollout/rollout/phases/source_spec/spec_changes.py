@@ -81,6 +81,8 @@ def accept_controls(inputs: PlanInput, builder: PlanBuilder, spec: Spec) -> Plan
     if new == old or (not offers_revision and kind.effective_controls(new) == kind.effective_controls(old)):
         return builder
     builder = _warn_of_restarts(inputs, builder, new)
+    if edit := replica_ownership.describe_planned_edit(kind, builder.history[state.stable].text, old, new):
+        builder = builder.note("REPLICAS_PLANNED", edit)
     strategy = strategy_of(kind)
     # Before scaling, lower the candidate's traffic to what it can carry afterwards.
     builder, waits = strategy.requests_first(inputs, builder, new)

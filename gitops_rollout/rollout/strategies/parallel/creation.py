@@ -167,7 +167,7 @@ def parallel_impact(  # noqa: PLR0913, PLR0917  # the first five are released
     order = _IN_PARALLEL
     warning_text = _ADDED
     if policy is not None and policy.capacity.forbids_surge and not router_only_components:
-        if not downtime.undividable_workers(kind, new):
+        if not downtime.undividable_workers(kind, new, policy):
             order = "started as the old ones stop"
             warning_text = _REPLACED
         elif policy.capacity.accepts_downtime and downtime.may_stop_stable(kind, policy, new):

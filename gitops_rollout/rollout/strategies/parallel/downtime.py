@@ -5,8 +5,9 @@ give, and a request needs every worker. So all of stable stops, and the whole ca
 """
 
 from gitops_rollout.api.impact import Verdict
-from gitops_rollout.api.policy.policy import Policy, ReplicasFrom
+from gitops_rollout.api.policy.policy import Policy, Proof, ReplicasFrom
 from gitops_rollout.api.workload import WHOLE, Spec
+from gitops_rollout.kinds.autoscalers.counts import observed_counts
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.rollout.state.builder import PlanBuilder
 from gitops_rollout.rollout.state.inputs import PlanInput
@@ -23,12 +24,13 @@ def find_workers(kind: Kind, spec: Spec) -> tuple[str, ...]:
     return tuple(sorted(counts.keys() & (with_gpus or engines or counts.keys())))
 
 
-def undividable_workers(kind: Kind, spec: Spec) -> tuple[str, ...]:
-    """Return the workers that two revisions cannot share: too few, or scaled by a Dynamo planner."""
+def undividable_workers(kind: Kind, spec: Spec, policy: Policy | None = None) -> tuple[str, ...]:
+    """Return the workers that two revisions cannot share: too few, or of a number that is never observed."""
     counts = kind.counts(spec.controls)
     smallest = kind.guarantees(spec.controls).min_replicas
-    planned = kind.parallel.autoscaled_components(spec.text, {}) if kind.parallel else frozenset()
-    planned -= kind.adapter_components(spec.controls)
+    planned = kind.planned_components(spec.text, spec.controls) - kind.adapter_components(spec.controls)
+    if observed_counts(spec.controls) or (policy is not None and policy.proof is Proof.CLUSTER):
+        planned = frozenset()
     return tuple(
         name
         for name in find_workers(kind, spec)
@@ -39,9 +41,10 @@ def undividable_workers(kind: Kind, spec: Spec) -> tuple[str, ...]:
 def may_stop_stable(kind: Kind, policy: Policy, spec: Spec) -> bool:
     """Return whether accepted downtime would apply. It does not if an autoscaler would start stable again."""
     is_autoscaled = WHOLE in kind.counts(spec.controls) and policy.replicas_from is ReplicasFrom.CLUSTER
-    if is_autoscaled or kind.adapter_components(spec.controls):
-        return False
-    return bool(undividable_workers(kind, spec))
+    adapted = kind.adapter_components(spec.controls)
+    if policy.proof is Proof.CLUSTER:  # a planner stops with its graph, and its adapters can be removed
+        adapted -= kind.planned_components(spec.text, spec.controls)
+    return not is_autoscaled and not adapted and bool(undividable_workers(kind, spec, policy))
 
 
 def must_stop_stable(inputs: PlanInput, builder: PlanBuilder, graph: Graph) -> bool:

@@ -9,8 +9,9 @@ from dataclasses import replace
 
 from gitops_rollout.api.impact import Surge, Verdict
 from gitops_rollout.api.policy.gateway import Gateway
-from gitops_rollout.api.policy.policy import Policy
+from gitops_rollout.api.policy.policy import Policy, Proof
 from gitops_rollout.api.workload import WHOLE, Spec, Thresholds
+from gitops_rollout.kinds.autoscalers.counts import observed_counts, with_observed_counts
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.revision.history import History
 from gitops_rollout.revision.record import NO_INJECTION, Revision
@@ -46,6 +47,10 @@ def forecast_surge(kind: Kind, policy: Policy, old: Spec, new: Spec, routers: Co
         # A state stores only a resolved route, which `diff` may lack. Sizes depend on its component alone.
         route = Gateway(parents=({},), rules=({},), component=policy.gateway.component, name=_NEW)
         policy = replace(policy, gateway=route)
+    if policy.proof is Proof.CLUSTER:  # the steps divide a planner's workers too
+        planned = kind.planned_components(new.text, new.controls)
+        totals = observed_counts(new.controls) | {name: kind.counts(new.controls)[name] for name in planned}
+        new = replace(new, controls=with_observed_counts(new.controls, totals))
     texts = {_OLD: old.text, _NEW: new.text}
     history = History(tuple(Revision(name, "", 0, text, NO_INJECTION, "") for name, text in texts.items()))
     stops_stable = policy.capacity.accepts_downtime and downtime.may_stop_stable(kind, policy, new)

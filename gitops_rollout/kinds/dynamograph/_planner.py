@@ -1,0 +1,44 @@
+"""Find a graph's Dynamo planner, and the workers whose replica counts it sets."""
+
+import re
+
+from gitops_rollout.api.json_values import Object, sequence, text
+from gitops_rollout.kinds.dynamograph.manifest import Component, GraphManifest
+from gitops_rollout.kinds.dynamograph.revision.controls import component_replicas
+
+_SCALES_NOTHING_HERE = re.compile(
+    r"""dynamo\.global_planner\b
+    | advisory[\\"']*\s*:\s*true
+    | environment[\\"']*[:=\s]+[\\"']*virtual""",
+    re.VERBOSE,
+)
+"""The global planner scales other graphs, and the other two only report their decisions."""
+_SINGLE_ROLE = re.compile(r"""["']mode[\\"']*\s*:\s*[\\"']*(prefill|decode)\b""")
+
+
+def find_planners(source_text: Object) -> list[Component]:
+    """Return the planners that scale this graph. One whose configuration is in a file is assumed to."""
+    return [
+        component
+        for component in GraphManifest(source_text).components()
+        if component.type == "planner" and not _SCALES_NOTHING_HERE.search(_command_line(component))
+    ]
+
+
+def planned_components(source_text: Object, controls: Object) -> frozenset[str]:
+    """Return the workers that a running planner scales."""
+    names = set()
+    for planner in find_planners(source_text):
+        if not component_replicas(controls, planner.name):
+            continue
+        role = _SINGLE_ROLE.search(_command_line(planner))
+        for component in GraphManifest(source_text).components():
+            is_other_role = role is not None and component.type in {"prefill", "decode"} - {role[1]}
+            if component.is_worker and not is_other_role:
+                names.add(component.name)
+    return frozenset(names)
+
+
+def _command_line(component: Component) -> str:
+    container = component.main_container
+    return " ".join(map(text, (*sequence(container.get("command")), *sequence(container.get("args")))))

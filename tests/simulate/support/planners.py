@@ -1,0 +1,50 @@
+"""A prefill/decode graph with a Dynamo planner, and one GPU for each worker."""
+
+import json
+
+import yaml
+
+from gitops_rollout.api.controllers import Kthena
+from gitops_rollout.simulate.source import AFTER, BEFORE, SimulatedSource
+from tests.simulate.support.graph_runs import CLUSTER, beta
+
+WORKERS = ("Prefill", "Decode")
+POLICY = """\
+apiVersion: gitops-rollout.io/v1alpha1
+kind: RevisionRollout
+metadata: {name: chat, namespace: serving}
+spec:
+  workload: DynamoGraphDeployment/chat
+"""
+PARALLEL = """\
+  strategy: Parallel
+  renames: Accepted
+  gateway: {parentRefs: [{name: inference}], hostnames: [chat.example.com], backend: Service}
+  steps:
+  - {name: first, replicas: 25%, traffic: {weight: 25}, soak: 10m}
+  - {name: half, replicas: 50%, traffic: {weight: 50}, soak: 10m}
+  - {name: all, replicas: 100%, traffic: {weight: 100}, soak: 10m}
+"""
+
+
+def planned_graph(image, replicas, *, has_adapter=False, has_planner=True):
+    graph = yaml.safe_load(beta(image, {"Frontend": 1, "Prefill": replicas, "Decode": replicas}))
+    frontend, *workers = graph["spec"]["components"]
+    for worker in workers:
+        worker["podTemplate"]["spec"]["containers"][0]["resources"] = {"limits": {"nvidia.com/gpu": 1}}
+        if has_adapter:
+            worker["scalingAdapter"] = {}
+    if has_planner:
+        graph["spec"]["components"].append({**frontend, "name": "Planner", "type": "planner"})
+    return graph
+
+
+def planned_source(replicas=4, policy=PARALLEL + CLUSTER, *, has_adapter=False, planners=(BEFORE, AFTER)):
+    manifests = {
+        state: json.dumps(
+            planned_graph(image, replicas, has_adapter=has_adapter, has_planner=state in planners)
+        ).encode()
+        for state, image in ((BEFORE, "a"), (AFTER, "b"))
+    }
+    files = {"policy.yaml": (POLICY + policy).encode()}
+    return SimulatedSource(manifests, dict.fromkeys(manifests, "workload.yaml"), files, Kthena.V1_0)
