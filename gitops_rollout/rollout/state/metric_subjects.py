@@ -20,6 +20,7 @@ from gitops_rollout.api.metrics.pod_selectors import Exporter, QuerySubject
 from gitops_rollout.api.metrics.router_counters import RouterCounter, istio_counter, kthena_counter
 from gitops_rollout.api.policy.checks import Check, why_unmeasurable
 from gitops_rollout.api.policy.gateway import Backend
+from gitops_rollout.api.policy.strategy import is_parallel
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.kinds.registry import list_exporters
@@ -60,7 +61,7 @@ def subject_of(
         exporters,
         stable,
         _router_counter(key, state, revision.id),
-        by_name=bool(exporters and kind and kind.parallel and state.graph(revision.id)),
+        by_name=bool(exporters and is_parallel(state.strategy) and state.graph(revision.id)),
     )
 
 
@@ -77,7 +78,7 @@ def _revision_exporters(
 ) -> Iterator[Exporter]:
     """Yield a revision's exporters, including those of workers that it borrows from another graph."""
     # After a switch from the parallel strategy, all revisions share the object that stable had.
-    graph = state.graph(revision.id if kind.parallel else state.stable)
+    graph = state.graph(revision.id if is_parallel(state.strategy) else state.stable)
     own_components = graph.holds if graph else ()  # only set for a graph that has just routers
     for component, exporter in list_exporters(kind, revision.text, graph.name if graph else key.name):
         labels = revision.injection.labels_for(component)
@@ -86,7 +87,7 @@ def _revision_exporters(
                 exporter,
                 revision=labels.get(REVISION_LABEL, ""),
                 role_revision=labels.get(ROLE_LABEL, ""),
-                shared=not (graph and kind.parallel)
+                shared=not (graph and is_parallel(state.strategy))
                 and other is not None
                 and labels == other.injection.labels_for(component),
             )
