@@ -6,6 +6,7 @@ import pytest
 import yaml
 
 from gitops_rollout.errors import ClusterUnavailable
+from tests import gitrepo
 from tests.cli.support.builds import build_every_commit
 from tests.cli.support.rollouts import LEGACY_HISTORY
 from tests.cluster.support.applying import ApplyingPipeline, create_applying_pipeline, open_applier
@@ -74,8 +75,15 @@ def test_adopt_names_the_field_that_differs(team: ApplyingPipeline) -> None:
     assert ran.json["workloads"][0]["CLUSTER"] == "would change"
 
 
-def test_nothing_is_taken_over_before_it_is_published(team: ApplyingPipeline) -> None:
+def test_taking_over_publishes_the_output_unless_that_could_move_a_rollout(team: ApplyingPipeline) -> None:
     team.commit({"chat.yaml": serving()})
+    assert team("adopt", "--take").code == 0
+    assert "chat/capacity/modelserving.yaml" in gitrepo.git(team.team.output, "ls-tree", "-r", "main")
+    assert "gitops-rollout.io/owner" in team.get("ModelServing", "chat").body["metadata"]["annotations"]
+    team.commit({"chat.yaml": serving(image="engine:2")})
+    team("once")
+    assert team("gate", "approve", "ms/chat", "-n", team.namespace).code == 0
+    team.commit({"notes.yaml": config()})
     ran = team("adopt", "--take")
     assert (ran.code, "some changes are not published yet" in ran.err) == (1, True)
 
