@@ -573,7 +573,7 @@ class World:
         recovering = dead | self.routers.update_recovering(pods, self.revisions_by_template, dead)
         killed = [death.pod for death in deaths if death.cause in (DeathCause.DIED, DeathCause.RENAMED)]
         self._lost_pods = tuple(pod for pod in (*self._lost_pods, *killed) if pod.made_from in recovering)
-        self._record_zero_replicas(objects)
+        self._record_zero_replicas(objects, head.state if head else None)
         return WorldSnapshot(
             self.tick,
             self.now,
@@ -607,10 +607,12 @@ class World:
             pending_gpus={uid: replica.gpus for uid, replica in self.scheduler.pending.items()},
         )
 
-    def _record_zero_replicas(self, objects: Iterable[Manifest]) -> None:
+    def _record_zero_replicas(self, objects: Iterable[Manifest], state: State | None) -> None:
         """Begin the excuse of a scaling to zero once that has reached the cluster."""
         is_asked_for = 0 in (self.ledger.fewest_replicas or {}).values()
-        if is_asked_for and any(0 in self.controller.wanted(manifest).values() for manifest in objects):
+        leaving = {graph.name for graph in state.graphs if graph.stage == "leaving"} if state else set()
+        serving = [manifest for manifest in objects if manifest.object_name not in leaving]
+        if is_asked_for and any(0 in self.controller.wanted(manifest).values() for manifest in serving):
             self.ledger = replace(self.ledger, scaled_to_zero=True)
 
     def _pool_selection(self, pods: tuple[Pod, ...]) -> PoolSelection:

@@ -76,6 +76,9 @@ def expire_excuses(snapshot: WorldSnapshot, *, is_controller_current: bool, is_s
     ledger = _track_dead_stable(snapshot, state)
     if ledger.drained_blindly and snapshot.is_route_applied and not _has_unrouted_requests(snapshot):
         ledger = replace(ledger, drained_blindly=False)
+    # A later sync that scales to zero again renews the excuse, so its end need not wait for the sync.
+    if ledger.scaled_to_zero and is_controller_current and _serves_again(snapshot):
+        ledger = replace(ledger, scaled_to_zero=False)
     if not (snapshot.is_workload_applied and is_controller_current):
         return ledger
     target = state.candidate if state.candidate and state.phase is RolloutPhase.ROLLING_OUT else state.stable
@@ -89,13 +92,16 @@ def expire_excuses(snapshot: WorldSnapshot, *, is_controller_current: bool, is_s
         and all(map(snapshot.can_serve, {target, *snapshot.traffic_split.revisions}))
     ):
         ledger = replace(ledger, downtime=False)
-    if ledger.scaled_to_zero and all(snapshot.can_serve(name) for name in snapshot.traffic_split.revisions):
-        ledger = replace(ledger, scaled_to_zero=not any(pod.ready for pod in snapshot.pods))
     return (
         _expire_overload(ledger, state, is_service_idle=is_service_idle)
         if snapshot.are_pods_ready
         else ledger
     )
+
+
+def _serves_again(snapshot: WorldSnapshot) -> bool:
+    can_serve = all(map(snapshot.can_serve, snapshot.traffic_split.revisions))
+    return can_serve and snapshot.is_route_applied and any(pod.ready for pod in snapshot.pods)
 
 
 def _track_dead_stable(snapshot: WorldSnapshot, state: State) -> Ledger:
