@@ -12,6 +12,7 @@ from gitops_rollout.cluster.apply.ownership import owner_of
 from gitops_rollout.cluster.observe.fields.drift import is_controller
 from gitops_rollout.kinds.registry import KINDS
 from gitops_rollout.output.manifests import PublishedManifest
+from gitops_rollout.output.render.traffic import ADDRESS_PREFIX
 
 
 def is_controllers_address(manifest: PublishedManifest, live: Object) -> bool:
@@ -39,4 +40,4 @@ def list_source_services(rollout: Json) -> frozenset[str]:
 
 
 def _is_address(manifest: PublishedManifest) -> bool:
-    return manifest.name.kind == "Service" and manifest.file.startswith("traffic/address-")
+    return manifest.name.kind == "Service" and manifest.file.startswith(ADDRESS_PREFIX)

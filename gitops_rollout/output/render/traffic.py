@@ -20,7 +20,6 @@ from gitops_rollout.output.render.context import RenderContext
 from gitops_rollout.output.render.kustomization import render_kustomization
 from gitops_rollout.output.render.object_files import render_live_object
 from gitops_rollout.revision.history import History
-from gitops_rollout.rollout.state._services import FollowedService
 from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.traffic import routing
 from gitops_rollout.rollout.traffic._services import published_selectors
@@ -35,6 +34,7 @@ ROUTE_PATHS = {HTTP_ROUTE: ROUTE, MODEL_ROUTE: "traffic/modelroute.yaml"}
 """The file of the generated route, by its kind."""
 _IP_FIELDS = ("ipFamilyPolicy", "ipFamilies")
 KUSTOMIZATION = "traffic/kustomization.yaml"
+ADDRESS_PREFIX = "traffic/address-"
 
 
 def render_traffic(context: RenderContext, state: State, history: History, seq: int) -> dict[str, bytes]:
@@ -84,8 +84,8 @@ def render_traffic(context: RenderContext, state: State, history: History, seq: 
     return {**files, KUSTOMIZATION: render_kustomization(resources)} if files else {}
 
 
-def _address_path(service: FollowedService) -> str:
-    return f"traffic/address-{service.name}.yaml"
+def address_path(service: str) -> str:
+    return f"{ADDRESS_PREFIX}{service}.yaml"
 
 
 def _render_addresses(key: WorkloadKey, state: State) -> Iterator[tuple[str, Object]]:
@@ -97,7 +97,7 @@ def _render_addresses(key: WorkloadKey, state: State) -> Iterator[tuple[str, Obj
             metadata["ownerReferences"] = [service.owner]
         spec: Object = {"selector": dict(selectors[service.name]), "ports": [*service.ports]}
         yield (
-            _address_path(service),
+            address_path(service.name),
             {"apiVersion": "v1", "kind": "Service", "metadata": metadata, "spec": spec},
         )
 
@@ -215,7 +215,7 @@ def traffic_paths(state: State) -> tuple[str, ...]:
     gateway = routing.published_route(state)
     owned = _route_and_grant_paths(state, gateway) if gateway is not None else ()
     pickers = [f"traffic/{name}" for pool in routed.known_pools for name in picker_files(pool)]
-    addresses = [_address_path(service) for service in routed.services if service.is_generated]
+    addresses = [address_path(service.name) for service in routed.services if service.is_generated]
     return (KUSTOMIZATION, *(f"traffic/{pool.filename}" for pool in pools), *pickers, *addresses, *owned)
 
 

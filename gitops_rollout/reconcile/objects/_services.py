@@ -15,6 +15,7 @@ from gitops_rollout.documents.emit import emit
 from gitops_rollout.kinds.autoscalers.targets import FOLLOWS, restore_source_spec, with_source_spec
 from gitops_rollout.kinds.rendering.prune_protection import with_annotations
 from gitops_rollout.output.render.root import OTHERS, PassThroughObject
+from gitops_rollout.output.render.traffic import address_path
 from gitops_rollout.passthrough.reference_index import parse_object
 from gitops_rollout.reconcile.objects._stored import read_intact_state, read_published
 from gitops_rollout.reconcile.objects.passthrough import PassThrough, object_path
@@ -81,7 +82,7 @@ class ServiceRewriter:
         for length in range(1, len(parts)):
             for key in self._graphs_by_prefix.get((service.namespace, "-".join(parts[:length])), ()):
                 if key not in self.planned:
-                    path = f"traffic/address-{service.name}.yaml"
+                    path = address_path(service.name)
                     is_owner = self.snapshot.output.has_file(key.namespace, key.name, path)
                 else:
                     followed = state.followed_services if (state := self.planned[key]) else ()

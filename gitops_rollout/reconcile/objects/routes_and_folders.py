@@ -25,7 +25,7 @@ from gitops_rollout.documents.load import load_published
 from gitops_rollout.kinds.registry import exposure_of
 from gitops_rollout.output.published_state import Unpublished
 from gitops_rollout.output.render.root import OTHERS
-from gitops_rollout.output.render.traffic import ROUTE_PATHS
+from gitops_rollout.output.render.traffic import ADDRESS_PREFIX, KUSTOMIZATION, ROUTE_PATHS
 from gitops_rollout.output.workload_folder import WorkloadLocation
 from gitops_rollout.passthrough._followed import list_addresses
 from gitops_rollout.reconcile.objects.passthrough import object_path
@@ -45,7 +45,6 @@ _GENERATED_TRAFFIC_PATH = re.compile(
     r"|httproute-.+-rollout(-.+)?\.yaml|router-policy\.json)$"
 )
 """Matches the paths in a workload's folder that are reserved for generated traffic files."""
-_ADDRESS_PATH = re.compile(r"traffic/(address-.*|kustomization)\.yaml$")
 States = Mapping[WorkloadKey, State | None]
 """The state after this pass of every planned workload; None if the workload is removed."""
 
@@ -132,7 +131,8 @@ def find_route_conflict(
         return None
     if gateway is not None or _will_keep_address(location, published):
         for path in _read_users_files(snapshot, location, published):
-            if _GENERATED_TRAFFIC_PATH.match(path) and (gateway or _ADDRESS_PATH.match(path)):
+            is_needed = gateway or path.startswith((ADDRESS_PREFIX, KUSTOMIZATION))
+            if is_needed and _GENERATED_TRAFFIC_PATH.match(path):
                 message = (
                     f"the Services of {location.key} need this path, but your file is here and stays "
                     "untouched. Move it"
