@@ -9,6 +9,7 @@ from gitops_rollout.rollout.state.inputs import Command
 from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.simulate.faults import Faults
 from gitops_rollout.simulate.run import prepare_simulation, run_simulation
+from gitops_rollout.simulate.source import AFTER, BEFORE
 from tests.simulate.support.fault_groups import FAULT_GROUPS
 from tests.simulate.support.full_cluster import play
 from tests.simulate.support.service_routes import service_source
@@ -83,6 +84,36 @@ def test_an_abort_stops_the_pods_that_open_connections_would_stay_on(name):
     assert stopped.now - left.now < timedelta(minutes=4), "timeouts.drain is ten"
     assert last.state.phase is RolloutPhase.IDLE
     assert not simulation.world.violations
+
+
+def test_a_revision_that_returns_in_a_new_graph_does_not_reuse_its_retiring_pool():
+    source = service_source("graph", 1, 1, steps=("100%",), proof="Manual")
+    simulation = prepare_simulation(source, Faults())
+    *_, first = simulation.snapshots()
+    (retiring,) = first.state.routed.retiring
+    simulation.world.source_state = source.state(BEFORE)
+
+    *_, last = simulation._calm()
+
+    assert last.state.stable == retiring.revision
+    assert retiring.name not in {pool.name for pool in last.state.routed.pools}
+    assert not simulation.world.violations
+
+
+@pytest.mark.xfail(strict=True, raises=AssertionError, reason="it takes published replicas for ready ones")
+def test_an_abort_just_after_a_scale_up_waits_for_the_pods_of_stable():
+    source = source_of("four-frontends")
+    simulation = prepare_simulation(source, Faults(), load_time=LOAD_TIME)
+    world, snapshots = simulation.world, simulation.snapshots()
+    next(each for each in snapshots if each.state and each.state.published.step == "50pct")
+    world.source_state = source.state(AFTER, 9)
+    next(each for each in snapshots if each.state.graph(each.state.stable).replicas["Decode"] == 9)
+
+    simulation.actors._ordered(Command.ABORT)
+    world.step("command", "abort")
+    next(each for each in snapshots if each.state.candidate not in each.traffic_split.plain)
+
+    assert not world.violations
 
 
 @pytest.mark.slow

@@ -31,6 +31,8 @@ def update_pools(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
     builder = _accept_ungated_changes(_keep_published_port(inputs, _accept_service_route(builder)))
     builder = _accept_server_change(_accept_adopt_change(inputs, builder))
     routed = builder.state.routed or Routed()
+    # The name of a pool that this very commit deletes is not free yet.
+    published = (builder.previous and builder.previous.routed) or routed
     needed: list[Pool] = []
     for gateway, revision in _needed_pools(builder):
         try:
@@ -41,7 +43,7 @@ def update_pools(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
             continue
         if routed.route is not None and not needed:  # stable's pool in the published route
             pool = routing.keep_serving_pool(builder.state, pool)
-        pool = with_unique_name(pool, (*needed, *routed.known_pools))
+        pool = with_unique_name(pool, (*needed, *routed.known_pools, *published.known_pools))
         if pool not in needed:
             needed.append(pool)
             is_new = pool not in (*routed.pools, *routed.retiring)
