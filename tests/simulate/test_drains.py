@@ -123,6 +123,18 @@ def test_workers_whose_frontends_crash_are_drained_without_metrics(monkeypatch):
     assert next(each for each in snapshots if not prefill_of(each, leaving)).now - began < SOON
 
 
+def test_a_drain_does_not_wait_for_a_clock_that_was_set_back():
+    simulation = prepare_simulation(service_source("graph", 1, 1, steps=("100%",)), Faults())
+    world, snapshots = simulation.world, simulation.snapshots()
+    stable = next(each.state.stable for each in snapshots if each.state and each.state.published.weight)
+    world.now -= timedelta(days=1)
+    began = world.now
+
+    stopped = next(each for each in snapshots if not prefill_of(each, stable))
+
+    assert timedelta(minutes=10) <= stopped.now - began < timedelta(minutes=10) + SOON
+
+
 def test_the_status_names_stable_while_stable_drains():
     scraper, snapshots, leaving = reach_drain(GRAPHS["no-spare-gpu"](), "completion", 0)
 

@@ -198,6 +198,9 @@ def is_held_by_cluster(inputs: PlanInput, builder: PlanBuilder) -> bool:
 def _check_deadline(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
     """End the current wait if its deadline has passed, or an observation makes it pointless."""
     since, previous = builder.state.since, builder.previous
+    if since.traffic and parse_timestamp(since.traffic) > inputs.now + builder.limits.drain:
+        # The clock was set back. Stable's drain counts from this time, and must not wait for it to come.
+        return builder.with_state(since=replace(since, traffic=format_timestamp(inputs.now)))
     # The observation says nothing about a wait that begins with the commit being planned.
     if since.drain is None or (previous is not None and previous.since.drain != since.drain):
         return builder
