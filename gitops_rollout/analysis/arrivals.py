@@ -25,7 +25,7 @@ _MIN_MEMORY = 120
 _INFERENCE = re.compile(r"completions|embeddings|generate|rerank|responses")
 _ARRIVING = (
     "new requests still reach it, so its pods stay. Look for a router or gateway with an outdated route, or "
-    "a client that bypasses the route"
+    "a client that bypasses the route or keeps a connection to a pod open"
 )
 
 
