@@ -5,6 +5,7 @@ The operator honours per-component partitions unless the CRD prunes them.
 
 import re
 from dataclasses import replace
+from datetime import timedelta
 
 import pytest
 
@@ -66,6 +67,19 @@ def test_in_place_rollout_with_managed_routers_completes(policy: str, merged: st
 @pytest.mark.parametrize("policy", ["in-place-told", "in-place-routers"])
 def test_no_fault_breaks_an_invariant_with_managed_routers(policy: str) -> None:
     assert sample_findings(policy, "all") == []
+
+
+@pytest.mark.xfail(strict=True, raises=AssertionError, reason="pods stop before the new pool is applied")
+def test_no_router_idles_while_the_traffic_sync_is_stalled() -> None:
+    simulation = prepare_simulation(graph_source("in-place-told"), Faults())
+    world, snapshots = simulation.world, simulation.snapshots()
+    next(each for each in snapshots if each.state and each.state.candidate)
+    (traffic,) = (agent for agent in world.sync_agents if agent.folder.endswith("/traffic"))
+    traffic.stall(world.now + timedelta(minutes=20))
+
+    next(each for each in snapshots if each.state.published.has_traffic)
+
+    assert world.violations == []
 
 
 def test_partition_keeps_replicas_on_the_previous_revision() -> None:
