@@ -93,5 +93,5 @@ def _desired_replicas(snapshot: WorldSnapshot) -> Mapping[str, int]:
     names = names & known.get(state.candidate or "", names)
     if snapshot.kind.parallel is None:
         return {name: snapshot.desired_replicas.get(name, 0) for name in names}
-    counts = snapshot.kind.counts(state.accepted.controls)
+    counts = snapshot.needed_replicas
     return {name: counts.get(name, counts.get(WHOLE, 0)) for name in names}

@@ -14,6 +14,7 @@ from gitops_rollout.api.json_values import Json, Object
 from gitops_rollout.api.policy.policy import Policy
 from gitops_rollout.api.workload import WHOLE, Thresholds
 from gitops_rollout.cluster.observe.replicas.live import count_replicas
+from gitops_rollout.kinds.autoscalers.counts import observed_counts
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.output.workload_folder import FolderAtCommit
 from gitops_rollout.rollout.state.model import RolloutApproval, State
@@ -179,6 +180,8 @@ class Ledger:
     """Whether an abort found no GPUs for stable beyond those that the candidate's traffic needs."""
     stable_down: bool = False
     """Whether the candidate got all traffic because a fault kept stable from serving."""
+    load: int = 0
+    """The replicas that all traffic needs, where a scaler follows that. 0 means those of the old spec."""
 
     def with_scaling(self, before: Thresholds, after: Thresholds) -> "Ledger":
         """Record a change of the replica counts."""
@@ -302,8 +305,17 @@ class WorldSnapshot:
     @property
     def assured_replicas(self) -> Thresholds:
         """Return the replica counts that users can expect: the lowest ones while pods follow a scaling."""
-        counts = self.kind.counts(self.state.accepted.controls) if self.state is not None else {}
-        return {**counts, **(self.ledger.fewest_replicas or {})}
+        return {**self.needed_replicas, **(self.ledger.fewest_replicas or {})}
+
+    @property
+    def needed_replicas(self) -> Thresholds:
+        """Return the workload's size. Where that is only the service's estimate, the true load caps it."""
+        if self.state is None:
+            return {}
+        counts = dict(self.kind.counts(self.state.accepted.controls))
+        for name in observed_counts(self.state.accepted.controls) if self.ledger.load else ():
+            counts[name] = min(counts[name], self.ledger.load)
+        return counts
 
     def can_serve(self, revision: str | None) -> bool:
         """Return whether a revision has pods, and a ready one in each component that has any."""

@@ -145,9 +145,7 @@ class World:
     may_list_nodes: bool = True
     """Whether the service has that permission, without which it cannot check for room."""
     has_scalers: bool = False
-    """Whether a Dynamo planner or, in a parallel rollout, an autoscaler sizes each object for the `load`."""
-    load: int = 0
-    """The replicas that all traffic needs. 0 means those of the old spec."""
+    """Whether a Dynamo planner, or an autoscaler under Parallel, sizes each object for `Ledger.load`."""
 
     def __post_init__(self) -> None:
         self.has_scalers = self.cluster.guards_counts = any(
@@ -189,8 +187,9 @@ class World:
     def set_load(self, replicas: int) -> None:
         """Change the replicas that all traffic needs, which planners and autoscalers then follow."""
         before = self.snapshot.assured_replicas
-        self.load = replicas
-        self.ledger = self.ledger.with_scaling(before, dict.fromkeys(before, replicas))
+        self.ledger = replace(
+            self.ledger.with_scaling(before, dict.fromkeys(before, replicas)), load=replicas
+        )
 
     @property
     def pods(self) -> tuple[Pod, ...]:

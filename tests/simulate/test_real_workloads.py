@@ -2,15 +2,20 @@
 
 from collections import Counter
 from datetime import timedelta
+from itertools import cycle
 
 import pytest
 import yaml
 
+from gitops_rollout.kinds.dynamograph._planner import planned_components
 from gitops_rollout.simulate import engine
+from gitops_rollout.simulate.faults import Faults
+from gitops_rollout.simulate.run import prepare_simulation
 from tests.drawn import LONG
 from tests.simulate.support.abort_sweep import start_abort
-from tests.simulate.support.full_cluster import DOWNTIME, prepare
-from tests.simulate.support.real_workloads import build_source, propose_canary, read_workloads
+from tests.simulate.support.full_cluster import DOWNTIME, assert_ends_on, prepare
+from tests.simulate.support.planners import settle_at
+from tests.simulate.support.real_workloads import build_source, propose_canary, propose_files, read_workloads
 from tests.simulate.support.state_explorer import fork
 
 WORKLOADS = read_workloads("ModelServing") | read_workloads("DynamoGraphDeployment")
@@ -67,18 +72,43 @@ def assert_finishes_and_aborts(source, spare_gpus, minimums):
         assert_ends_on(abort, start.state.stable)
 
 
-def assert_ends_on(simulation, revision):
-    simulation.judge_end()
-    world = simulation.world
-    assert [(found.invariant.id, found.description) for found in world.violations] == []
-    assert world.snapshot.state.stable == revision
-    assert world.snapshot.are_pods_ready
-
-
-def test_workers_of_a_planner_are_replaced_with_downtime_whatever_their_number():
+def test_workers_of_a_planner_are_replaced_in_rounds():
     workload = WORKLOADS[PLANNED]
-    source = build_source(workload, propose_canary(workload, 0), capacity=yaml.safe_load(DOWNTIME))
-    assert_finishes_and_aborts(source, 0, {})
+    assert_finishes_and_aborts(
+        build_source(workload, propose_canary(workload, 0)), 0, {"decode": 1, "prefill": 1}
+    )
+
+
+WITH_PLANNER = [name for name, workload in WORKLOADS.items() if planned_components(workload, {})]
+
+
+@pytest.mark.parametrize("name", WITH_PLANNER if LONG else WITH_PLANNER[:1])
+def test_finishes_and_aborts_while_its_planner_scales_up_and_down(name):
+    simulation = prepare_simulation(
+        build_source(WORKLOADS[name], propose_files(WORKLOADS[name]).files), Faults()
+    )
+    settle_at(simulation, 3)
+    *_, start = simulation.begin()
+    loads = cycle((5, 2, 4))
+    moments = {}
+    merges = 0
+    for snapshot in simulation._calm():
+        merges += snapshot.description.startswith("merges")
+        state = snapshot.state
+        if state.candidate and state.published.traffic_percent not in moments:
+            moments[state.published.traffic_percent] = fork(simulation.world)
+            simulation.world.set_load(next(loads))
+    assert merges == 1
+    assert_ends_on(simulation, moments[0].snapshot.state.candidate)
+    for world in moments.values():
+        abort = start_abort(world)
+        abort.world.set_load(next(loads))
+        assert not any(snapshot.description.startswith("merges") for snapshot in list(abort._calm()))
+        assert_ends_on(abort, start.state.stable)
+        workers = Counter(pod.component for pod in abort.world.pods)
+        assert {workers[worker] for worker in planned_components(WORKLOADS[name], {})} == {
+            abort.world.ledger.load
+        }
 
 
 @pytest.mark.parametrize("has_spare_replica", [False, True])

@@ -46,7 +46,7 @@ def resolve_planned_counts(published: Object, previous: Object, live: Object) ->
     A count that the output only repeats is about to be handed over, and stays the planner's. Any other is
     the rollout's decision, such as the zero of a shutdown.
     """
-    if published.get("kind") != GRAPH or not (find_planners(live) or find_planners(previous)):
+    if not _has_planner(live) and not _has_planner(previous):
         return None
     before = GraphManifest(previous).by_name()
     running = GraphManifest(live).by_name()
@@ -61,6 +61,10 @@ def resolve_planned_counts(published: Object, previous: Object, live: Object) ->
     return {**published, "spec": map_components(published.get("spec"), keep)}
 
 
+def _has_planner(value: Object) -> bool:
+    return value.get("kind") == GRAPH and bool(find_planners(value))
+
+
 def counts_to_keep(published: Object, previous: Object, live: Object) -> dict[Path, ChangedCount]:
     """Find the live replica counts that a rollback leaves alone.
 
@@ -71,8 +75,11 @@ def counts_to_keep(published: Object, previous: Object, live: Object) -> dict[Pa
     if shuts_down_autoscaled(published, previous):
         return {}
     before = changed_counts(published, previous)
+    has_planner = _has_planner(live)
 
     def is_kept(path: Path, count: ChangedCount) -> bool:
+        if has_planner and (not count.published or value_at(previous, path) is None):
+            return False  # the rollout has taken the count from the planner
         # `before` has the counts that the rollback changes. Any other count differs only because it was
         # scaled in the cluster.
         if path not in before:

@@ -16,16 +16,22 @@ from gitops_rollout.kinds.autoscalers.counts import observed_counts, with_observ
 from gitops_rollout.kinds.protocol import DEFAULT_REPLICAS
 from gitops_rollout.rollout.state._planned import LiveCount, PlannedCount
 from gitops_rollout.rollout.state.builder import PlanBuilder
+from gitops_rollout.rollout.state.facts import LIVE, Answer
 from gitops_rollout.rollout.state.inputs import PlanInput
 from gitops_rollout.rollout.state.model import Graph, State
 from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.rollout.strategies import _planned_counts
 from gitops_rollout.rollout.strategies.parallel import next_gate, no_surge, sizing
 
+_PLANNED_FORMAT = 4
+
 
 def update_planned_counts(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
     """Bring the record of every planned component in line with the rest of the state."""
     state = builder.state
+    is_inherited = state.format < _PLANNED_FORMAT and state.phase is not RolloutPhase.IDLE
+    if is_inherited and not state.planned and inputs.observation.answer_to(LIVE) is not Answer.NO:
+        return builder  # a commit would replace the gate that an earlier release has opened
     if state.planned and state.phase is RolloutPhase.IDLE and state.autoscaling is None:
         controls = with_observed_counts(state.accepted.controls, {})
         builder = builder.with_state(accepted=replace(state.accepted, controls=controls))
@@ -122,19 +128,22 @@ class _GraphSizer:
         current = live.replicas if live is not None else (record.seen or previous)
         target = record.target
         if size > previous:
-            target = max(size, current if previous else 0)
+            target = self._grow(name, size, current if previous else 0)
         elif size < previous or not size:
             target = self._shrink(name, record, size, current)
         is_held = not size or self._must_hold(name, record, size, current)
         if is_held and target is None:
-            target = min(size, current) if self._is_short(name, record, size) else max(size, current)
+            target = (
+                min(size, current) if self._is_short(name, record, size) else self._grow(name, size, current)
+            )
         record_now = replace(record, size=size)
         if target is None or (target == current and record.target is None and not is_held):
             return record_now
         if target != record.target or not self._has_reached(name, record, target):
             return replace(record_now, target=target, held=is_held or record.held or target > current)
-        is_held = is_held or (record.held and not self._is_loaded(name, target))
-        return replace(record_now, target=target if is_held else None, held=is_held, seen=target)
+        if is_held or (record.held and not self._is_loaded(name, target)):
+            return replace(record_now, held=True)
+        return replace(record_now, target=None, held=False, seen=target)
 
     def _choose_undivided(self, name: str, record: PlannedCount) -> PlannedCount:
         """Choose the target of a component that no step divides, as outside a rollout."""
@@ -172,6 +181,16 @@ class _GraphSizer:
         ready = observation.serving_replicas.get(self.graph.revision, {}).get(name, 0)
         is_routed = observation.live_traffic is None or observation.live_traffic.is_current
         return self.builder.policy.proof is not Proof.CLUSTER or (ready >= target and is_routed)
+
+    def _grow(self, name: str, size: int, current: int) -> int:
+        """Return the larger count. Workers that the planner wants but has no room for would take a step's."""
+        observation = self.inputs.observation
+        revision = self.graph.revision
+        if revision in observation.capacity_waits or name in no_surge.find_budgets(
+            self.inputs.kind, self.state
+        ):
+            current = min(current, observation.serving_replicas.get(revision, {}).get(name, 0))
+        return max(size, current)
 
     def _shrink(self, name: str, record: PlannedCount, size: int, current: int) -> int:
         """Return the smaller count. Stable keeps what its planner has asked for, less the traffic since."""

@@ -3,6 +3,7 @@
 The load is measured in the replicas that all traffic needs. Both size an object for its share of it, at once.
 """
 
+from collections import Counter
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from fractions import Fraction
@@ -95,12 +96,12 @@ class Scalers:
             self.world.cluster.scale(manifest, component, self._count(manifest, component))
 
     def _choose(self, manifest: Manifest) -> dict[str, int]:
-        counts = {name: self._needed(manifest, name) for name in self._list_planned(manifest)}
+        counts = self._plan(manifest)
         scalable = {WHOLE} & _counts.list_scalable(manifest.value).keys() or _counts.list_adapted(
             manifest.value
         )
         autoscalers = self.world.cluster.of_kind(targets.HPA)
-        for component in scalable:
+        for component in sorted(scalable):
             name = targets.scale_target_name(manifest.object_name, component)
             limits = _find_limits(autoscalers, name)
             if limits is not None and self._count(manifest, component):  # zero switches an autoscaler off
@@ -108,18 +109,24 @@ class Scalers:
                 counts[component] = min(maximum, max(minimum, self._needed(manifest, component)))
         return counts
 
-    def _list_planned(self, manifest: Manifest) -> frozenset[str]:
-        """Return the workers that a planner scales now. It acts only while its whole graph is ready."""
-        world = self.world
-        kind = world.snapshot.kind
-        spec = kind.observed.read(manifest.value) if kind.planners(manifest.value) else None
+    def _plan(self, manifest: Manifest) -> dict[str, int]:
+        """Return a running planner's counts. Until its graph is ready, it only cancels starting workers."""
+        kind = self.world.snapshot.kind
+        pods = [pod for pod in self.world.snapshot.pods if pod.graph == manifest.object_name]
+        spec = (
+            kind.observed.read(manifest.value) if any(pod.is_planner and pod.ready for pod in pods) else None
+        )
         if spec is None:
-            return frozenset()
-        pods = [pod for pod in world.snapshot.pods if pod.graph == manifest.object_name]
-        wanted = world.controller.wanted(world.cluster.stored(manifest))
-        if len(pods) != sum(wanted.values()) or not all(pod.ready for pod in pods):
-            return frozenset()
-        return kind.planned_components(spec.text, spec.controls)
+            return {}
+        wanted = self.world.controller.wanted(self.world.cluster.stored(manifest))
+        ready = Counter(pod.component for pod in pods if pod.ready)
+        is_ready = len(pods) == ready.total() == sum(wanted.values())
+        counts = {}
+        for name in sorted(kind.planned_components(spec.text, spec.controls)):
+            needed = self._needed(manifest, name)
+            if is_ready or needed <= ready[name] < wanted[name]:
+                counts[name] = needed
+        return counts
 
     def _count(self, manifest: Manifest, component: str) -> int:
         return _counts.read_applied(self.world.cluster.stored(manifest).value).get(component, 1)
@@ -128,9 +135,16 @@ class Scalers:
         world = self.world
         spec = world.source.state(BEFORE).desired.spec
         written = world.source.kind.written_counts(spec.controls) if spec is not None else {}
-        load = world.load or written.get(component, 1)
-        is_draining = world.revision_of(manifest) in world.snapshot.draining  # those requests are load too
-        return max(1, ceil(load * self._share(manifest)), self._count(manifest, component) * is_draining)
+        load = world.ledger.load or written.get(component, 1)
+        needed = max(1, ceil(load * self._share(manifest)))
+        return max(needed, self._count(manifest, component)) if self._is_unsettled(manifest) else needed
+
+    def _is_unsettled(self, manifest: Manifest) -> bool:
+        """Return whether requests still drain, or a route is on its way. No scaler shrinks that fast."""
+        snapshot = self.world.snapshot
+        route = snapshot.head.route if snapshot.head is not None else None
+        is_moving = route is not None and route is not snapshot.programmed_route
+        return is_moving or self.world.revision_of(manifest) in snapshot.draining
 
     def _share(self, manifest: Manifest) -> Fraction:
         world = self.world

@@ -11,7 +11,6 @@ from gitops_rollout.cli.app import app
 from gitops_rollout.simulate.controllers.dynamo import DynamoOperator
 from gitops_rollout.simulate.faults import Faults
 from gitops_rollout.simulate.run import prepare_simulation, run_simulation
-from gitops_rollout.simulate.source import NotPlayable
 from tests.rollout.support.graphs import ALL_GATES
 from tests.simulate.support.dynamo_operator import manifest, settled_dynamo, templates_of
 from tests.simulate.support.graph_runs import CLUSTER, NEW_GRAPH, SIZES, alpha, beta, graph_source
@@ -55,12 +54,11 @@ def test_traffic_moves_between_the_pools_that_the_operator_creates(proof) -> Non
     assert [name for kind, name in snapshots[-1].live if kind == "InferencePool"] == [f"{graph.name}-pool"]
 
 
-def test_parallel_rollout_with_a_scaling_adapter_cannot_be_simulated():
+def test_rollout_with_a_scaling_adapter_breaks_no_invariant():
     def autoscaled(image, sizes):
         return beta(image, sizes).replace(b"type: decode", b"type: decode\n    scalingAdapter: {}")
 
-    with pytest.raises(NotPlayable, match="a scalingAdapter cannot be simulated"):
-        prepare_simulation(graph_source("new-graph", autoscaled), Faults())
+    assert run_simulation(graph_source("new-graph-observed", autoscaled), Faults()).violations == ()
     assert run_simulation(graph_source("whole", autoscaled), Faults()).violations == ()
 
 

@@ -230,8 +230,15 @@ def test_mutation_names_are_unique() -> None:
 def test_every_invariant_of_traffic_capacity_or_approval_has_a_mutation() -> None:
     caught = {sentence for mutation in ALL_MUTATIONS.values() for sentence in mutation.expected}
     without = {name for name, sentence in SENTENCES.items() if sentence not in caught}
-    # These concern counters and history. test_bounds.py has the mutations of the time bound.
-    assert without == {"accepted-versions-grow", "attempt-never-falls", "no-force-push", "bounded-time"}
+    # These concern counters and history. test_bounds.py has the mutations of the time bound, and
+    # test_planners.py that of the counts.
+    assert without == {
+        "accepted-versions-grow",
+        "attempt-never-falls",
+        "no-force-push",
+        "bounded-time",
+        "count-is-kept",
+    }
 
 
 @pytest.mark.parametrize("mutation", ALL_MUTATIONS.values(), ids=list(ALL_MUTATIONS))

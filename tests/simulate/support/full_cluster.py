@@ -64,3 +64,11 @@ def play(simulation, abort_at=None):
             snapshots.append(simulation.world.step("command", "abort"))
             abort_at = None
     return snapshots
+
+
+def assert_ends_on(simulation, revision):
+    simulation.judge_end()
+    world = simulation.world
+    assert [(found.invariant.id, found.description) for found in world.violations] == []
+    assert world.snapshot.state.stable == revision
+    assert world.snapshot.are_pods_ready

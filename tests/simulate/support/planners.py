@@ -48,3 +48,20 @@ def planned_source(replicas=4, policy=PARALLEL + CLUSTER, *, has_adapter=False, 
     }
     files = {"policy.yaml": (POLICY + policy).encode()}
     return SimulatedSource(manifests, dict.fromkeys(manifests, "workload.yaml"), files, Kthena.V1_0)
+
+
+def count_workers(snapshot, revision):
+    """Return the ready replicas of a revision's scarcer worker."""
+    counts = snapshot.serving_counts.get(revision, {})
+    return min(counts[name].ready if name in counts else 0 for name in WORKERS)
+
+
+def settle_at(simulation, load):
+    """Publish the old spec, and let its scaler size it for another load."""
+    list(simulation._calm())
+    simulation.world.set_load(load)
+    list(simulation._calm())
+
+
+def run_until(simulation, condition):
+    return next(snapshot for snapshot in simulation._calm() if condition(snapshot.state))

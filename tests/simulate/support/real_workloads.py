@@ -36,13 +36,18 @@ def read_workloads(kind):
     }
 
 
-def propose_canary(workload, spare_gpus=None):
-    """Return the files of `init --approve-once`; None if it proposes no canary with GPUs."""
+def propose_files(workload, spare_gpus=None):
+    """Return the proposal of `init --approve-once`."""
     repository = MemoryRepository()
     checkout = SourceFiles(repository, repository.commit({_FILE: json.dumps(workload).encode()}))
     gateway = GatewayChoice("edge", "gateways", "istio")
     request = replace(INIT_REQUESTS["init-once"], gateway=gateway, spare_gpus=spare_gpus)
-    proposal = propose(request, checkout, lambda _settings: ClusterFacts())
+    return propose(request, checkout, lambda _settings: ClusterFacts())
+
+
+def propose_canary(workload, spare_gpus=None):
+    """Return the files of `init --approve-once`; None if it proposes no canary with GPUs."""
+    proposal = propose_files(workload, spare_gpus)
     canary = proposal.workloads[0].canary if proposal.workloads else None
     return proposal.files if canary and canary.steps and canary.size.gpus else None
 

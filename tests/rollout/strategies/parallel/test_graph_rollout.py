@@ -91,8 +91,9 @@ def test_pools_select_revisions_by_graph_name() -> None:
 def test_candidate_may_add_a_component() -> None:
     bigger = graph(NEW, {**SIZES, "Planner": 1})
     stage = mid_rollout("canary", wanted=bigger)
-    assert stage.sizes[NEW]["Planner"] == 1
     assert "Planner" not in stage.sizes[OLD]
+    assert stage.sizes[NEW]["Planner"] == 0  # it would remove the workers that wait for their traffic
+    assert stage.state.graph(stage.state.candidate).replicas["Planner"] == 1
 
 
 def test_small_surge_takes_more_gates() -> None:

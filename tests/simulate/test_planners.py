@@ -1,0 +1,163 @@
+"""Graphs whose workers a Dynamo planner scales, and parallel rollouts with other autoscalers."""
+
+from datetime import timedelta
+
+import pytest
+
+from gitops_rollout.rollout.strategies import _planned_counts
+from gitops_rollout.simulate import engine
+from gitops_rollout.simulate.cluster._counts import list_adapted, read_applied
+from gitops_rollout.simulate.faults import Faults
+from gitops_rollout.simulate.run import prepare_simulation
+from gitops_rollout.simulate.source import AFTER, BEFORE
+from tests.drawn import LONG
+from tests.simulate.support.abort_sweep import start_abort
+from tests.simulate.support.full_cluster import DOWNTIME, NO_SURGE, SURGE_ONE, assert_ends_on, gpu_source
+from tests.simulate.support.graph_runs import CLUSTER
+from tests.simulate.support.planners import (
+    PARALLEL,
+    WORKERS,
+    count_workers,
+    planned_source,
+    run_until,
+    settle_at,
+)
+
+FROM_CLUSTER = f"{CLUSTER}  replicasFrom: Cluster\n"
+
+
+@pytest.fixture(autouse=True)
+def _poll_rarely(monkeypatch):
+    monkeypatch.setattr(engine, "POLL_INTERVAL", timedelta(minutes=5))
+
+
+def limited(capacity):
+    return f"{PARALLEL}{CLUSTER}  capacity: {capacity}\n"
+
+
+def begin(source, load=0, spare_gpus=None, faults="none", seed=0):
+    simulation = prepare_simulation(source, Faults.parse(faults), seed, spare_gpus=spare_gpus)
+    if load:
+        settle_at(simulation, load)
+    list(simulation.begin())
+    return simulation
+
+
+def assert_planner_has_its_counts(simulation, replicas, adapted=()):
+    snapshot = simulation.world.snapshot
+    (graph,) = snapshot.head.workloads
+    assert read_applied(graph.value).keys().isdisjoint(WORKERS)
+    assert list_adapted(graph.value) == set(adapted)
+    assert any(pod.is_planner and pod.ready for pod in snapshot.pods)
+    assert count_workers(snapshot, snapshot.state.stable) == replicas
+
+
+@pytest.mark.parametrize("has_adapter", [False, True])
+@pytest.mark.parametrize("written", [1, 2])
+def test_steps_divide_the_running_workers_and_traffic_follows_them(written, has_adapter):
+    simulation = begin(planned_source(written, has_adapter=has_adapter), load=4)
+    workers_at = {}
+    for snapshot in simulation._calm():
+        candidate = snapshot.state.candidate
+        if share := snapshot.traffic_split.plain.get(candidate):
+            workers_at.setdefault(100 * share, count_workers(snapshot, candidate))
+    assert workers_at == {25: 1, 50: 2, 100: 4}
+    assert_ends_on(simulation, simulation.world.snapshot.state.stable)
+    assert_planner_has_its_counts(simulation, 4, WORKERS if has_adapter else ())
+
+
+def test_single_worker_needs_no_adapter_and_no_stop_of_the_planner():
+    simulation = begin(planned_source(1))
+    for snapshot in simulation._calm():
+        for graph in snapshot.head.workloads:
+            assert not list_adapted(graph.value)
+            if snapshot.traffic_split.plain.get(simulation.world.revision_of(graph)):
+                assert read_applied(graph.value)["Planner"] == 1
+    assert_planner_has_its_counts(simulation, 1)
+
+
+def test_both_planners_scale_in_mid_rollout_and_the_last_step_has_their_sum():
+    simulation = begin(planned_source(1), load=4)
+    run_until(simulation, lambda state: state.published.weight == 50 and state.since.proven)
+    simulation.world.set_load(8)
+    snapshot = run_until(simulation, lambda state: state.published.step == "all")
+    assert [count_workers(snapshot, name) for name in (snapshot.state.stable, snapshot.state.candidate)] == [
+        4,
+        4,
+    ]
+    snapshot = run_until(simulation, lambda state: state.published.weight == 100)
+    assert count_workers(snapshot, snapshot.state.candidate) == 8
+
+
+@pytest.mark.parametrize("has_adapter", [False, True])
+def test_abort_after_stable_has_stopped_restores_what_it_last_needed(has_adapter):
+    simulation = begin(planned_source(1, has_adapter=has_adapter), load=3)
+    stable = simulation.world.snapshot.state.stable
+    run_until(simulation, lambda state: state.published.weight == 25)
+    simulation.world.set_load(6)
+    run_until(simulation, lambda state: state.graph(stable).stage == "leaving")
+    abort = start_abort(simulation.world)
+    snapshot = run_until(abort, lambda state: not state.published.has_traffic)
+    assert count_workers(snapshot, stable) >= 6
+    list(abort._calm())
+    assert_ends_on(abort, stable)
+    assert count_workers(abort.world.snapshot, stable) == 6
+
+
+def test_workers_that_a_planner_wants_on_a_full_cluster_do_not_stop_the_rounds():
+    simulation = begin(planned_source(4, limited(NO_SURGE)), spare_gpus=0)
+    candidate = run_until(simulation, lambda state: state.published.weight == 50).state.candidate
+    simulation.world.set_load(8)
+    snapshot = run_until(simulation, lambda state: state.stable == candidate)
+    assert count_workers(snapshot, candidate) == 4
+    assert not simulation.world.violations
+
+
+def test_first_count_is_kept_under_a_self_healing_sync():
+    simulation = prepare_simulation(planned_source(3, CLUSTER), Faults())
+    settle_at(simulation, 5)
+    assert not simulation.world.violations
+    assert_planner_has_its_counts(simulation, 5)
+
+
+def test_simulator_notices_a_count_that_is_not_guarded(monkeypatch):
+    monkeypatch.setattr(_planned_counts, "publish", lambda record, _known: record)
+    simulation = prepare_simulation(planned_source(3, CLUSTER), Faults())
+    list(simulation._calm())
+    simulation.world.set_load(5)
+    run_until(simulation, lambda _state: simulation.world.violations)
+    assert "from 5 to 3" in simulation.world.violations[0].description
+
+
+def test_removing_the_planner_returns_the_counts_to_the_source():
+    simulation = begin(planned_source(2, planners=(BEFORE,)), load=3)
+    list(simulation._calm())
+    snapshot = simulation.world.snapshot
+    assert_ends_on(simulation, snapshot.state.stable)
+    assert read_applied(snapshot.head.workloads[0].value) == {"Frontend": 1, "Prefill": 2, "Decode": 2}
+    assert not snapshot.state.planned
+
+
+SOURCES = {
+    "planner": lambda: (planned_source(4), None),
+    "adapter": lambda: (planned_source(2, has_adapter=True), None),
+    "no-surge": lambda: (planned_source(4, limited(NO_SURGE)), 0),
+    "surge-one": lambda: (planned_source(4, limited(SURGE_ONE)), 2),
+    "downtime": lambda: (planned_source(1, limited(DOWNTIME)), 0),
+    "manual": lambda: (planned_source(1, PARALLEL), None),
+    "whole": lambda: (planned_source(3, CLUSTER), None),
+    "new-planner": lambda: (planned_source(4, planners=(AFTER,)), None),
+    "graph-hpa": lambda: (planned_source(4, PARALLEL + FROM_CLUSTER, has_adapter=True, planners=()), None),
+    "serving-hpa": lambda: (gpu_source("serving", more_policy=FROM_CLUSTER), None),
+}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("seed", range(4 if LONG else 1))
+@pytest.mark.parametrize("name", SOURCES)
+def test_invariants_hold_while_the_load_changes(name, seed):
+    source, spare_gpus = SOURCES[name]()
+    faults = Faults.parse("scaler,orders,lag,skip")
+    simulation = prepare_simulation(source, faults, seed, spare_gpus=spare_gpus)
+    list(simulation.snapshots())
+    assert [(found.invariant.id, found.description) for found in simulation.world.violations] == []
