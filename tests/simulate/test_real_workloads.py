@@ -1,6 +1,7 @@
 """Every real workload that gets a canary from `init` finishes and aborts on a full cluster."""
 
 from collections import Counter
+from copy import deepcopy
 from datetime import timedelta
 from itertools import cycle
 
@@ -14,7 +15,8 @@ from gitops_rollout.simulate.run import prepare_simulation
 from tests.drawn import LONG
 from tests.simulate.support.abort_sweep import start_abort
 from tests.simulate.support.full_cluster import DOWNTIME, assert_ends_on, prepare
-from tests.simulate.support.planners import settle_at
+from tests.simulate.support.graph_runs import CLUSTER
+from tests.simulate.support.planners import POLICY, settle_at
 from tests.simulate.support.real_workloads import build_source, propose_canary, propose_files, read_workloads
 from tests.simulate.support.state_explorer import fork
 
@@ -82,11 +84,19 @@ def test_workers_of_a_planner_are_replaced_in_rounds():
 WITH_PLANNER = [name for name, workload in WORKLOADS.items() if planned_components(workload, {})]
 
 
+def planned_source_of(workload):
+    """Return the source with the policy of `init`. One example leaves its images to the reader."""
+    workload = deepcopy(workload)
+    for component in workload["spec"].get("components", ()):
+        component["podTemplate"]["spec"]["containers"][0].setdefault("image", "engine:a")
+    # Without a file, the settings of an observed pipeline give a workload this policy.
+    default = POLICY.replace("chat", workload["metadata"]["name"]).replace("serving", "models") + CLUSTER
+    return build_source(workload, propose_files(workload).files or {"policy.yaml": default})
+
+
 @pytest.mark.parametrize("name", WITH_PLANNER if LONG else WITH_PLANNER[:1])
 def test_finishes_and_aborts_while_its_planner_scales_up_and_down(name):
-    simulation = prepare_simulation(
-        build_source(WORKLOADS[name], propose_files(WORKLOADS[name]).files), Faults()
-    )
+    simulation = prepare_simulation(planned_source_of(WORKLOADS[name]), Faults())
     settle_at(simulation, 3)
     *_, start = simulation.begin()
     loads = cycle((5, 2, 4))

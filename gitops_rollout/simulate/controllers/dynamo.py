@@ -330,9 +330,15 @@ class DynamoOperator:
     def _delete_pods(self, key: ComponentKey, to_delete: Sequence[tuple[Replica, DeathCause]]) -> None:
         uids = {replica.uid for replica, _ in to_delete}
         self.deaths += [
-            Death(_pod(key, replica, ready=replica.ticks_to_ready == 0), why) for replica, why in to_delete
+            Death(self._pod(key, replica, ready=replica.ticks_to_ready == 0), why)
+            for replica, why in to_delete
         ]
         self.running[key] = tuple(replica for replica in self.running[key] if replica.uid not in uids)
+
+    def _pod(self, key: ComponentKey, replica: Replica, *, ready: bool) -> Pod:
+        graph, component = key
+        is_planner = self._templates[key, replica.made_from].type == "planner"
+        return Pod(replica.uid, graph, component, replica.made_from, ready, is_planner=is_planner)
 
     def _pods_and_reach(self) -> tuple[tuple[Pod, ...], tuple[ReachableWorkers, ...]]:
         """Return all pods and the workers that each router finds. A router without workers is not ready."""
@@ -341,9 +347,7 @@ class DynamoOperator:
             for key in sorted(self.running):
                 for replica in self.running[key]:
                     component_spec = self._desired[key]
-                    pod = _pod(key, replica, ready=replica.ticks_to_ready == 0)
-                    if component_spec.type == "planner":
-                        pod = replace(pod, is_planner=True)
+                    pod = self._pod(key, replica, ready=replica.ticks_to_ready == 0)
                     if component_spec.is_router:
                         reachable = tuple(
                             workers
@@ -370,7 +374,7 @@ class DynamoOperator:
                     namespace = self._desired[key].namespace(replica.made_from)
                     by_namespace[namespace] = (
                         *by_namespace.get(namespace, ()),
-                        _pod(key, replica, ready=True),
+                        self._pod(key, replica, ready=True),
                     )
         return by_namespace
 
@@ -397,8 +401,3 @@ def _without_surge(component_spec: DesiredComponent) -> DesiredComponent:
     return replace(
         component_spec, deployment=replace(component_spec.deployment, max_surge=0, max_unavailable=1)
     )
-
-
-def _pod(key: ComponentKey, replica: Replica, *, ready: bool) -> Pod:
-    graph, component = key
-    return Pod(replica.uid, graph, component, replica.made_from, ready)

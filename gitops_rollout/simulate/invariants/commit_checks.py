@@ -34,6 +34,7 @@ from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.rollout.state.timestamps import parse_timestamp
 from gitops_rollout.rollout.strategies.graphs import replicas_of
+from gitops_rollout.simulate.cluster._counts import list_planners, list_scalable, read_applied
 from gitops_rollout.simulate.cluster.gateway import ROUTE, shares_by_revision
 from gitops_rollout.simulate.cluster.manifests import ARGO_PROTECTION, FLUX_PROTECTION, Manifest
 from gitops_rollout.simulate.snapshots import Ledger, PassContext, PublishedCommit, WorldSnapshot
@@ -163,12 +164,31 @@ def _only_restores_stable(change: CommitChange) -> bool:
     state = change.after.state
     if change.kind.parallel is None:
         return state is not None and routed_share(change.after, state.candidate) > 0
-    after = {manifest.key: change.desired_replicas_of(manifest) for manifest in change.after.workloads}
+    after = {
+        manifest.key: intended_replicas(change, change.after, manifest) for manifest in change.after.workloads
+    }
     return all(
         after.get(manifest.key, {}).get(name, 0) >= count
         for manifest in change.before.workloads
-        for name, count in change.desired_replicas_of(manifest).items()
+        for name, count in intended_replicas(change, change.before, manifest).items()
     )
+
+
+def intended_replicas(change: CommitChange, commit: PublishedCommit, manifest: Manifest) -> Thresholds:
+    """Return an object's desired replicas. If a planner or an autoscaler sets them, the state has them."""
+    desired = change.desired_replicas_of(manifest)
+    state = commit.state
+    graph = state.graph(change.revision_of(manifest)) if state is not None else None
+    if state is None or graph is None:
+        return desired
+    sizes = {**change.kind.counts(state.accepted.controls), **(graph.replicas or {})}
+    unpublished = list_scalable(manifest.value).keys() - read_applied(manifest.value).keys()
+    if WHOLE in unpublished:
+        return dict.fromkeys(desired, sizes[WHOLE])
+    # A planner stops and starts with the resizing of its workers.
+    planned = state.planned.get(graph.name, {})
+    indirect = unpublished | planned.keys() | (list_planners(manifest.value) if planned else set())
+    return {name: sizes.get(name, count) if name in indirect else count for name, count in desired.items()}
 
 
 def _route_changed(before: PublishedCommit, after: PublishedCommit) -> bool:

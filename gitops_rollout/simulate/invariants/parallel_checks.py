@@ -22,11 +22,14 @@ from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.rollout.strategies.parallel import sizing
 from gitops_rollout.rollout.traffic._open_connections import list_frontends
-from gitops_rollout.simulate.cluster._counts import list_planners, list_scalable, read_applied
-from gitops_rollout.simulate.cluster.manifests import Manifest
 from gitops_rollout.simulate.controllers.dynamo_spec import components_stopped_by_deletion
 from gitops_rollout.simulate.controllers.protocol import DeathCause
-from gitops_rollout.simulate.invariants.commit_checks import CommitChange, furthest_allowed_step, routed_share
+from gitops_rollout.simulate.invariants.commit_checks import (
+    CommitChange,
+    furthest_allowed_step,
+    intended_replicas,
+    routed_share,
+)
 from gitops_rollout.simulate.invariants.step_checks import format_share
 from gitops_rollout.simulate.snapshots import PublishedCommit, WorldSnapshot
 from gitops_rollout.timeline.rows import ReplicaCount
@@ -63,24 +66,10 @@ def replicas_follow_requests(change: CommitChange) -> str:
 
 def _own_replicas(change: CommitChange, commit: PublishedCommit) -> Mapping[str, Thresholds]:
     """Return the desired replicas of each revision's own graph."""
-    return {change.revision_of(manifest): _desired(change, commit, manifest) for manifest in commit.workloads}
-
-
-def _desired(change: CommitChange, commit: PublishedCommit, manifest: Manifest) -> Thresholds:
-    """Return an object's desired replicas. If a planner or an autoscaler sets them, the state has them."""
-    desired = change.desired_replicas_of(manifest)
-    state = commit.state
-    graph = state.graph(change.revision_of(manifest)) if state is not None else None
-    if state is None or graph is None:
-        return desired
-    sizes = {**change.kind.counts(state.accepted.controls), **(graph.replicas or {})}
-    unpublished = list_scalable(manifest.value).keys() - read_applied(manifest.value).keys()
-    if WHOLE in unpublished:
-        return by_component(sizes, desired)
-    # A planner stops and starts with the resizing of its workers.
-    planned = state.planned.get(graph.name, {})
-    indirect = unpublished | planned.keys() | (list_planners(manifest.value) if planned else set())
-    return {name: sizes.get(name, count) if name in indirect else count for name, count in desired.items()}
+    return {
+        change.revision_of(manifest): intended_replicas(change, commit, manifest)
+        for manifest in commit.workloads
+    }
 
 
 def _stoppable_replicas(change: CommitChange, commit: PublishedCommit) -> Mapping[str, Thresholds]:
@@ -99,7 +88,9 @@ def _serving_replicas(change: CommitChange, commit: PublishedCommit) -> Mapping[
     state, own = commit.state, _own_replicas(change, commit)
     if state is None:
         return own
-    by_object = {manifest.object_name: _desired(change, commit, manifest) for manifest in commit.workloads}
+    by_object = {
+        manifest.object_name: intended_replicas(change, commit, manifest) for manifest in commit.workloads
+    }
     return {
         revision: replicas_serving(state, revision, by_object)
         if state.graph(revision) is not None

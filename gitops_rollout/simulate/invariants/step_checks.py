@@ -266,7 +266,8 @@ def nothing_in_flight_is_cut(before: WorldSnapshot, after: WorldSnapshot) -> str
         growing = state.offered if state and not state.is_postponed else None
         still_routed &= {state.stable, state.candidate} - {growing} if state else set()
     involuntary = {DeathCause.DIED, DeathCause.RENAMED}
-    gone = [before.revision_of(death.pod) for death in after.deaths if death.cause not in involuntary]
+    stopped = [death.pod for death in after.deaths if death.cause not in involuntary]
+    gone = [before.revision_of(pod) for pod in stopped if not pod.is_planner]
     draining = before.draining - still_routed
     if before.ledger.stable_down:  # it lost its traffic because no request could reach its unready pods
         draining &= {before.revision_of(pod) for pod in before.pods if pod.ready}

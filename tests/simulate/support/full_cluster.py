@@ -69,6 +69,6 @@ def play(simulation, abort_at=None):
 def assert_ends_on(simulation, revision):
     simulation.judge_end()
     world = simulation.world
-    assert [(found.invariant.id, found.description) for found in world.violations] == []
+    assert not world.violations, [(found.invariant.id, found.description) for found in world.violations]
     assert world.snapshot.state.stable == revision
     assert world.snapshot.are_pods_ready
