@@ -32,6 +32,8 @@ spec:
         automated:
           prune: true
           selfHeal: true
+          # The last object is often the route that a generated one replaces.
+          allowEmpty: true
         retry:
           limit: 20
           refresh: true

@@ -124,6 +124,7 @@ def render_passthrough_folder(  # noqa: PLR0913
     *,
     crds: Mapping[str, bytes] | None = None,
     patches_may_move: bool = True,
+    stays_when_empty: bool = False,
 ) -> RootChanges:
     """Return the changes to one folder of pass-through objects.
 
@@ -131,6 +132,7 @@ def render_passthrough_folder(  # noqa: PLR0913
     that hold data stay, too. `replaced` files are removed in any case: a generated route took their place, or
     their removal is confirmed. `crds` are the source's CustomResourceDefinitions, by name.
     `patches_may_move` is false if objects without a namespace cannot have been applied to another one.
+    With `stays_when_empty`, an existing folder outlasts its last object, so that the sync tool prunes that.
     """
     files: dict[str, bytes | None] = {}
     warnings: list[Problem] = []
@@ -176,6 +178,7 @@ def render_passthrough_folder(  # noqa: PLR0913
             sorted(remaining),
             listing.kustomization,
             namespacer.render_patches(),
+            may_be_empty=stays_when_empty and listing.kustomization is not None,
         )
     )
     return RootChanges(files, tuple(warnings), frozenset(remaining))
@@ -223,11 +226,16 @@ def render_aggregates(
 
 
 def _kustomization_change(
-    path: str, resources: Sequence[str], before: bytes | None, patches: Sequence[Json] = ()
+    path: str,
+    resources: Sequence[str],
+    before: bytes | None,
+    patches: Sequence[Json] = (),
+    *,
+    may_be_empty: bool = False,
 ) -> dict[str, bytes | None]:
-    """Return the change that makes a kustomization list `resources`. An empty one is removed."""
+    """Return the change that makes a kustomization list `resources`. By default, an empty one goes."""
     after = render_kustomization(resources, patches) if patches else _render_list(tuple(resources))
-    wanted = after if resources else None
+    wanted = after if resources or may_be_empty else None
     return {path: wanted} if wanted != before else {}
 
 

@@ -24,6 +24,7 @@ from gitops_rollout.output.listing import AGGREGATES, Output
 from gitops_rollout.output.render.flux import FLUX_FILES, remove_flux_files, render_flux
 from gitops_rollout.output.render.root import (
     CLUSTER,
+    OTHERS,
     PassThroughListing,
     PassThroughObject,
     RootChanges,
@@ -216,6 +217,9 @@ def passthrough_files(
     # The service applies an object to the namespace of its folder. Flux refuses one without a namespace, or
     # sets its `targetNamespace` whatever the patch says.
     may_move = not (outcome.applies or outcome.generates_flux)
+    # A sync tool orphans the objects of a folder that disappears, such as the route that ours replaces.
+    routed = () if outcome.applies else outcome.workload_folders.get("traffic", ())
+    lasting = {f"{workload.partition('/')[0]}/{OTHERS}" for workload in routed}
     for folder, listing in passthrough.listings.items():
         staying = (*outcome.files_to_keep, *passthrough.refused_files)
         retained_names = {name.rpartition("/")[2] for name in staying if name.startswith(f"{folder}/")}
@@ -225,11 +229,18 @@ def passthrough_files(
         wanted = passthrough.desired.get(folder, ())
         held = None if outcome.removals_held else retained_names  # None holds every file
         rendered = render_passthrough_folder(
-            folder, wanted, listing, held, removed_names, crds=crds, patches_may_move=may_move
+            folder,
+            wanted,
+            listing,
+            held,
+            removed_names,
+            crds=crds,
+            patches_may_move=may_move,
+            stays_when_empty=folder in lasting,
         )
         files.update(rendered.files)
         warnings += rendered.warnings
-        if rendered.listed:
+        if rendered.listed or (folder in lasting and listing.kustomization is not None):
             folders.append(folder)
     if passthrough.dropped_folders is not None:
         files |= render_dropped_folders(output, passthrough.dropped_folders)

@@ -3,7 +3,7 @@
 import pytest
 
 from tests.cluster.sync_tools.environment import SYNC_KINDS
-from tests.reconcile.support.specs import config, policy, serving
+from tests.reconcile.support.specs import config, policy, routed, serving
 from tests.servers.api_server import wait_until
 from tests.servers.sync_tools.objects import reference
 
@@ -37,6 +37,15 @@ def test_deleting_the_sync_objects_deletes_nothing_that_runs(environment):
     )
 
     assert environment.uids() == before
+
+
+def test_the_last_other_object_beside_a_routed_workload_is_pruned(environment):
+    """Usually it is the route that the generated one replaces, and which would keep its traffic."""
+    deploy(environment, **{"notes.yaml": config(), "policy.yaml": routed()})
+    environment.pipeline.commit({"notes.yaml": None})
+    assert environment.pipeline("once").code == 0
+
+    environment.until(lambda: "ConfigMap/notes" not in environment.uids())
 
 
 def test_a_sync_ends_although_no_pod_is_ready(environment):

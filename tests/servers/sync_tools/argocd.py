@@ -237,7 +237,8 @@ class StandIn:
             self._retry_later(application)
             return {}
         if operation is None:
-            if automated is None or automated.get("enabled") is False:
+            is_enabled = automated is not None and automated.get("enabled") is not False
+            if not is_enabled or not (targets or automated.get("allowEmpty")):
                 return {}
             was_tried = last.get("syncResult", {}).get("revision") == commit
             if was_tried and (last["phase"] != "Succeeded" or not automated.get("selfHeal")):

@@ -4,3 +4,4 @@ kind: Kustomization
 resources:
 - _capacity
 - _traffic
+- serving/_others
