@@ -69,6 +69,7 @@ def summarize_transition(
         (_describe_traffic(before) != _describe_traffic(after), _describe_traffic(after)),
         (_route_settings(before) != _route_settings(after), _describe_route(after)),
         (_describe_route_stage(before) != _describe_route_stage(after), _describe_route_stage(after)),
+        (bool(_describe_totals(before, after)), _describe_totals(before, after)),
         (bool(after.partition) and before.partition != after.partition, _describe_step(after)),
         (
             before.offered != after.offered and after.offered is not None,
@@ -92,7 +93,6 @@ def summarize_transition(
         (before.since.drain is not None and after.since.drain is None, Wording.DRAINED),
         (bool(_describe_autoscaling(before, after)), _describe_autoscaling(before, after)),
         (_hands_over_replicas(before, after), Wording.HAND_OVER),
-        (bool(_describe_totals(before, after)), _describe_totals(before, after)),
         (before.accepted.controls != after.accepted.controls, Wording.CONTROLS),
         (before.accepted.policy != after.accepted.policy, Wording.POLICY),
         (before.routerPolicy != after.routerPolicy, _describe_router_policy(after)),
@@ -208,8 +208,10 @@ def _describe_autoscaling(before: State, after: State) -> _Summary:
 
 
 def _describe_totals(before: State, after: State) -> _Summary:
+    """Describe how the commit follows the planners, if it takes no step."""
     totals = observed_counts(after.accepted.controls)
-    is_resized = totals and totals != observed_counts(before.accepted.controls)
+    is_same_step = (before.offered, before.published.step) == (after.offered, after.published.step)
+    is_resized = after.planned and is_same_step and totals != observed_counts(before.accepted.controls)
     return Wording.RESIZE.format(counts=_format_counts(totals)) if is_resized else ""
 
 
