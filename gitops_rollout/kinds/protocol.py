@@ -168,6 +168,10 @@ class ReplicaOwnership(Protocol):
         """Return the components whose replica counts the `planners` set."""
         return frozenset()
 
+    def planned_minimums(self, text: Object) -> Thresholds:
+        """Return the counts below which the `planners` do not go, where they are known."""
+        return {}
+
     def git_owned_counts(self, controls: Object) -> Thresholds:
         """Return the counts that Git owns even when an autoscaler scales the rest: the roles in a group."""
         return {}

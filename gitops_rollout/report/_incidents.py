@@ -131,7 +131,7 @@ def _lacks_component(rows: Sequence[RevisionRow]) -> bool:
     """Return whether these revisions together are known to have no ready replica of a needed component."""
     if any(row.ready_pods is None and row.pods != 0 for row in rows):
         return False
-    parts = [part for row in rows for part in row.components]
+    parts = [part for row in rows for part in row.components if part.name not in row.planners]
     ready: Counter[str] = Counter()
     for part in parts:
         ready[part.name] += part.routable or 0

@@ -43,6 +43,8 @@ class RevisionRow:
     live_traffic: int | None = None
     """Its weight in the cluster's route; None if that was not read."""
     live_header: bool = False
+    planners: frozenset[str] = frozenset()
+    """Its components that no request needs."""
 
     @property
     def is_traffic_unsynced(self) -> bool:
@@ -92,6 +94,7 @@ def _build_row(report: WorkloadReport, state: State, role: str, revision: str) -
         header=role == "candidate" and bool(state.published.header),
         live_traffic=live.weights.get(revision, 0) if live else None,
         live_header=live is not None and live.header_revision == revision,
+        planners=report.seen.planners,
     )
 
 

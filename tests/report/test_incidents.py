@@ -59,6 +59,15 @@ def test_an_accepted_downtime_and_its_abort_are_no_failure(aborts):
     assert views[1].cause.startswith("nothing serves; ")
 
 
+def test_a_starting_planner_is_no_outage():
+    chat = Pool(0).add(DOWNTIME, replicas=1)
+    counts = {"Frontend": 1, "Decode": 1, "Planner": 1}
+    stable = chat.state.stable
+    seen = Observation(serving_replicas={stable: counts | {"Planner": 0}}, desired_replicas={stable: counts})
+    assert view(chat, 180, seen=seen).outage
+    assert not view(chat, 180, seen=replace(seen, planners=frozenset({"Planner"})).for_report).outage
+
+
 def test_a_load_past_its_deadline_is_an_outage_in_every_display():
     _, chat = loading()
     before = build_row("p", report_of(chat), now=chat.now)

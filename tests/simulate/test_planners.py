@@ -4,6 +4,7 @@ from datetime import timedelta
 
 import pytest
 
+from gitops_rollout.kinds.autoscalers.counts import observed_counts
 from gitops_rollout.rollout.strategies import _planned_counts
 from gitops_rollout.simulate import engine
 from gitops_rollout.simulate.cluster._counts import list_adapted, read_applied
@@ -14,6 +15,7 @@ from tests.drawn import LONG
 from tests.simulate.support.abort_sweep import start_abort
 from tests.simulate.support.full_cluster import DOWNTIME, NO_SURGE, SURGE_ONE, assert_ends_on, gpu_source
 from tests.simulate.support.graph_runs import CLUSTER
+from tests.simulate.support.mistake_sweep import lose_branch
 from tests.simulate.support.planners import (
     PARALLEL,
     WORKERS,
@@ -113,6 +115,13 @@ def test_workers_that_a_planner_wants_on_a_full_cluster_do_not_stop_the_rounds()
     assert not simulation.world.violations
 
 
+def test_stable_is_not_shrunk_below_the_minimum_of_its_planner():
+    simulation = begin(planned_source(4, arguments=["--config", '{"min_endpoint": 3}']))
+    snapshot = run_until(simulation, lambda state: state.published.step == "all")
+    assert count_workers(snapshot, snapshot.state.stable) == 3
+    assert set(observed_counts(snapshot.state.accepted.controls).values()) == {4}
+
+
 def test_first_count_is_kept_under_a_self_healing_sync():
     simulation = prepare_simulation(planned_source(3, CLUSTER), Faults())
     settle_at(simulation, 5)
@@ -136,6 +145,24 @@ def test_removing_the_planner_returns_the_counts_to_the_source():
     assert_ends_on(simulation, snapshot.state.stable)
     assert read_applied(snapshot.head.workloads[0].value) == {"Frontend": 1, "Prefill": 2, "Decode": 2}
     assert not snapshot.state.planned
+
+
+def test_source_that_stops_the_planner_in_mid_rollout_sets_the_counts():
+    source = planned_source(4)
+    simulation = begin(source)
+    run_until(simulation, lambda state: state.published.weight == 50)
+    simulation.world.source_state = source.state(AFTER, 0)
+    list(simulation._calm())
+    assert not simulation.world.pods
+
+
+@pytest.mark.parametrize("load", [0, 5])
+def test_lost_output_branch_resets_no_count(load):
+    simulation = prepare_simulation(planned_source(3), Faults())
+    settle_at(simulation, load or 3)
+    world = lose_branch(simulation.world)
+    assert not world.violations
+    assert count_workers(world.snapshot, world.snapshot.state.stable) == (load or 3)
 
 
 SOURCES = {

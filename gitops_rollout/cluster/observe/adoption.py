@@ -75,7 +75,9 @@ def _counts_differ(kind: Kind, spec: Spec, desired: Desired) -> bool:
     policy = desired.policy or BUILT_IN_POLICY
     if desired.spec is None or policy.replicas_from is not ReplicasFrom.SOURCE:
         return False
-    return kind.counts(spec.controls) != kind.counts(desired.spec.controls)
+    planned = kind.planned_components(spec.text, spec.controls)
+    live, written = (kind.without_counts(each.controls, planned) for each in (spec, desired.spec))
+    return kind.counts(live) != kind.counts(written)
 
 
 def _blocked(why: str) -> Problem:

@@ -14,6 +14,7 @@ _SCALES_NOTHING_HERE = re.compile(
 )
 """The global planner scales other graphs, and the other two only report their decisions."""
 _SINGLE_ROLE = re.compile(r"""["']mode[\\"']*\s*:\s*[\\"']*(prefill|decode)\b""")
+_MINIMUM = re.compile(r"""(prefill_|decode_|)min[_-]endpoint[\\"']*[:=\s]+(\d+)""")
 
 
 def find_planners(source_text: Object) -> list[Component]:
@@ -37,6 +38,18 @@ def planned_components(source_text: Object, controls: Object) -> frozenset[str]:
             if component.is_worker and not is_other_role:
                 names.add(component.name)
     return frozenset(names)
+
+
+def planned_minimums(source_text: Object) -> dict[str, int]:
+    """Return the fewest replicas that the planner leaves each worker, where its arguments say so."""
+    minimums = {}
+    for planner in find_planners(source_text):
+        by_role = {role: int(count) for role, count in _MINIMUM.findall(_command_line(planner))}
+        for component in GraphManifest(source_text).components():
+            role = "prefill_" if component.type == "prefill" else "decode_"
+            if component.is_worker and (count := by_role.get(role, by_role.get(""))):
+                minimums[component.name] = count
+    return minimums
 
 
 def _command_line(component: Component) -> str:

@@ -174,6 +174,9 @@ class DynamoGraphKind(Kind):
     def planned_components(self, text: Object, controls: Object) -> frozenset[str]:
         return _planner.planned_components(text, controls)
 
+    def planned_minimums(self, text: Object) -> Thresholds:
+        return _planner.planned_minimums(text)
+
     def retain(self, old: Object, new: Object, components: Collection[str]) -> Object:
         return _controls.retain_removed_components(old, new, components)
 

@@ -321,6 +321,7 @@ class Observation:
             read_error=self.read_error,
             live_traffic=self.live_traffic,
             capacity_waits=self.capacity_waits,
+            planners=self.planners,
         )
 
     def merged_with(self, other: "Observation") -> "Observation":

@@ -83,7 +83,7 @@ def _release(record: PlannedCount, known: Circumstances) -> PlannedCount:
         is_harmless = record.count is None or (record.count == DEFAULT_REPLICAS and record.adapter is None)
         return replace(record, count=None, adapter=None) if is_harmless and not known.is_observed else record
     if record.count is None:
-        if not live.is_applied and live.owner is CountOwner.APPLIER and live.replicas != DEFAULT_REPLICAS:
+        if not live.is_applied and live.owner is CountOwner.APPLIER and live.replicas > DEFAULT_REPLICAS:
             return replace(record, count=live.replicas)  # a sync has taken the count back in the meantime
         return replace(record, adapter=None) if known.is_confirmed else record
     guard = True if known.is_self_healing and not known.has_source_adapter else None
@@ -108,15 +108,20 @@ def apply_to_controls(
     return kind.with_adapters(kind.with_counts(kind.without_counts(controls, records), counts), adapters)
 
 
+def list_planned(kind: Kind, history: History, state: State) -> set[str]:
+    """Return the components that a planner scales in any revision of the rollout."""
+    names: set[str] = set()
+    for revision in (state.stable, state.candidate, state.offered):
+        if (recorded := history.get(revision)) is not None:
+            names |= kind.planned_components(recorded.text, state.accepted.controls)
+    return names
+
+
 def sized_components(kind: Kind, history: History, state: State) -> frozenset[str]:
     """Return the planned components that the steps of a parallel rollout divide by their running count."""
     if kind.parallel is None or state.accepted.parsed_policy.proof is not Proof.CLUSTER:
         return frozenset()
-    names: set[str] = set()
-    for revision in (state.stable, state.offered):
-        if (recorded := history.get(revision)) is not None:
-            names |= kind.planned_components(recorded.text, state.accepted.controls)
-    return frozenset(name for name in names if not state.is_autoscaled(name))
+    return frozenset(name for name in list_planned(kind, history, state) if not state.is_autoscaled(name))
 
 
 def awaits_totals(kind: Kind, history: History, state: State) -> bool:

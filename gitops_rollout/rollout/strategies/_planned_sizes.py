@@ -1,8 +1,9 @@
 """Decide when a rollout resizes the workers of a Dynamo planner, and when it stops the planner meanwhile.
 
 The usual arithmetic computes `Graph.replicas`. Each change of it is carried out once, and then the planner
-has the count again. The planner is stopped only while it would undo that: it removes workers that wait for
-their traffic within seconds, and asks again for those that stable has given up to make room.
+has the count again. The planner is stopped until then, and for as long as it would undo the change: it
+removes workers that wait for their traffic within seconds, and asks again for those that stable has given up
+to make room.
 
 `_planned_counts` turns the decision into published objects.
 """
@@ -140,7 +141,7 @@ class _GraphSizer:
         if target is None or (target == current and record.target is None and not is_held):
             return record_now
         if target != record.target or not self._has_reached(name, record, target):
-            return replace(record_now, target=target, held=is_held or record.held or target > current)
+            return replace(record_now, target=target, held=True)
         if is_held or (record.held and not self._is_loaded(name, target)):
             return replace(record_now, held=True)
         return replace(record_now, target=None, held=False, seen=target)
@@ -151,7 +152,8 @@ class _GraphSizer:
         if self._starts_in_full(record, full_size):
             return replace(record, target=full_size, held=True)
         # An abort may end before stable has been given its workers.
-        target = full_size if record.target == 0 else record.target
+        is_stopped = record.target == 0 or (record.count == 0 and full_size > 0)
+        target = full_size if is_stopped else record.target
         if target is not None and self._has_reached(name, record, target):
             target = None
         return PlannedCount(record.count, record.adapter, target)
@@ -196,11 +198,13 @@ class _GraphSizer:
         """Return the smaller count. Stable keeps what its planner has asked for, less the traffic since."""
         state = self.state
         makes_room = name in no_surge.find_budgets(self.inputs.kind, state)
-        if not size or makes_room or record.raisedAt in (None, 100):
+        if not size or makes_room or self.graph.revision != state.stable:
             return min(size, max(1, current))
-        share = 100 - state.published.traffic_percent
-        needed = -(-current * share // (100 - (record.raisedAt or 0)))
-        return min(current, max(size, needed))
+        needed = self.inputs.kind.planned_minimums(self.builder.history[state.stable].text).get(name, 1)
+        if record.raisedAt is not None and record.raisedAt < 100:
+            share = 100 - state.published.traffic_percent
+            needed = max(needed, -(-current * share // (100 - record.raisedAt)))
+        return min(max(1, current), max(size, needed))
 
     def _must_hold(self, name: str, record: PlannedCount, size: int, current: int) -> bool:
         state = self.state

@@ -221,6 +221,11 @@ def read_replicas(kind: Kind, manifest: Object) -> Thresholds:
     return kind.parallel.replicas(manifest) if kind.parallel is not None else {}
 
 
+def list_stopped_last(kind: Kind, text: Object) -> frozenset[str]:
+    """Return the components that the others need until they have stopped. Other strategies stop no graph."""
+    return kind.parallel.components_stopped_last(text) if kind.parallel is not None else frozenset()
+
+
 def restart_request(kind: Kind, controls: Object) -> Json:
     """Return the restart request in the controls. Other strategies have no graphs to record it in."""
     return kind.parallel.restart(controls) if kind.parallel is not None else None

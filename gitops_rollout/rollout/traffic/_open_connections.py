@@ -25,11 +25,11 @@ def stopped_senders(kind: Kind, history: History, state: State, revision: str | 
     Only their pods can send the others any work. So the others are drained once those pods are gone.
     """
     recorded = history.get(revision)
-    if kind.parallel is None or recorded is None:
+    if recorded is None:
         return frozenset()
     replicas = graphs.replicas_of(state, revision)
     own = graphs.unshared_components(state, replicas)
-    senders = own & list_frontends(state) or own - kind.parallel.components_stopped_last(recorded.text)
+    senders = own & list_frontends(state) or own - graphs.list_stopped_last(kind, recorded.text)
     running = {name for name in own if replicas[name]}
     return senders if running and not running & senders else frozenset()
 

@@ -123,7 +123,7 @@ class Scalers:
         is_ready = len(pods) == ready.total() == sum(wanted.values())
         counts = {}
         for name in sorted(kind.planned_components(spec.text, spec.controls)):
-            needed = self._needed(manifest, name)
+            needed = max(self._needed(manifest, name), kind.planned_minimums(spec.text).get(name, 1))
             if is_ready or needed <= ready[name] < wanted[name]:
                 counts[name] = needed
         return counts

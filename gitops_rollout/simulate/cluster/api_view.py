@@ -142,13 +142,12 @@ class ApiView:
     def _add_scaler(self, manifest: Manifest, applier: Object) -> list[Json]:
         """Return the managers of a workload object. A planner's counts have their true owners."""
         state = self.world.snapshot.state
-        if state is None or manifest.object_name not in state.planned:
-            return [applier, _AUTOSCALER]
         value = manifest.value
+        has_planner = self.world.has_scalers and bool(_counts.list_planners(value))
+        if not has_planner and (state is None or manifest.object_name not in state.planned):
+            return [applier, _AUTOSCALER]
         applied = _counts.render_owned_fields(value, _counts.read_applied(value), owns_spec=True)
-        # Components that the user's autoscalers scale are handed over beforehand, as in `_AUTOSCALER`.
-        handed_over = dict.fromkeys(_counts.list_adapted(value) - state.planned[manifest.object_name].keys())
-        scaled = {**handed_over, **self.world.cluster.scaled.get(manifest.key, {})}
+        scaled = self.world.cluster.scaled.get(manifest.key, {})
         managers: list[Json] = [{**applier, "fieldsV1": {"f:metadata": {}, "f:spec": applied}}]
         if scaled:
             fields = _counts.render_owned_fields(value, scaled, owns_spec=False)

@@ -1,6 +1,7 @@
 """A prefill/decode graph with a Dynamo planner, and one GPU for each worker."""
 
 import json
+from copy import deepcopy
 
 import yaml
 
@@ -27,7 +28,7 @@ PARALLEL = """\
 """
 
 
-def planned_graph(image, replicas, *, has_adapter=False, has_planner=True):
+def planned_graph(image, replicas, *, has_adapter=False, has_planner=True, arguments=()):
     graph = yaml.safe_load(beta(image, {"Frontend": 1, "Prefill": replicas, "Decode": replicas}))
     frontend, *workers = graph["spec"]["components"]
     for worker in workers:
@@ -35,15 +36,15 @@ def planned_graph(image, replicas, *, has_adapter=False, has_planner=True):
         if has_adapter:
             worker["scalingAdapter"] = {}
     if has_planner:
-        graph["spec"]["components"].append({**frontend, "name": "Planner", "type": "planner"})
+        planner = deepcopy(frontend) | {"name": "Planner", "type": "planner"}
+        planner["podTemplate"]["spec"]["containers"][0]["args"] = list(arguments)
+        graph["spec"]["components"].append(planner)
     return graph
 
 
-def planned_source(replicas=4, policy=PARALLEL + CLUSTER, *, has_adapter=False, planners=(BEFORE, AFTER)):
+def planned_source(replicas=4, policy=PARALLEL + CLUSTER, *, planners=(BEFORE, AFTER), **options):
     manifests = {
-        state: json.dumps(
-            planned_graph(image, replicas, has_adapter=has_adapter, has_planner=state in planners)
-        ).encode()
+        state: json.dumps(planned_graph(image, replicas, has_planner=state in planners, **options)).encode()
         for state, image in ((BEFORE, "a"), (AFTER, "b"))
     }
     files = {"policy.yaml": (POLICY + policy).encode()}

@@ -59,8 +59,8 @@ def parallel_lines(context: GateContext, gate: Gate) -> list[str]:
         lines.append("- the rest of this step follows automatically, as `capacity` allows")
     if state.planned and state.autoscaling is None and observed_counts(state.accepted.controls):
         lines.append(
-            "- the workers' counts follow the planners. A planner is stopped only while new workers wait "
-            "for their traffic, or while stable makes room for them"
+            "- the workers' counts follow the planners. A planner is stopped while a step resizes its "
+            "workers, and until new ones have their traffic"
         )
     elif observed_counts(state.accepted.controls):
         lines.append(

@@ -36,6 +36,7 @@ from gitops_rollout.rollout.state.builder import PlanBuilder
 from gitops_rollout.rollout.state.inputs import LiveWorkload, PlanInput
 from gitops_rollout.rollout.state.model import Accepted, Graph, Identity, Since, State
 from gitops_rollout.rollout.state.timestamps import format_timestamp
+from gitops_rollout.rollout.strategies._planned_sizes import update_planned_counts
 from gitops_rollout.rollout.strategies.graphs import restart_request
 from gitops_rollout.rollout.strategies.traits import strategy_traits
 from gitops_rollout.rollout.traffic.route_edits import keep_generated_names
@@ -127,7 +128,8 @@ def _recover(inputs: PlanInput, spec: Spec, own: OwnObjects) -> PlanBuilder:
         # It may have been aborted, so its attempt must not start by itself.
         if any(step.gate is GateMode.AUTOMATIC for step in policy.steps):
             builder = builder.with_state(rewound=state.attempt + 1)
-    return update_capacity_and_pools(inputs, _with_traffic(inputs, builder, own))
+    builder = update_capacity_and_pools(inputs, _with_traffic(inputs, builder, own))
+    return update_planned_counts(replace(inputs, live_workload=LiveWorkload(running[0].spec)), builder)
 
 
 def _with_traffic(inputs: PlanInput, builder: PlanBuilder, own: OwnObjects) -> PlanBuilder:
@@ -212,7 +214,9 @@ def _identify(
 
 
 def _build_graph(inputs: PlanInput, running: _Running) -> Graph:
-    released = inputs.kind.adapter_components(running.spec.controls) & _counts_of_others(inputs, running)
+    spec = running.spec
+    scaled = inputs.kind.adapter_components(spec.controls) | inputs.kind.planned_components(spec.text, {})
+    released = scaled & _counts_of_others(inputs, running)
     graph = Graph(running.spec.key.name, "", released=tuple(sorted(released)))
     if restart_request(inputs.kind, running.spec.controls) is None:
         # A restart request that the object lacks may be older than the object.

@@ -27,7 +27,7 @@ _COUNT_UNKNOWN = (
 
 def follow_planners(inputs: PublishedPlanInput, builder: PlanBuilder) -> PlanBuilder:
     """Size the rollout from the planners' counts, before any gate is judged."""
-    builder = update_planned_counts(inputs, builder)
+    builder = update_planned_counts(inputs, _drop_unplanned(inputs, builder))
     state = builder.state
     if not state.planned or not state.graphs:
         return builder
@@ -39,6 +39,21 @@ def follow_planners(inputs: PublishedPlanInput, builder: PlanBuilder) -> PlanBui
         finding = inputs.observation.findings.get(LIVE)
         builder = builder.note("AUTOSCALER_UNREAD", f"{_COUNT_UNKNOWN}{f' ({finding})' if finding else ''}")
     return builder if builder.state == state else update_planned_counts(inputs, builder)
+
+
+def _drop_unplanned(inputs: PublishedPlanInput, builder: PlanBuilder) -> PlanBuilder:
+    """Return to the source's counts if it stops the planner in mid-rollout."""
+    state = builder.state
+    before = observed_counts(state.accepted.controls)
+    if not before or not state.planned:
+        return builder
+    planned = _planned_counts.list_planned(inputs.kind, builder.history, state)
+    totals = {name: total for name, total in before.items() if name in planned or state.is_autoscaled(name)}
+    if totals == before:
+        return builder
+    controls = with_observed_counts(state.accepted.controls, totals)
+    builder, waits = strategy_of(inputs.kind).requests_first(inputs, builder, controls)
+    return settle(inputs, builder if waits else strategy_of(inputs.kind).scaled(inputs, builder, controls))
 
 
 def _begin(inputs: PublishedPlanInput, builder: PlanBuilder) -> PlanBuilder:
@@ -90,7 +105,7 @@ def _follow(inputs: PublishedPlanInput, builder: PlanBuilder) -> PlanBuilder:
     for graph in state.graphs:
         for name, record in state.planned.get(graph.name, {}).items():
             if name in totals and record.target is None and record.size:
-                planned[graph.name][name], change = _measure(inputs, state, graph, name, before[name])
+                planned[graph.name][name], change = _measure(inputs, builder, graph, name, before[name])
                 totals[name] += change
                 followed.append((graph.revision, name))
     if planned == state.planned:
@@ -113,9 +128,10 @@ def _follow(inputs: PublishedPlanInput, builder: PlanBuilder) -> PlanBuilder:
 
 
 def _measure(
-    inputs: PublishedPlanInput, state: State, graph: Graph, name: str, total: int
+    inputs: PublishedPlanInput, builder: PlanBuilder, graph: Graph, name: str, total: int
 ) -> tuple[PlannedCount, int]:
     """Return a component's record for its live count, and the change of the total."""
+    state = builder.state
     record = state.planned[graph.name][name]
     live = inputs.observation.planned_counts.get(graph.name, {}).get(name)
     ready = inputs.observation.serving_replicas.get(graph.revision, {}).get(name)
@@ -126,7 +142,9 @@ def _measure(
     if graph.revision != state.stable:
         if running <= seen:
             return record, 0
-        return replace(record, seen=running), max(0, running - max(seen, record.size or 0))
+        # Workers that only make up the planner's minimum are no sign of load.
+        minimum = inputs.kind.planned_minimums(builder.history[graph.revision].text).get(name, 0)
+        return replace(record, seen=running), max(0, running - max(seen, record.size or 0, minimum))
     weight = state.published.traffic_percent
     if live.replicas > seen:
         record = replace(record, raisedAt=weight)

@@ -1,0 +1,38 @@
+"""The workers that a Dynamo planner scales, by its configuration."""
+
+import pytest
+
+from gitops_rollout.kinds.dynamograph._planner import planned_components, planned_minimums
+from gitops_rollout.kinds.dynamograph.revision.controls import controls_of
+from tests.simulate.support.planners import planned_graph
+
+BOTH = {"Prefill", "Decode"}
+
+
+@pytest.mark.parametrize(
+    ("arguments", "workers"),
+    [
+        (["--config", "/etc/planner.json"], BOTH),
+        (["--config", '{"environment":"global-planner","mode":"disagg","advisory":false}'], BOTH),
+        (["--config", '{"mode": "prefill", "pre_deployment_sweeping_mode": "none"}'], {"Prefill"}),
+        (['python3 -m dynamo.planner --config "{\\"mode\\": \\"decode\\"}"'], {"Decode"}),
+        (["--config", '{"advisory": true}'], set()),
+        (["--config", '{"environment": "virtual"}'], set()),
+        (["--environment=virtual"], set()),
+        (["-m", "dynamo.global_planner"], set()),
+    ],
+)
+def test_scaled_workers(arguments, workers):
+    graph = planned_graph("a", 1, arguments=arguments)
+    assert planned_components(graph, controls_of(graph)) == workers
+
+
+def test_stopped_planner_scales_nothing():
+    graph = planned_graph("a", 1)
+    graph["spec"]["components"][-1]["replicas"] = 0
+    assert not planned_components(graph, controls_of(graph))
+
+
+def test_minimum_of_a_role_overrides_the_common_one():
+    graph = planned_graph("a", 1, arguments=['{"min_endpoint": 2, "decode_min_endpoint":3}'])
+    assert planned_minimums(graph) == {"Prefill": 2, "Decode": 3}
