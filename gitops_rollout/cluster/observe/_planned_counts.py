@@ -75,13 +75,14 @@ def _check_targets(
 ) -> Iterator[tuple[Fact, Finding]]:
     for graph in state.graphs:
         for name, live in counts.get(graph.name, {}).items():
-            target = state.planned[graph.name][name].target
+            record = state.planned[graph.name][name]
+            target = record.target
             if target is None or target == live.replicas:
                 continue
             finding = Finding(
                 Answer.NO,
                 f"{scale_target_name(graph.name, name)} is scaled to {live.replicas} replicas, and not yet "
-                f"to {target}",
+                f"to {target}{': its HorizontalPodAutoscaler has not acted' if record.pin else ''}",
                 inspect_command=f"kubectl get events -n {key.namespace}",
             )
             yield LIVE, finding
