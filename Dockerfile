@@ -19,15 +19,17 @@ COPY pyproject.toml README.md LICENSE ./
 COPY gitops_rollout gitops_rollout
 RUN /opt/gitops-rollout/bin/python -m pip install --no-cache-dir --no-compile --no-index --no-deps \
         --no-build-isolation . \
-    && /opt/gitops-rollout/bin/python -m pip uninstall --yes setuptools pip
+    && /opt/gitops-rollout/bin/python -m pip uninstall --yes setuptools pip \
+    && python -m compileall -q --invalidation-mode unchecked-hash /opt/gitops-rollout/lib
 
 FROM ${PYTHON_IMAGE}
 # Debian packages are not pinned, so a rebuild picks up their security fixes. ssh looks up the current user, so
-# the user ID needs an entry in /etc/passwd.
+# the user ID needs an entry in /etc/passwd. The base image has no bytecode, and the service cannot write any.
 RUN apt-get update \
     && apt-get upgrade --yes \
-    && apt-get install --yes --no-install-recommends ca-certificates git gpg gpg-agent openssh-client \
+    && apt-get install --yes --no-install-recommends ca-certificates git gpg gpg-agent openssh-client tini \
     && rm -rf /var/lib/apt/lists/* \
+    && python -m compileall -q -x '/tests?/' "$(python -c 'import os; print(os.path.dirname(os.__file__))')" \
     && groupadd --gid 10001 gitops-rollout \
     && useradd --uid 10001 --gid 10001 --no-create-home --home-dir /var/cache/gitops-rollout \
         --shell /usr/sbin/nologin gitops-rollout
@@ -44,5 +46,6 @@ ENV MALLOC_ARENA_MAX=1 \
     MALLOC_TOP_PAD_=1048576
 WORKDIR /var/cache/gitops-rollout
 USER 10001:10001
-ENTRYPOINT ["gitops-rollout"]
+# Process 1 would ignore a SIGTERM until its imports are done.
+ENTRYPOINT ["tini", "--", "gitops-rollout"]
 CMD ["run", "--config", "/etc/gitops-rollout/gitops-rollout.yaml"]

@@ -33,10 +33,18 @@ spec:
         ports:
         - {name: http, containerPort: 8080}
         - {name: metrics, containerPort: 9464}
+        # Under a CPU limit of 100m, the start and each answer take ten times as long.
+        startupProbe:
+          httpGet: {path: /livez, port: metrics}
+          periodSeconds: 5
+          timeoutSeconds: 5
+          failureThreshold: 60
         livenessProbe:
           httpGet: {path: /livez, port: metrics}
+          timeoutSeconds: 10
         readinessProbe:
           httpGet: {path: /readyz, port: metrics}
+          timeoutSeconds: 10
         securityContext:
           allowPrivilegeEscalation: false
           readOnlyRootFilesystem: true

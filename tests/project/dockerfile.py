@@ -144,7 +144,8 @@ def _copy(stages: Mapping[str, Stage], stage: Stage, words: list[str]) -> None:
     for word in words:
         path = source / word.lstrip("/")
         if path.is_dir():
-            shutil.copytree(path, target, symlinks=True, dirs_exist_ok=True, ignore=_IGNORED)
+            ignored = _IGNORED if source == ROOT else None  # .dockerignore applies to the context alone
+            shutil.copytree(path, target, symlinks=True, dirs_exist_ok=True, ignore=ignored)
         else:
             into = target / path.name if len(words) > 1 else target
             into.parent.mkdir(parents=True, exist_ok=True)

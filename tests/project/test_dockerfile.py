@@ -57,7 +57,7 @@ def test_the_image_runs_as_the_user_of_the_deployment() -> None:
 def test_the_image_starts_what_the_deployment_starts() -> None:
     (deployment,) = [o for o in build_kustomization(ROOT / "deploy/base") if o["kind"] == "Deployment"]
     (container,) = deployment["spec"]["template"]["spec"]["containers"]
-    assert json.loads(arguments("ENTRYPOINT")[0]) == ["gitops-rollout"]
+    assert json.loads(arguments("ENTRYPOINT")[0]) == ["tini", "--", "gitops-rollout"]
     assert json.loads(arguments("CMD")[0]) == container["args"]
 
 

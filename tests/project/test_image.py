@@ -1,5 +1,6 @@
 """Build the image from the Dockerfile and run a pass in it, under the restrictions of the Deployment."""
 
+import json
 import subprocess
 from collections.abc import Iterator
 from pathlib import Path
@@ -10,7 +11,7 @@ import yaml
 from gitops_rollout import __version__
 from tests import gitrepo
 from tests.project.checkout import ROOT
-from tests.project.dockerfile import Stage, build_image
+from tests.project.dockerfile import Stage, build_image, instructions
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(1800)]
 
@@ -40,6 +41,19 @@ def test_everything_that_a_pass_needs_is_inside(image: Stage, tmp_path: Path) ->
 def test_threads_share_one_memory_arena(image: Stage, tmp_path: Path) -> None:
     script = "import ctypes, threading; threading.Thread(target=ctypes.CDLL(None).malloc_stats).start()"
     assert image.start(["python", "-c", script], tmp_path).stderr.count("Arena") == 1
+
+
+def test_a_start_compiles_no_source(image: Stage, tmp_path: Path) -> None:
+    log = image.start(["python", "-v", "-c", "import gitops_rollout.cli.app"], tmp_path).stderr
+    loaded = [line for line in log.splitlines() if line.startswith("# code object from")]
+    assert any("gitops_rollout" in line for line in loaded)
+    assert [line for line in loaded if line.endswith(".py")] == []
+
+
+def test_entrypoint_runs_the_command_below_process_1(image: Stage, tmp_path: Path) -> None:
+    *init, command = json.loads(dict(instructions())["ENTRYPOINT"])
+    assert __version__ in image.start([*init, command, "--version"], tmp_path).stdout
+    assert image.start([*init, "sh", "-c", "kill -TERM 1; exec sleep 30"], tmp_path).returncode == 143
 
 
 def test_image_has_no_pip_and_its_installation_is_read_only(image: Stage, tmp_path: Path) -> None:
