@@ -234,6 +234,7 @@ FIELDS: Mapping[str, Mapping[str, Rule]] = {
         ),
         **_rows(_IRRELEVANT, "repoURL path chart name ref directory.recurse", "source."),
         "source.targetRevision": _REVISION,
+        "source.tagPrefix": _IRRELEVANT,  # it only narrows a `targetRevision` that names tags
         "source.helm": _VALUES,
         "source.plugin": Rule(_HOLDS, _GENERATED.remedy, _UNKNOWN.matters),
         **_rows(_GENERATED, "source.directory.jsonnet sourceHydrator"),
