@@ -47,6 +47,7 @@ INSTALLED = (
     },
 )
 _MANAGER, _SECRET_TYPE = "argocd-controller", "argocd.argoproj.io/secret-type"
+_COMPARE_OPTIONS = "argocd.argoproj.io/compare-options"
 _RETRY_SECONDS = 1
 
 
@@ -158,13 +159,16 @@ class StandIn:
     def _reconcile(self, application: Any) -> None:
         """Compare an Application with the cluster, and sync it if that is requested or automated."""
         change: Any = {"metadata": {"annotations": {REFRESH: None}}}
+        stage = "load target state"
         try:
             commit, targets = self._read_targets(application)
+            stage = "compare desired state to live state"
+            self._dry_run_updates(application, targets)
             change |= self._sync_if_needed(application, commit, targets)
             change["status"] = change.get("status", {}) | self._compare(application, commit, targets)
         except SyncError as error:
             self._retry_later(application)
-            conditions = [{"type": "ComparisonError", "message": f"Failed to load target state: {error}"}]
+            conditions = [{"type": "ComparisonError", "message": f"Failed to {stage}: {error}"}]
             change |= {"operation": None, "status": {"conditions": conditions, "sync": {"status": "Unknown"}}}
         self._objects.patch(application, change, "argocd-application-controller")
 
@@ -185,6 +189,15 @@ class StandIn:
             tracking_id = f"{name}:{group}/{kind}:{namespace or default}/{own_name}"
             targets.append(with_metadata(value, "annotations", {TRACKING: tracking_id}))
         return commit, targets
+
+    def _dry_run_updates(self, application: Any, targets: list[Any]) -> None:
+        """A server-side diff fails if an update would be refused. Then nothing of the folder is synced."""
+        if "ServerSideDiff=true" in annotations_of(application).get(_COMPARE_OPTIONS, ""):
+            for target in targets:
+                if (live := self._objects.get(target)) and not _contains(live, target):
+                    answer = self._objects.apply(target, _MANAGER, dry=True)
+                    if answer.status not in (200, 201):
+                        raise SyncError(f"failed to calculate diff: {answer.message}")
 
     def _tracked(self, application: Any) -> list[Any]:
         """Return the live objects whose tracking id names the Application."""
