@@ -11,19 +11,28 @@ from urllib.request import ProxyHandler, build_opener
 from tests.programs import cached
 
 REQUIREMENTS = Path(__file__).with_name("dynamo-requirements.txt")
-VENV = cached(f"dynamo-{hashlib.sha256(REQUIREMENTS.read_bytes()).hexdigest()[:16]}")
+PLANNER_REQUIREMENTS = Path(__file__).with_name("planner-requirements.txt")
 _VOCABULARY_SIZE = 4096
 
 
-def install() -> None:
-    """Build the environment, unless a complete one is cached."""
-    stamp, python = VENV / ".installed", VENV / "bin/python"
-    if stamp.exists() and python.exists():
-        return
-    subprocess.run([sys.executable, "-m", "venv", "--clear", VENV], check=True)
-    options = ["--quiet", "--disable-pip-version-check", "--only-binary=:all:", "--no-deps"]
-    subprocess.run([python, "-m", "pip", "install", *options, "--requirement", REQUIREMENTS], check=True)
-    stamp.touch()
+def _venv_of(*requirements: Path) -> Path:
+    return cached(f"dynamo-{hashlib.sha256(b''.join(map(Path.read_bytes, requirements))).hexdigest()[:16]}")
+
+
+VENV, PLANNER_VENV = _venv_of(REQUIREMENTS), _venv_of(REQUIREMENTS, PLANNER_REQUIREMENTS)
+
+
+def install(*, planner: bool = False) -> Path:
+    """Build the environment, unless a complete one is cached. The planner's takes a gigabyte more."""
+    venv = PLANNER_VENV if planner else VENV
+    stamp, python = venv / ".installed", venv / "bin/python"
+    if not (stamp.exists() and python.exists()):
+        subprocess.run([sys.executable, "-m", "venv", "--clear", venv], check=True)
+        options = ["--quiet", "--disable-pip-version-check", "--only-binary=:all:", "--no-deps"]
+        for file in (REQUIREMENTS, PLANNER_REQUIREMENTS) if planner else (REQUIREMENTS,):
+            subprocess.run([python, "-m", "pip", "install", *options, "--requirement", file], check=True)
+        stamp.touch()
+    return venv
 
 
 def write_model(folder: Path, prefix: str = "") -> None:
@@ -83,5 +92,4 @@ def count_requests(address: str) -> int:
 
 
 if __name__ == "__main__":
-    install()
-    print(VENV)
+    print(install(planner=sys.argv[1:] == ["planner"]))

@@ -9,7 +9,7 @@ import aiohttp
 
 REQUESTS_PER_SECOND = 20
 TOKENS = 8
-_BODY = {
+BODY = {
     "model": "example/chat",
     "messages": [{"role": "user", "content": "Hello"}],
     "max_tokens": TOKENS,
@@ -61,15 +61,15 @@ async def _chat(session: aiohttp.ClientSession) -> Result:
     try:
         # With a Content-Length, Go's reverse proxy reads the request body once more after forwarding it. On a
         # busy machine the response can begin first, which closes that body, and Traefik then cuts the stream.
-        async with session.post("/v1/chat/completions", json=_BODY, chunked=True) as response:
+        async with session.post("/v1/chat/completions", json=BODY, chunked=True) as response:
             text = await response.text()
             response.raise_for_status()
-        return Result(sent, model=_read_stream(text))
+        return Result(sent, model=read_stream(text))
     except (aiohttp.ClientError, TimeoutError, ValueError, KeyError) as error:
         return Result(sent, error=f"{type(error).__name__}: {error}: {text[-300:]}")
 
 
-def _read_stream(text: str) -> str:
+def read_stream(text: str) -> str:
     """Return the model whose tokens a complete stream holds; raise for any other stream."""
     *events, last = [line.removeprefix("data: ") for line in text.splitlines() if line.startswith("data: ")]
     choices = [choice for event in events for choice in json.loads(event)["choices"]]

@@ -18,10 +18,14 @@ ADDRESS = "127.0.0.1:9091"
 
 
 def serve(folder: Path, interval: str = "2s") -> AbstractContextManager[None]:
-    job = {"job_name": "pods", "file_sd_configs": [{"files": [str(folder / "targets.json")]}]}
-    config = {"global": {"scrape_interval": interval}, "scrape_configs": [job]}
+    """Scrape the targets of `targets.json`, and with `honor_labels` those of `honored.json`."""
+    jobs = []
+    for name, stem in (("pods", "targets"), ("honored", "honored")):
+        (folder / f"{stem}.json").write_text("[]", encoding="utf-8")
+        files = [{"files": [str(folder / f"{stem}.json")]}]
+        jobs.append({"job_name": name, "honor_labels": name == "honored", "file_sd_configs": files})
+    config = {"global": {"scrape_interval": interval}, "scrape_configs": jobs}
     (folder / "prometheus.yml").write_text(json.dumps(config), encoding="utf-8")
-    (folder / "targets.json").write_text("[]", encoding="utf-8")
     command = [
         prometheus.program("prometheus"),
         f"--config.file={folder / 'prometheus.yml'}",
@@ -32,10 +36,14 @@ def serve(folder: Path, interval: str = "2s") -> AbstractContextManager[None]:
 
 
 def update_targets(pods: list[Any], folder: Path) -> None:
-    text = json.dumps([_target(pod) for pod in pods if "podIP" in pod["status"]])
-    if text != (folder / "targets.json").read_text(encoding="utf-8"):
-        (folder / "targets.new").write_text(text, encoding="utf-8")
-        (folder / "targets.new").replace(folder / "targets.json")
+    write_targets([_target(pod) for pod in pods if "podIP" in pod["status"]], folder / "targets.json")
+
+
+def write_targets(targets: list[Any], file: Path) -> None:
+    text = json.dumps(targets)
+    if text != file.read_text(encoding="utf-8"):
+        file.with_suffix(".new").write_text(text, encoding="utf-8")
+        file.with_suffix(".new").replace(file)
 
 
 def _target(pod: Any) -> Any:

@@ -50,7 +50,7 @@ ALLOWED_HOST_LIST = loopback
 [indexer]
 ISSUE_INDEXER_TYPE = db
 [queue]
-TYPE = channel
+TYPE = {queue}
 [security]
 INSTALL_LOCK = true
 SECRET_KEY = of-tests
@@ -121,13 +121,17 @@ def _basic_credentials(who: str) -> str:
 
 
 @contextmanager
-def serve(folder: Path) -> Iterator[GiteaServer]:
-    """Run Gitea for the duration of the block, with an administrator named `root`."""
+def serve(folder: Path, queue: str = "channel") -> Iterator[GiteaServer]:
+    """Run Gitea for the duration of the block, with an administrator named `root`.
+
+    Gitea's own default for `queue` is `level`. It is slower, but with `channel` a busy machine has left a
+    pull request unchecked for conflicts, and so unmergeable, for good.
+    """
     binary = program("gitea")
     trusted = _issue_certificate(folder)
     with reserve_port() as port:
         values = {"user": getpass.getuser(), "folder": folder, "port": port, "token": _INTERNAL_TOKEN}
-        (folder / "app.ini").write_text(_SETTINGS.format(**values), encoding="utf-8")
+        (folder / "app.ini").write_text(_SETTINGS.format(**values, queue=queue), encoding="utf-8")
         run = [binary, "--config", str(folder / "app.ini")]
         server = GiteaServer(port, trusted, folder / "ca.pem")
         _write_hooks(folder / "hooks", run, server)

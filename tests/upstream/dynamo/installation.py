@@ -70,6 +70,14 @@ def serve_dynamo(folder: Path, *controllers: str, with_grove: bool = False) -> I
         yield server
 
 
+def install_pod_monitors(server: ApiServer) -> None:
+    """Create the PodMonitors that the chart adds in a cluster with the Prometheus operator."""
+    values = f"{_DYNAMO_VALUES},dynamo.metrics.podMonitors.enabled=true"
+    for value in _render_chart(path_from("DYNAMO_CHART"), values):
+        if value["kind"] == "PodMonitor":
+            _create(server, value)
+
+
 @contextmanager
 def _serve_grove(server: ApiServer, folder: Path, authority: trustme.CA) -> Iterator[None]:
     """Run Grove's operator with its webhooks. No gang scheduler runs."""

@@ -3,7 +3,7 @@
 import json
 import subprocess
 import time
-from contextlib import contextmanager
+from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass, field
 from functools import reduce
 from pathlib import Path
@@ -13,7 +13,10 @@ import requests
 from gitops_rollout.api.json_values import at
 from tests.e2e import dynamo
 from tests.e2e.cluster import PodTunnel
+from tests.servers.ports import reserve_port
+from tests.upstream.dynamo.pods import TYPE_LABEL
 from tests.upstream.kubelet import Kubelet
+from tests.upstream.pod_process import pod_process
 
 
 @dataclass
@@ -24,6 +27,8 @@ class ProcessKubelet(Kubelet):
     """It gets the logs, and its `models` stands for `/models`."""
     startup_seconds: float = 2
     """In place of the ten seconds before a frontend's first probe."""
+    control_ports: dict[str, int] = field(default_factory=dict)
+    """The loopback port of each planner's configuration API, by pod."""
 
     def __post_init__(self):
         super().__post_init__()
@@ -51,14 +56,27 @@ class ProcessKubelet(Kubelet):
             path = at(variable, "valueFrom", "fieldRef", "fieldPath")
             value = reduce(at, path.split("."), {**pod, "status": {"podIP": address}}) if path else None
             env[variable["name"]] = value or variable.get("value", "")
-        with (self.folder / f"{name}.log").open("wb") as log:
-            process = subprocess.Popen(words, cwd=self.folder, env=env, stdout=log, stderr=log)
-        self._processes[name] = process
-        try:
+        with ExitStack() as stack:
+            if pod["metadata"]["labels"][TYPE_LABEL] == "planner":
+                self.control_ports[name] = stack.enter_context(reserve_port())
+                words, env = self._as_planner(pod, words, env), None
+            with (self.folder / f"{name}.log").open("wb") as log:
+                process = subprocess.Popen(words, cwd=self.folder, env=env, stdout=log, stderr=log)
+            self._processes[name] = process
+            stack.callback(process.wait)
+            stack.callback(process.kill)
             yield
-        finally:
-            process.kill()
-            process.wait()
+
+    def _as_planner(self, pod, words, env):
+        """Return the command that runs a planner with its pod's account, and with ports of its own."""
+        name = pod["metadata"]["name"]
+        *program, config = words
+        ports = {"control_api_port": self.control_ports[name], "metric_reporting_prometheus_port": 0}
+        env = env | {"PATH": str(dynamo.PLANNER_VENV / "bin"), "DYN_LOG": "info"}
+        del env["KUBECONFIG"]
+        command = [*program, json.dumps(json.loads(config) | ports)]
+        account = self.namespace, pod["spec"]["serviceAccountName"]
+        return pod_process(self.server, self.folder / name, command, account, env=env).command
 
     def _can_be_ready(self, pod):
         assert self._processes[pod.name].poll() is None, f"see {self.folder}/{pod.name}.log"
