@@ -198,7 +198,8 @@ def is_held_by_cluster(inputs: PlanInput, builder: PlanBuilder) -> bool:
 def _check_deadline(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
     """End the current wait if its deadline has passed, or an observation makes it pointless."""
     since, previous = builder.state.since, builder.previous
-    if since.traffic and parse_timestamp(since.traffic) > inputs.now + builder.limits.drain:
+    moved_at = since.traffic if builder.state.published.traffic_percent else None
+    if moved_at and parse_timestamp(moved_at) > inputs.now + builder.limits.drain:
         # The clock was set back. Stable's drain counts from this time, and must not wait for it to come.
         return builder.with_state(since=replace(since, traffic=format_timestamp(inputs.now)))
     # The observation says nothing about a wait that begins with the commit being planned.
