@@ -8,6 +8,7 @@ The load is too small to make a planner scale up, so the test raises its floor t
 The planner then decides, and patches its graph with the account that the operator gave it.
 """
 
+import re
 import time
 from collections import Counter
 from pathlib import Path
@@ -118,7 +119,7 @@ def roll_back_slow_revision(stack):
     advance(stack, SLOW, 50)
     stack.demand(GOOD, "decode", 4)
     stack.rest("Failed", GOOD)
-    assert "itl" in stack.status["cause"]
+    assert re.search("check (itl|ttft)", stack.status["cause"])  # a decode worker also makes the first token
     assert max(split.weights.get(stack.graphs[SLOW], 0) for split in stack.splits) == 50
     assert counts_when_routed(stack, GOOD)[1] >= 4
 
