@@ -183,7 +183,8 @@ class Plan(Progress):
         is_observed = state.accepted.parsed_policy.proof is Proof.CLUSTER
         if state.has_deadlines or (state.unparked and is_observed) or due_probes(state, lambda: self.gate):
             return True
-        if any(not record.is_settled for records in state.planned.values() for record in records.values()):
+        planned = [record for records in state.planned.values() for record in records.values()]
+        if any(not record.is_settled or (state.offered and is_observed) for record in planned):
             return True
         return self.watches_cluster or state.autoscaling is not None or (pending_change and is_observed)
 

@@ -5,8 +5,10 @@ from datetime import timedelta
 import pytest
 
 from gitops_rollout.kinds.autoscalers.counts import observed_counts
+from gitops_rollout.rollout.state.facts import Answer, Fact, FactType
 from gitops_rollout.rollout.strategies import _planned_counts
 from gitops_rollout.simulate import engine
+from gitops_rollout.simulate.actors.observer import observe_world
 from gitops_rollout.simulate.cluster._counts import list_adapted, read_applied
 from gitops_rollout.simulate.faults import Faults
 from gitops_rollout.simulate.run import prepare_simulation
@@ -120,6 +122,21 @@ def test_stable_is_not_shrunk_below_the_minimum_of_its_planner():
     snapshot = run_until(simulation, lambda state: state.published.step == "all")
     assert count_workers(snapshot, snapshot.state.stable) == 3
     assert set(observed_counts(snapshot.state.accepted.controls).values()) == {4}
+
+
+def test_stable_is_healthy_while_its_planner_restarts():
+    simulation = begin(planned_source(4))
+    world = simulation.world
+    state = run_until(simulation, lambda state: state.published.weight == 25).state
+    for pod in world.pods:
+        if pod.is_planner:
+            world.controller.set_ready(pod.uid, ready=False)
+    world.step("pods", "both planners restart")
+    observation = observe_world(world)
+    answers = [
+        observation.answer_to(Fact(FactType.ROUTABLE, name)) for name in (state.stable, state.candidate)
+    ]
+    assert answers == [Answer.YES, Answer.NO]
 
 
 def test_first_count_is_kept_under_a_self_healing_sync():

@@ -596,7 +596,10 @@ class FactEvaluator:
         desired = published_replica_counts(
             self.state, desired_by_object, one_object=one_object, in_percent=in_percent
         )
-        return LiveReplicas(self.state, desired, tuple(replicas), one_object, strategy.is_in_place)
+        planners = frozenset().union(
+            *(self.kind.planners(published) for published, _ in objects if self.state.planned)
+        )
+        return LiveReplicas(self.state, desired, tuple(replicas), one_object, strategy.is_in_place, planners)
 
 
 def _is_routability_unknown(fact: Fact, finding: Finding) -> bool:

@@ -51,6 +51,8 @@ class LiveReplicas:
     """Both revisions share one object, so a replica that one gains, the other loses."""
     by_component: bool
     """The partition is a replica count per component, so raising it returns replicas to stable."""
+    planners: frozenset[str] = frozenset()
+    """The components that only scale the others."""
 
     def is_routable(self, revision: str) -> bool:
         """Return whether all published replicas of a revision are serving; False if nothing is published.
@@ -68,6 +70,8 @@ class LiveReplicas:
 
     def _required(self, revision: str, component: str, count: int) -> int:
         """Return `count` without the workers that a planner wants beyond the step's. They may never fit."""
+        if component in self.planners and revision == self.state.stable:
+            return 0  # a rollout restarts it. Only the candidate's has yet to show that it starts
         graph = self.state.graph(revision)
         if graph is None or component not in self.state.planned.get(graph.name, {}):
             return count
