@@ -213,7 +213,7 @@ def _list_caveats(state: State) -> Iterator[str]:
 
 def _add_passthrough_folder(export: Export, output: Output, folder: str) -> None:
     listing = output.listing(folder)
-    if not listing.generated_names:
+    if not listing.generated_names and listing.kustomization != render_kustomization((), ()):
         export.obstacles.append(_describe_damage(output.path(folder, _KUSTOMIZATION)))
         return
     patched = read_patch_targets(listing.kustomization)

@@ -31,7 +31,7 @@ def update_pools(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
     builder = _accept_ungated_changes(_keep_published_port(inputs, _accept_service_route(builder)))
     builder = _accept_server_change(_accept_adopt_change(inputs, builder))
     routed = builder.state.routed or Routed()
-    # The name of a pool that this very commit deletes is not free yet.
+    # The name of a pool that this very commit deletes is not free for another selector yet.
     published = (builder.previous and builder.previous.routed) or routed
     needed: list[Pool] = []
     for gateway, revision in _needed_pools(builder):
@@ -43,7 +43,8 @@ def update_pools(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
             continue
         if routed.route is not None and not needed:  # stable's pool in the published route
             pool = routing.keep_serving_pool(builder.state, pool)
-        pool = with_unique_name(pool, (*needed, *routed.known_pools, *published.known_pools))
+        others = (other for other in published.known_pools if other.selector != pool.selector)
+        pool = with_unique_name(pool, (*needed, *routed.known_pools, *others))
         if pool not in needed:
             needed.append(pool)
             is_new = pool not in (*routed.pools, *routed.retiring)

@@ -126,7 +126,9 @@ class BudgetRollout(Rollout):
 
     def at(self, query, moments):
         """Answer a range query, as the `Metrics` port does."""
-        is_candidate = self.world.snapshot.state.candidate in query
+        state = self.world.snapshot.state
+        prefix = state.graph(state.candidate).name.partition("-")[0]  # of its pods' names
+        is_candidate = state.candidate in query or prefix in query
         return (self.new if is_candidate else self.old).answer(query, moments, _START)
 
 

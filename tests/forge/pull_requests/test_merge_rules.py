@@ -179,4 +179,5 @@ def test_doctor_accepts_a_new_empty_repository(ground, tmp_path):
     world.commit({"specs/chat.yaml": specs.serving("chat")})
     world.configure(output=OutputSettings(empty.url, credentials=account), forge=empty.terms)
     with world.open() as pipeline:
-        assert run_doctor_checks(pipeline)["forge"].answer is Answer.YES
+        finding = run_doctor_checks(pipeline)["forge"]
+    assert (finding.answer, "untested" in finding.description) == (Answer.UNKNOWN, True)
