@@ -75,7 +75,7 @@ def _begin(inputs: PublishedPlanInput, builder: PlanBuilder) -> PlanBuilder:
     for name in sorted(_planned_counts.sized_components(kind, builder.history, state)):
         count = running.get(name, by_role.get(new_roles.get(name, ""), written[name]))
         # A new total replaces the open gate, so the reviewer is spared a moderate fall.
-        is_near = before.get(name, 0) // 2 < count <= before.get(name, 0)
+        is_near = before.get(name, 0) // 2 < count <= before.get(name, 0) and not _lacks_room(inputs, state)
         totals[name] = max(1, smallest.get(name, 1), before[name] if is_near else count)
     if totals == before:
         return builder
@@ -90,10 +90,16 @@ def _read_running(inputs: PublishedPlanInput, state: State) -> dict[str, int]:
     counts = {}
     for name, live in observation.planned_counts.get(stable.name if stable else "", {}).items():
         counts[name] = live.replicas
-        if state.stable in observation.capacity_waits:
+        if _lacks_room(inputs, state):
             ready = observation.serving_replicas.get(state.stable, {}).get(name, 0)
             counts[name] = min(live.replicas, ready or live.replicas)
     return counts
+
+
+def _lacks_room(inputs: PublishedPlanInput, state: State) -> bool:
+    observation = inputs.observation
+    pods = (pod for pod in observation.observed_pods or () if state.stable in pod.revisions)
+    return state.stable in observation.capacity_waits or any(pod.reason == "Unschedulable" for pod in pods)
 
 
 def _follow(inputs: PublishedPlanInput, builder: PlanBuilder) -> PlanBuilder:
@@ -106,7 +112,8 @@ def _follow(inputs: PublishedPlanInput, builder: PlanBuilder) -> PlanBuilder:
         for name, record in state.planned.get(graph.name, {}).items():
             if name in totals and record.target is None and record.size:
                 planned[graph.name][name], change = _measure(inputs, builder, graph, name, before[name])
-                totals[name] += change
+                # Without surge, a planner may only have taken a GPU that a round has freed.
+                totals[name] += min(0, change) if builder.policy.capacity.forbids_surge else change
                 followed.append((graph.revision, name))
     if planned == state.planned:
         return builder
