@@ -93,7 +93,7 @@ class SeriesProbe:
         return self._examine_query(check, subject)
 
     def describe_excess(self, check: Check, stable: QuerySubject) -> str:
-        """Say that stable itself is beyond a check's `max` or `min`; empty if it is not."""
+        """Return a warning if stable's measured value violates the check's `max` or `min`; else ""."""
         if why_unmeasurable(check, stable) or (check.query and needs_stable(check)):
             return ""
         values = self._values(build_check_query(check, stable, _WINDOW))

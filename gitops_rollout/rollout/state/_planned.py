@@ -6,7 +6,7 @@ from enum import Enum
 
 @dataclass(frozen=True, slots=True)
 class PlannedCount:
-    """How one such component of one object is published. With all defaults, the planner has it to itself."""
+    """How a worker that a planner scales is published. The defaults leave its count to the planner."""
 
     count: int | None = None
     """The published count. None leaves it out."""

@@ -27,7 +27,7 @@ from gitops_rollout.rollout.state.phase import RolloutPhase
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Circumstances:
-    """What is known about one planned component, besides its record."""
+    """The live count and the settings that decide how a planner's worker is published."""
 
     live: LiveCount | None
     is_confirmed: bool

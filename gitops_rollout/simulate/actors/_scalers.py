@@ -86,7 +86,7 @@ class Scalers:
         return f"scales {', '.join(changes)}" if changes else ""
 
     def _hand_over(self, manifest: Manifest) -> None:
-        """Give the counts a second owner, as users do before they merge the gate `replicas`."""
+        """Add a second field manager to `replicas`, as the command in the gate `replicas` does."""
         snapshot = self.world.snapshot
         state = snapshot.state
         stable = state.graph(state.stable) if state is not None else None

@@ -2,7 +2,8 @@
 
 The total starts as stable's running count. Later it grows by each ready worker that either planner adds, and
 falls by each that stable's planner removes beyond stable's share. An abort gives stable that total. So the
-candidate's planner never lowers it: a faster candidate says nothing about stable's need.
+candidate's planner never lowers it: a faster candidate says nothing about stable's need. Under `maxSurge: 0`
+the total does not grow after the first step.
 """
 
 from dataclasses import replace
@@ -61,7 +62,8 @@ def _begin(inputs: PublishedPlanInput, builder: PlanBuilder) -> PlanBuilder:
     kind = inputs.kind
     state = builder.state
     controls = state.accepted.controls
-    running = _read_running(inputs, state)
+    lacks_room = _lacks_room(inputs, state)
+    running = _read_running(inputs, state, lacks_room=lacks_room)
     stable_text = builder.history[state.stable].text
     if not kind.planned_components(stable_text, controls) <= running.keys():
         return builder
@@ -75,7 +77,7 @@ def _begin(inputs: PublishedPlanInput, builder: PlanBuilder) -> PlanBuilder:
     for name in sorted(_planned_counts.sized_components(kind, builder.history, state)):
         count = running.get(name, by_role.get(new_roles.get(name, ""), written[name]))
         # A new total replaces the open gate, so the reviewer is spared a moderate fall.
-        is_near = before.get(name, 0) // 2 < count <= before.get(name, 0) and not _lacks_room(inputs, state)
+        is_near = before.get(name, 0) // 2 < count <= before.get(name, 0) and not lacks_room
         totals[name] = max(1, smallest.get(name, 1), before[name] if is_near else count)
     if totals == before:
         return builder
@@ -83,14 +85,14 @@ def _begin(inputs: PublishedPlanInput, builder: PlanBuilder) -> PlanBuilder:
     return settle(inputs, builder.with_state(accepted=accepted))
 
 
-def _read_running(inputs: PublishedPlanInput, state: State) -> dict[str, int]:
+def _read_running(inputs: PublishedPlanInput, state: State, *, lacks_room: bool) -> dict[str, int]:
     """Return stable's planned counts, without the workers for which the cluster has no room."""
     observation = inputs.observation
     stable = state.graph(state.stable)
     counts = {}
     for name, live in observation.planned_counts.get(stable.name if stable else "", {}).items():
         counts[name] = live.replicas
-        if _lacks_room(inputs, state):
+        if lacks_room:
             ready = observation.serving_replicas.get(state.stable, {}).get(name, 0)
             counts[name] = min(live.replicas, ready or live.replicas)
     return counts
