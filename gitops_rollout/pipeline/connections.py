@@ -7,11 +7,12 @@ so that a command does not spend time loading libraries that it never uses.
 
 import hashlib
 import os
-from collections.abc import Iterator
-from contextlib import closing, contextmanager
+from collections.abc import Callable, Iterator
+from contextlib import closing, contextmanager, suppress
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from gitops_rollout.api.json_values import Object
 from gitops_rollout.api.settings.settings import (
     ClusterSettings,
     ForgeSettings,
@@ -20,8 +21,9 @@ from gitops_rollout.api.settings.settings import (
     Settings,
 )
 from gitops_rollout.cluster.client.batching import BatchedCluster
+from gitops_rollout.cluster.observe._failed_pods import FailedPodStore
 from gitops_rollout.cluster.sync_tools.sync_requests import SyncObjects
-from gitops_rollout.errors import BadSettings
+from gitops_rollout.errors import BadSettings, RolloutError
 from gitops_rollout.forge.providers.credentials import remote_with_credentials
 from gitops_rollout.git.fast_import import CommitIdentity
 from gitops_rollout.git.remote import Remote
@@ -126,15 +128,39 @@ def open_metrics(settings: MetricsSettings | None, timeout: int) -> Iterator[Met
         yield metrics
 
 
-def open_watch(settings: Settings, pipeline: Pipeline) -> "KubernetesWatch":
+def open_watch(
+    settings: Settings, pipeline: Pipeline, on_pod: Callable[[Object], None] | None = None
+) -> "KubernetesWatch":
     """Create a watch for changes in the pipeline's cluster. Raises BadSettings if it has no cluster."""
     from gitops_rollout.cluster.client.watch import KubernetesWatch  # noqa: PLC0415
 
     if pipeline.cluster is None:
         raise BadSettings(_NO_CLUSTER)
-    return KubernetesWatch(pipeline.cluster, pipeline_cache_folder(settings, pipeline) / "cluster")
+    return KubernetesWatch(
+        pipeline.cluster, pipeline_cache_folder(settings, pipeline) / "cluster", on_pod=on_pod
+    )
 
 
+def open_failed_pods(settings: Settings, pipeline: Pipeline) -> FailedPodStore | None:
+    """Return the store of a pipeline's failed pods; None if it has no cluster."""
+    cluster, folder = pipeline.cluster, pipeline_cache_folder(settings, pipeline)
+    if cluster is None:
+        return None
+
+    def read_log(pod: Object, container: str, is_previous: bool) -> str:
+        from gitops_rollout.cluster.client.reader import KubernetesCluster  # noqa: PLC0415
+
+        with (
+            suppress(RolloutError),
+            closing(KubernetesCluster(cluster, folder / "logs", _LOG_TIMEOUT)) as api,
+        ):
+            return api.read_log(pod, container, is_previous)
+        return ""
+
+    return FailedPodStore(folder / "failed-pods", read_log, cluster.publish_container_output)
+
+
+_LOG_TIMEOUT = 3
 _NO_CLUSTER = "this pipeline has no cluster; add `cluster:` to its settings"
 
 

@@ -51,6 +51,7 @@ from gitops_rollout.pipeline.connections import (
     commit_identity,
     connect_forge,
     open_cluster,
+    open_failed_pods,
     open_metrics,
     open_output,
     open_routers,
@@ -129,6 +130,7 @@ class PipelineParts:
             if pipeline.cluster is not None:
                 connect = partial(open_cluster, pipeline.cluster, folder / "cluster", settings.timeout)
                 observer = stack.enter_context(closing(ClusterObserver(connect)))
+                observer.failed_pods = open_failed_pods(settings, pipeline)
                 versions = versions.detect(pipeline, observer) if plans and pipeline.observes else versions
                 pipeline = versions.with_detected_version(pipeline)
                 observer.check_version_mismatch = partial(versions.check_mismatch, pipeline)

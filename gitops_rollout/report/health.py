@@ -23,6 +23,7 @@ from gitops_rollout.report.pass_report import WorkloadReport
 from gitops_rollout.report.reasons import DISPLAYS, Health, Reason
 from gitops_rollout.report.revision_rows import RevisionRow
 from gitops_rollout.report.room_wait import RoomStage, find_room_wait
+from gitops_rollout.rollout.phases.observation.replacements import describe_watched
 from gitops_rollout.rollout.state.facts import LIVE, Answer, FactType, PodState
 from gitops_rollout.rollout.state.gate import COMPLETE, DRAINED
 from gitops_rollout.rollout.state.model import Rejected, State
@@ -110,8 +111,13 @@ def _pod_faults(evidence: Evidence) -> Iterator[Diagnosis]:
         # An unschedulable pod may only be waiting for the cluster autoscaler.
         health = Health.WARNING if pod.reason == "Unschedulable" else Health.FAILED
         ready = _describe_shortfall(evidence.revisions) or "a pod is not ready"
-        yield Diagnosis(health, f"{pod.reason or 'failing'}: {ready}", pod.since)
+        message = f"; {pod.start_error.message}" if pod.start_error and pod.start_error.message else ""
+        yield Diagnosis(health, f"{pod.reason or 'failing'}: {ready}{message}", pod.since)
     state = evidence.report.state
+    # In a fast crash loop, most passes meet a pod that is pending or terminating.
+    for watched in state.health.watched if state is not None and state.health else ():
+        if watched.crash is not None and watched.replacements > 1:
+            yield Diagnosis(Health.FAILED, describe_watched(watched))
     if state is not None and state.health and state.health.notServingSince and state.health.interruptions:
         yield Diagnosis(
             Health.WARNING, f"pods lost readiness {plural(len(state.health.interruptions), 'time')}"

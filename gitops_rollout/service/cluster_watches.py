@@ -1,7 +1,8 @@
 """Start a pass early when pods, workloads or routes change while a rollout waits for the cluster.
 
-The Kubernetes watches are only a hint: the next regular pass sees anything that they miss. They are open only
-while some workload of the pipeline waits for the cluster.
+The watches also keep a candidate's failed pods, which may be gone before that pass. Nothing depends on them:
+the next regular pass sees any lasting change that they miss. They are open only while some workload of the
+pipeline waits for the cluster.
 """
 
 import logging
@@ -12,12 +13,19 @@ from functools import partial
 from threading import Event, Thread
 from typing import Protocol
 
+from gitops_rollout.api.json_values import Object, at, mapping
 from gitops_rollout.api.policy.gateway import MODEL_ROUTE_GROUP
 from gitops_rollout.api.settings.settings import Pipeline, Settings
+from gitops_rollout.api.workload import WorkloadKey
+from gitops_rollout.cluster.observe._failed_pods import FailedPodStore
+from gitops_rollout.cluster.observe.replicas.pod_health import has_failed
 from gitops_rollout.errors import RolloutError
-from gitops_rollout.kinds.registry import KINDS
-from gitops_rollout.pipeline.connections import open_watch
+from gitops_rollout.kinds.registry import KINDS, kind_named
+from gitops_rollout.pipeline.connections import open_failed_pods, open_watch
 from gitops_rollout.report.pass_report import Report
+from gitops_rollout.rollout.state.model import State
+from gitops_rollout.rollout.state.phase import RolloutPhase
+from gitops_rollout.rollout.strategies.graphs import graphs_of
 
 log = logging.getLogger("gitops_rollout")
 
@@ -35,6 +43,31 @@ class Watch(Protocol):
         ...
 
 
+@dataclass
+class _FailedPodRecorder:
+    """Stores the failed pods of the workloads that are rolling out, and of no others."""
+
+    store: FailedPodStore | None = None
+    _rollouts: dict[WorkloadKey, State] = field(default_factory=dict)
+
+    def follow(self, report: Report) -> None:
+        states = self._rollouts | {each.key: each.state for each in report.workloads if each.state}
+        self._rollouts = {
+            key: state for key, state in states.items() if state.phase is RolloutPhase.ROLLING_OUT
+        }
+
+    def record(self, pod: Object) -> None:
+        if self.store is None or not has_failed(pod):
+            return
+        namespace, labels = at(pod, "metadata", "namespace"), mapping(at(pod, "metadata", "labels"))
+        for key, state in self._rollouts.items():
+            names = [graph.name for graph in graphs_of(state, state.candidate or "")] or [key.name]
+            kind = kind_named(key.kind)
+            selectors = [kind.observed.pods(name) for name in names] if kind is not None else []
+            if key.namespace == namespace and any(each.items() <= labels.items() for each in selectors):
+                self.store.record(key, state.attempt, pod)
+
+
 @dataclass(frozen=True, slots=True)
 class ClusterWatch:
     """Watches the cluster for one pipeline, in its own threads."""
@@ -48,6 +81,7 @@ class ClusterWatch:
     change_seen: Event = field(default_factory=Event)
     """Set when an object has changed and no pass has been requested for it yet."""
     stopped: Event = field(default_factory=Event)
+    recorder: _FailedPodRecorder = field(default_factory=_FailedPodRecorder)
 
     def start(self) -> None:
         """Start the threads. They connect only once a workload waits for the cluster."""
@@ -76,6 +110,7 @@ class ClusterWatch:
         """Turn the watches on or off after a pass. An idle pass examined nothing, so it changes nothing."""
         if report.idle:
             return
+        self.recorder.follow(report)
         if any(workload.depends_on_cluster for workload in report.workloads):
             self.waiting_for_cluster.set()
         else:
@@ -120,8 +155,9 @@ class ClusterWatches:
         watched_pipeline, watch = self._by_pipeline.get(pipeline.name, (None, None))
         if watch is None or watched_pipeline != pipeline:
             self.forget(pipeline.name)  # any existing watch uses outdated settings
-            connect = partial(open_watch, settings, pipeline)
-            watch = ClusterWatch(pipeline.name, connect, self.request_pass)
+            recorder = _FailedPodRecorder(open_failed_pods(settings, pipeline))
+            connect = partial(open_watch, settings, pipeline, recorder.record)
+            watch = ClusterWatch(pipeline.name, connect, self.request_pass, recorder=recorder)
             self._by_pipeline[pipeline.name] = pipeline, watch
             watch.start()
         watch.update_after_pass(report)

@@ -52,7 +52,7 @@ def test_pods_that_are_replaced_at_each_crash_are_aborted(environment, recovery)
     stage.pace = 1
     wait_until(has_failed)
     cause = stage.stands().state.rejected.unhealthy
-    assert "was replaced 3 times without becoming Ready" in cause
+    assert "was replaced at least 3 times without becoming Ready" in cause
     assert "exited with code 3 (Error)" in " ".join(stage.typed("status", "chat").out.split())
     stage.change(f"{image}-bad", image)
     stage.until("Stable")

@@ -81,6 +81,11 @@ class ClusterModel(PlaceModel):
     probe_keys: list[ProbeKeyModel] = Field(
         default_factory=list, description="API keys that the probe sends with its test requests."
     )
+    publish_container_output: bool = Field(
+        default=False,
+        description="Quote a failed container's termination message or log in commits, pull requests and "
+        "notifications; false by default.",
+    )
 
     @model_validator(mode="after")
     def _require_distinct_keys(self) -> "ClusterModel":
@@ -100,6 +105,7 @@ def cluster_settings(model: PlaceModel) -> ClusterSettings:
         router_credentials=model.router_credentials,
         status=model.status,
         dry_run=model.dry_run,
+        publish_container_output=model.publish_container_output,
         probe_keys=tuple(
             ProbeKey(key.namespace, key.workload or "", key.key_file) for key in model.probe_keys
         ),

@@ -139,6 +139,11 @@ PIPELINE_RULES: tuple[Rule[Pipeline], ...] = (
         "with observe: false, no pod is probed; remove one of the two",
     ),
     Rule(
+        ("cluster.publishContainerOutput",),
+        lambda pipeline: not pipeline.observes,
+        "with observe: false, no pod is judged; remove one of the two",
+    ),
+    Rule(
         ("cluster.dryRun",),
         lambda pipeline: not pipeline.uses_cluster,
         "with observe: false and without apply, a pass does not contact the cluster; remove one of the two",

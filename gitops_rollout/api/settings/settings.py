@@ -150,6 +150,8 @@ class ClusterSettings:
     dry_run: bool = True
     """Whether the API server checks each step in a dry run before its gate opens."""
     probe_keys: tuple[ProbeKey, ...] = ()
+    publish_container_output: bool = False
+    """Whether a failed container's last words may appear in Git, pull requests and notifications."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -33,7 +33,7 @@ from gitops_rollout.report.revision_rows import RevisionRow
 from gitops_rollout.report.status_formatter import StatusFormatter
 from gitops_rollout.report.workload_status import Tense, Waiting
 from gitops_rollout.report.workload_view import StepState, WorkloadView, split_image
-from gitops_rollout.rollout.state.facts import Answer, ObservedPod, PodState
+from gitops_rollout.rollout.state.facts import Answer, ContainerOutput, ObservedPod, PodState
 from gitops_rollout.rollout.state.timestamps import parse_timestamp
 from gitops_rollout.rollout.traffic import routing
 
@@ -63,6 +63,7 @@ _POD_HEALTH = {
     PodState.TERMINATING: Health.PAUSED,
 }
 """The states of pods that do not serve, in the order in which they are listed."""
+_MAX_OUTPUT_LINES = 8
 _MAX_PODS = 5
 _MAX_CHANGED_LINES = 6
 _NOTABLE_WAIT = timedelta(minutes=2)
@@ -201,7 +202,9 @@ class Details:
         if len(pods) > len(listed):
             show_field("", f"… and {len(pods) - len(listed)} more; --verbose shows all", "dim")
         state = self.view.state
-        if state is not None and state.candidate is None and state.rejected and state.rejected.unhealthy:
+        if output := self.report.seen.container_output:
+            _show_output(output, show_all=show_all)
+        elif state is not None and state.candidate is None and state.rejected and state.rejected.unhealthy:
             show_field("Logs", "The failed containers are gone. Look for their logs in your log store.")
 
     def _describe_pod(self, pod: ObservedPod) -> str:
@@ -209,7 +212,8 @@ class Details:
         name = f"{pod.name} ({roles})" if roles else pod.name
         restarts = f", {plural(pod.restarts, 'restart')}" if pod.restarts else ""
         crash = f"; {pod.crash}" if pod.crash else ""
-        return f"{name}: {pod.reason or pod.state}{restarts}{crash}"
+        error = f"; {pod.start_error.message}" if pod.start_error and pod.start_error.message else ""
+        return f"{name}: {pod.reason or pod.state}{restarts}{crash}{error}"
 
     def show_checks(self) -> None:
         samples = {check.name: check.samples for check in self.report.external_checks}
@@ -297,3 +301,12 @@ def _describe_traffic(weight: int | None, *, header: bool) -> str:
     if weight is None:
         return ""
     return f"{weight}% + header" if header else f"{weight}%"
+
+
+def _show_output(output: ContainerOutput, *, show_all: bool) -> None:
+    show_field("Output", f"of container {output.container} in {output.pod}, before it failed:")
+    for lines in (output.log, output.message):
+        if len(lines) > _MAX_OUTPUT_LINES and not show_all:
+            show_field("", f"… {len(lines) - _MAX_OUTPUT_LINES} earlier lines; --verbose shows all", "dim")
+        for line in lines if show_all else lines[-_MAX_OUTPUT_LINES:]:
+            show_field("", f"> {line}")

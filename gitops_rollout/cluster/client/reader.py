@@ -7,10 +7,11 @@ concepts, "Semantics for get").
 
 import json
 from collections.abc import Callable, Mapping
+from contextlib import closing, suppress
 from copy import copy
 from pathlib import Path
 from typing import Any
-from urllib.parse import quote
+from urllib.parse import quote, urlencode
 
 from kubernetes.dynamic.exceptions import NotFoundError, ServiceUnavailableError
 
@@ -28,6 +29,9 @@ PAGE_SIZE = 500
 """The page size of list requests."""
 MAX_POD_RESPONSE_BYTES = 2**22
 """The size limit in bytes for a pod's response. A list of ten thousand worker endpoints fits."""
+_LOG_LINES = 100
+"""An engine reports the cause of a crash some way above its last traceback."""
+_MAX_LOG_BYTES = 2**18
 
 
 class KubernetesCluster:
@@ -115,6 +119,20 @@ class KubernetesCluster:
                 return self._get_json(url)
         except ClusterUnavailable as error:
             raise NotReadable(str(error)) from None
+
+    def read_log(self, pod: Object, container: str, is_previous: bool) -> str:
+        """Return the end of a container's log; empty without the permission, or if the log is gone."""
+        namespace, name = (quote(text(at(pod, "metadata", key)), safe="") for key in ("namespace", "name"))
+        # The kubelet may have started the container again since its status was read, or not yet.
+        for previous in (is_previous, not is_previous):
+            query = {"container": container, "previous": str(previous).lower(), "tailLines": _LOG_LINES}
+            url = f"/api/v1/namespaces/{namespace}/pods/{name}/log?{urlencode(query)}"
+            with suppress(ClusterUnavailable), api_errors("pods/log"):
+                with closing(self._server.dynamic.request("get", url, serialize=False)) as response:
+                    log: str = response.read(_MAX_LOG_BYTES).decode(errors="replace")
+                if log and not log.startswith("unable to retrieve container logs"):
+                    return log
+        return ""
 
     def _get_json(self, url: str) -> Json:
         try:

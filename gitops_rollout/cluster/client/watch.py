@@ -1,4 +1,4 @@
-"""Watch a kind for changes, so that the next pass can start early. No decision depends on the events.
+"""Watch a kind for changes, so that the next pass can start early, and no short-lived pod is missed.
 
 A watch starts at the resourceVersion of a list, and resumes from the last event or bookmark. If that version
 has expired (410 Gone), the watch starts afresh and reports a change. The server sends a bookmark at least
@@ -6,7 +6,7 @@ once a minute, so a connection that stays silent for longer is half-open and is 
 """
 
 import json
-from collections.abc import Generator, Iterator
+from collections.abc import Callable, Generator, Iterator
 from contextlib import closing
 from pathlib import Path
 from typing import Any
@@ -17,6 +17,7 @@ from urllib3.exceptions import ReadTimeoutError
 from gitops_rollout.api.json_values import Object, at, mapping, text
 from gitops_rollout.api.settings.settings import ClusterSettings
 from gitops_rollout.cluster.client.connection import Connection, api_errors
+from gitops_rollout.cluster.client.reader import _trim_pod
 from gitops_rollout.errors import ClusterUnavailable
 
 SILENCE_TIMEOUT_SECONDS = 90
@@ -30,9 +31,17 @@ class KubernetesWatch:
     """Watches on the API server of a kubeconfig or a service account, each over one connection at a time."""
 
     def __init__(
-        self, settings: ClusterSettings, folder: Path, silence_timeout: int = SILENCE_TIMEOUT_SECONDS
+        self,
+        settings: ClusterSettings,
+        folder: Path,
+        silence_timeout: int = SILENCE_TIMEOUT_SECONDS,
+        on_pod: Callable[[Object], None] | None = None,
     ) -> None:
-        """Store the settings without sending a request. `folder` holds the discovery caches."""
+        """Store the settings without sending a request.
+
+        `folder` holds the discovery caches. `on_pod` is called with each version of a watched pod.
+        """
+        self._on_pod = on_pod
         self._settings, self._folder, self._silence_timeout = settings, folder, silence_timeout
 
     def changes(self, api_version: str, kind: str, label: str = "") -> Generator[bool, None, None]:
@@ -46,14 +55,18 @@ class KubernetesWatch:
         with closing(server), api_errors(f"{kind} of all namespaces"):
             resource = server.resource(api_version, kind)
             since = self._newest(resource, label)
+            on_pod = self._on_pod if kind == "Pod" else None
             while True:
-                for event in self._events(resource, label, since):
+                for event in self._events(resource, label, since, is_whole=on_pod is not None):
                     if event.get("type") == "ERROR":
                         since = self._newest(resource, label)
                         yield True
                         break
                     since = text(at(event, "object", "metadata", "resourceVersion"))
-                    yield event.get("type") != "BOOKMARK"
+                    is_change = event.get("type") != "BOOKMARK"
+                    if on_pod is not None and is_change:
+                        on_pod(_trim_pod(mapping(event.get("object"))))
+                    yield is_change
 
     def _newest(self, resource: Any, label: str) -> str:
         """Return the current resourceVersion, from which a watch can start."""
@@ -61,8 +74,8 @@ class KubernetesWatch:
         response = resource.get(limit=1, label_selector=label, serialize=False, header_params=accept)
         return text(at(mapping(json.loads(response.data)), "metadata", "resourceVersion"))
 
-    def _events(self, resource: Any, label: str, since: str) -> Iterator[Object]:
-        """Yield events until the server ends the watch. They carry only the objects' metadata."""
+    def _events(self, resource: Any, label: str, since: str, *, is_whole: bool) -> Iterator[Object]:
+        """Yield events until the server ends the watch, with whole objects or only their metadata."""
         response = resource.get(
             watch="true",
             allow_watch_bookmarks="true",
@@ -70,7 +83,7 @@ class KubernetesWatch:
             timeout_seconds=_WATCH_SECONDS,
             label_selector=label,
             serialize=False,
-            header_params={"Accept": _METADATA_ONLY.format("")},
+            header_params={"Accept": "application/json" if is_whole else _METADATA_ONLY.format("")},
         )
         try:
             rest = b""

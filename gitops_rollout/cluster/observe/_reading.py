@@ -1,6 +1,6 @@
 """Helpers for reading optional lists and the status conditions of live objects."""
 
-from gitops_rollout.api.json_values import Object, at, mapping, sequence
+from gitops_rollout.api.json_values import Object, at, mapping, sequence, text
 from gitops_rollout.cluster.observe.read_results import Listed, Unreadable
 
 
@@ -13,3 +13,10 @@ def find_condition(value: Object, condition_type: str) -> Object:
     """Return the status condition of this type, or an empty object."""
     conditions = map(mapping, sequence(at(value, "status", "conditions")))
     return next((condition for condition in conditions if condition.get("type") == condition_type), {})
+
+
+def event_time(event: Object) -> str:
+    """Return when an event last occurred."""
+    return text(
+        at(event, "series", "lastObservedTime") or event.get("lastTimestamp") or event.get("eventTime")
+    )

@@ -34,7 +34,7 @@ from gitops_rollout.cluster.observe.replicas.from_pods import ReplicaCounter, is
 from gitops_rollout.cluster.observe.replicas.live import LiveReplicas, Replica
 from gitops_rollout.cluster.observe.replicas.messages import ReplicaExplainer
 from gitops_rollout.cluster.observe.replicas.numbering import read_numberings
-from gitops_rollout.cluster.observe.replicas.pod_health import describe_pod, summarize_pods
+from gitops_rollout.cluster.observe.replicas.pod_health import PodEvidence, describe_pod, summarize_pods
 from gitops_rollout.cluster.observe.replicas.pool_endpoints import check_pools_select_pods
 from gitops_rollout.cluster.observe.replicas.published import published_replica_counts
 from gitops_rollout.cluster.observe.replicas.stable_history import (
@@ -134,6 +134,8 @@ class LiveObjects:
     """By revision, why the gateway may be unable to send requests to its backend."""
     services: Mapping[str, Live] = field(default_factory=dict)
     """The Services that follow the rollout, by name."""
+    pod_evidence: PodEvidence = field(default_factory=PodEvidence)
+    """Its failed pods are the candidate's."""
 
 
 @dataclass(frozen=True)
@@ -279,7 +281,7 @@ class FactEvaluator:
             return None
         pods = {text(at(pod, "metadata", "name")): pod for pod in self._all_pods}
         return tuple(
-            describe_pod(pods[name], replica, self._refusing_pods)
+            describe_pod(pods[name], replica, self._refusing_pods, self.objects.pod_evidence)
             for replica in self.replicas.replicas
             for name in replica.pods
         )
@@ -329,8 +331,16 @@ class FactEvaluator:
             pods = self.objects.pods.get(text(at(published, "metadata", "name")), ())
             if not isinstance(pods, Unreadable):
                 own += [pod for pod in pods if counter.serves_only_candidate(pod, published)]
-        components = {name: replica.component for replica in self.replicas.replicas for name in replica.pods}
-        return summarize_pods(own, self._refusing_pods, components)
+        evidence = self.objects.pod_evidence
+        members = (
+            (pod, self.kind.observed.member(pod, published))
+            for published, _ in self._workload_objects
+            for pod in (*evidence.failed, *own)
+        )
+        components = {
+            text(at(pod, "metadata", "name")): member.component for pod, member in members if member
+        }
+        return summarize_pods(own, self._refusing_pods, components, evidence)
 
     @property
     def _shared_object(self) -> Live:

@@ -20,7 +20,9 @@ from gitops_rollout.api.policy.strategy import uses_component_partitions
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.cluster.client.batching import BatchedCluster
+from gitops_rollout.cluster.observe._failed_pods import FailedPod, FailedPodStore
 from gitops_rollout.cluster.observe._planned_counts import add_planned_counts
+from gitops_rollout.cluster.observe._pod_evidence import choose_output, gather_evidence
 from gitops_rollout.cluster.observe._reading import or_empty
 from gitops_rollout.cluster.observe.adoption import inspect_running_workload
 from gitops_rollout.cluster.observe.attached_policies import PolicyReader
@@ -33,6 +35,7 @@ from gitops_rollout.cluster.observe.read_results import Listed, Live, Unreadable
 from gitops_rollout.cluster.observe.replicas._disruptions import add_lost_nodes
 from gitops_rollout.cluster.observe.replicas.capacity_waits import CapacityWaitFinder
 from gitops_rollout.cluster.observe.replicas.from_pods import ReplicaCounter
+from gitops_rollout.cluster.observe.replicas.pod_health import has_failed
 from gitops_rollout.cluster.observe.replicas.stable_history import CONTROLLER_REVISION, revision_needed_next
 from gitops_rollout.cluster.observe.replicas.startup_time import shortest_startup_seconds
 from gitops_rollout.cluster.observe.senders import SenderReader
@@ -92,6 +95,7 @@ class ClusterObserver:
     _log: ReadLog | None = None
     _namespace_lists: dict[Read, Listed] = field(default_factory=dict)
     _workloads_by_stem: dict[Read, dict[str, list[Object]] | Unreadable] = field(default_factory=dict)
+    failed_pods: FailedPodStore | None = None
 
     @contextmanager
     def recording(self, log: ReadLog) -> Iterator[None]:
@@ -177,6 +181,15 @@ class ClusterObserver:
             self.list_if_allowed,
             self.gateway_controller,
         )
+        counter = ReplicaCounter(kind, state, published.history)
+        failed = self._recall_failed_pods(location.key, counter, workloads, pods)
+        evidence = gather_evidence(
+            [pod for listed in pods.values() for pod in or_empty(listed)],
+            failed if state.candidate is not None else (),
+            partial(self.list_if_allowed, "v1", "Event", namespace),
+            now,
+            publishes_output=self.failed_pods is not None and self.failed_pods.publishes_output,
+        )
         live_objects = LiveObjects(
             object_pairs,
             unpruned,
@@ -193,13 +206,15 @@ class ClusterObserver:
                 service.name: self._get("v1", "Service", namespace, service.name)
                 for service in state.followed_services
             },
+            pod_evidence=evidence,
         )
         evaluator = FactEvaluator(kind, namespace, state, published.history, live_objects, now)
         read_nodes = partial(self.list_if_allowed, "v1", "Node", "")
         observation = add_lost_nodes(evaluator.observation(), state.health, read_nodes)
+        observation = replace(observation, container_output=choose_output(failed))
         if not isinstance(evaluator.replicas, Unreadable):
             finder = CapacityWaitFinder(
-                ReplicaCounter(kind, state, published.history),
+                counter,
                 evaluator.replicas,
                 observation,
                 workloads,
@@ -211,6 +226,36 @@ class ClusterObserver:
             observation = replace(observation, capacity_waits=finder.find())
         observation = add_planned_counts(observation, kind, published.file, object_pairs, self._list)
         return add_autoscaling(observation, kind, published, object_pairs, self._list)
+
+    def _recall_failed_pods(
+        self,
+        key: WorkloadKey,
+        counter: ReplicaCounter,
+        workloads: Mapping[str, Object],
+        pods: Mapping[str, Listed],
+    ) -> tuple[FailedPod, ...]:
+        """Store the candidate's failed pods, and return all of this attempt or of a failed one before it."""
+        store, state = self.failed_pods, counter.state
+        if store is None:
+            return ()
+        if state.rejected is not None and state.offered is None:
+            return store.load(key, state.rejected.attempt) if state.rejected.unhealthy else ()
+        if state.candidate is None:
+            return ()
+
+        def is_candidates(pod: Object) -> bool:
+            labels = mapping(at(pod, "metadata", "labels"))
+            return any(
+                counter.kind.observed.pods(name).items() <= labels.items()
+                and counter.serves_only_candidate(pod, published)
+                for name, published in workloads.items()
+            )
+
+        for listed in pods.values():
+            for pod in or_empty(listed):
+                if has_failed(pod) and is_candidates(pod):
+                    store.record(key, state.attempt, pod)
+        return tuple(record for record in store.load(key, state.attempt) if is_candidates(record.pod))
 
     def router_observation(self, key: WorkloadKey, published: PublishedState) -> Observation:
         """Return whether the workload's routers have acknowledged the published policy, as an observation."""

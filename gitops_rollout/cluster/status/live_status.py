@@ -56,6 +56,7 @@ class LiveStatus:
             observed_pods=observed.observed_pods,
             read_error=observed.read_error,
             live_traffic=observed.live_traffic,
+            container_output=observed.container_output,
         )
         return replace(report, seen=seen)
 

@@ -30,7 +30,10 @@ from gitops_rollout.ports import Forge, Repository
 from gitops_rollout.report.pass_report import Report, WorkloadReport
 from gitops_rollout.report.room_wait import RoomWait
 from gitops_rollout.revision.describe import describe_revision
+from gitops_rollout.rollout.phases.observation._start_errors import list_blocked_pods
+from gitops_rollout.rollout.state.facts import ObservedPod
 from gitops_rollout.rollout.state.gate import ATTACH, DELETE, DETACH, REPLICAS, TAKE_OVER, UNPROTECTED
+from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.state.origin import as_requested
 from gitops_rollout.rollout.state.timestamps import parse_timestamp
 
@@ -47,7 +50,7 @@ class _Update:
     """The cache entry to store once its `text` is posted."""
     source_head: str = ""
     """Set if the source pull request gets the text too."""
-    alert: Literal["failed", "held"] | None = None
+    alert: Literal["failed", "held", "blocked"] | None = None
     """Set if the text must notify the pull request's subscribers."""
 
 
@@ -94,6 +97,8 @@ class ResultComments:
             trouble = _find_trouble(reports.get(key), now)
             if trouble.room is not None:
                 obstacle = wording.identify_wait(trouble.room)
+            if trouble.blocked_pod is not None and trouble.blocked_pod.start_error is not None:
+                obstacle = wording.identify_start_error(trouble.blocked_pod.start_error)
             tree = str(self.output.tree(snapshot.head or "", location.folder))
             if (last := last_gates[key, rollout.attempt]) != rollout.number:
                 update = _refer_to(rollout, last)
@@ -167,12 +172,16 @@ def _refer_to(rollout: WatchedRollout, number: int) -> _Update:
 class _Trouble(NamedTuple):
     room: RoomWait | None = None
     has_failed_check: bool = False
+    blocked_pod: ObservedPod | None = None
 
 
 def _find_trouble(report: WorkloadReport | None, now: datetime) -> _Trouble:
     if report is None:
         return _Trouble()
-    return _Trouble(wording.find_lasting_wait(report, now), bool(report.failed_checks))
+    blocked = list_blocked_pods(report.state, report.seen, now) if report.state is not None else []
+    return _Trouble(
+        wording.find_lasting_wait(report, now), bool(report.failed_checks), next(iter(blocked), None)
+    )
 
 
 def _describe(
@@ -194,8 +203,8 @@ def _describe(
     revision = lineage.revision(attempt.revision)
     version = quote(describe_revision(as_requested(state, revision)) if revision else attempt.revision)
     subject = f"{version} of {in_pipeline(f'{key.namespace}/{key.name}', rollout.pipeline)}"
-    room, has_failed_check = trouble
-    if attempt.is_postponed or (room is not None and after is None):
+    room, _, blocked_pod = trouble
+    if attempt.is_postponed or (room is not None and after is None and blocked_pod is None):
         return _Update(replace(rollout, text=wording.describe_wait(room, subject) if room else rollout.text))
     if after is not None:
         text = wording.describe_result(attempt, after, subject, command_target(key, rollout.pipeline))
@@ -206,7 +215,16 @@ def _describe(
         has_failed = attempt.rejection is not None and attempt.rejection.why == "failed"
         ended = replace(rollout, text=text, is_final=not attempt.is_rolling_back)
         return _Update(ended, source_head, "failed" if has_failed else None)
-    kind = lineage.location.kind.under(state.strategy)
+    return _describe_running(rollout, lineage.location.kind.under(state.strategy), state, subject, trouble)
+
+
+def _describe_running(
+    rollout: WatchedRollout, kind: Kind, state: State, subject: str, trouble: _Trouble
+) -> _Update:
+    _, has_failed_check, blocked_pod = trouble
+    if blocked_pod is not None:
+        text = wording.describe_start_error(blocked_pod, subject)
+        return _Update(replace(rollout, text=text), alert="blocked")
     if rollout.text or has_failed_check or wording.needs_no_more_gates(kind, state):
         text = wording.describe_progress(kind, state, subject, rollout.obstacle)
         return _Update(replace(rollout, text=text), alert="held" if has_failed_check else None)

@@ -13,6 +13,7 @@ from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.output.attempts import AttemptRecord
 from gitops_rollout.report.pass_report import WorkloadReport
 from gitops_rollout.report.room_wait import MAX_MESSAGE, RoomStage, RoomWait, find_room_wait
+from gitops_rollout.rollout.state.facts import ObservedPod, StartError
 from gitops_rollout.rollout.state.gate import rollout_steps
 from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.state.phase import RolloutPhase
@@ -66,8 +67,24 @@ def find_lasting_wait(report: WorkloadReport, now: datetime) -> RoomWait | None:
 
 def identify_wait(room: RoomWait) -> str:
     """Return the parts of a wait whose change is worth an edit. The scheduler's counts of nodes are not."""
-    words = sorted(set(re.findall(r"[A-Za-z]+", room.message)))
-    return f"{room.shortage}, and waits for {room.awaited} ({sha256(str(words).encode()).hexdigest()[:8]})"
+    return f"{room.shortage}, and waits for {room.awaited} ({_hash_words(room.message)})"
+
+
+def identify_start_error(error: StartError) -> str:
+    """Return the parts of an error whose change is worth an edit. Its addresses and its reason alternate."""
+    return f"a pod cannot start ({_hash_words(error.message)})"
+
+
+def _hash_words(message: str) -> str:
+    words = sorted(set(re.findall(r"[A-Za-z]+", message)))
+    return sha256(str(words).encode()).hexdigest()[:8]
+
+
+def describe_start_error(pod: ObservedPod, subject: str) -> str:
+    return (
+        f"**Cannot start:** {subject} has a pod that does not start: {quote(str(pod.start_error), 500)}. "
+        "If that lasts, the revision is rolled back. To stop it now, comment `/rollout abort`."
+    )
 
 
 def describe_shortage(room: RoomWait) -> str:

@@ -15,6 +15,8 @@ from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.state.phase import RolloutPhase
 
 _TOO_LATE = "not serving at its progress deadline"
+_MAX_CAUSE = 700
+"""Room for a pod's name and the kubelet's message, which ends in the cause."""
 _CONTACT = re.compile(r" [<(].*")
 """The address or link that follows a person's name."""
 
@@ -47,7 +49,7 @@ def rollback_line(state: State, cause: RollbackCause, version: str) -> str:
         return f"to {version}, requested{by}{reason}" if state.held else f"the source returns to {version}"
     # `unhealthy` describes how the pods failed; otherwise `said` has the failed check and its measurements.
     if rejected is not None and rejected.why == "failed":
-        return f"{version} failed: {quote(rejected.unhealthy or rejected.said or _TOO_LATE)}"
+        return f"{version} failed: {quote(rejected.unhealthy or rejected.said or _TOO_LATE, _MAX_CAUSE)}"
     if cause.by or (rejected is not None and rejected.why == "aborted"):
         return f"{version} was aborted{by}{reason}"
     if state.is_postponed:
@@ -61,7 +63,7 @@ def describe_setback(attempt: AttemptRecord) -> str:
     where = f" at step {quote(step)}" if step else ""
     if rejected is not None and rejected.why == "failed":
         cause = rejected.unhealthy.removeprefix("is unhealthy: ") or rejected.said or _TOO_LATE
-        return f"failed{where}: {quote(cause)}"
+        return f"failed{where}: {quote(cause, _MAX_CAUSE)}"
     by = _by_user(attempt.ordered_by)
     return f"was aborted{where}{by}" + (f": {quote(attempt.reason)}" if attempt.reason else "")
 

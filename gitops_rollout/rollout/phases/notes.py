@@ -11,6 +11,7 @@ from gitops_rollout.api.workload import WHOLE, Thresholds
 from gitops_rollout.kinds.guarantees import OrdinalScope
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.rollout.phases import postponement
+from gitops_rollout.rollout.phases.observation._start_errors import describe_blocked, list_blocked_pods
 from gitops_rollout.rollout.phases.observation.replacements import describe_watched
 from gitops_rollout.rollout.phases.source_spec import replica_ownership
 from gitops_rollout.rollout.state.builder import PlanBuilder
@@ -65,6 +66,8 @@ def add_notes(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
     for pod in state.health.watched if builder.rolling_out and state.health else ():
         if description := describe_watched(pod):
             builder = builder.note("POD_FAILING", description)
+    if builder.rolling_out and (blocked := list_blocked_pods(state, inputs.observation, inputs.now)):
+        builder = builder.note("POD_CANNOT_START", describe_blocked(blocked[0]))
     if label := graphs.shared_deletion_label(history, state):
         builder = builder.note("LABEL_SHARED", _LABEL_SHARED.format(label))
     if builder.approvals.is_once_outdated:

@@ -129,6 +129,8 @@ class Restarts:
     reason: str = ""
     last_exit_at: str = ""
     exit_code: int = 0
+    crash: Crash | None = None
+    """The last exit, with its cause."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -140,6 +142,35 @@ class StartingPod:
     uid: str
     created: str
     crash: Crash | None = None
+    ended_at: str = ""
+    """When it failed, if it has since been deleted or will not run again."""
+
+
+@dataclass(frozen=True, slots=True)
+class StartError:
+    """Why a pod's containers cannot be created, in the words of the kubelet or the scheduler."""
+
+    reason: str
+    message: str
+    is_definite: bool = False
+    """Whether only a change helps, as with a missing image. A registry that is down may come back."""
+    seen_at: str = ""
+    """When an event last reported it, if the pod's status does not show whether it still holds."""
+
+    def __str__(self) -> str:
+        return f"{self.message} ({self.reason})" if self.message else self.reason
+
+
+@dataclass(frozen=True, slots=True)
+class ContainerOutput:
+    """The last text that a failed container has written. It is never stored in Git."""
+
+    pod: str
+    container: str
+    message: tuple[str, ...] = ()
+    """The lines of its termination message."""
+    log: tuple[str, ...] = ()
+    """The last lines of its log; empty without the permission to read it."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -160,6 +191,8 @@ class PodHealth:
     """When the cluster last evicted or preempted one of the listed pods, for no fault of that pod."""
     has_lost_node: bool = False
     """Whether a pod has left one of `Health.nodes` that is now cordoned, not Ready or gone."""
+    last_failure: str = ""
+    """The latest crash or eviction of these pods and their predecessors, or else their last warning."""
 
 
 class PodState(StrEnum):
@@ -173,7 +206,7 @@ class PodState(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class ObservedPod:
-    """A pod of a workload, for display. The planner does not read it."""
+    """A pod of a workload, as users see it."""
 
     name: str
     component: str
@@ -191,6 +224,7 @@ class ObservedPod:
     """The last exit of the container that keeps it from being ready."""
     command: str = ""
     """The `kubectl` command that shows why it is not ready: a container's log, or else the pod's events."""
+    start_error: StartError | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -294,6 +328,8 @@ class Observation:
     """The components in `State.planned`, where their objects could be read."""
     planners: frozenset[str] = frozenset()
     """The components that scale those. No request needs them, and a rollout stops them at times."""
+    container_output: ContainerOutput | None = None
+    """From the last failed pod of the candidate, or of the revision that was rolled back."""
 
     def request_replicas(self, revision: str) -> Thresholds:
         """Return a revision's `serving_replicas` without its planners."""
@@ -322,6 +358,7 @@ class Observation:
             live_traffic=self.live_traffic,
             capacity_waits=self.capacity_waits,
             planners=self.planners,
+            container_output=self.container_output,
         )
 
     def merged_with(self, other: "Observation") -> "Observation":
@@ -351,6 +388,7 @@ class Observation:
             capacity_waits={**other.capacity_waits, **self.capacity_waits},
             planned_counts={**other.planned_counts, **self.planned_counts},
             planners=self.planners | other.planners,
+            container_output=self.container_output or other.container_output,
         )
 
     def missing(self, facts: tuple[Fact, ...]) -> tuple[Fact, ...]:

@@ -365,15 +365,31 @@ class Since:
 
 @dataclass(frozen=True, slots=True)
 class Crash:
-    """How a container last failed."""
+    """How a container last failed, or why its pod was evicted."""
 
     container: str
     exitCode: int  # noqa: N815
     reason: str = ""
+    failedProbe: str = ""  # noqa: N815
+    """`startup` or `liveness`, if the kubelet has killed the container for failing that probe."""
+    detail: str = ""
+    """The kubelet's message. It has the container's own text only if the settings allow that."""
+
+    @property
+    def is_eviction(self) -> bool:
+        return self.reason == "Evicted"
 
     def __str__(self) -> str:
-        reason = f" ({self.reason})" if self.reason else ""
-        return f"container {self.container} exited with code {self.exitCode}{reason}"
+        if self.is_eviction:
+            outcome = "was evicted"
+        elif self.failedProbe:
+            outcome = f"was killed for failing its {self.failedProbe} probe"
+        elif self.reason == "Completed":
+            outcome = "stopped without an error, as it does when a startup or liveness probe fails"
+        else:
+            outcome = f"exited with code {self.exitCode}{f' ({self.reason})' if self.reason else ''}"
+        subject = f"container {self.container}" if self.container else "pod"
+        return f"{subject} {outcome}{f': {self.detail}' if self.detail else ''}"
 
 
 @dataclass(frozen=True, slots=True)
@@ -413,6 +429,8 @@ class Health:
     """The node of each pod. If a pod disappears, its node's state shows whether it was drained."""
     disruptedAt: str = ""  # noqa: N815
     """The last `PodHealth.disrupted_at`, so that one eviction excuses one loss."""
+    blockedSince: str | None = None  # noqa: N815
+    """When a pod was first seen with an error that keeps it from starting, and that will not go away."""
 
 
 @dataclass(frozen=True, slots=True)

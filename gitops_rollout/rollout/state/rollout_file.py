@@ -25,6 +25,7 @@ from gitops_rollout.rollout.state.model import (
     OLDEST_FORMAT,
     RENDERER,
     Approval,
+    Crash,
     Fence,
     RolloutFile,
     State,
@@ -75,7 +76,7 @@ _OPTIONAL_GRAPH_FIELDS = (
 _OPTIONAL_PROBE_FIELDS = ("samples", "answered", "readings", "sound", "grades", "vectors", "vectorsChanged")
 _OPTIONAL_NESTED_FIELDS = {
     "rejected": ("said", "unhealthy"),
-    "health": ("watched", "waitingSince", "nodes", "disruptedAt"),
+    "health": ("watched", "waitingSince", "nodes", "disruptedAt", "blockedSince"),
     "since": ("progress", "traffic", "paused", "pausedSeconds", "pauses", "unsynced", "began"),
     "published": ("emptied", "failing", "awaitsPods", "diverted", "groups"),
     "routed": ("removed", "services"),
@@ -247,7 +248,9 @@ def _to_json(value: object) -> Json:
     if isinstance(value, (list, tuple)):
         return [_to_json(member) for member in value]
     fields = {name: _to_json(getattr(value, name)) for name in sorted(_field_names(value))}
-    return _omit_empty(fields, _OPTIONAL_PROBE_FIELDS)
+    return _omit_empty(
+        fields, ("failedProbe", "detail") if isinstance(value, Crash) else _OPTIONAL_PROBE_FIELDS
+    )
 
 
 def _field_names(value: object) -> list[str]:

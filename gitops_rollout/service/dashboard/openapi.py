@@ -87,7 +87,7 @@ def _schemas() -> dict[str, Any]:
     schemas["Rollouts"] = _object({**listed, "failures": _array_of("Failure")})
     detail = {"steps": _array_of("Step"), "revisions": _array_of("Revision"), "events": _array_of("Event")}
     detail |= {"failures": _array_of("Failure"), "series": _array_of("CheckSeries")}
-    detail["pods"] = schemas["Rollout"]["properties"].pop("pods")
+    detail |= {name: schemas["Rollout"]["properties"].pop(name) for name in ("pods", "output")}
     compared = {"type": ["object", "null"], "description": "The changes from revision `from` to `to`"}
     schemas["Detail"] = {"allOf": [_ref("Rollout"), _object({**detail, "comparison": compared})]}
     return schemas

@@ -120,6 +120,7 @@ class Dashboard:
         detail = self._load_detail(request, row)
         observed = {
             "pods": None if row.pods is None else [asdict(pod) for pod in row.pods],
+            "output": asdict(row.output) if row.output else None,
             "series": [asdict(series) for series in self._series(row, detail)],
         }
         failures = self._failures_json(row)

@@ -30,7 +30,7 @@ from gitops_rollout.report.room_wait import RoomWait
 from gitops_rollout.report.workload_status import Tense, Waiting, WorkloadStatus
 from gitops_rollout.report.workload_view import Change, Position, view_of
 from gitops_rollout.rollout.state.external_checks import CheckState, ExternalCheck
-from gitops_rollout.rollout.state.facts import FactType, ObservedPod
+from gitops_rollout.rollout.state.facts import ContainerOutput, FactType, ObservedPod
 
 BLOCKED, NEEDS_USER, MOVING, AT_REST = "blocked", "asked", "moving", "rests"
 NOT_OBSERVED = "not-observed"
@@ -120,6 +120,8 @@ class Row:
     room: RoomWait | None = None
     outage: bool = False
     """Whether nothing serves, other than during a first load or that of an accepted downtime."""
+    output: ContainerOutput | None = None
+    """The last text of a failed container. The API lists it only for a single rollout."""
 
     @property
     def place(self) -> str:
@@ -149,7 +151,7 @@ class Row:
 
     def to_json(self) -> Object:
         """Return the row in the form that the OpenAPI description specifies."""
-        members = row_adapter().dump_python(self, mode="json", by_alias=True, exclude={"pods"})
+        members = row_adapter().dump_python(self, mode="json", by_alias=True, exclude={"pods", "output"})
         return {**members, "href": f"/api/v1/rollouts/{self.place}"}
 
 
@@ -204,6 +206,7 @@ def build_row(
         warning_details=report.notes,
         room=view.room,
         outage=view.outage,
+        output=report.seen.container_output,
     )
 
 

@@ -51,6 +51,7 @@ class RolloutNotification:
             ("Change", row.change.summary) if row.change else ("Revision", row.stable),
             *(("Problem", problem) for problem in row.problems[:_MAX_LISTED_FAILURES]),
             ("Warning", _stuck_rollback_warning(row)),
+            ("Pod", _describe_crash(row)),
             ("Room", row.room.message if row.room else ""),
             ("Pull request", row.link),
             ("Next", describe_next_action(row)),
@@ -145,6 +146,10 @@ def failure_notifications(
 
 def _digest(text: str) -> str:
     return hashlib.sha256(text.encode()).hexdigest()[:32]
+
+
+def _describe_crash(row: Row) -> str:
+    return next((f"{pod.name}: {pod.crash}" for pod in row.pods or () if pod.crash), "")
 
 
 def _stuck_rollback_warning(row: Row) -> str:

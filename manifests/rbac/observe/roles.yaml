@@ -62,7 +62,7 @@ rules:
 - apiGroups: [karpenter.sh]
   resources: [nodepools, nodeclaims]
   verbs: [list]
-# Optional: tell that a queue of Volcano or Kueue holds a pod, or that a node is coming for it.
+# Optional: tell why a pod cannot start or was killed, that a queue holds it, or that a node is coming for it.
 - apiGroups: [""]
   resources: [events]
   verbs: [list]
@@ -131,4 +131,14 @@ metadata:
 rules:
 - apiGroups: [""]
   resources: [pods/proxy]
+  verbs: [get]
+---
+# Lets the service keep the end of a failed pod's log. Logs may hold prompts, so nothing binds this role for you.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: gitops-rollout-read-logs
+rules:
+- apiGroups: [""]
+  resources: [pods/log]
   verbs: [get]

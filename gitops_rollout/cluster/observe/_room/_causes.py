@@ -9,13 +9,14 @@ from functools import cached_property
 from typing import NamedTuple
 
 from gitops_rollout.api.json_values import Object, at, sequence, text
-from gitops_rollout.cluster.observe._reading import find_condition, or_empty
+from gitops_rollout.cluster.observe._reading import event_time, find_condition, or_empty
 from gitops_rollout.cluster.observe._room import _volcano
 from gitops_rollout.cluster.observe._room._node_autoscalers import KARPENTER
 from gitops_rollout.cluster.observe._room._nodes import is_active, may_use, name_of, node_of, requests_of
 from gitops_rollout.cluster.observe._room._replacement import DEFAULT_SCHEDULER
 from gitops_rollout.cluster.observe._room._shortages import classify
 from gitops_rollout.cluster.observe.read_results import Listed, Unreadable
+from gitops_rollout.cluster.observe.replicas._pod_causes import find_missing_claim
 from gitops_rollout.cluster.observe.replicas.queues import kueue_refusal, volcano_refusal
 from gitops_rollout.kinds.values import read_count
 from gitops_rollout.rollout.state._room import Shortage
@@ -55,7 +56,7 @@ class CauseFinder:
                 return Cause(refusal, Shortage.NO_MATCHING_NODE if is_unmatched else Shortage.QUEUE_FULL)
             return Cause(f"held by the scheduling gate {', '.join(gates)}", names_shortage=False)
         cause = self._read_condition(pod)
-        if cause is None:
+        if cause is None or find_missing_claim(pod):  # no room would help it
             return None
         if coming := self._find_coming_node(pod):
             return Cause(coming, Shortage.NODE_COMING)
@@ -83,9 +84,9 @@ class CauseFinder:
         """Return the words of Cluster Autoscaler or Karpenter if it is adding a node for a pod, or ""."""
         oldest = max(format_timestamp(self.now - _NODE_TIME), text(at(pod, "metadata", "creationTimestamp")))
         events = [
-            event for event in self._autoscaler_events.get(name_of(pod), ()) if _time_of(event) >= oldest
+            event for event in self._autoscaler_events.get(name_of(pod), ()) if event_time(event) >= oldest
         ]
-        latest = max(events, key=_time_of, default={})
+        latest = max(events, key=event_time, default={})
         message = text(latest.get("message"))
         if latest.get("reason") == "TriggeredScaleUp":
             return message
@@ -150,12 +151,6 @@ class CauseFinder:
 
 def _is_volcanos(pod: Object) -> bool:
     return at(pod, "spec", "schedulerName") == _volcano.VOLCANO
-
-
-def _time_of(event: Object) -> str:
-    return text(
-        at(event, "series", "lastObservedTime") or event.get("lastTimestamp") or event.get("eventTime")
-    )
 
 
 def _is_starting(claim: Object) -> bool:

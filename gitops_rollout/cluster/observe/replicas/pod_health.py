@@ -1,9 +1,13 @@
 """Summarize the status of pods: readiness, restarts and OOM kills."""
 
-from collections.abc import Collection, Iterable, Iterator, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
 
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
+from gitops_rollout.cluster.observe._reading import event_time
+from gitops_rollout.cluster.observe.replicas import _pod_causes as causes
 from gitops_rollout.cluster.observe.replicas._disruptions import find_disruption_time, list_nodes
+from gitops_rollout.cluster.observe.replicas._pod_causes import container_statuses
 from gitops_rollout.cluster.observe.replicas.from_pods import is_ready, readiness_changed
 from gitops_rollout.cluster.observe.replicas.live import Replica
 from gitops_rollout.cluster.observe.replicas.messages import waiting_reason
@@ -20,8 +24,26 @@ _FAILURE_WORDS = ("Err", "BackOff", "Invalid", "Unschedulable")
 """Parts of the reasons that mean a failure, such as `ErrImagePull` or `CreateContainerConfigError`."""
 
 
+@dataclass(frozen=True, slots=True)
+class PodEvidence:
+    """The facts about a workload's pods that their current status lacks."""
+
+    events: Mapping[str, Sequence[Object]] = field(default_factory=dict)
+    """By pod UID, oldest first."""
+    failed: Sequence[Object] = ()
+    """Failed pods as they were seen earlier. They may have been deleted since."""
+    output: Mapping[str, str] = field(default_factory=dict)
+    """By pod UID, the last words of a failed container, if they may be published."""
+
+
+_NO_EVIDENCE = PodEvidence()
+
+
 def summarize_pods(
-    pods: Iterable[Object], not_serving: Collection[str], components: Mapping[str, str] | None = None
+    pods: Iterable[Object],
+    not_serving: Collection[str],
+    components: Mapping[str, str] | None = None,
+    evidence: PodEvidence = _NO_EVIDENCE,
 ) -> PodHealth:
     """Summarize pods.
 
@@ -30,56 +52,112 @@ def summarize_pods(
     """
     pods = list(pods)
     undisturbed = [pod for pod in pods if not find_disruption_time(pod)]
-    starting = filter(None, (_as_starting(pod, components or {}) for pod in undisturbed))
     running = [pod for pod in undisturbed if at(pod, "metadata", "deletionTimestamp") is None]
     ready = [pod for pod in running if is_ready(pod) and at(pod, "metadata", "uid") not in not_serving]
+    # The status of a pod that is being deleted may no longer show its failure.
+    remaining = set(map(_uid_of, running))
+    deleted = {_uid_of(pod): pod for pod in evidence.failed if _uid_of(pod) not in remaining}
+    unready = [
+        *((pod, False) for pod in undisturbed if _uid_of(pod) not in deleted),
+        *((pod, True) for pod in deleted.values()),
+    ]
+    described = (_as_starting(pod, components or {}, evidence, is_deleted=gone) for pod, gone in unready)
+    starting = tuple(sorted(filter(None, described), key=lambda pod: (pod.created, pod.name)))
     return PodHealth(
         ready=len(ready),
         ready_at=max(map(readiness_changed, ready), default=""),
-        restarts=tuple(restarts for pod in running for restarts in _restarts(pod)),
-        starting=tuple(sorted(starting, key=lambda pod: (pod.created, pod.name))),
+        restarts=tuple(restarts for pod in running for restarts in _restarts(pod, evidence)),
+        starting=starting,
         names=frozenset(text(at(pod, "metadata", "name")) for pod in pods),
         ready_names=frozenset(text(at(pod, "metadata", "name")) for pod in pods if is_ready(pod)),
         nodes=list_nodes(running),
         disrupted_at=max(map(find_disruption_time, pods), default=""),
+        last_failure=_describe_last_failure([*deleted.values(), *running], evidence),
     )
 
 
-def _as_starting(pod: Object, components: Mapping[str, str]) -> StartingPod | None:
+def _uid_of(pod: Object) -> str:
+    return text(at(pod, "metadata", "uid"))
+
+
+def _as_starting(
+    pod: Object, components: Mapping[str, str], evidence: PodEvidence, *, is_deleted: bool
+) -> StartingPod | None:
     """Describe a pod that is not Ready although a container has run; None for any other, or a pending one."""
-    statuses, terminating = _container_statuses(pod), at(pod, "metadata", "deletionTimestamp") is not None
-    crash = _last_crash(pod, terminating=terminating)
+    terminating = at(pod, "metadata", "deletionTimestamp") is not None
+    crash = _last_crash(pod, evidence)
     has_run = at(pod, "status", "phase") == "Running" or any(
-        "running" in mapping(at(status, "state")) for status in statuses
+        "running" in mapping(at(status, "state")) for status in container_statuses(pod)
     )
     if is_ready(pod) or not (crash or (has_run and not terminating)):
         return None
     name, uid, created = (text(at(pod, "metadata", key)) for key in ("name", "uid", "creationTimestamp"))
-    return StartingPod(components.get(name, ""), name, uid, created, crash)
+    has_ended = is_deleted or at(pod, "status", "phase") == "Failed"
+    ended_at = _failure_time(pod) if has_ended else ""
+    return StartingPod(components.get(name, ""), name, uid, created, crash, ended_at)
 
 
-def _last_crash(pod: Object, *, terminating: bool) -> Crash | None:
-    """Return a container's last failure. The exit with which a deleted pod stops is none."""
-    crashes = (_crash_of(pod, status, terminating=terminating) for status in _container_statuses(pod))
-    return next(filter(None, crashes), None)
+def has_failed(pod: Object) -> bool:
+    """Return whether a pod is not Ready after a crash or an eviction of its own making."""
+    return not is_ready(pod) and not find_disruption_time(pod) and _last_crash(pod, _NO_EVIDENCE) is not None
 
 
-def _crash_of(pod: Object, status: Json, *, terminating: bool = False) -> Crash | None:
-    container = text(at(status, "name"))
-    restarted = read_count(at(status, "restartCount"), 0) > expected_restarts(pod, container)
-    current = at(status, "state", "terminated")
-    if terminating or not at(current, "exitCode"):
-        current = None
-    if ended := current or (restarted and at(status, "lastState", "terminated")):
-        return Crash(container, read_count(at(ended, "exitCode"), 0), text(at(ended, "reason")))
-    return None
+def find_failed_container(pod: Object) -> tuple[str, Json, bool]:
+    """Return a failed container's name, its terminated state, and whether it has been started again.
+
+    The exit with which a deleted pod stops is no failure.
+    """
+    terminating = at(pod, "metadata", "deletionTimestamp") is not None
+    for status in sorted(container_statuses(pod), key=lambda status: bool(at(status, "ready"))):
+        container = text(at(status, "name"))
+        if at(status, "state", "terminated", "exitCode") and not terminating:
+            return container, at(status, "state", "terminated"), False
+        restarted = read_count(at(status, "restartCount"), 0) > expected_restarts(pod, container)
+        previous = at(status, "lastState", "terminated")
+        if previous and (restarted or at(status, "state", "waiting", "reason") == "CrashLoopBackOff"):
+            return container, previous, True
+    return "", None, False
 
 
-def describe_pod(pod: Object, replica: Replica, not_serving: Collection[str]) -> ObservedPod:
+def _last_crash(pod: Object, evidence: PodEvidence) -> Crash | None:
+    if eviction := causes.find_eviction(pod):
+        return Crash("", 0, "Evicted", detail=eviction)
+    container, ended, _ = find_failed_container(pod)
+    return _explain_exit(pod, container, ended, evidence) if ended else None
+
+
+def _explain_exit(pod: Object, container: str, ended: Json, evidence: PodEvidence) -> Crash:
+    reason = text(at(ended, "reason"))
+    events = () if reason == "OOMKilled" else evidence.events.get(_uid_of(pod), ())
+    probe, error = causes.find_probe_kill(container, events)
+    detail = error or causes.runtime_message(ended) or evidence.output.get(_uid_of(pod), "")
+    return Crash(container, read_count(at(ended, "exitCode"), 0), reason, probe, detail)
+
+
+def _failure_time(pod: Object) -> str:
+    _, ended, _ = find_failed_container(pod)
+    return text(at(ended, "finishedAt")) or readiness_changed(pod)
+
+
+def _describe_last_failure(pods: Sequence[Object], evidence: PodEvidence) -> str:
+    for pod in sorted(pods, key=_failure_time, reverse=True):
+        if crash := _last_crash(pod, evidence):
+            return str(crash)
+    events = (event for pod in pods for event in evidence.events.get(_uid_of(pod), ()))
+    return causes.last_warning(sorted(events, key=event_time))
+
+
+def describe_pod(
+    pod: Object, replica: Replica, not_serving: Collection[str], evidence: PodEvidence = _NO_EVIDENCE
+) -> ObservedPod:
     """Describe one pod of a replica. `not_serving` is as in `summarize_pods`."""
-    restarts = list(_restarts(pod))
+    restarts = list(_restarts(pod, evidence))
     state, reason = _pod_state(pod, restarts, not_serving)
-    crash, command = _find_evidence(pod) if state in (PodState.FAILING, PodState.STARTING) else (None, "")
+    error = causes.find_start_error(pod, evidence.events.get(_uid_of(pod), ()))
+    if error is not None:
+        state, reason = PodState.FAILING, error.reason
+    is_unready = state in (PodState.FAILING, PodState.STARTING)
+    crash, command = _find_evidence(pod, evidence) if is_unready else (None, "")
     return ObservedPod(
         text(at(pod, "metadata", "name")),
         replica.component,
@@ -91,28 +169,33 @@ def describe_pod(pod: Object, replica: Replica, not_serving: Collection[str]) ->
         count_pod_gpus(pod),
         crash,
         command,
+        error,
     )
 
 
-def _find_evidence(pod: Object) -> tuple[Crash | None, str]:
+def _find_evidence(pod: Object, evidence: PodEvidence) -> tuple[Crash | None, str]:
     """Return the crash of a pod that does not serve, if it had one, and the command that shows the cause."""
     target = f"{text(at(pod, 'metadata', 'name'))} -n {text(at(pod, 'metadata', 'namespace'))}"
     describe = f"kubectl describe pod {target}"
     if is_ready(pod):
         return None, f"kubectl logs {target} --all-containers"
+    container, ended, has_restarted = find_failed_container(pod)
     reason = waiting_reason(pod)
     cannot_start = reason != "CrashLoopBackOff" and any(word in reason for word in _FAILURE_WORDS)
+    if causes.runtime_message(ended):
+        return _last_crash(pod, evidence), describe
     if cannot_start or at(pod, "status", "reason"):  # the latter is set by an eviction, for example
         return None, describe
-    unready = [status for status in _container_statuses(pod) if not at(status, "ready")]
-    for status in unready:
-        if crash := _crash_of(pod, status):
-            previous = "" if at(status, "state", "terminated", "exitCode") else " --previous"
-            return crash, f"kubectl logs {target} -c {crash.container}{previous}"
-    for status in unready:
+    unready = {
+        text(at(status, "name")): status for status in container_statuses(pod) if not at(status, "ready")
+    }
+    if container in unready:
+        previous = " --previous" if has_restarted else ""
+        return _last_crash(pod, evidence), f"kubectl logs {target} -c {container}{previous}"
+    for name, status in unready.items():
         state = mapping(at(status, "state"))
         if "running" in state or at(state, "waiting", "reason") == "CrashLoopBackOff":
-            return None, f"kubectl logs {target} -c {text(at(status, 'name'))}"
+            return None, f"kubectl logs {target} -c {name}"
     return None, describe
 
 
@@ -137,18 +220,8 @@ def _pod_state(pod: Object, restarts: list[Restarts], not_serving: Collection[st
     return PodState.STARTING, "" if reason in _STARTUP_REASONS else reason
 
 
-def _container_statuses(pod: Object) -> list[Json]:
-    # An init container that has succeeded only needed retries, for a download for example.
-    unfinished = [
-        status
-        for status in sequence(at(pod, "status", "initContainerStatuses"))
-        if at(status, "state", "terminated", "exitCode") != 0
-    ]
-    return [*unfinished, *sequence(at(pod, "status", "containerStatuses"))]
-
-
-def _restarts(pod: Object) -> Iterator[Restarts]:
-    for status in _container_statuses(pod):
+def _restarts(pod: Object, evidence: PodEvidence) -> Iterator[Restarts]:
+    for status in container_statuses(pod):
         container = text(at(status, "name"))
         count = read_count(at(status, "restartCount"), 0) - expected_restarts(pod, container)
         if count > 0:
@@ -160,4 +233,5 @@ def _restarts(pod: Object) -> Iterator[Restarts]:
                 reason=text(at(last_exit, "reason") or at(status, "state", "waiting", "reason")),
                 last_exit_at=text(at(last_exit, "finishedAt")),
                 exit_code=read_count(at(last_exit, "exitCode"), 0),
+                crash=_explain_exit(pod, container, last_exit, evidence) if last_exit else None,
             )

@@ -13,6 +13,7 @@ Its `Health` record holds:
 - `interruptions`: the times at which it lost a ready pod.
 - `watched`: the pods that are followed through their replacements (see `replacements.py`).
 - `nodes` and `disruptedAt`: the evidence for telling that the cluster took a pod away.
+- `blockedSince`: since when a pod cannot start (see `_start_errors.py`).
 
 An interruption is the loss of a ready pod after all replicas have served. Scaling is none, and neither is a
 drained or lost node or a preemption, after which the new pod has a whole deadline to start.
@@ -30,6 +31,7 @@ from datetime import timedelta
 from gitops_rollout.api.duration import format_duration
 from gitops_rollout.api.policy.policy import ReplicasFrom
 from gitops_rollout.api.text.wording import plural
+from gitops_rollout.rollout.phases.observation import _start_errors
 from gitops_rollout.rollout.phases.observation.replacements import describe_watched, watch_pods
 from gitops_rollout.rollout.state._time_limits import SCHEDULING_TIME
 from gitops_rollout.rollout.state.builder import PlanBuilder, end_attempt
@@ -74,6 +76,7 @@ def record_health(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
         health = _record_wait(inputs, builder, _watch_pods(inputs, health))
     if health.notServingSince is None:
         health = replace(health, unobservedSince=None, waitingSince=None)
+    health = _start_errors.record_start_errors(inputs, builder.state, health)
     if health == before:
         return builder
     if (pods := inputs.observation.pods) is not None and serving is not Answer.UNKNOWN:
@@ -192,7 +195,7 @@ def _watch_pods(inputs: PlanInput, health: Health) -> Health:
     if pods is None or since is None or inputs.observation.answer_to(LIVE) is not Answer.YES:
         return health
     is_slow = inputs.now - parse_timestamp(since) >= SLOW_START
-    return replace(health, watched=watch_pods(health.watched, pods, is_slow=is_slow))
+    return replace(health, watched=watch_pods(health.watched, pods, is_slow=is_slow, since=since))
 
 
 def _add_interruption(inputs: PlanInput, health: Health) -> Health:
@@ -215,7 +218,8 @@ def reject_unhealthy(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder | N
     health = builder.state.health or Health()
     cause = (
         _describe_crash_loop(inputs, builder)
-        or _describe_replacements(builder, health)
+        or _describe_replacements(inputs, builder, health)
+        or _start_errors.describe_lasting_error(inputs, builder.state, health)
         or _describe_flapping(inputs, builder, health)
         or _describe_outage(inputs, builder, health)
     )
@@ -226,11 +230,19 @@ def reject_unhealthy(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder | N
     if inputs.observation.answer_to(_serving_fact(builder)) is Answer.NO and _is_overdue(
         inputs, builder, health
     ):
-        finding = inputs.observation.findings.get(_serving_fact(builder))
-        details = [finding.description if finding else "", *map(describe_watched, health.watched)]
-        detail = f": {'; '.join(filter(None, details))}" if any(details) else ""
+        detail = _describe_delay(inputs, builder, health)
         return _reject(builder, "PROGRESS_DEADLINE", f"was not serving at its progress deadline{detail}")
     return None
+
+
+def _describe_delay(inputs: PlanInput, builder: PlanBuilder, health: Health) -> str:
+    """Return the end of a sentence that says why the candidate does not serve."""
+    if blocked := _start_errors.list_blocked_pods(builder.state, inputs.observation, inputs.now):
+        return f": {_start_errors.describe_blocked(blocked[0])}"
+    finding = inputs.observation.findings.get(_serving_fact(builder))
+    details = [finding.description if finding else "", *map(describe_watched, health.watched)]
+    detail = f": {'; '.join(filter(None, details))}" if any(details) else ""
+    return detail if any(pod.crash for pod in health.watched) else detail + _describe_last_failure(inputs)
 
 
 def _describe_crash_loop(inputs: PlanInput, builder: PlanBuilder) -> str:
@@ -244,16 +256,27 @@ def _describe_crash_loop(inputs: PlanInput, builder: PlanBuilder) -> str:
             details = (restarts.reason, f"exit code {restarts.exit_code}" if restarts.exit_code else "")
             reason = f" ({', '.join(filter(None, details))})" if any(details) else ""
             times = plural(restarts.count, "time")
-            return f"container {restarts.container} of {restarts.pod} restarted {times}{reason}"
+            restarted = f"container {restarts.container} of {restarts.pod} restarted {times}"
+            crash = restarts.crash
+            is_explained = crash is not None and (
+                crash.failedProbe or crash.detail or crash.reason == "Completed"
+            )
+            return f"{restarted}; {crash}" if is_explained else restarted + reason
     return ""
 
 
-def _describe_replacements(builder: PlanBuilder, health: Health) -> str:
+def _describe_last_failure(inputs: PlanInput) -> str:
+    pods = inputs.observation.pods
+    return f"; last failure: {pods.last_failure}" if pods is not None and pods.last_failure else ""
+
+
+def _describe_replacements(inputs: PlanInput, builder: PlanBuilder, health: Health) -> str:
     """Describe a pod that was replaced too often, or return "". A single replacement may be an eviction."""
     threshold = builder.policy.failure_threshold
     for pod in health.watched:
-        if pod.replacements >= (threshold if pod.crash else max(threshold, 2)):
-            return describe_watched(pod)
+        has_crashed = pod.crash is not None and not pod.crash.is_eviction
+        if pod.replacements >= (threshold if has_crashed else max(threshold, 2)):
+            return describe_watched(pod) + ("" if pod.crash else _describe_last_failure(inputs))
     return ""
 
 
@@ -264,7 +287,8 @@ def _describe_flapping(inputs: PlanInput, builder: PlanBuilder, health: Health) 
         count = len(_interruptions_within(inputs, health, window))
         if count >= limit:
             within = format_duration(int(window.total_seconds()))
-            return f"its pods lost readiness {plural(count, 'time')} within {within}"
+            losses = f"its pods lost readiness {plural(count, 'time')} within {within}"
+            return losses + _describe_last_failure(inputs)
     return ""
 
 

@@ -40,9 +40,9 @@ def test_crash_is_remembered_after_its_pod_is_gone():
     observe(stage, [pod(0, status=CRASHED, deleted=True)], [], [pod(1)], minutes=0.1)
     (note,) = (note.message for note in stage.notes if note.code == "POD_FAILING")
     crash = "without becoming Ready; its container main exited with code 137 (OOMKilled)"
-    assert note == f"pod chat-0 was replaced 1 time {crash}"
+    assert note == f"pod chat-0 was replaced at least 1 time {crash}"
     cause, _ = observe(stage, [pod(2)], [pod(3)], minutes=0.1)
-    assert cause == f"is unhealthy: pod chat-0 was replaced 3 times {crash}"
+    assert cause == f"is unhealthy: pod chat-0 was replaced at least 3 times {crash}"
 
 
 @pytest.mark.parametrize("name", [lambda _: "chat-0", "chat-{}".format], ids=["same name", "new ordinal"])
@@ -50,7 +50,7 @@ def test_distant_passes_that_never_see_the_crash_abort_too(name):
     cause, commits = observe(
         starting(), *([pod(10 * number, name(number))] for number in range(4)), minutes=10
     )
-    assert (cause.endswith("was replaced 3 times without becoming Ready"), commits) == (True, 4)
+    assert (cause.endswith("was replaced at least 3 times without becoming Ready"), commits) == (True, 4)
 
 
 def group(*generations):
