@@ -8,11 +8,20 @@ import asyncio
 import json
 import time
 from dataclasses import dataclass, field, replace
+from functools import partial
 from threading import Event
 
-from aiohttp import ClientConnectorError, ClientError, ClientSession, ClientTimeout, ConnectionTimeoutError
+from aiohttp import (
+    ClientConnectorError,
+    ClientError,
+    ClientSession,
+    ClientTimeout,
+    ConnectionTimeoutError,
+    TCPConnector,
+)
 from yarl import URL
 
+from gitops_rollout.probe._engines import Guard
 from gitops_rollout.probe.judge import MIN_KEY_LENGTH, Call, Stopped
 from gitops_rollout.probe.replies import Ending, Pair, Reply, parse_reply
 from gitops_rollout.probe.targets import Target
@@ -22,6 +31,8 @@ MAX_RESPONSE_BYTES, MAX_RESPONSE_LINES = 4 * 2**20, 50_000
 MAX_SECONDS = 600
 """The time after which a probe sends no further request."""
 _CONNECT_SECONDS = 5
+_LOAD_SECONDS = 300
+"""The time for a request that loads its model. Ollama gives up loading when the client leaves."""
 _PAUSE_SECONDS = 1
 """The pause after the candidate alone has failed, so that one short outage is not counted several times."""
 _SERVER_ERROR_PAUSES = 4
@@ -38,6 +49,7 @@ class PodClient:
     key: str = field(default="", repr=False)
     cancelled: Event = field(default_factory=Event)
     started: float = field(default_factory=time.monotonic)
+    _guards: dict[Target, Guard] = field(default_factory=dict, init=False, repr=False)
 
     def send(self, stable_call: Call, candidate_call: Call) -> Pair:
         """Send both calls at the same time. Raises Stopped."""
@@ -45,29 +57,46 @@ class PodClient:
             raise Stopped
         pair = asyncio.run(self._send_both(stable_call, candidate_call))
         fails_alone = self.stable is None and not 0 < pair.candidate.status < 429
-        if fails_alone or pair.stable.status == 200 != pair.candidate.status:
+        if not pair.candidate.withheld and (
+            fails_alone or pair.stable.status == 200 != pair.candidate.status
+        ):
             may_be_starting = pair.candidate.status >= 500 and not fails_alone
             self.cancelled.wait(_PAUSE_SECONDS * (_SERVER_ERROR_PAUSES if may_be_starting else 1))
         return pair
 
     async def _send_both(self, stable_call: Call, candidate_call: Call) -> Pair:
-        # The connection's own limit must end first, or a blocked network would look like a hung engine.
-        timeout = ClientTimeout(total=self.timeout, sock_connect=min(_CONNECT_SECONDS, self.timeout / 2))
         headers = {"User-Agent": "gitops-rollout-probe", "Accept-Encoding": "identity"}
         headers |= {"Authorization": f"Bearer {self.key}"} if self.key else {}
+        # A reused connection may be closed by the server just as the request leaves.
         async with ClientSession(
-            timeout=timeout, headers=headers, trust_env=False, auto_decompress=False
+            connector=TCPConnector(force_close=True), headers=headers, trust_env=False, auto_decompress=False
         ) as session:
-            calls = ((self.stable, stable_call), (self.candidate, candidate_call))
-            replies = await asyncio.gather(*(self._call(session, pod, call) for pod, call in calls if pod))
+            calls = (
+                (self.stable, replace(stable_call, is_for_stable=True)),
+                (self.candidate, candidate_call),
+            )
+            replies = await asyncio.gather(
+                *(self._call_safely(session, pod, call) for pod, call in calls if pod)
+            )
         return Pair(replace(replies[0], is_stand_in=self.stable is None), replies[-1])
+
+    async def _call_safely(self, session: ClientSession, target: Target, call: Call) -> Reply:
+        guard = self._guards.setdefault(target, Guard(target.engine))
+        return await guard.send(call, partial(self._call, session, target))
 
     async def _call(self, session: ClientSession, target: Target, call: Call) -> Reply:
         url = URL.build(scheme="http", host=target.address, port=target.port, path=call.api.value)
         method, started, status = "GET" if call.body is None else "POST", time.monotonic(), 0
         body, arrivals = bytearray(), []
+        # The connection's own limit must end first, or a blocked network would look like a hung engine.
+        timeout = ClientTimeout(
+            total=_LOAD_SECONDS if call.loads else self.timeout,
+            sock_connect=min(_CONNECT_SECONDS, self.timeout / 2),
+        )
         try:
-            async with session.request(method, url, json=call.body, allow_redirects=False) as response:
+            async with session.request(
+                method, url, json=call.body, allow_redirects=False, timeout=timeout
+            ) as response:
                 status = response.status
                 async for chunk in response.content.iter_any():
                     body += chunk

@@ -11,6 +11,7 @@ The candidate fails only where stable succeeds, and only repeatedly:
     misses an expectation, or is garbled   5 pairs of 5, because sampling alone can cause a miss
     is `maxRatio` times as slow            8 pairs of 8, each by half a second or more
 
+The client withholds a request that could harm an engine (`_engines`), which then counts as refused.
 Once the candidate serves every request, `reading` compares its answers to the built-in questions.
 """
 
@@ -29,7 +30,7 @@ from gitops_rollout.api.policy.probe_requests import prefix_prompt
 from gitops_rollout.api.text.wording import first_few, plural
 from gitops_rollout.probe.grading import SOUND, find_garbage
 from gitops_rollout.probe.reading import Reader
-from gitops_rollout.probe.replies import Ending, Pair, Reply, describe_fault, describe_miss, excerpt
+from gitops_rollout.probe.replies import Ending, Pair, Reply, Withheld, describe_fault, describe_miss, excerpt
 from gitops_rollout.rollout.state.facts import Answer, Finding
 
 MAX_MODELS = 32
@@ -48,6 +49,7 @@ _BUILT_IN: Sequence[tuple[Api, Object]] = (
     (Api.RERANK, {"query": _QUESTION, "documents": ["one, two, three"]}),
 )
 """A model's list entry does not tell its kind, so these are tried in order until one fits."""
+_MADE_UP_MODEL = "gitops-rollout-no-such-model"
 _KEY_REMEDY = "name a file with its current API key under cluster.probeKeys in the settings"
 _NETWORK_REMEDY = "run the service in the cluster, and let network policies admit it to the pod's port"
 
@@ -64,6 +66,10 @@ class Call:
     """The number of a built-in question."""
     is_read: bool = False
     """Whether it is one of the requests that `reading` sends."""
+    is_for_stable: bool = False
+    """Whether its pod serves clients, whose models must stay loaded."""
+    loads: bool = False
+    """Whether the pod must first load the model."""
 
 
 class Stopped(Exception):
@@ -106,6 +112,14 @@ def run_probe(
     conversation = _Conversation(probe, send, nonce)
     listing = conversation.ask(ProbeRequest("the list of models", Api.MODELS))
     stable, candidate = listing.pair
+    if listing.outcome is Outcome.FAILED and candidate.models and not lists_only:
+        lost = conversation.try_lost_names(listing.pair)
+        reason = f"the list of models: the candidate {_describe_loss(lost)}"
+        listing = (
+            Judgement(Outcome.FAILED, listing.pair, reason)
+            if lost
+            else Judgement(Outcome.PASSED, listing.pair)
+        )
     if may_be_loading and listing.outcome is Outcome.FAILED and _looks_unloaded(candidate):
         return Finding(Answer.UNKNOWN, f"{listing.reason}; it may still be loading. Add a readinessProbe")
     if listing.outcome is not Outcome.PASSED:
@@ -117,15 +131,21 @@ def run_probe(
         return Finding(Answer.UNKNOWN, "no model is listed that ignoredModels leaves to be tested")
     if lists_only:
         return Finding(Answer.YES, _summarize(models, (), 0))
-    return _test_models(conversation, models)
+    # An engine that loads models on demand is tested with those that stable's clients use.
+    called = [model for model in models if model not in stable.unloaded] or models[:1]
+    finding = _test_models(conversation, models, called)
+    if finding.answer is Answer.YES and (unlisted := _lost_models(probe, listing.pair)):
+        note = f"it answers for {first_few([*map(excerpt, unlisted)])}, which it no longer lists"
+        return replace(finding, description=f"{finding.description}; {note}")
+    return finding
 
 
-def _test_models(conversation: "_Conversation", models: Sequence[str]) -> Finding:
+def _test_models(conversation: "_Conversation", models: Sequence[str], called: Sequence[str]) -> Finding:
     """Send the built-in requests, then the user's. A failure ends this, and wins over an unknown result."""
     probe = conversation.probe
     answered: dict[str, Judgement] = {}
     undecided = []
-    for model in models[:MAX_MODELS]:
+    for model in called[:MAX_MODELS]:
         judgement = conversation.ask_model(model)
         if judgement.outcome is Outcome.PASSED:
             answered[model] = judgement
@@ -135,7 +155,9 @@ def _test_models(conversation: "_Conversation", models: Sequence[str]) -> Findin
             undecided.append(_conclude(judgement, "fix the engine, or list the model under ignoredModels"))
     for request in probe.requests:
         named = replace(request, name=f"request {request.name}")
-        judgement = conversation.ask(named, request.model or models[0], reads=True)
+        judgement = conversation.ask(named, request.model or called[0], reads=True)
+        if judgement.pair.candidate.withheld is Withheld.NOT_LOADED:
+            continue  # stable is being recorded, and the candidate will get the request alone
         if judgement.outcome is Outcome.BOTH_FAIL:
             undecided.append(_conclude(judgement, f"correct it in ProbeRequests {probe.requests_name}"))
         elif judgement.outcome is not Outcome.PASSED:
@@ -176,8 +198,8 @@ def judge_request(probe: Probe, request: ProbeRequest, pairs: Sequence[Pair]) ->
     """Judge the pairs that followed a request's warm-up. Return None if it takes another pair."""
     last, expect, problem = pairs[-1], request.expect, partial(describe_problem, request)
     for side, reply in (("stable", last.stable), ("the candidate", last.candidate)):
-        if reply.ending is Ending.UNREACHABLE:
-            return Judgement(Outcome.UNREACHABLE, last, f"{side} cannot be reached")
+        if reply.ending is Ending.UNREACHABLE or reply.withheld is Withheld.UNKNOWN_KIND:
+            return Judgement(Outcome.UNREACHABLE, last, f"{side} {describe_fault(reply, expect)}")
 
     # Only a pair in which stable succeeds counts against the candidate.
     compared = [pair for pair in pairs if not problem(pair.stable)]
@@ -242,18 +264,58 @@ class _Conversation:
         return judgement
 
     def ask_model(self, model: str) -> Judgement:
-        """Send a model the first built-in request that either revision accepts for it."""
+        """Send a model the first built-in request that stable accepts for it, or else the candidate."""
         rejections = []
-        for api, body in _BUILT_IN:
-            judgement = self.ask(ProbeRequest(f"{api} of {excerpt(model)}", api, json.dumps(body)), model)
-            if judgement.outcome is not Outcome.BOTH_FAIL:
-                return judgement._replace(api=api)
-            rejections.append(judgement)
+        alone = None
+        for request in _built_in_requests(model):
+            if alone and alone.api.generates and request.api.generates:
+                continue
+            judgement = self.ask(request, model)._replace(api=request.api)
             stable = judgement.pair.stable
+            if judgement.outcome is Outcome.BOTH_FAIL:
+                rejections.append(judgement)
+            elif judgement.outcome is Outcome.PASSED and stable.status != 200:
+                alone = alone or judgement  # stable may be another kind of model, whose clients would fail
+            else:
+                return judgement
             # Some engines answer the wrong API with 500. A busy or locked one has not rejected the API.
             if stable.ending is not Ending.COMPLETE or stable.status in (401, 403, 429):
                 break
-        return next((found for found in rejections if not all(map(_rejects_api, found.pair))), rejections[0])
+        faults = (found for found in rejections if not all(map(_rejects_api, found.pair)))
+        return alone or next(faults, rejections[0])
+
+    def try_lost_names(self, listings: Pair) -> list[str]:
+        """Call the names that the candidate no longer lists. Return them, from the first that is lost."""
+        stable, candidate = listings
+        names = _lost_models(self.probe, listings)
+        bases = candidate.base_models
+        is_replaced = (
+            len(bases) == 1 and bases[0] not in stable.models and not is_ignored(self.probe, bases[0])
+        )
+        for index, name in enumerate(names):
+            # An engine that answers any name does so with its base model, which can only succeed stable's.
+            has_successor = is_replaced and name == stable.models[0]
+            if (
+                index >= MAX_MODELS
+                or not self._answers(name)
+                or (not has_successor and self._answers(_MADE_UP_MODEL))
+            ):
+                return names[index:]
+        return []
+
+    def _answers(self, name: str) -> bool:
+        """Return whether the candidate serves a built-in request under a name. Stable gets no work."""
+        for request in _built_in_requests(name):
+            call = Call(request.api, {**json.loads(request.body), "model": name})
+            for _ in range(_FAULTS):
+                reply = self.send(Call(Api.MODELS), call).candidate
+                if not describe_problem(request, reply):
+                    return True
+                if _rejects_api(reply):
+                    break
+            if reply.ending is not Ending.COMPLETE:
+                break
+        return False
 
     def send_once(self, request: ProbeRequest, model: str, body: Object, question: int | None) -> Pair:
         call = Call(request.api, request=request, question=question, is_read=True)
@@ -280,6 +342,10 @@ class _Conversation:
             yield next((name for name in (model, *aliases) if name in listing.models), model)
 
 
+def _built_in_requests(model: str) -> Iterator[ProbeRequest]:
+    return (ProbeRequest(f"{api} of {excerpt(model)}", api, json.dumps(body)) for api, body in _BUILT_IN)
+
+
 def _build_body(request: ProbeRequest, nonce: str) -> Object:
     body: Object = json.loads(request.body)
     if request.api.generates:
@@ -293,7 +359,11 @@ def _describe_failure(probe: Probe, request: ProbeRequest, pair: Pair) -> str:
     """Complete "the candidate …" if it has not served a request, or has lost a model."""
     if fault := describe_fault(pair.candidate, request.expect):
         return fault
-    lost = first_few([excerpt(model) for model in _lost_models(probe, pair)])
+    return _describe_loss(_lost_models(probe, pair))
+
+
+def _describe_loss(models: Sequence[str]) -> str:
+    lost = first_few([*map(excerpt, models)])
     return lost and f"lacks {lost}; if that is intended, write renamedModels or ignoredModels"
 
 
@@ -366,7 +436,9 @@ def _conclude(judgement: Judgement, remedy: str = "") -> Finding:
     if judgement.outcome is Outcome.FAILED:
         return Finding(Answer.NO, judgement.reason)
     stable = judgement.pair.stable
-    if judgement.outcome is Outcome.UNREACHABLE:
+    if any(reply.withheld is Withheld.UNKNOWN_KIND for reply in judgement.pair):
+        remedy = f"let the pod answer GET {Api.MODEL_INFO} at the route's port, or remove the probe"
+    elif judgement.outcome is Outcome.UNREACHABLE:
         remedy = _NETWORK_REMEDY
     elif stable.status in (401, 403):
         remedy = _KEY_REMEDY

@@ -10,7 +10,15 @@ from gitops_rollout.api.json_values import at
 from gitops_rollout.api.policy.probe import Api, Probe, ProbeRequest
 from gitops_rollout.api.text.masking import mask_text
 from gitops_rollout.probe.grading import Grade, grade_answer
-from gitops_rollout.probe.judge import MIN_KEY_LENGTH, Call, Send, describe_problem, is_ignored, is_sound
+from gitops_rollout.probe.judge import (
+    MIN_KEY_LENGTH,
+    Call,
+    Send,
+    _built_in_requests,
+    describe_problem,
+    is_ignored,
+    is_sound,
+)
 from gitops_rollout.probe.questions import QUESTIONS
 from gitops_rollout.probe.replies import Ending, Pair, Reply
 from gitops_rollout.rollout.state.stable_answers import (
@@ -35,7 +43,7 @@ class Recorder:
     _readings: dict[str, RecordedReading] = field(default_factory=dict)
 
     def send(self, call: Call, same_call: Call) -> Pair:
-        pair = self.call_stable(call, same_call)
+        pair = self.call_stable(call, replace(same_call, is_for_stable=True))
         if call.is_read:
             self._add_reading(call, pair.stable)
             return Pair(replace(pair.stable, is_for_record=True), pair.candidate)
@@ -90,6 +98,10 @@ def replay_stable(answers: StableAnswers, call_candidate: Send) -> Send:
     by_request = {reply.request: reply for reply in answers.replies}
     readings = {reading.request: reading for reading in answers.readings}
 
+    def was_not_called(model: str) -> bool:
+        first = next(_built_in_requests(model))
+        return _identify(Call(first.api, {"model": model}, first)) not in by_request
+
     def send(stable_call: Call, candidate_call: Call) -> Pair:
         pair = call_candidate(stable_call, candidate_call)
         if reading := readings.get(_identify(stable_call)):
@@ -105,6 +117,7 @@ def replay_stable(answers: StableAnswers, call_candidate: Send) -> Send:
             first_token=recorded.firstTokenMillis / 1000,
             tokens=recorded.tokens,
             models=answers.models if is_listing else (),
+            unloaded=tuple(filter(was_not_called, pair.candidate.unloaded)),
             defect="" if recorded.passed else "failed it before it stopped",
             is_recorded=True,
             recorded_grade=Grade.RIGHT if recorded.sound else "",

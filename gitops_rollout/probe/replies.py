@@ -28,6 +28,14 @@ class Ending(Enum):
     TOO_LONG = auto()
 
 
+class Withheld(Enum):
+    """Why a request was not sent to a pod. The value completes "the pod …"."""
+
+    OTHER_KIND = "has another kind of model, so the request was not sent"
+    UNKNOWN_KIND = "runs SGLang and does not say whether its model generates, so the request was not sent"
+    NOT_LOADED = "might evict another model to load this one, so the request was not sent"
+
+
 _FAULTS = {
     Ending.UNREACHABLE: "cannot be reached",
     Ending.REFUSED: "refuses the connection",
@@ -74,6 +82,11 @@ class Reply:
     """Whether it is the candidate's own reply, in the place of a stable that cannot be called."""
     is_for_record: bool = False
     """Whether stable is about to stop, and so must get every question that a candidate may need."""
+    withheld: Withheld | None = None
+    base_models: tuple[str, ...] = ()
+    """The listed models that are no adapters."""
+    unloaded: tuple[str, ...] = ()
+    """The listed models that a request would have to load."""
 
     @property
     def sample(self) -> str:
@@ -152,6 +165,8 @@ def _parse_generation(reply: Reply, events: Iterable[tuple[float, Object]], *, i
 def describe_fault(reply: Reply, expect: Expectation) -> str:
     """Complete "the pod …" if it did not serve a request at all. Return "" if it did."""
     quoted = f": {reply.error}" if reply.error else ""
+    if reply.withheld:
+        return reply.withheld.value
     if reply.ending is not Ending.COMPLETE:
         return (reply.status and _FAULTS_AFTER_HEADERS.get(reply.ending)) or _FAULTS[reply.ending]
     if reply.status != expect.status:

@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from ipaddress import ip_address
 
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
-from gitops_rollout.api.metrics.engines import infer_engine
+from gitops_rollout.api.metrics.engines import Engine, infer_engine
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.kinds.registry import list_exporters
@@ -36,6 +36,8 @@ class Target:
     proves_loaded: bool = True
     """Whether the pod is counted as ready only once its model is loaded."""
     answers_alone: bool = True
+    engine: Engine | None = None
+    """The engine that the pod's images and commands name."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -127,6 +129,7 @@ class TargetFinder:
             port,
             proves_loaded=frontend_port is not None or all(map(_probes_health, engines)),
             answers_alone=pool is None or not needs_prefill_partner(pool.server or {}),
+            engine=infer_engine([*engines]),
         )
 
 

@@ -172,7 +172,7 @@ def test_blocked_network_is_unknown():
     ("options", "answer", "words"),
     [
         ((), YES, "answers for 1, passes 1 request"),
-        (("--alias", "other"), NO, "lacks chat"),
+        (("--alias", "other"), YES, "it answers for chat, which it no longer lists"),
         (("--ctx-size", "256"), NO, "exceeds the available context size"),
         (("--api-key", "another"), NO, "status 401: Invalid API Key"),
         (None, NO, "does not answer"),

@@ -1,9 +1,12 @@
 """Run llama.cpp's server with a tiny model of random weights, written here in the GGUF format."""
 
+import os
 import random
+import signal
 import struct
 import subprocess
 from contextlib import contextmanager, suppress
+from pathlib import Path
 
 import requests
 
@@ -60,8 +63,19 @@ def write_model(path):
 
 @contextmanager
 def serve(model, address, port, *options):
-    """Start the server, and wait until it has loaded the model. Yield its process."""
-    command = [program("llama-server"), "-m", model, "--host", address, "--port", str(port)]
+    """Start the server, and wait until it has loaded the model. Yield its process.
+
+    With a folder of models, it is a router that starts a process for each model on demand.
+    """
+    command = [
+        program("llama-server"),
+        "--models-dir" if Path(model).is_dir() else "-m",
+        model,
+        "--host",
+        address,
+        "--port",
+        str(port),
+    ]
     command += ["--threads", "1", "--parallel", "1", *options]
 
     def is_loaded():
@@ -70,9 +84,12 @@ def serve(model, address, port, *options):
             session.trust_env = False
             return session.get(f"http://{address}:{port}/health", timeout=5).ok
 
-    with subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as process:
+    with subprocess.Popen(
+        command, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL, process_group=0
+    ) as process:
         try:
             wait_until(is_loaded)
             yield process
         finally:
-            process.kill()
+            with suppress(ProcessLookupError):
+                os.killpg(process.pid, signal.SIGKILL)

@@ -23,6 +23,11 @@ class Api(StrEnum):
     COMPLETIONS = "/v1/completions"
     EMBEDDINGS = "/v1/embeddings"
     RERANK = "/v1/rerank"
+    MODEL_INFO = "/model_info"
+    """SGLang's description of its model."""
+    OLD_MODEL_INFO = "/get_model_info"
+    LOADED_MODELS = "/api/ps"
+    """Ollama's list of the models in memory."""
 
     @property
     def generates(self) -> bool:
