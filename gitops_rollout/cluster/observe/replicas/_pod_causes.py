@@ -23,8 +23,8 @@ _SETUP_EVENTS = ("FailedMount", "FailedMapVolume", "FailedAttachVolume", "Failed
 """These leave the pod's status at `ContainerCreating`."""
 _PROGRESS_EVENTS = ("SuccessfulAttachVolume", "AddedInterface", "Pulling", "Pulled", "Created", "Started")
 _MISSING_CLAIM = re.compile(r'persistentvolumeclaim "[^"]+" (not found|is being deleted)')
-_NAMES = re.compile(r'"[^"]*"|\S*/\S*')
-"""The names of images and objects, whose words say nothing about an error."""
+_NAMES = re.compile(r'"[^"]*"|\S*/\S*|(?<=key )\S+|(?<=key: )\S+')
+"""The names of images, objects and keys, whose words say nothing about an error."""
 _TEMPORARY = re.compile(
     r"(?i)\b(time ?out|timed out|deadline ?exceeded|connection re|no such host|unreachable|unavailable|eof"
     r"|too ?many ?requests|rate limit|qps|50[0-4]\b|no space left|list of registered csi)"
@@ -43,8 +43,8 @@ _BARE_BACK_OFF = re.compile(r'Back-off pulling image "[^"]*"')
 _PROBE_KILL = re.compile(r"Container (\S+) failed (startup|liveness) probe")
 _NETWORK_PROBE = re.compile(r'\w+ probe failed: (HTTP probe failed with statuscode: \d+$|Get "|dial tcp )')
 """The output of any other probe is that of a command in the container."""
-_RUNTIME_REASONS = ("StartError", "ContainerCannotRun")
-"""The container has not run, so its termination message is the runtime's."""
+_RUNTIME_REASONS = ("StartError", "ContainerCannotRun", "ContainerStatusUnknown")
+"""With these, the termination message is the runtime's or the kubelet's."""
 
 
 def container_statuses(pod: Object) -> list[Json]:
@@ -125,8 +125,11 @@ def find_eviction(pod: Object) -> str:
     return one_line(message or "no reason is given") if is_evicted else ""
 
 
-def find_probe_kill(container: str, events: Sequence[Object]) -> tuple[str, str]:
+def find_probe_kill(container: str, terminated: Json, events: Sequence[Object]) -> tuple[str, str]:
     """Return the probe that has had a container killed, and its last error; both empty if none did."""
+    if at(terminated, "reason") == "OOMKilled":
+        return "", ""
+    events = [event for event in events if event_time(event) >= text(at(terminated, "startedAt"))]
     kills = (_PROBE_KILL.match(text(event.get("message"))) for event in reversed(events))
     probe = next((kill[2] for kill in kills if kill and kill[1] == container), "")
     messages = (text(event.get("message")) for event in reversed(events) if probe)

@@ -20,6 +20,7 @@ _STARTUP_REASONS = frozenset(
     {"", "ContainerCreating", "PodInitializing", "ContainersNotReady", "ContainersNotInitialized"}
 )
 """The reasons that every healthy pod shows while it starts."""
+_AFTER_FAILURE = ("CrashLoopBackOff", "RunContainerError")
 _FAILURE_WORDS = ("Err", "BackOff", "Invalid", "Unschedulable")
 """Parts of the reasons that mean a failure, such as `ErrImagePull` or `CreateContainerConfigError`."""
 
@@ -114,7 +115,7 @@ def find_failed_container(pod: Object) -> tuple[str, Json, bool]:
             return container, at(status, "state", "terminated"), False
         restarted = read_count(at(status, "restartCount"), 0) > expected_restarts(pod, container)
         previous = at(status, "lastState", "terminated")
-        if previous and (restarted or at(status, "state", "waiting", "reason") == "CrashLoopBackOff"):
+        if previous and (restarted or at(status, "state", "waiting", "reason") in _AFTER_FAILURE):
             return container, previous, True
     return "", None, False
 
@@ -128,8 +129,7 @@ def _last_crash(pod: Object, evidence: PodEvidence) -> Crash | None:
 
 def _explain_exit(pod: Object, container: str, ended: Json, evidence: PodEvidence) -> Crash:
     reason = text(at(ended, "reason"))
-    events = () if reason == "OOMKilled" else evidence.events.get(_uid_of(pod), ())
-    probe, error = causes.find_probe_kill(container, events)
+    probe, error = causes.find_probe_kill(container, ended, evidence.events.get(_uid_of(pod), ()))
     detail = error or causes.runtime_message(ended) or evidence.output.get(_uid_of(pod), "")
     return Crash(container, read_count(at(ended, "exitCode"), 0), reason, probe, detail)
 
