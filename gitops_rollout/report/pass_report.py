@@ -77,7 +77,7 @@ class WorkloadReport(Progress):
         if self.hold is not None and self.hold.kind is HoldKind.SPEC_REFUSED:
             codes = ("DELETION_HELD", "KEPT")
         elif self.gate_branch:
-            codes = ("APPROVAL_OUTDATED", "CLEANUP_HELD")
+            codes = ("APPROVAL_OUTDATED", "CLEANUP_HELD", "VECTORS_CHANGED")
         return tuple(note for note in self.notes if note.code in codes)
 
     @property

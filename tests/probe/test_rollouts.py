@@ -18,6 +18,7 @@ from gitops_rollout.service.settings_reload import ActiveSettings
 from tests import gitrepo
 from tests.cluster.conftest import canary as canary  # noqa: PLC0414
 from tests.cluster.support.stage import KthenaPlayers
+from tests.drawn import LONG
 from tests.probe.support import EMBEDS, MARKS
 from tests.servers.api_server import wait_until
 from tests.servers.engine import Engine, Engines
@@ -160,6 +161,22 @@ def test_broken_vectors_get_no_gate_and_a_declared_length_warns_the_approver(can
     for shown in (gate, " ".join(canary.typed("status", "chat", "-n", canary.namespace).out.split())):
         assert "stored indexes must be rebuilt" in shown
         assert "stable: vectors of length 8; candidate: vectors of length 4" in shown
+
+
+@pytest.mark.parametrize(("gate", "merges"), [("Once", 1), *[("Automatic", 0)] * LONG])
+def test_changed_vectors_need_one_merge_whatever_the_gate_mode(canary, gate, merges):
+    start(canary, {"vectorLength": 4}, Engine(**EMBEDS, vector_length=4), Engine(**EMBEDS), gate=gate)
+    report = canary.until("WaitingForGate", merges=merges)
+    assert ([doubt.code for doubt in report.doubts][-1], was_ever_routed(canary)) == (
+        "VECTORS_CHANGED",
+        False,
+    )
+    body = gitrepo.git(canary.team.output, "log", "-1", "--format=%B", *canary.gates())
+    assert "stored indexes must be rebuilt" in body
+    assert "Rollout-Gate: Automatic" not in body
+    assert canary.until("Soaking", merges=1).state.published.weight == 25
+    canary.now += timedelta(hours=2)
+    canary.until("Stable", merges=0)
 
 
 def test_policy_without_a_probe_sends_no_request(canary):

@@ -29,6 +29,8 @@ def update_postponement(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
         return builder
     verdicts = record.verdicts if record.policy == state.accepted.policy_digest else ()
     builder = builder.renew_approval() if record.steps else builder.require_merge()
+    if any(verdict.vectorsChanged for verdict in verdicts):
+        builder = builder.with_state(changedVectors=state.attempt)
     return builder.with_state(
         approvedOnce=RolloutApproval(state.attempt, record.revision, record.policy) if record.once else None,
         verdicts=tuple(replace(verdict, attempt=state.attempt) for verdict in verdicts),

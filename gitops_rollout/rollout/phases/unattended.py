@@ -45,7 +45,16 @@ _OUTAGE_NOT_REPEATED = Problem(
     code="APPROVAL_OUTDATED",
     message="nothing served while the last try waited for room: make room, then merge the gate to try again",
 )
-_OBJECTIONS = {ApprovalLoss.COMMITS_LOST: _COMMITS_LOST, ApprovalLoss.OUTAGE: _OUTAGE_NOT_REPEATED}
+_VECTORS_CHANGED = Problem(
+    code="VECTORS_CHANGED",
+    message="the candidate's vectors are not comparable with stable's: merge its gate when the stored "
+    "indexes can be rebuilt, or abort it",
+)
+_OBJECTIONS = {
+    ApprovalLoss.COMMITS_LOST: _COMMITS_LOST,
+    ApprovalLoss.OUTAGE: _OUTAGE_NOT_REPEATED,
+    ApprovalLoss.VECTORS_CHANGED: _VECTORS_CHANGED,
+}
 _TARGET_UNCONFIRMED = Problem(
     code="CLEANUP_HELD",
     message="nothing has confirmed that the rollback's pods serve, so the previous pods keep running: "
@@ -124,7 +133,7 @@ def void_lost_approvals(inputs: PublishedPlanInput, builder: PlanBuilder) -> Pla
         return builder
     if inputs.command is not None and inputs.command.kind is CommandKind.PROMOTE:
         return builder.with_state(approvedOnce=None)
-    return builder.revoke_approvals().require_merge()
+    return builder.revoke_approvals().require_merge().with_state(changedVectors=None)
 
 
 def _find_authorities(inputs: PlanInput, builder: PlanBuilder, gate: Gate) -> frozenset[Authority]:

@@ -21,6 +21,8 @@ class ApprovalLoss(Enum):
     COMMITS_LOST = auto()
     OUTAGE = auto()
     """Nothing served while its last try waited for room."""
+    VECTORS_CHANGED = auto()
+    """Nobody who approved it knew that stored indexes must be rebuilt."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -75,5 +77,7 @@ class Approvals:
     def loss(self) -> ApprovalLoss | None:
         if self.state.rewound != self.state.attempt:
             return None
+        if self.state.changedVectors == self.state.attempt:
+            return ApprovalLoss.VECTORS_CHANGED
         record = self.state.postponed
         return ApprovalLoss.OUTAGE if record and record.causedOutage else ApprovalLoss.COMMITS_LOST

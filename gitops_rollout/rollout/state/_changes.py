@@ -49,6 +49,7 @@ class StateChanges(TypedDict, total=False):
     approvedOnce: model.RolloutApproval | None
     superseded: int | None
     rewound: int | None
+    changedVectors: int | None
     formerSizes: bool
     postponed: Postponement | None
     deadlines: dict[str, int]

@@ -84,6 +84,13 @@ class PlanBuilder:
         """Let no gate of this attempt pass until a person merges one, or promotes."""
         return self.with_state(rewound=self.state.attempt)
 
+    def require_merge_for_vectors(self) -> "PlanBuilder":
+        """Ask a person to accept changed vectors, once in an attempt. The probe may run again."""
+        attempt = self.state.attempt
+        if self.state.changedVectors == attempt:
+            return self
+        return self.require_merge().with_state(changedVectors=attempt)
+
     def renew_approval(self) -> "PlanBuilder":
         """End `require_merge`."""
         return self.with_state(rewound=None)
@@ -105,6 +112,7 @@ class PlanBuilder:
             approvedOnce=None,
             superseded=None,
             rewound=None,
+            changedVectors=None,
             deadlines={},
             postponed=self.state.postponed if self.rolling_back else None,
         )

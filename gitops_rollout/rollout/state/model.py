@@ -514,7 +514,9 @@ class State:
     superseded: int | None = None
     """The attempt in which the candidate leaves only because the source has a newer revision."""
     rewound: int | None = None
-    """The attempt that needs a merge or `promote`: after lost commits, or an outage for lack of room."""
+    """The attempt that needs a merge or `promote`: see `ApprovalLoss`."""
+    changedVectors: int | None = None  # noqa: N815
+    """The attempt in which a person was asked to accept vectors that are not comparable with stable's."""
     formerSizes: bool = False  # noqa: N815
     """Keeps `has_former_sizes` true after the file's format has been raised."""
     postponed: Postponement | None = None

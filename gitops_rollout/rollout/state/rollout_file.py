@@ -57,6 +57,7 @@ _OPTIONAL_FIELDS = {
     "approvedOnce",
     "superseded",
     "rewound",
+    "changedVectors",
     "formerSizes",
     "postponed",
     "deadlines",

@@ -123,6 +123,7 @@ def record_probe_results(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder
         if result.vectors_changed:
             verdict = replace(verdict, vectorsChanged=True)
             builder = builder.note("VECTORS_CHANGED", f"{name}: {result.description}")
+            builder = builder.require_merge_for_vectors() if passed else builder
         earlier = undecided_result(state, name)
         if result.answer is not Answer.UNKNOWN:
             builder = _store(inputs, builder, verdict)
