@@ -44,12 +44,19 @@ def resolve_planned_counts(published: Object, previous: Object, live: Object) ->
     """Return the manifest to force if a Dynamo planner has changed counts that it sets; else None.
 
     A count that the output only repeats is about to be handed over, and stays the planner's. Any other is
-    the rollout's decision, such as the zero of a shutdown.
+    the rollout's decision, such as the zero of a shutdown. A component that no planner scales, such as a
+    frontend, was scaled by someone else, and that conflict stands.
     """
     if not _has_planner(live) and not _has_planner(previous):
         return None
     before = GraphManifest(previous).by_name()
     running = GraphManifest(live).by_name()
+    for name, component in GraphManifest(published).by_name().items():
+        if component.is_worker or component.type == "planner" or name not in before or name not in running:
+            continue
+        applied = before[name].as_written.get("replicas")
+        if applied is not None and running[name].replicas not in (applied, component.replicas):
+            return None
 
     def keep(name: str, entry: Json) -> Json:
         count = mapping(entry).get("replicas")
