@@ -8,14 +8,12 @@ revision, because a revision may rename or drop a model.
 import re
 from collections.abc import Sequence
 
-from gitops_rollout.api.json_values import at, sequence, text
+from gitops_rollout.kinds.dynamograph._command_line import command_line, literal_variables
 from gitops_rollout.kinds.dynamograph.manifest import Component, GraphManifest
 from gitops_rollout.kinds.dynamograph.rendering.parallel import dynamo_namespace
 from gitops_rollout.kinds.observation.observer import ExpectedModels
 
 _NAME_FLAGS = ("--served-model-name", "--model-name", "--model", "--model-path")
-_VARIABLE = re.compile(r"\$[({]?(\w+)[)}]?")
-"""A reference to an environment variable: `$NAME`, `${NAME}` or `$(NAME)`."""
 _PARTIAL_WORKER = re.compile(r"--disaggregation-mode[=\s]+(prefill|encode)|-(prefill|encode)-worker\b")
 """A flag that marks a prefill or encode worker, which cannot answer a request alone."""
 
@@ -31,8 +29,8 @@ def expected_models(
     `namespace` is the Kubernetes namespace, and `ready` pairs each such component with its graph. Frontends
     discover workers within a Dynamo namespace, which by default is `<namespace>-<graph name>`.
     """
-    variables = _variables(graph, frontend)
-    custom = "DYN_NAMESPACE" in variables or "--namespace" in _command_line(graph, frontend)
+    variables = literal_variables(graph, frontend)
+    custom = "DYN_NAMESPACE" in variables or "--namespace" in command_line(graph, frontend)
     if custom or frontend.as_v1beta1.get("globalDynamoNamespace"):
         # The frontend does not use the default Dynamo namespace, so its workers and models are unknown.
         return ExpectedModels()
@@ -41,7 +39,7 @@ def expected_models(
     # A sidecar frontend answers for the worker in its own pod.
     workers = [(graph, frontend)] if frontend.is_worker else ready
     lines = [
-        _command_line(owner, worker)
+        command_line(owner, worker)
         for owner, worker in workers
         if worker.type in ("worker", "decode") and dynamo_namespace(namespace, owner.name) == scope
     ]
@@ -56,18 +54,3 @@ def _model_name(line: str) -> str:
         if match := re.search(rf"""(?<!\S){flag}[=\s\\]+["']?([^\s"';]+)""", line):
             return "" if "$" in match[1] else match[1]
     return ""
-
-
-def _command_line(graph: GraphManifest, component: Component) -> str:
-    """Join command and arguments, with the literal environment variables substituted."""
-    words = (
-        *sequence(component.main_container.get("command")),
-        *sequence(component.main_container.get("args")),
-    )
-    variables = _variables(graph, component)
-    return _VARIABLE.sub(lambda match: variables.get(match[1]) or match[0], " ".join(map(text, words)))
-
-
-def _variables(graph: GraphManifest, component: Component) -> dict[str, str]:
-    entries = (*sequence(graph.spec.get(graph.env_field)), *sequence(component.main_container.get("env")))
-    return {text(at(entry, "name")): text(at(entry, "value")) for entry in entries}
