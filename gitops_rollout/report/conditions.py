@@ -61,7 +61,7 @@ def describe_unproven(report: WorkloadReport) -> str:
     """Describe the required facts that do not hold yet, with what was observed instead; empty if all hold."""
     # If this pass committed a change, the observations predate it and no longer apply.
     observed = {} if report.change_summary else report.seen.findings
-    descriptions = []
+    descriptions = ["the replica counts in the cluster"] if report.awaits_counts else []
     for fact in report.unproven:
         evidence = f"{fact}: {finding}" if (finding := observed.get(fact)) else fact
         descriptions.append(f"{describe_awaited(fact.type, report.state)} ({evidence})")

@@ -198,6 +198,8 @@ def _phase(evidence: Evidence) -> Iterator[Diagnosis]:
         yield Diagnosis(Health.PAUSED, f"{verb} {report.closed}", until=until)
     elif reason == Reason.WAITING_FOR_ROOM and (room := find_room_wait(report)):
         yield Diagnosis(Health.PAUSED, f"waiting for {room.awaited}", room.since)
+    elif reason == Reason.WAITING_FOR_PROOF and report.awaits_counts:
+        yield Diagnosis(Health.WARNING, "waiting for the replica counts in the cluster")
     elif reason == Reason.WAITING_FOR_CHECK:
         yield _awaited_check(report)
     elif reason == Reason.SOAKING and report.gate_from is not None:

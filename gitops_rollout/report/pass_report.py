@@ -71,6 +71,11 @@ class WorkloadReport(Progress):
         return state.offered is not None or state.is_superseded or state.is_postponed
 
     @property
+    def awaits_counts(self) -> bool:
+        """Return whether the next step cannot be sized, because the live replica counts are unknown."""
+        return self.gate is None and any(note.code == "AUTOSCALER_UNREAD" for note in self.notes)
+
+    @property
     def doubts(self) -> tuple[Problem, ...]:
         """Return the warnings that say why a rollout does not go on by itself, as its policy would let it."""
         codes: tuple[str, ...] = ()

@@ -190,7 +190,8 @@ def _rollout_reason(report: WorkloadReport, state: State) -> Reason:
         (state.since.drain is not None, Reason.DRAINING),
         (any(note.code == "TRAFFIC_REFUSED" for note in report.notes), Reason.TRAFFIC_REFUSED),
         *_gate_rows(report),
-        # No gate is due: the workload has no replicas, or the source holds the rollout back.
+        # No gate is due: its size is unknown, the workload has no replicas, or the source holds it back.
+        (report.awaits_counts, Reason.WAITING_FOR_PROOF),
         (not _has_replicas(report.key, state), Reason.NOTHING_RUNS),
     )
     return next((reason for matches, reason in rows if matches), Reason.PAUSED_BY_PARTITION)

@@ -10,6 +10,9 @@ from gitops_rollout.api.policy.policy import Proof, ReplicasFrom
 from gitops_rollout.api.policy.strategy import Capacity
 from gitops_rollout.api.workload import WHOLE
 from gitops_rollout.kinds.autoscalers.counts import observed_counts
+from gitops_rollout.report.pass_report import WorkloadReport
+from gitops_rollout.report.workload_status import status_of
+from gitops_rollout.report.workload_view import view_of
 from gitops_rollout.rollout.state.autoscaling import LiveScale
 from gitops_rollout.rollout.state.facts import Answer, Fact, FactType, Observation
 from gitops_rollout.rollout.state.inputs import Command, PublishedState
@@ -149,6 +152,9 @@ def test_workload_at_zero_rolls_out_one_replica_and_stable_is_not_woken():
 def test_no_gate_opens_until_the_count_is_known():
     stage = offered(readable=False)
     assert (stage.gate, "AUTOSCALER_UNREAD" in stage.codes) == (None, True)
+    report = WorkloadReport(stage.key, state=stage.state, notes=stage.notes)
+    assert view_of(report, stage.now).cause == "waiting for the replica counts in the cluster"
+    assert "waits for the replica counts" in status_of(report).message
     stage.readable = True
     assert stage.run(2).gate.counts == {WHOLE: 8}
 
