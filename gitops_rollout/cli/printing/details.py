@@ -205,7 +205,7 @@ class Details:
         if output := self.report.seen.container_output:
             _show_output(output, show_all=show_all)
         elif state is not None and state.candidate is None and state.rejected and state.rejected.unhealthy:
-            show_field("Logs", "The failed containers are gone. Look for their logs in your log store.")
+            show_field("Logs", "The failed containers are gone. Look on the dashboard, or in your log store.")
 
     def _describe_pod(self, pod: ObservedPod) -> str:
         roles = " and ".join(row.role for row in self.view.revisions if row.id in pod.revisions)

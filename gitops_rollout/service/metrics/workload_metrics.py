@@ -120,7 +120,8 @@ def workload_metrics_of(pipeline: str, report: WorkloadReport) -> WorkloadMetric
     view = view_of(report, datetime.now(UTC))
     key, state, status = view.key, view.state, view.status
     labels = (pipeline, key.namespace, key.kind, key.name)
-    obstacles = (*view.problems, *report.doubts, *report.unattached_policies)
+    start_errors = (note for note in report.notes if note.code == "POD_CANNOT_START")
+    obstacles = (*view.problems, *report.doubts, *report.unattached_policies, *start_errors)
     blocked = tuple(dict.fromkeys(problem.code for problem in obstacles))
     if state is None:
         return WorkloadMetrics(labels, reason=status.reason, blocked=blocked)
