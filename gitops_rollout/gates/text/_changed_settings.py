@@ -1,4 +1,4 @@
-"""Name the flag or environment variable that sets one revision apart from another, for titles."""
+"""Name the flag, argument, variable or field that sets one revision apart from another, for titles."""
 
 import re
 from collections import Counter
@@ -12,26 +12,45 @@ _NAME = r"[A-Za-z][\w.-]{0,47}"
 _FLAG = re.compile(rf"(?!-[a-z]?c$)(--?{_NAME})(?:=(.*))?", re.ASCII)
 """Matches a flag, except the `-c` of a shell."""
 _VARIABLE = re.compile(r"([A-Z][A-Z\d_]{0,47})=(.*)")
-_PLAIN_VALUE = re.compile(r"[\w.,:/+-]{1,40}", re.ASCII)
+_PLAIN_VALUE = re.compile(r"[\w.,:/+-]+", re.ASCII)
 """Values that a title shows. That leaves out masked credentials, markup and mentions."""
+_MAX_VALUE = 40
 _SHELL_WORD = re.compile(r"[;&|<>]+|[^\s;&|<>\\]+")
 
 
 def describe_changed_setting(own: Json, other: Json) -> str:
-    """Return `--flag value`, `NAME=value` or `without --flag`; empty if no such setting differs."""
+    """Return `--flag value`, `NAME=value` `without --flag` or a new argument; empty if there is none."""
     new, old = (Counter(_list_settings(spec)) for spec in mask_pair(own, other))
-    added = list(new - old)
+    added = [(name, value) for name, value in new - old if name]
     names = {name for name, _ in added}
     phrases = [_describe(name, value) for name, value in added]
-    phrases += dict.fromkeys(f"without {name}" for name, _ in old - new if name not in names)
+    phrases += dict.fromkeys(f"without {name}" for name, _ in old - new if name and name not in names)
+    # Such as the model of `vllm serve`.
+    phrases = phrases or list(filter(None, (_shorten(value) for _, value in new - old)))
     if len(phrases) > 1:
         return f"{phrases[0]} and {len(phrases) - 1} more"
     return "".join(phrases)
 
 
+def describe_changed_field(path: str, new: Json) -> str:
+    """Return a field's name without list positions, and its masked new value if a title can show that."""
+    name = re.sub(r"\[\d+\]", "", re.split(r"/(?![^[]*\])", path)[-1])
+    value = _shorten(str(new)) if isinstance(new, str | int | float) else ""
+    return f"{name} {value}" if value else f"{name} changed"
+
+
+def _shorten(value: str) -> str:
+    """Return a value, or the end of a long path; empty if a title cannot show it."""
+    if not _PLAIN_VALUE.fullmatch(value):
+        return ""
+    return next(
+        (text for text in (value, value.rstrip("/").rpartition("/")[2]) if len(text) <= _MAX_VALUE), ""
+    )
+
+
 def _describe(name: str, value: str) -> str:
-    if _PLAIN_VALUE.fullmatch(value):
-        return f"{name} {value}" if name.startswith("-") else f"{name}={value}"
+    if shown := _shorten(value):
+        return f"{name} {shown}" if name.startswith("-") else f"{name}={shown}"
     return f"{name} changed" if value else name
 
 
@@ -54,6 +73,8 @@ def _parse_command(words: list[str]) -> Iterator[tuple[str, str]]:
             yield flag[1], " ".join(values) if flag[2] is None else flag[2].strip("\"'")
         elif variable := _VARIABLE.fullmatch(word):
             yield variable[1], variable[2].strip("\"'")
+        else:
+            yield "", word
 
 
 def _is_value(word: str) -> bool:

@@ -4,7 +4,6 @@ They give the step's position (`2/3`), a readable version name (`vllm 0.10.2`), 
 with 8 GPUs`), and the gate that comes next.
 """
 
-import re
 from collections.abc import Sequence
 
 from gitops_rollout.api.duration import format_duration
@@ -13,7 +12,7 @@ from gitops_rollout.api.policy.policy import GateMode
 from gitops_rollout.api.policy.strategy import is_parallel
 from gitops_rollout.api.text.wording import first_few, plural
 from gitops_rollout.api.workload import WHOLE
-from gitops_rollout.gates.text._changed_settings import describe_changed_setting
+from gitops_rollout.gates.text._changed_settings import describe_changed_field, describe_changed_setting
 from gitops_rollout.gates.text._next_merge import needs_merge
 from gitops_rollout.gates.text.context import GateContext
 from gitops_rollout.revision.describe import list_images
@@ -52,11 +51,11 @@ def version_names(context: GateContext, revision: str) -> list[str]:
         image for image in all_images if other_record is None or image not in list_images(other_record.text)
     ]
     if not new_images:
-        if record and other_record and (setting := describe_changed_setting(record.text, other_record.text)):
-            return [f"{revision} ({setting})", setting]
-        changes = context.impact.changes if context.impact is not None else ()
-        fields = [re.sub(r"\[\d+\]", "", change.path.rpartition("/")[2]) for change in changes[:1]]
-        return [*[f"{revision} ({field})" for field in fields], revision]
+        setting = describe_changed_setting(record.text, other_record.text) if record and other_record else ""
+        if not setting and context.impact is not None and context.impact.changes:
+            change = context.impact.changes[0]
+            setting = describe_changed_field(change.path, change.new if revision == state.offered else None)
+        return [f"{revision} ({setting})", setting] if setting else [revision]
     name, tag = _split_image(new_images[0])
     more = f" and {len(new_images) - 1} more" if len(new_images) > 1 else ""
     return [f"{name} {tag}{more}", f"{tag}{more}", revision]

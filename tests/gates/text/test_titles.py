@@ -3,7 +3,7 @@
 import pytest
 import yaml
 
-from gitops_rollout.gates.text._changed_settings import describe_changed_setting
+from gitops_rollout.gates.text._changed_settings import describe_changed_field, describe_changed_setting
 from tests import gitrepo
 from tests.reconcile.support.specs import policy, serving
 from tests.reconcile.support.world import World
@@ -27,7 +27,12 @@ def env(**values):
         ({"args": ["--a", "1", "--b", "1"]}, {"args": ["--a", "2", "--b", "2"]}, "--a 2 and 1 more"),
         (shell("serve m \\\n --len 8 && x"), shell("serve m \\\n --len '16' && x"), "--len 16"),
         (shell("LEVEL=info serve"), shell("LEVEL=debug serve"), "LEVEL=debug"),
-        (shell("serve one"), shell("serve two"), ""),
+        (shell("serve one"), shell("serve two"), "two"),
+        (
+            {"args": ["--model", "a"]},
+            {"args": ["--model", f"/mnt/{'models/' * 6}chat-9b"]},
+            "--model chat-9b",
+        ),
         ({"args": ["--config", '{"a": 1}']}, {"args": ["--config", '{"a": 2}']}, "--config changed"),
         ({"args": ["--tag", "a"]}, {"args": ["--tag", "@team"]}, "--tag changed"),
         (env(LEVEL="info"), env(LEVEL="debug"), "LEVEL=debug"),
@@ -39,6 +44,18 @@ def env(**values):
 )
 def test_the_changed_setting_is_named_without_any_credential(old, new, expected):
     assert describe_changed_setting({"containers": [new]}, {"containers": [old]}) == expected
+
+
+@pytest.mark.parametrize(
+    ("path", "new", "expected"),
+    [
+        ("server/containers[main]/resources.limits.memory", "16Gi", "resources.limits.memory 16Gi"),
+        ("server/tolerations[2]", {"key": "gpu"}, "tolerations changed"),
+        ("server/annotations[example.com/token]", "***", "annotations[example.com/token] changed"),
+    ],
+)
+def test_any_other_field_is_named_with_its_value(path, new, expected):
+    assert describe_changed_field(path, new) == expected
 
 
 def offer(world):
@@ -68,4 +85,4 @@ def test_a_gate_with_the_title_of_an_earlier_release_stays_open(tmp_path, monkey
     before = last_commit(world, "%H %s")
     world.commit({"specs/other.yaml": serving("other")})
     world.settle()
-    assert (last_commit(world, "%H %s"), before.endswith("(args)")) == (before, True)
+    assert (last_commit(world, "%H %s"), "(args 16384)" in before) == (before, True)
