@@ -56,7 +56,7 @@ class PodClient:
         if self.cancelled.is_set() or time.monotonic() - self.started > MAX_SECONDS:
             raise Stopped
         pair = asyncio.run(self._send_both(stable_call, candidate_call))
-        fails_alone = self.stable is None and not 0 < pair.candidate.status < 429
+        fails_alone = pair.stable.is_stand_in and not 0 < pair.candidate.status < 429
         if not pair.candidate.withheld and (
             fails_alone or pair.stable.status == 200 != pair.candidate.status
         ):
@@ -71,14 +71,12 @@ class PodClient:
         async with ClientSession(
             connector=TCPConnector(force_close=True), headers=headers, trust_env=False, auto_decompress=False
         ) as session:
-            calls = (
-                (self.stable, replace(stable_call, is_for_stable=True)),
-                (self.candidate, candidate_call),
-            )
+            stable = None if stable_call.is_skipped else self.stable
+            calls = ((stable, replace(stable_call, is_for_stable=True)), (self.candidate, candidate_call))
             replies = await asyncio.gather(
                 *(self._call_safely(session, pod, call) for pod, call in calls if pod)
             )
-        return Pair(replace(replies[0], is_stand_in=self.stable is None), replies[-1])
+        return Pair(replace(replies[0], is_stand_in=stable is None), replies[-1])
 
     async def _call_safely(self, session: ClientSession, target: Target, call: Call) -> Reply:
         guard = self._guards.setdefault(target, Guard(target.engine))
@@ -113,7 +111,13 @@ class PodClient:
         reply = parse_reply(call.api, status, lines, seconds)
         if call.question is None or len(self.key) < MIN_KEY_LENGTH:
             return reply
-        return replace(reply, content=self.mask(reply.content), reasoning=self.mask(reply.reasoning))
+        return replace(
+            reply,
+            content=self.mask(reply.content),
+            reasoning=self.mask(reply.reasoning),
+            tool_calls=tuple((self.mask(name), self.mask(arguments)) for name, arguments in reply.tool_calls),
+            finish_reason=self.mask(reply.finish_reason),
+        )
 
     def mask(self, text: str) -> str:
         """Remove the API key, also in the spellings of JSON."""

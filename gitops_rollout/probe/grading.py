@@ -63,15 +63,16 @@ def grade_answer(reply: Reply, question: Question, max_tokens: int) -> Grade:
 
 def find_garbage(reply: Reply) -> Grade | None:
     """Recognize text that is no answer, whatever the question."""
-    parts = [part for part in _split(reply) if part]
-    for part in parts:
+    reasoning, content = _split(reply)
+    for part in filter(None, (reasoning, content)):
         # The token limit may cut the last character in two.
         if _UNDECODED.search(part.removesuffix("\ufffd") or part):
             return Grade.UNDECODABLE
         if _ends_in_repeats(part, _SHORT_UNIT, 4):
             return Grade.REPEATING
-    has_text = re.search(r"[^\W_]|\{\s*\}|\[\s*\]", "".join(parts))
-    return None if has_text or reply.tool_calls else Grade.EMPTY
+    # Clients show only the content. Reasoning stands in for it only if the token limit left no room.
+    has_text = re.search(r"[^\W_]|\{\s*\}|\[\s*\]", content + (reasoning if reply.is_cut_off else ""))
+    return None if has_text or any(name for name, _ in reply.tool_calls) else Grade.EMPTY
 
 
 def _grade_text(reply: Reply, question: Question, max_tokens: int) -> Grade:
@@ -87,11 +88,11 @@ def _grade_text(reply: Reply, question: Question, max_tokens: int) -> Grade:
                 return Grade.LOOPING
             if expects_prose and _lacks_grammar(part):
                 return Grade.INCOHERENT
-    if right.search(content) or (right.search(reasoning) and (reply.is_cut_off or not content)):
+    if right.search(content) or (right.search(reasoning) and reply.is_cut_off):
         return Grade.RIGHT
     is_on_topic = _PREAMBLE.match(content) or _words(question.chat)[-1] in _words(content)
     needs_more = reasoning or _THINKS_ALOUD.match(content) or (is_on_topic and max_tokens < _ENOUGH_TOKENS)
-    return Grade.UNFINISHED if not content or (reply.is_cut_off and needs_more) else Grade.WRONG
+    return Grade.UNFINISHED if reply.is_cut_off and (needs_more or not content) else Grade.WRONG
 
 
 def _split(reply: Reply) -> tuple[str, str]:

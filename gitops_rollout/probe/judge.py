@@ -28,6 +28,7 @@ from gitops_rollout.api.json_values import Object
 from gitops_rollout.api.policy.probe import Api, Expectation, Probe, ProbeRequest
 from gitops_rollout.api.policy.probe_requests import prefix_prompt
 from gitops_rollout.api.text.wording import first_few, plural
+from gitops_rollout.probe._form_comparison import FormComparer, describe_leak
 from gitops_rollout.probe.grading import SOUND, find_garbage
 from gitops_rollout.probe.reading import Reader
 from gitops_rollout.probe.replies import Ending, Pair, Reply, Withheld, describe_fault, describe_miss, excerpt
@@ -70,6 +71,8 @@ class Call:
     """Whether its pod serves clients, whose models must stay loaded."""
     loads: bool = False
     """Whether the pod must first load the model."""
+    is_skipped: bool = False
+    """Whether a running stable is spared it. The candidate's reply then stands in."""
 
 
 class Stopped(Exception):
@@ -169,6 +172,7 @@ def _test_models(conversation: "_Conversation", models: Sequence[str], called: S
 def _read_answers(conversation: "_Conversation", answered: dict[str, Judgement], summary: str) -> Finding:
     """Read each model's answers for as long as there is time. Only the first gets the long prompt."""
     reader = Reader(conversation.probe, conversation.send_once, conversation.nonce)
+    forms = FormComparer(conversation.probe, conversation.send_once, reader.warnings)
     first = next(iter(answered), "")
     suspects_first = sorted(answered, key=lambda model: not _describe_garbage(answered[model].pair))
     for index, model in enumerate(suspects_first):
@@ -176,8 +180,12 @@ def _read_answers(conversation: "_Conversation", answered: dict[str, Judgement],
         try:
             if found := reader.read(model, served.api, served.pair, with_long_prompt=model == first):
                 return found
+            if served.api is Api.CHAT and (found := forms.compare(model, served.pair)):
+                return found
         except Stopped:
-            if reader.is_suspicious or _describe_garbage(served.pair):
+            if found := forms.conclude():
+                return found
+            if reader.is_suspicious or forms.is_suspicious or _describe_garbage(served.pair):
                 raise
             unread = first_few([*map(excerpt, suspects_first[index:])])
             reader.warnings.append(f"no time was left to read the answers of {unread}")
@@ -256,9 +264,10 @@ class _Conversation:
         pairs = [next(sent)]
         while (judgement := judge_request(self.probe, request, pairs)) is None:
             pairs.append(next(sent))
-        while reads and judgement.outcome is Outcome.PASSED and all(map(_describe_garbage, pairs)):
+        describe = partial(_describe_unusable, self.probe, request)
+        while reads and judgement.outcome is Outcome.PASSED and all(map(describe, pairs)):
             if len(pairs) >= _PAIRS:
-                reason = f"{request.name}: the candidate {_describe_garbage(pairs[-1])}"
+                reason = f"{request.name}: the candidate {describe(pairs[-1])}"
                 return Judgement(Outcome.FAILED, pairs[-1], reason)
             pairs.append(next(sent))
         return judgement
@@ -317,8 +326,16 @@ class _Conversation:
                 break
         return False
 
-    def send_once(self, request: ProbeRequest, model: str, body: Object, question: int | None) -> Pair:
-        call = Call(request.api, request=request, question=question, is_read=True)
+    def send_once(
+        self,
+        request: ProbeRequest,
+        model: str,
+        body: Object,
+        question: int | None,
+        *,
+        spares_stable: bool = False,
+    ) -> Pair:
+        call = Call(request.api, request=request, question=question, is_read=True, is_skipped=spares_stable)
         return self.send(*(replace(call, body={**body, "model": name}) for name in self._names(model)))
 
     def required_models(self, listing: Reply) -> list[str]:
@@ -374,6 +391,10 @@ def is_sound(reply: Reply) -> bool:
     if reply.vectors is not None:
         return not reply.vectors.flaw
     return bool(reply.tokens) and find_garbage(reply) is None
+
+
+def _describe_unusable(probe: Probe, request: ProbeRequest, pair: Pair) -> str:
+    return _describe_garbage(pair) or describe_leak(probe, request, pair)
 
 
 def _describe_garbage(pair: Pair) -> str:

@@ -69,9 +69,7 @@ class Reader:
             if found is None and api is Api.EMBEDDINGS:  # an engine may also return embeddings for a reranker
                 return self._read_vectors(model, Api.RERANK, is_optional=True)
             return found
-        per_token = max(reply.seconds / max(1, reply.tokens) for reply in served)
-        affordable = int(self.probe.timeout / 2 / max(per_token, 1e-3))
-        max_tokens = max(_MIN_TOKENS, min(_MAX_TOKENS[api], affordable))
+        max_tokens = _choose_limit(self.probe, api, served)
         found = self._read_text(model, api, (0,), max_tokens)
         if found is None and with_long_prompt:
             return self._read_text(model, api, _LONG_PROMPTS, max_tokens)
@@ -195,6 +193,13 @@ class Reader:
         self.samples = [*self.samples, *samples][:_MAX_SAMPLES]
 
 
+def _choose_limit(probe: Probe, api: Api, served: Pair) -> int:
+    """Return the tokens that an answer may have, so that it takes at most half of the timeout."""
+    per_token = max(reply.seconds / max(1, reply.tokens) for reply in served)
+    affordable = int(probe.timeout / 2 / max(per_token, 1e-3))
+    return max(_MIN_TOKENS, min(_MAX_TOKENS[api], affordable))
+
+
 def _find_failures(graded: Sequence[_Graded], further: int = 0) -> list[_Graded]:
     """Return the pairs that fail the candidate, or that would if stable won `further` questions."""
     pairs = [*graded, *[_Graded(Grade.RIGHT, Grade.EMPTY, "")] * further]
@@ -229,9 +234,11 @@ def _show(pair: Pair, stable: str, candidate: str) -> str:
 
 
 def _show_text(reply: Reply, grade: Grade) -> str:
-    if reply.is_recorded and not reply.content:
-        return f"({grade})"
-    return quote(describe_fault(reply, Expectation())) or f'"{reply.sample}" ({grade})'
+    if not reply.is_recorded:
+        return quote(describe_fault(reply, Expectation())) or f"{reply.sample} ({grade})"
+    # A recorded sample has its fields in quotes, unless an earlier release wrote it.
+    sample = reply.content if '"' in reply.content else f'"{reply.content}"'
+    return f"{sample} ({grade})" if reply.content else f"({grade})"
 
 
 def _show_vectors(reply: Reply) -> str:

@@ -9,6 +9,7 @@ from typing import cast
 from gitops_rollout.api.json_values import at
 from gitops_rollout.api.policy.probe import Api, Probe, ProbeRequest
 from gitops_rollout.api.text.masking import mask_text
+from gitops_rollout.probe._form import Mark, describe_form, find_case
 from gitops_rollout.probe.grading import Grade, grade_answer
 from gitops_rollout.probe.judge import (
     MIN_KEY_LENGTH,
@@ -54,10 +55,13 @@ class Recorder:
     def _add_reading(self, call: Call, reply: Reply) -> None:
         identity = _identify(call)
         reading = self._readings.get(identity) or RecordedReading(identity, vectors=reply.vectors)
-        if call.question is not None:
-            max_tokens = cast("int", at(call.body, "max_tokens"))
+        max_tokens = cast("int", at(call.body, "max_tokens"))
+        millis = max(reading.millis, round(reply.seconds * 1000))
+        if call.question is not None and (case := find_case(call.request)):
+            form = " ".join(sorted(describe_form(case, call.question, reply, max_tokens)))
+            reading = replace(reading, millis=millis, forms=(*reading.forms, form))
+        elif call.question is not None:
             grade = grade_answer(reply, QUESTIONS[call.question], max_tokens)
-            millis = max(reading.millis, round(reply.seconds * 1000))
             reading = replace(reading, millis=millis, grades=(*reading.grades, grade.value))
             sampled = sum(any(other.samples) for other in self._readings.values())
             if reading.samples or sampled < _MAX_SAMPLED:
@@ -103,8 +107,13 @@ def replay_stable(answers: StableAnswers, call_candidate: Send) -> Send:
         return _identify(Call(first.api, {"model": model}, first)) not in by_request
 
     def send(stable_call: Call, candidate_call: Call) -> Pair:
+        reading = readings.get(_identify(stable_call))
+        if reading and reading.forms and all(Mark.FAILED in form.split() for form in reading.forms):
+            # It may have ended stable's engine, and now only the candidate can serve.
+            refusal = Reply(is_recorded=True, recorded_form=reading.forms[0])
+            return Pair(refusal, refusal)
         pair = call_candidate(stable_call, candidate_call)
-        if reading := readings.get(_identify(stable_call)):
+        if reading:
             return Pair(_replay_reading(reading, stable_call.question) or pair.stable, pair.candidate)
         recorded = by_request.get(_identify(stable_call))
         is_listing = stable_call.api is Api.MODELS
@@ -131,6 +140,8 @@ def _replay_reading(reading: RecordedReading, question: int | None) -> Reply | N
     reply = Reply(seconds=reading.millis / 1000, vectors=reading.vectors, is_recorded=True)
     if question is None:
         return reply
+    if question < len(reading.forms):
+        return replace(reply, recorded_form=reading.forms[question])
     if question >= len(reading.grades):
         return None
     sample = reading.samples[question] if reading.samples else ""

@@ -36,6 +36,7 @@ class Withheld(Enum):
     NOT_LOADED = "might evict another model to load this one, so the request was not sent"
 
 
+_REASONING_FIELDS = ("reasoning", "reasoning_content")
 _FAULTS = {
     Ending.UNREACHABLE: "cannot be reached",
     Ending.REFUSED: "refuses the connection",
@@ -87,11 +88,21 @@ class Reply:
     """The listed models that are no adapters."""
     unloaded: tuple[str, ...] = ()
     """The listed models that a request would have to load."""
+    finish_reason: str = ""
+    reasoning_fields: tuple[str, ...] = ()
+    """The names under which its reasoning came."""
+    usage: tuple[int, int, int] = (0, 0, 0)
+    """The prompt, completion and total tokens that it reports."""
+    has_call_id: bool = False
+    recorded_form: str = ""
 
     @property
     def sample(self) -> str:
-        """Return the start of its reasoning and of its answer, as plain text."""
-        return " / ".join(filter(None, (quote(self.reasoning, 40), quote(self.content))))
+        """Return the start of each field, with its name, as plain text."""
+        fields = [f'reasoning "{quote(self.reasoning, 40)}"'] if self.reasoning.strip() else []
+        fields.append(f'content "{quote(self.content)}"')
+        fields += [f'tool call "{quote(" ".join(call), 40)}"' for call in self.tool_calls[:1]]
+        return ", ".join((*fields, f"finish {quote(self.finish_reason, 20) or 'none'}"))
 
 
 class Pair(NamedTuple):
@@ -127,8 +138,11 @@ def parse_reply(api: Api, status: int, lines: Sequence[tuple[float, str]], secon
 
 def _parse_generation(reply: Reply, events: Iterable[tuple[float, Object]], *, is_done: bool) -> Reply:
     """Join the events of a stream. A plain answer is a single event."""
-    content, times, counted, finish = [], [], 0, ""
+    content, times, finish = [], [], ""
     reasoning = []
+    reasoning_fields: set[str] = set()
+    usage: Object = {}
+    has_call_id = False
     calls: dict[str, tuple[str, str]] = {}
     for time, event in events:
         if event.get("error") or event.get("object") == "error":
@@ -137,15 +151,19 @@ def _parse_generation(reply: Reply, events: Iterable[tuple[float, Object]], *, i
         part = mapping(choice.get("delta") or choice.get("message"))
         content.append(text(part.get("content")) or text(choice.get("text")))
         reasoning.append(text(part.get("reasoning")) or text(part.get("reasoning_content")))
+        reasoning_fields.update(name for name in _REASONING_FIELDS if text(part.get(name)).strip())
         for position, call in enumerate(map(mapping, sequence(part.get("tool_calls")))):
             index, function = str(call.get("index", position)), mapping(call.get("function"))
             name, arguments = calls.get(index, ("", ""))
             calls[index] = name or text(function.get("name")), arguments + text(function.get("arguments"))
-        if content[-1] or any(part.get(name) for name in ("reasoning", "reasoning_content", "tool_calls")):
+            has_call_id = has_call_id or bool(call.get("id"))
+        if content[-1] or any(part.get(name) for name in (*_REASONING_FIELDS, "tool_calls")):
             times.append(time)
-        usage = at(event, "usage", "completion_tokens")
-        counted = usage if isinstance(usage, int) and 0 <= usage < 10**6 else counted
+        usage = mapping(event.get("usage")) or usage
         finish = text(choice.get("finish_reason")) or finish
+    prompt, counted, total = (
+        _count(usage.get(f"{name}_tokens")) for name in ("prompt", "completion", "total")
+    )
     defect = ""
     if finish in ("abort", "error") or not (finish or (is_done and times)):
         defect = "does not finish its answer"
@@ -159,7 +177,15 @@ def _parse_generation(reply: Reply, events: Iterable[tuple[float, Object]], *, i
         defect=defect,
         reasoning="".join(reasoning),
         is_cut_off=finish == "length",
+        finish_reason=finish,
+        reasoning_fields=tuple(sorted(reasoning_fields)),
+        usage=(prompt, counted, total),
+        has_call_id=has_call_id,
     )
+
+
+def _count(value: Json) -> int:
+    return value if isinstance(value, int) and 0 <= value < 10**6 else 0
 
 
 def describe_fault(reply: Reply, expect: Expectation) -> str:

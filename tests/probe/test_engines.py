@@ -17,6 +17,7 @@ from tests.servers.ports import reserve_port
 
 YES, NO, UNKNOWN = Answer.YES, Answer.NO, Answer.UNKNOWN
 LORAS = tuple(f"lora-{number}" for number in range(12))
+THINKS = {"deltas": ({"reasoning_content": "hm"},)}
 CALL = (
     {"tool_calls": [{"index": 0, "function": {"name": "weather", "arguments": '{"city":'}}]},
     {"tool_calls": [{"index": 0, "function": {"arguments": '"Oslo"}'}}]},
@@ -38,7 +39,8 @@ def probe_engines(*engines, **options):
     [
         ({}, {}, YES, "lists 1 model, answers for 1"),
         ({}, {"models": ("chat", "new")}, YES, "lists 1 model"),
-        ({}, {"deltas": ({"reasoning_content": "hm"},)}, YES, "answers for 1"),
+        (THINKS, THINKS, YES, "answers for 1"),
+        ({}, THINKS, NO, "write answerChanges: [newReasoning"),
         (EMBEDS, EMBEDS, YES, "answers for 1"),
         (RERANKS, RERANKS, YES, "answers for 1"),
         ({"paths": ("/v1/completions",)}, {"paths": ("/v1/completions",)}, YES, "answers for 1"),
@@ -112,10 +114,11 @@ def test_verdict_with_configuration(probe, stable, candidate, answer, words):
 def test_both_get_the_same_prompts_and_none_twice():
     stable, candidate = Engine(), Engine()
     probe_engines(stable, candidate, probe=with_request(), nonce="42")
-    prompts = [body["messages"][0]["content"] for _, body, _ in stable.received if body]
-    assert stable.received == candidate.received
+    assert all(request in candidate.received for request in stable.received)
+    # The rest compare the form of answers.
+    prompts = [body["messages"][0]["content"] for _, body, _ in stable.received if body][:12]
     assert len({prompt.split()[0] for prompt in prompts[:4]}) == 4  # the timed ones share no prefix
-    assert len(prompts) == len(set(prompts)) == 12
+    assert len(set(prompts)) == 12
 
 
 def test_key_is_sent_past_any_proxy_and_never_shown(monkeypatch):
@@ -131,9 +134,9 @@ def test_key_is_sent_past_any_proxy_and_never_shown(monkeypatch):
 def test_samples_are_bounded_plain_text_without_the_key():
     said = "\x1b[31m\u202e\ud800 a-long-s3cret @all #1 !2 `<b>` [x](http://www.y)\n東京 " + "z" * 999
     result = probe_engines(Engine(), Engine(deltas=({"content": said},)), key="a-long-s3cret")
-    assert result.samples[0].startswith('"What is the capital of France?" stable: "one two" (wrong); candi')
+    assert result.samples[0].startswith('"What is the capital of France?" stable: content "one two", fini')
     for sample in result.samples:
-        assert (sample.isprintable(), len(sample) < 200, "東京" in sample) == (True, True, True)
+        assert (sample.isprintable(), len(sample) < 240, "東京" in sample) == (True, True, True)
         assert not re.search(r"s3cret|[@#`<\[]|!2|://|www\.", sample)
 
 

@@ -61,7 +61,9 @@ def test_only_a_repeated_difference_fails(replies, expected):
 
 def test_a_thousand_adapters_get_few_requests():
     result, pairs = judge(answer, answer, models=tuple(f"lora-{number}" for number in range(1000)))
-    assert (result.answer, pairs) == (Answer.YES, 2 + (2 + 4) * MAX_MODELS + 4)
+    # Four models get a tool and a schema, which these miss five times each way.
+    form = 2 * MAX_MODELS + 2 + 4 * 4 * 5
+    assert (result.answer, pairs) == (Answer.YES, 2 + (2 + 4) * MAX_MODELS + 4 + form)
 
 
 def test_base_models_come_before_adapters():

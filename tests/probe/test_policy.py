@@ -56,6 +56,14 @@ def test_request_may_have_any_name(tmp_path, name):
     assert policy.steps[0].checks[0].probe.requests[0].name == name
 
 
+def test_declared_changes_are_stored_and_count_as_weakening(tmp_path):
+    plain = policy_in(write(tmp_path, CHECKS))
+    declared = policy_in(write(tmp_path, CHECKS + "  answerChanges: [noUsage, noTools]\n"))
+    assert "answerChanges" not in plain.steps[0].checks[0].probe.to_json()
+    assert Policy.from_json(declared.to_json()) == declared
+    assert find_weakenings([plain], declared, {}) == ("check probe accepts answers with noTools, noUsage",)
+
+
 def test_other_checks_are_stored_as_before():
     assert set(Check("eval", external=True).to_json()) == {"name", "noData", "onFailure", "external"}
 
@@ -72,6 +80,7 @@ def test_name_of_the_requests_follows_a_kustomization(tmp_path, monkeypatch):
     [
         ("{preset: probe, requests: other}", "ProbeRequests other, which its probe names,"),
         ("{preset: probe, requests: requests.yaml}", "write the metadata.name of a ProbeRequests"),
+        ("{preset: probe, answerChanges: [noTool]}", "noTools"),
         ("{preset: probe, timeout: 1h}", "from 1s to 2m"),
         ("{preset: probe, maxRatio: 1.5}", "at least 2"),
         ("{preset: probe, max: 2s}", "the probe reads no metrics; remove max"),

@@ -29,7 +29,8 @@ def test_bad_candidate_fails(name, stops_first):
 
 def test_evidence_has_the_recorded_answer_of_stable():
     result = probe_models(CHAT, Model("London"), 1, stops_first=True)
-    assert result.samples[0].endswith('stable: "The answer is Paris." (right); candidate: "London" (wrong)')
+    stable = 'stable: content "The answer is Paris.", finish stop (right)'
+    assert result.samples[0].endswith(f'{stable}; candidate: content "London", finish stop (wrong)')
 
 
 @pytest.mark.parametrize("name", ["one token", "blanks", "null vectors"])
@@ -85,8 +86,8 @@ def probe_within(pairs, stable, candidate):
     return run_probe(Probe(), send)
 
 
-def test_good_model_gets_six_generating_requests():
-    assert probe_within(2 + 6, CHAT, CHAT).description == "the candidate lists 1 model, answers for 1"
+def test_good_model_gets_fourteen_generating_requests():
+    assert probe_within(2 + 14, CHAT, CHAT).description == "the candidate lists 1 model, answers for 1"
 
 
 def test_lack_of_time_neither_holds_good_adapters_nor_passes_a_suspect():

@@ -135,9 +135,9 @@ def test_garbage_never_gets_a_weight_and_a_slow_starter_does(canary, monkeypatch
     assert (canary.images(), was_ever_routed(canary)) == ({OLD: 4}, False)
     for command in (["status"], ["check", "list"]):
         shown = " ".join(canary.typed(*command, "chat", "-n", canary.namespace).out.split())
-        assert 'stable: "one two" (wrong); candidate: "!!!!' in shown
+        assert 'stable: content "one two", finish length (wrong); candidate: content "!!!!' in shown
     with serve_dashboard(canary.team) as page:
-        assert "candidate: &#34;!!!!" in page(f"/rollouts/default/{canary.namespace}/ms/chat").text
+        assert "candidate: content &#34;!!!!" in page(f"/rollouts/default/{canary.namespace}/ms/chat").text
 
     candidate.deltas = Engine().deltas
     candidate.fault = 500

@@ -85,7 +85,8 @@ class _Handler(BaseHTTPRequestHandler):
 
     def _generate(self, engine, body):
         if not body.get("stream"):
-            message = {"content": "".join(delta.get("content", "") for delta in engine.deltas)}
+            fields = ("content", "reasoning", "reasoning_content")
+            message = {name: "".join(delta.get(name, "") for delta in engine.deltas) for name in fields}
             self._json(200, {"choices": [{"message": message, "finish_reason": "length"}]})
             return
         self._start(200, "text/event-stream")

@@ -24,7 +24,14 @@ from gitops_rollout.api.duration import format_duration, parse_seconds
 from gitops_rollout.api.metrics.engines import Engine, parse_engine
 from gitops_rollout.api.metrics.presets import ANSWERS_RATIO, MEASURES, Preset
 from gitops_rollout.api.policy.checks import Check, LowTraffic, OnFailure, check_query
-from gitops_rollout.api.policy.probe import DEFAULT_RATIO, DEFAULT_TIMEOUT, MAX_TIMEOUT, PROBE, Probe
+from gitops_rollout.api.policy.probe import (
+    DEFAULT_RATIO,
+    DEFAULT_TIMEOUT,
+    MAX_TIMEOUT,
+    PROBE,
+    AnswerChange,
+    Probe,
+)
 from gitops_rollout.api.spelling.numbers import match_percentage
 
 Limit = Annotated[float, Field(allow_inf_nan=False)]
@@ -86,7 +93,7 @@ def _parse_engine(value: object) -> object:
 
 _Limit = Annotated[Limit, BeforeValidator(_parse_limit)]
 _ModelName = Annotated[str, Field(min_length=1, max_length=512)]
-_PROBE_FIELDS = ("requests", "renamed_models", "ignored_models", "vector_length", "timeout")
+_PROBE_FIELDS = ("requests", "renamed_models", "ignored_models", "vector_length", "answer_changes", "timeout")
 
 
 class CheckModel(DocumentModel):
@@ -155,6 +162,9 @@ class CheckModel(DocumentModel):
     )
     vector_length: Annotated[int, Field(ge=1, le=1_000_000)] | None = Field(
         None, description="For the probe: the new length of the embeddings, if it differs from stable's."
+    )
+    answer_changes: list[Annotated[AnswerChange, Field(strict=False)]] | None = Field(
+        None, description="For the probe: intended changes in the form of answers. A failure names them."
     )
     timeout: Duration | None = Field(
         None, description="For the probe: the time for one whole answer; 30s by default, and at most 2m."
@@ -234,6 +244,7 @@ def _probe_from_model(model: CheckModel) -> Probe | None:
         renamed_models=tuple(sorted((model.renamed_models or {}).items())),
         ignored_models=tuple(model.ignored_models or ()),
         vector_length=model.vector_length or 0,
+        answer_changes=tuple(sorted({*(model.answer_changes or ())})),
         requests_name=model.requests or "",
         timeout=model.timeout or DEFAULT_TIMEOUT,
         max_ratio=model.max_ratio or DEFAULT_RATIO,

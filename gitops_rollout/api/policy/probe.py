@@ -34,6 +34,22 @@ class Api(StrEnum):
         return self in (Api.CHAT, Api.COMPLETIONS)
 
 
+class AnswerChange(StrEnum):
+    """An intended change in the form of answers. None allows its own reversal in a later rollout."""
+
+    NEW_REASONING = "newReasoning"
+    NO_REASONING = "noReasoning"
+    RENAMED_TO_REASONING = "renamedToReasoning"
+    RENAMED_TO_REASONING_CONTENT = "renamedToReasoningContent"
+    REASONING_IN_CONTENT = "reasoningInContent"
+    TEMPLATE_TOKENS = "templateTokens"
+    NO_STOP = "noStop"
+    FINISH_REASON = "otherFinishReason"
+    NO_USAGE = "noUsage"
+    NO_TOOLS = "noTools"
+    NO_JSON_SCHEMA = "noJsonSchema"
+
+
 @dataclass(frozen=True, slots=True)
 class Expectation:
     """The conditions that an answer must meet, besides being complete."""
@@ -111,6 +127,7 @@ class Probe:
     """The candidate fails if it takes this many times as long as stable, in every pair of answers."""
     vector_length: int = 0
     """The length that the candidate's embeddings may have besides stable's; 0 if no change is declared."""
+    answer_changes: tuple[AnswerChange, ...] = ()
 
     def to_json(self) -> Object:
         """Return the form that is stored in the rollout file."""
@@ -122,12 +139,13 @@ class Probe:
             "timeout": self.timeout,
             "maxRatio": self.max_ratio,
             "vectorLength": self.vector_length,
+            "answerChanges": [change.value for change in self.answer_changes],
         }
         return {name: value for name, value in fields.items() if value}
 
     @classmethod
     def from_json(cls, value: Json) -> "Probe":
-        """Parse the output of `to_json`. Raises ValueError for a damaged request."""
+        """Parse the output of `to_json`. Raises ValueError for a damaged request or an unknown change."""
         fields = mapping(value)
         renames = map(mapping, sequence(fields.get("renamedModels")))
         return cls(
@@ -138,6 +156,7 @@ class Probe:
             timeout=int(_number(fields.get("timeout"), DEFAULT_TIMEOUT)),
             max_ratio=float(_number(fields.get("maxRatio"), DEFAULT_RATIO)),
             vector_length=int(_number(fields.get("vectorLength"), 0)),
+            answer_changes=tuple(AnswerChange(text(name)) for name in sequence(fields.get("answerChanges"))),
         )
 
 

@@ -74,7 +74,17 @@ _OPTIONAL_GRAPH_FIELDS = (
     "stopsStable",
     "serves",
 )
-_OPTIONAL_PROBE_FIELDS = ("samples", "answered", "readings", "sound", "grades", "vectors", "vectorsChanged")
+_OPTIONAL_PROBE_FIELDS = (
+    "samples",
+    "answered",
+    "readings",
+    "sound",
+    "grades",
+    "vectors",
+    "vectorsChanged",
+    "forms",
+    "answer_changes",
+)
 _OPTIONAL_NESTED_FIELDS = {
     "rejected": ("said", "unhealthy"),
     "health": ("watched", "waitingSince", "nodes", "disruptedAt", "blockedSince"),

@@ -33,6 +33,8 @@ class RecordedReading:
     samples: tuple[str, ...] = ()
     """The start of each answer, for the first model only."""
     vectors: Vectors | None = None
+    forms: tuple[str, ...] = ()
+    """The form of each answer, as marks between spaces."""
 
 
 @dataclass(frozen=True, slots=True)
