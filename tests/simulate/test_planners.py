@@ -199,10 +199,7 @@ SOURCES = {
 @pytest.mark.slow
 @pytest.mark.parametrize("seed", range(4 if LONG else 1))
 @pytest.mark.parametrize("name", SOURCES)
-def test_invariants_hold_while_the_load_changes(name, seed, request):
-    if (name, seed) == ("no-surge", 0):
-        reason = "a worker that a planner has asked for takes the GPU that a round frees for another role"
-        request.applymarker(pytest.mark.xfail(strict=True, raises=AssertionError, reason=reason))
+def test_invariants_hold_while_the_load_changes(name, seed):
     source, spare_gpus = SOURCES[name]()
     faults = Faults.parse("scaler,orders,lag,skip")
     simulation = prepare_simulation(source, faults, seed, spare_gpus=spare_gpus)

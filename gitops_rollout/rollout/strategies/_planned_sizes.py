@@ -8,7 +8,7 @@ to make room.
 `_planned_counts` turns the decision into published objects.
 """
 
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from dataclasses import dataclass, replace
 from functools import cached_property
 
@@ -83,6 +83,26 @@ class _GraphSizer:
             record = self._publish(name, replace(record, target=count, held=False), may_pin=False)
             if name in self._totals or record.count != count:
                 records[name] = record
+        return self._withdraw_pending(records, planned)
+
+    def _withdraw_pending(
+        self, records: dict[str, PlannedCount], planned: Collection[str]
+    ) -> dict[str, PlannedCount]:
+        """Remove the workers that a planner wants but has no room for, while a round moves another role.
+
+        They would take the GPUs that the round frees. The planner is stopped for that round anyway.
+        """
+        budgets = no_surge.find_budgets(self.inputs.kind, self.state)
+        is_in_round = any(record.held for name, record in records.items() if name in budgets)
+        ready = self.inputs.observation.serving_replicas.get(self.graph.revision)
+        if not is_in_round or ready is None or not self.builder.rolling_out:
+            return records
+        for name in records.keys() & budgets.keys() & set(planned):
+            record, live, size = records[name], self._live(name), self._size(name)
+            if record.target is None and live is not None and size is not None:
+                kept = max(size, ready.get(name, 0))
+                if live.replicas > kept:
+                    records[name] = self._publish(name, replace(record, target=kept, held=True))
         return records
 
     @cached_property
