@@ -10,6 +10,7 @@ from tests.simulate.support.full_cluster import NO_SURGE, SURGE_ONE, gpu_source,
 
 MISSING = 'failed to resolve reference "registry.test/engine:b": registry.test/engine:b: not found'
 DOWN = 'failed to do request: Head "https://registry.test/v2/": dial tcp 10.0.0.1:443: connection refused'
+SECOND = timedelta(seconds=1)
 NO_MAP = 'MountVolume.SetUp failed for volume "settings" : configmap "chat" not found'
 
 
@@ -50,6 +51,7 @@ def roll_out(monkeypatch, status, *, minutes=None, events=(), kind="serving", ca
             if is_new and pod["status"]["conditions"][0]["status"] == "False":
                 began.append(world.now)
                 uids.add(pod["metadata"]["uid"])
+                pod["status"]["conditions"][0]["lastTransitionTime"] = format_timestamp(began[0] + SECOND)
                 if minutes is None or age() < minutes:
                     pod["status"] |= status
         return found
@@ -82,6 +84,14 @@ def test_a_missing_claim_is_no_wait_for_room(monkeypatch):
     condition = {"type": "PodScheduled", "status": "False", "reason": "Unschedulable", "message": message}
     cause, _ = roll_out(monkeypatch, {"phase": "Pending", "conditions": [condition], "containerStatuses": []})
     assert 'cannot start: persistentvolumeclaim "weights" not found' in cause
+
+
+def test_an_evicted_pod_that_is_not_replaced_ends_the_rollout(monkeypatch):
+    message = 'Usage of EmptyDir volume "cache" exceeds the limit "1Mi".'
+    status = {"phase": "Succeeded", "containerStatuses": []}
+    cause, minutes = roll_out(monkeypatch, status, events=[(0, "Evicted", message)])
+    assert cause.endswith(f"is not replaced: {message} (Evicted)")
+    assert minutes <= 25
 
 
 @pytest.mark.parametrize(

@@ -34,7 +34,12 @@ from gitops_rollout.cluster.observe.replicas.from_pods import ReplicaCounter, is
 from gitops_rollout.cluster.observe.replicas.live import LiveReplicas, Replica
 from gitops_rollout.cluster.observe.replicas.messages import ReplicaExplainer
 from gitops_rollout.cluster.observe.replicas.numbering import read_numberings
-from gitops_rollout.cluster.observe.replicas.pod_health import PodEvidence, describe_pod, summarize_pods
+from gitops_rollout.cluster.observe.replicas.pod_health import (
+    PodEvidence,
+    describe_abandoned_pods,
+    describe_pod,
+    summarize_pods,
+)
 from gitops_rollout.cluster.observe.replicas.pool_endpoints import check_pools_select_pods
 from gitops_rollout.cluster.observe.replicas.published import published_replica_counts
 from gitops_rollout.cluster.observe.replicas.stable_history import (
@@ -280,11 +285,15 @@ class FactEvaluator:
         if isinstance(self.replicas, Unreadable):
             return None
         pods = {text(at(pod, "metadata", "name")): pod for pod in self._all_pods}
-        return tuple(
-            describe_pod(pods[name], replica, self._refusing_pods, self.objects.pod_evidence)
+        evidence = self.objects.pod_evidence
+        described = [
+            describe_pod(pods[name], replica, self._refusing_pods, evidence)
             for replica in self.replicas.replicas
             for name in replica.pods
-        )
+        ]
+        if self.state.phase is RolloutPhase.ROLLING_OUT and (candidate := self.state.candidate):
+            described += describe_abandoned_pods(self._own_pods, self._components, candidate, evidence)
+        return tuple(described)
 
     def _is_stable_history_lost(self) -> bool:
         """Return whether stable is up, but its controller might re-create a lost stable pod on the candidate.
@@ -325,22 +334,32 @@ class FactEvaluator:
         """Summarize the pods that serve only the candidate; None without a candidate or readable replicas."""
         if self.state.candidate is None or isinstance(self.replicas, Unreadable):
             return None
+        return summarize_pods(
+            self._own_pods, self._refusing_pods, self._components, self.objects.pod_evidence
+        )
+
+    @cached_property
+    def _own_pods(self) -> list[Object]:
+        """The pods that serve only the candidate."""
+        if self.state.candidate is None:
+            return []
         counter = ReplicaCounter(self.kind, self.state, self.history)
         own: list[Object] = []
         for published, _ in self._workload_objects:
             pods = self.objects.pods.get(text(at(published, "metadata", "name")), ())
             if not isinstance(pods, Unreadable):
                 own += [pod for pod in pods if counter.serves_only_candidate(pod, published)]
-        evidence = self.objects.pod_evidence
+        return own
+
+    @cached_property
+    def _components(self) -> dict[str, str]:
+        """The component of each pod of the candidate by name, including those that have ended."""
         members = (
             (pod, self.kind.observed.member(pod, published))
             for published, _ in self._workload_objects
-            for pod in (*evidence.failed, *own)
+            for pod in (*self.objects.pod_evidence.failed, *self._own_pods)
         )
-        components = {
-            text(at(pod, "metadata", "name")): member.component for pod, member in members if member
-        }
-        return summarize_pods(own, self._refusing_pods, components, evidence)
+        return {text(at(pod, "metadata", "name")): member.component for pod, member in members if member}
 
     @property
     def _shared_object(self) -> Live:

@@ -118,9 +118,12 @@ def _is_definite(message: str) -> bool:
     return bool(_DEFINITE.search(words)) and not _TEMPORARY.search(words)
 
 
-def find_eviction(pod: Object) -> str:
+def find_eviction(pod: Object, events: Sequence[Object]) -> str:
     """Return why the kubelet has evicted a pod for the resources that it used, or ""."""
     message = text(at(pod, "status", "message"))
+    if at(pod, "status", "phase") == "Succeeded":  # a server that stops gracefully leaves only the event
+        evictions = (text(event.get("message")) for event in events if event.get("reason") == "Evicted")
+        return one_line(next(evictions, ""))
     is_evicted = at(pod, "status", "reason") == "Evicted" and not message.startswith("Pod was rejected")
     return one_line(message or "no reason is given") if is_evicted else ""
 

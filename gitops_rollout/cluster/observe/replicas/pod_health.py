@@ -8,12 +8,19 @@ from gitops_rollout.cluster.observe._reading import event_time
 from gitops_rollout.cluster.observe.replicas import _pod_causes as causes
 from gitops_rollout.cluster.observe.replicas._disruptions import find_disruption_time, list_nodes
 from gitops_rollout.cluster.observe.replicas._pod_causes import container_statuses
-from gitops_rollout.cluster.observe.replicas.from_pods import is_ready, readiness_changed
+from gitops_rollout.cluster.observe.replicas.from_pods import _TERMINAL_PHASES, is_ready, readiness_changed
 from gitops_rollout.cluster.observe.replicas.live import Replica
 from gitops_rollout.cluster.observe.replicas.messages import waiting_reason
 from gitops_rollout.kinds.modelserving.observation.in_place_state import expected_restarts
 from gitops_rollout.kinds.values import count_pod_gpus, read_count
-from gitops_rollout.rollout.state.facts import ObservedPod, PodHealth, PodState, Restarts, StartingPod
+from gitops_rollout.rollout.state.facts import (
+    ObservedPod,
+    PodHealth,
+    PodState,
+    Restarts,
+    StartError,
+    StartingPod,
+)
 from gitops_rollout.rollout.state.model import Crash
 
 _STARTUP_REASONS = frozenset(
@@ -93,7 +100,7 @@ def _as_starting(
     if is_ready(pod) or not (crash or (has_run and not terminating)):
         return None
     name, uid, created = (text(at(pod, "metadata", key)) for key in ("name", "uid", "creationTimestamp"))
-    has_ended = is_deleted or at(pod, "status", "phase") == "Failed"
+    has_ended = is_deleted or at(pod, "status", "phase") in _TERMINAL_PHASES
     ended_at = _failure_time(pod) if has_ended else ""
     return StartingPod(components.get(name, ""), name, uid, created, crash, ended_at)
 
@@ -121,7 +128,7 @@ def find_failed_container(pod: Object) -> tuple[str, Json, bool]:
 
 
 def _last_crash(pod: Object, evidence: PodEvidence) -> Crash | None:
-    if eviction := causes.find_eviction(pod):
+    if eviction := causes.find_eviction(pod, evidence.events.get(_uid_of(pod), ())):
         return Crash("", 0, "Evicted", detail=eviction)
     container, ended, _ = find_failed_container(pod)
     return _explain_exit(pod, container, ended, evidence) if ended else None
@@ -171,6 +178,40 @@ def describe_pod(
         command,
         error,
     )
+
+
+def describe_abandoned_pods(
+    pods: Sequence[Object], components: Mapping[str, str], revision: str, evidence: PodEvidence
+) -> Iterator[ObservedPod]:
+    """Describe a revision's pods that have ended by their own fault, and that nothing has replaced.
+
+    Kthena replaces no pod in the phase `Succeeded`, in which an eviction can leave it.
+    """
+    names = [text(at(pod, "metadata", "name")) for pod in pods]
+    newest: dict[str, str] = {}
+    for name, pod in zip(names, pods, strict=True):
+        created = text(at(pod, "metadata", "creationTimestamp"))
+        component = components.get(name, "")
+        newest[component] = max(created, newest.get(component, ""))
+    for name, pod in zip(names, pods, strict=True):
+        is_left = at(pod, "status", "phase") == "Succeeded" and not at(pod, "metadata", "deletionTimestamp")
+        component, since = components.get(name, ""), readiness_changed(pod)
+        if is_left and newest[component] < since and not find_disruption_time(pod):
+            crash = _last_crash(pod, evidence)
+            reason = "Evicted" if crash is not None and crash.is_eviction else "Completed"
+            cause = crash.detail if crash is not None and crash.is_eviction else "its containers have stopped"
+            yield ObservedPod(
+                name,
+                component,
+                (revision,),
+                PodState.FAILING,
+                reason,
+                since,
+                command=f"kubectl describe pod {name} -n {text(at(pod, 'metadata', 'namespace'))}",
+                start_error=StartError(
+                    reason, f"it has ended, and is not replaced: {cause}", is_definite=True
+                ),
+            )
 
 
 def _find_evidence(pod: Object, evidence: PodEvidence) -> tuple[Crash | None, str]:
