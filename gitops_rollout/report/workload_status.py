@@ -10,6 +10,7 @@ from enum import StrEnum
 from typing import assert_never
 
 from gitops_rollout.api.hold import Hold, HoldKind
+from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.gates.text.external_checks_section import report_command
 from gitops_rollout.kinds.registry import kind_named, workload_ref
@@ -284,7 +285,20 @@ def _message_for_reason(reason: Reason, report: WorkloadReport, state: State) ->
     )
     if reason == Reason.STABLE and state.quietSteps:
         return f"{message} ({describe_quiet_steps(state.quietSteps)})"
-    return message + _candidate_size_suffix(report, state) if Trait.SHOWS_SIZE in display.traits else message
+    if Trait.SHOWS_SIZE in display.traits:
+        message += _candidate_size_suffix(report, state)
+    if stopped := _list_stopped_planners(state):
+        message += f"; the planner of {first_few(stopped)} is stopped meanwhile"
+    return message
+
+
+def _list_stopped_planners(state: State) -> list[str]:
+    """Return the graphs that have workers, and whose planner is stopped so that it does not undo a step."""
+    return [
+        graph
+        for graph, records in state.planned.items()
+        if any(record.held and record.target for record in records.values())
+    ]
 
 
 def _candidate_size_suffix(report: WorkloadReport, state: State) -> str:

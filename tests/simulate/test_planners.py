@@ -5,6 +5,8 @@ from datetime import timedelta
 import pytest
 
 from gitops_rollout.kinds.autoscalers.counts import observed_counts
+from gitops_rollout.report.pass_report import WorkloadReport
+from gitops_rollout.report.workload_status import status_of
 from gitops_rollout.rollout.state.facts import Answer, Fact, FactType
 from gitops_rollout.rollout.strategies import _planned_counts
 from gitops_rollout.simulate import engine
@@ -68,6 +70,13 @@ def test_steps_divide_the_running_workers_and_traffic_follows_them(written, has_
     assert workers_at == {25: 1, 50: 2, 100: 4}
     assert_ends_on(simulation, simulation.world.snapshot.state.stable)
     assert_planner_has_its_counts(simulation, 4, WORKERS if has_adapter else ())
+
+
+def test_status_says_that_a_planner_is_stopped():
+    simulation = begin(planned_source(1), load=4)
+    key = simulation.world.location.key
+    messages = (status_of(WorkloadReport(key, state=each.state)).message for each in simulation._calm())
+    assert any(message.endswith("-chat is stopped meanwhile") for message in messages)
 
 
 def test_single_worker_needs_no_adapter_and_no_stop_of_the_planner():
