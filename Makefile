@@ -25,7 +25,7 @@ TOOLS := $(VENV)-tools
 SECONDS := 60
 # With 1, `test-slow` repeats the property tests, and runs every case where 0 runs a sample.
 LONG ?= 1
-# Limits `test-slow` or `test-vllm` to some folders or files.
+# Limits `test-slow`, `test-vllm` or `test-node` to some folders or files.
 TESTS :=
 SLOW := slow or real or integration
 PURE := api documents semantics timeline kinds revision traffic rollout passthrough
@@ -35,7 +35,7 @@ SUDO := $(if $(filter 0,$(shell id -u)),,sudo)
 
 .DEFAULT_GOAL := help
 .PHONY: help demo check test test-pure test-slow test-wheel test-oldest canary programs apiserver forge gateway actionlint
-.PHONY: test-vllm test-upstream prometheus dynamo python browser base bench manifests schemas codes docs lock sbom audit fuzz clean
+.PHONY: test-vllm test-node test-upstream prometheus dynamo python browser base bench manifests schemas codes docs lock sbom audit fuzz clean
 .PHONY: apt-update check-tag dist image publish
 
 help:
@@ -48,6 +48,7 @@ help:
 	@echo "make test-oldest  test with the lowest supported version of each dependency"
 	@echo "make test-upstream test with the real Kthena, Dynamo, Flux and Argo CD; see CONTRIBUTING.md"
 	@echo "make test-vllm    test the probe and the checks on real vLLM, without a GPU; installs 9 GB, needs Linux"
+	@echo "make test-node    run the built image and failing pods on a real kubelet; needs root and cgroup v1; option: RECORD=1"
 	@echo "make canary       roll out a good and a slow revision of real Dynamo under load; needs Linux"
 	@echo "make programs     cache kubectl, kustomize, helm, the API server, Gitea, Traefik, llama.cpp and actionlint; needs micromamba"
 	@echo "make prometheus   cache Debian's Prometheus and VictoriaMetrics"
@@ -100,6 +101,12 @@ test-upstream: programs prometheus
 test-vllm: programs prometheus
 	$(BIN)/python -m tests.vllm.servers
 	tests/e2e/isolated $(BIN)/pytest --capture=no --tb=short $(or $(TESTS),$(addprefix tests/vllm/,probes.py contract.py rollouts.py))
+
+test-node: programs base
+	$(BIN)/python -m tests.node.install
+	mkdir -p build
+	tests/node/isolated $(BIN)/pytest --capture=no --tb=short --basetemp=build/node $(if $(RECORD),--update-golden) \
+		$(or $(TESTS),$(addprefix tests/node/,pods.py own_pod.py rollouts.py))
 
 dynamo: $(INSTALLED)
 	$(BIN)/python -m tests.e2e.dynamo

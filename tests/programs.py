@@ -23,6 +23,7 @@ PACKAGES = {
     "kube-apiserver": "kubernetes-server=1.34.3",
     "kube-controller-manager": "kubernetes-server=1.34.3",
     "kube-scheduler": "kubernetes-server=1.34.3",
+    "kubelet": "kubernetes-node=1.34.3",
     "etcd": "etcd=3.4.16",
     "gitea": "gitea=1.25.5",
     "traefik": "traefik=3.7.1",
@@ -30,6 +31,7 @@ PACKAGES = {
     "llama-server": "llama.cpp=9222",
 }
 _DYNAMICALLY_LINKED = {"llama-server"}
+_ONLY_BY_NAME = {"kubelet"}
 _PACKAGED_NAMES = {"helm3": "helm"}
 
 
@@ -83,5 +85,5 @@ def install(name: str) -> None:
 
 
 if __name__ == "__main__":
-    for wanted in sys.argv[1:] or PACKAGES:
+    for wanted in sys.argv[1:] or sorted(PACKAGES.keys() - _ONLY_BY_NAME):
         install(wanted)

@@ -20,7 +20,7 @@ from urllib3.util import wait_for_read
 
 from tests.programs import program
 from tests.servers.pod_proxy import Pods, serve_pod_tunnel
-from tests.servers.ports import reserve_port
+from tests.servers.ports import NODE_ADDRESS, reserve_port
 
 TOKEN = "admin-token"
 UNPRIVILEGED_TOKEN = "stranger-token"
@@ -197,14 +197,15 @@ class Process:
 
 
 @contextmanager
-def serve(folder: Path) -> Iterator[ApiServer]:
-    """Run etcd and the API server for the duration of the block."""
+def serve(folder: Path, *flags: str) -> Iterator[ApiServer]:
+    """Run etcd and the API server for the duration of the block. `flags` replace those of the same name."""
     binary, etcd = program("kube-apiserver"), program("etcd")
     authority = trustme.CA()
     with ExitStack() as stack:
         client, peer, port = (stack.enter_context(reserve_port()) for _ in range(3))
         pods, egress = stack.enter_context(serve_pod_tunnel(folder))
-        command = [binary, *_api_server_flags(folder, authority, client, port), egress]
+        every_flag = [*_api_server_flags(folder, authority, client, port), egress, *flags]
+        command = [binary, *{flag.partition("=")[0]: flag for flag in every_flag}.values()]
         store = Process([etcd, *_etcd_flags(folder, client, peer)], folder / "etcd.log")
         process = Process(command, folder / "apiserver.log")
         for component in (store, process):
@@ -232,7 +233,7 @@ def _etcd_flags(folder: Path, client: int, peer: int) -> list[str]:
 
 
 def _api_server_flags(folder: Path, authority: trustme.CA, etcd: int, port: int) -> list[str]:
-    leaf = authority.issue_cert("127.0.0.1")
+    leaf = authority.issue_cert("127.0.0.1", NODE_ADDRESS)
     leaf.private_key_pem.write_to_path(str(folder / "tls.key"))
     leaf.cert_chain_pems[0].write_to_path(str(folder / "tls.crt"))
     private = rsa.generate_private_key(public_exponent=65537, key_size=2048)

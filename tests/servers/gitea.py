@@ -20,7 +20,7 @@ import trustme
 
 from tests.drawn import LONG
 from tests.programs import folder_of, program
-from tests.servers.ports import reserve_port
+from tests.servers.ports import NODE_ADDRESS, reserve_port
 
 PASSWORD = "a-password-of-tests"
 _INTERNAL_TOKEN = "an-internal-token-of-tests"
@@ -39,6 +39,7 @@ HTTP_ADDR = 127.0.0.1
 HTTP_PORT = {port}
 ROOT_URL = https://127.0.0.1:{port}/
 DISABLE_SSH = true
+SSH_ROOT_PATH = {folder}/ssh
 OFFLINE_MODE = true
 [database]
 DB_TYPE = sqlite3
@@ -171,7 +172,7 @@ def _write_hooks(folder: Path, gitea: list[str], server: GiteaServer) -> None:
 
 def _issue_certificate(folder: Path) -> ssl.SSLContext:
     authority, trusted = trustme.CA(), ssl.create_default_context()
-    leaf = authority.issue_cert("127.0.0.1")
+    leaf = authority.issue_cert("127.0.0.1", NODE_ADDRESS)
     leaf.private_key_pem.write_to_path(str(folder / "tls.key"))
     leaf.cert_chain_pems[0].write_to_path(str(folder / "tls.crt"))
     authority.cert_pem.write_to_path(str(folder / "ca.pem"))

@@ -4,6 +4,9 @@ import socket
 from collections.abc import Iterator
 from contextlib import contextmanager
 
+NODE_ADDRESS = "10.96.0.1"
+"""The address at which the pods of `tests/node` reach the loopback ports."""
+
 
 @contextmanager
 def reserve_port() -> Iterator[int]:

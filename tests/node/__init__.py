@@ -1,0 +1,1 @@
+"""A one-node Kubernetes with a real kubelet, for `make test-node`."""
