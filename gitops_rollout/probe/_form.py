@@ -113,7 +113,7 @@ _TOOL_PROMPTS = (
 _CITIES = ("Oslo", "Madrid", "Cairo", "Sydney", "Toronto", "Lima", "Vienna")
 _AMPLE_FOR_TEXT = 256
 _AMPLE_FOR_REASONING = 1024
-_NO_ROOM = re.compile(r"context|max_(new_|completion_)?tokens|too (long|large)", re.I)
+_NO_ROOM = re.compile(r"context (length|size|window)|max_(new_|completion_)?tokens|too (long|large)", re.I)
 
 
 def find_case(request: ProbeRequest | None) -> Case | None:

@@ -33,7 +33,7 @@ _MAX_REFUSALS = 2
 """How many models of stable may refuse a kind of request. Engines count each refusal as an error."""
 _MODELS_WITH_FEATURES = 4
 _MAX_SECONDS = 120
-"""After this time no further model is compared, which leaves the rest to reading their answers."""
+"""After this time no further model is compared, and only a suspicious request is repeated."""
 _MAX_SAMPLES = 4
 _FLAWS = frozenset(
     {
@@ -122,6 +122,12 @@ class _Answers:
         """Whether stable has shown that it can do what the request asks."""
         return _count(self.stable, Mark.STRUCTURED if self.case.feature else Mark.SERVED) > 0
 
+    @property
+    def is_unfinished(self) -> bool:
+        """Whether only stable's answers ended, with too little time to blame the candidate."""
+        has_ended = self.is_comparable and _count(self.stable, Mark.ENDED) > 0
+        return has_ended and not _count(self.candidate, *_SETTLED, Mark.FAILED)
+
     def list_traits(self) -> Iterator[_Trait]:
         feature = self.case.feature
         yield _Trait("fails or hangs", feature, Mark.FAILED, needs=(Mark.SERVED, Mark.FAILED))
@@ -199,10 +205,8 @@ class FormComparer:
         if self._seconds > _MAX_SECONDS:
             self._warn(f"no time was left to compare the form of more than {self._models} models' answers")
             return None
-        if self.probe.answer_changes:
-            self._warn(
-                f"not compared, until answerChanges is removed: {', '.join(self.probe.answer_changes)}"
-            )
+        if not self._models and (declared := ", ".join(self.probe.answer_changes)):
+            self.warnings.insert(0, f"not compared, until answerChanges is removed: {declared}")
         self._models += 1
         self._model = model
         self._first_limit = self._max_tokens = _choose_limit(self.probe, Api.CHAT, served)
@@ -280,7 +284,7 @@ class FormComparer:
         self.is_suspicious = False
         if _is_refused(answers.stable):
             self._refusals.append(case)
-        elif _count(answers.stable, Mark.ENDED) and not _count(answers.candidate, *_SETTLED, Mark.FAILED):
+        elif answers.is_unfinished and not self._is_settled(AnswerChange.NO_STOP):
             self._warn(
                 f"{self._subject}: no answer of the candidate ended in time; raise the probe's timeout"
             )
@@ -302,6 +306,8 @@ class FormComparer:
 
     def _needs_more(self, answers: _Answers) -> bool:
         """Return whether too few answers have been seen, although none is suspicious."""
+        if self._seconds > _MAX_SECONDS:
+            return False
         asked = len(answers.candidate)
         if answers.case.feature and not answers.is_comparable:
             may_succeed = asked <= _PATIENCE and _count(answers.stable, *_SETTLED) + 1 >= len(answers.stable)
@@ -321,6 +327,8 @@ class FormComparer:
         is_quick = pair.stable.seconds * self.probe.max_ratio < self.probe.timeout / 4
         if pair.candidate.ending is Ending.TIMED_OUT and Mark.ENDED in old and is_quick:
             new = frozenset({Mark.FAILED})
+        if self._is_settled(AnswerChange.NO_STOP):
+            new -= {Mark.ENDLESS}  # proving it again for each kind of request would take minutes
         answers.candidate.append(new)
         shown = f"stable: {_show(pair.stable)}; " if has_stable and not pair.stable.is_recorded else ""
         answers.samples.append(f'"{quote(case.prompt(number))}" {shown}candidate: {_show(pair.candidate)}')
@@ -336,6 +344,8 @@ class FormComparer:
         if Mark.NO_ROOM in old | new:
             self._max_tokens = max(limit // 2, min(limit, 64))
             self._may_raise = False
+        elif Mark.LATE in old | new:
+            self._max_tokens = max(limit // 2, min(limit, self._first_limit))
         elif long and self._may_raise:
             # Without streaming and usage counts, only the finish reason tells the length.
             per_token = max(reply.seconds / (limit if reply.is_cut_off else reply.tokens) for reply in long)

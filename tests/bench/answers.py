@@ -1,4 +1,4 @@
-"""Count the probe's verdicts on simulated models: `python -m tests.bench.answers FIRST_SEED RUNS`.
+"""Count the probe's verdicts on simulated models: `python -m tests.bench.answers FIRST_SEED RUNS [PATTERN]`.
 
 The parser, the judge and the record of stable are the product's. Only a candidate that passes gets traffic.
 """
@@ -255,7 +255,7 @@ CHANGED = {
     "never stops reasoning": (
         REASONER,
         Model(thinks=ENDLESS, token_seconds=0.01),
-        "noJsonSchema, noStop, noTools",
+        "noStop",
     ),
     "tool call ends with stop": (CHAT, Model(finishes=("stop", "stop")), "otherFinishReason"),
     "no usage": (CHAT, Model(usage=lambda *_: ()), "noUsage"),
@@ -302,10 +302,12 @@ def probe_models(stable, candidate, seed, *, stops_first=False, probe=None):
     return run_probe(probe or Probe(), send, nonce=str(seed))
 
 
-def main(first_seed, runs):
+def main(first_seed, runs, pattern=""):
     print("| Candidate | Is | Passed | Failed | Held |\n|---|---|---|---|---|")
     for kind, cases in (("good", GOOD), ("bad", BAD), ("changed", CHANGED), ("intermittent", INTERMITTENT)):
         for name, models in cases.items():
+            if not re.search(pattern, name):
+                continue
             seeds = range(first_seed, first_seed + runs)
             counts = Counter(probe_models(*models[:2], seed, stops_first=seed % 2).answer for seed in seeds)
             print(
@@ -314,4 +316,4 @@ def main(first_seed, runs):
 
 
 if __name__ == "__main__":
-    main(*map(int, sys.argv[1:]))
+    main(*map(int, sys.argv[1:3]), *sys.argv[3:])
