@@ -1,5 +1,7 @@
 """The behaviour of a model that has no weights. Both the tests and vLLM's worker import it."""
 
+import json
+import re
 from dataclasses import dataclass
 from random import Random
 
@@ -43,15 +45,32 @@ class Script:
     constant: str = ""
     """The number that fills every vector or score."""
 
-    def answer(self, prompt):
+    thinks: bool = True
+    """Whether the reasoning model does so."""
+    calls_tools: bool = False
+    """Whether it answers a question about the weather with a call in the Hermes format."""
+    follows_schema: bool = True
+    suffix: str = ""
+    """Text after every answer to a question."""
+    stops: bool = True
+
+    def answer(self, prompt, *, has_schema=False, may_think=True):
         words = PROSE.split()
         text = " ".join(words[: Random(prompt).randint(10, len(words))])
         for phrase, answer in KNOWLEDGE.items():
             if phrase in prompt and len(prompt) <= self.understands:
                 text = f"The answer is {answer}."
-        if self.model == "base":  # it never ends by itself
-            return f"{text} {PROSE} " * 100
-        return f"<think>{PROSE}</think>{text}" if self.model == "reasoning" else text
+        if has_schema and self.follows_schema:
+            text = json.dumps({"answer": text})
+        elif self.calls_tools and (city := re.search(r"weather in (\w+)", prompt)):
+            call = {"name": "get_weather", "arguments": {"city": city[1]}}
+            text = f"<tool_call>\n{json.dumps(call)}\n</tool_call>"
+        elif self.model == "base" or not self.stops:
+            text = f"{text} {PROSE} " * 100
+        else:
+            text += self.suffix
+        is_thinking = self.model == "reasoning" and self.thinks and may_think
+        return f"<think>{PROSE}</think>{text}" if is_thinking else text
 
     def vector(self, tokens):
         random = Random(f"{self.seed} {tokens}")

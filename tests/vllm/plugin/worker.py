@@ -19,6 +19,7 @@ from tests.vllm.script import Script
 class _Request:
     prompt: list[int]
     uncomputed: int
+    has_schema: bool
     answer: Iterator[int] | None = None
 
 
@@ -55,7 +56,8 @@ class ScriptedWorker(WorkerBase):
             self.requests.pop(name, None)
         for new in scheduled.scheduled_new_reqs:
             prompt = new.prompt_token_ids
-            self.requests[new.req_id] = _Request(prompt, len(prompt) - new.num_computed_tokens)
+            has_schema = bool(new.sampling_params and new.sampling_params.structured_outputs)
+            self.requests[new.req_id] = _Request(prompt, len(prompt) - new.num_computed_tokens, has_schema)
         names = list(scheduled.num_scheduled_tokens)
         output = ModelRunnerOutput(names, {name: index for index, name in enumerate(names)})
         if self.task == "generate":
@@ -77,12 +79,18 @@ class ScriptedWorker(WorkerBase):
         request.uncomputed -= scheduled.num_scheduled_tokens[name]
         if request.uncomputed > 0:
             return []
-        request.answer = request.answer or self._answer(request.prompt)
+        request.answer = request.answer or self._answer(request)
         drafts = scheduled.scheduled_spec_decode_tokens.get(name, ()) if self.script.accepts_drafts else ()
         return list(islice(request.answer, 1 + len(drafts)))
 
-    def _answer(self, prompt):
+    def _answer(self, request):
         if self.script.repeats and len(self.requests) > self.script.breaks_beside:
             return repeat(self.tokenizer.token_to_id(self.script.repeats))
-        tokens = self.tokenizer.encode(self.script.answer(self.tokenizer.decode(prompt))).ids
+        # The grammar applies from the first token, unless a reasoning parser defers it.
+        config = self.vllm_config.structured_outputs_config
+        may_think = not request.has_schema or (config.reasoning_parser and not config.enable_in_reasoning)
+        prompt = self.tokenizer.decode(request.prompt)
+        tokens = self.tokenizer.encode(
+            self.script.answer(prompt, has_schema=request.has_schema, may_think=may_think)
+        ).ids
         return chain(tokens, repeat(self.model_config.hf_config.eos_token_id))
