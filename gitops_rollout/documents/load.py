@@ -94,12 +94,15 @@ class Document:
     """Whether any string in it contains `{{`. `find_unrendered` decides whether that is a template."""
 
 
-def load(raw: bytes, limits: Limits, *, version_keys: frozenset[str] = frozenset()) -> tuple[Document, ...]:
+def load(
+    raw: bytes, limits: Limits, *, version_keys: frozenset[str] = frozenset(), allows_repeats: bool = False
+) -> tuple[Document, ...]:
     """Read every non-empty document. Raises Unreadable if any part of the file is invalid.
 
     Aliases and merge keys are expanded into copies, so no two parts of a value share an object. An explicit
     key overrides a merged one. A decimal number under one of `version_keys` is read as the text that was
-    written, so that version 1.10 does not become 1.1.
+    written, so that version 1.10 does not become 1.1. With `allows_repeats`, a key may be repeated with the
+    same value.
     """
     if len(raw) > limits.file_bytes:
         raise Unreadable(0, "LIMIT", f"more bytes than {limits.describe('file_bytes')}")
@@ -108,7 +111,7 @@ def load(raw: bytes, limits: Limits, *, version_keys: frozenset[str] = frozenset
         text = raw.decode("utf-8").removeprefix(_BOM).replace(f"\n{_BOM}", "\n")
     except UnicodeDecodeError as error:
         raise encoding_error(error) from None
-    reader = _YamlReader(text, limits, version_keys)
+    reader = _YamlReader(text, limits, version_keys, allows_repeats)
     values = [(reader.document, node.start_mark, value) for node, value in reader.documents()]
     boundaries = DocumentBoundaries(text)  # only now: the reader has limited the number of documents
     return tuple(
@@ -139,6 +142,7 @@ class _YamlReader:
     text: str
     limits: Limits
     version_keys: frozenset[str]
+    allows_repeats: bool
     document: int = 0
     nodes: int = 0
     size: int = 0
@@ -198,6 +202,9 @@ class _YamlReader:
                 continue
             key = self._key(key_node)
             if key in result:
+                # In Python, True equals 1.
+                if self.allows_repeats and repr(result[key]) == repr(self._value(value_node, depth + 1)):
+                    continue
                 raise self._duplicate_key_error(node, key, key_node)
             scalar = isinstance(value_node, yaml.ScalarNode)
             result[key] = self._scalar(value_node) if scalar else self._value(value_node, depth + 1)

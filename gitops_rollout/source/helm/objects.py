@@ -59,7 +59,7 @@ def parse_output(output: bytes, limits: Limits) -> list[RenderedObject]:
     for name, raw in zip(parts[::2], parts[1::2], strict=True):
         template = name.decode("utf-8", "replace")
         try:
-            documents = load(raw, limits)
+            documents = load(raw, limits, allows_repeats=True)  # the user may not own the template
         except Unreadable as error:
             message = f"the output of {template} cannot be read: {error.problem.message}"
             raise NotRendered(error.problem.code, message) from None
