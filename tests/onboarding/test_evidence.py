@@ -6,6 +6,7 @@ import pytest
 from hypothesis import HealthCheck, given
 from hypothesis import strategies as st
 
+from tests.cli.shell import run
 from tests.drawn import drawn
 from tests.onboarding.specs import (
     AUTOSCALER,
@@ -171,3 +172,12 @@ def test_a_chart_that_needs_values_is_not_reported_as_no_workload(user):
     proposal = propose(user)
     assert [left_out["path"] for left_out in proposal["leftOut"]] == ["llm"]
     assert "No ModelServing" not in str(proposal["found"])
+    refused = run("init", "--commit")
+    assert refused.code == 2
+    assert "what to do. llm: its chart is refused" in " ".join(refused.err.split())
+
+
+def test_a_readable_example_beats_a_template_elsewhere(user):
+    user.write({"examples/chat.yaml": serving(), "ci/smoke.yaml": serving("${NAME}")})
+    proposal = propose(user)
+    assert (proposal["paths"], [left["path"] for left in proposal["leftOut"]]) == (["examples"], ["ci"])

@@ -185,11 +185,23 @@ def init(
         open_specs(settings, checkout, source_branch, prefers_main=not writes_files) as opened,
     ):
         proposal, deployment, generated = Proposer(config, checkout, target, earlier).run(request, opened)
+    if writes_files and not dry_run:
+        _require_workload(proposal)
     if kubeconfig and not context:  # its current context may be another one next time
         given["context"] = [f"={request.clusters['']['context']}"]
     run = replace(earlier, options=given, settings=generated)
     steps = NextSteps(proposal, opened.branch, checkout, config, writes_files, commit, deployment)
     _write_and_report(steps, opened, form, run, dry_run=dry_run)
+
+
+def _require_workload(proposal: Proposal) -> None:
+    """Raise BadSettings if the source has workloads, and the pipelines would have none of them."""
+    if proposal.left_out and not proposal.evidence:
+        reasons = dict.fromkeys(f"{workload.path}: {workload.reason}" for workload in proposal.left_out)
+        raise BadSettings(
+            "no workload can be taken as it is, so nothing was written; --dry-run says what to do. "
+            + first_few([*reasons])
+        )
 
 
 def _is_revision(earlier: EarlierRun, given: Mapping[str, object]) -> bool:

@@ -139,8 +139,9 @@ def plan_layout(units: Sequence[Unit], scope: Sequence[str]) -> Layout:
 def _choose_workload_units(units: Sequence[Unit], scope: Sequence[str], layout: Layout) -> list[Unit]:
     """Return the outermost units to take, each with the workloads below it. Record why others are not."""
     holders = sorted((unit for unit in units if unit.may_hold_workloads), key=lambda unit: unit.folder)
-    # Examples and tests are taken only if there is nothing better.
-    best_rank = min((sample_rank(unit.folder) for unit in holders), default=0)
+    # Examples and tests are taken only if there is nothing better. A file that cannot be read is not.
+    identified = [unit for unit in holders if unit.workloads or unit.is_broken]
+    best_rank = min((sample_rank(unit.folder) for unit in identified or holders), default=0)
     working = (unit for unit in holders if unit.contents.specs and sample_rank(unit.folder) == best_rank)
     parents, nested = {posixpath.dirname(unit.folder) for unit in working}, _index_by_ancestor(units)
     chosen: dict[str, Unit] = {}
