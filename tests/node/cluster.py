@@ -86,8 +86,8 @@ class Node:
         wait_until(lambda: list_objects(self.server, f"{path}/serviceaccounts"))
 
     def kubectl(self, *arguments):
-        command = [program("kubectl"), f"--kubeconfig={self.kubeconfig}", "--context=test", *arguments]
-        done = subprocess.run([*command, "--cache-dir="], capture_output=True, text=True, check=False)
+        command = [program("kubectl"), f"--kubeconfig={self.kubeconfig}", "--context=test", "--cache-dir="]
+        done = subprocess.run([*command, *arguments], capture_output=True, text=True, check=False)
         assert done.returncode == 0, done.stdout + done.stderr
         return done.stdout
 

@@ -1,6 +1,6 @@
 """The built image rolls out a revision of many workloads at once, with the real Kthena and its router.
 
-All runs in real time, and the service gives a missing image or Secret ten minutes.
+All runs in real time, and the service gives a missing image or Secret 10 to 20 minutes.
 """
 
 import json
@@ -26,13 +26,13 @@ from tests.servers.api_server import wait_until
 from tests.upstream.kthena import Kthena, Release
 from tests.upstream.model_routes import ROUTING
 
-pytestmark = pytest.mark.timeout(2400)
+pytestmark = pytest.mark.timeout(3000)
 
 CRASHING = ("crash", "oom", "init-crash", "startup-probe", "eviction")
 BLOCKED = ("missing-image", "missing-secret-key", "missing-config-volume", "missing-claim")
 OUTAGE = "registry-503"
 BAD = {
-    **{name: FAULTS[name] for name in (*CRASHING, *BLOCKED)},
+    **{name: FAULTS[name] for name in (*CRASHING, *BLOCKED, "eviction-clean-exit")},
     "damaged": Fault(pod_spec({"args": ["--fault=damaged"]}), "probe"),
     "flapping": Fault(pod_spec({"args": ["--fault=flapping"]}), "3 times"),
 }
@@ -198,7 +198,7 @@ def run(node, tmp_path_factory):
             run.wait_for(run.has_warned, 420)
             del node.registry.refusals["unavailable"]
             run.wait_for(
-                lambda: run.states == dict.fromkeys(SOUND, "Stable") | dict.fromkeys(BAD, "Failed"), 900
+                lambda: run.states == dict.fromkeys(SOUND, "Stable") | dict.fromkeys(BAD, "Failed"), 1380
             )
         run.final = {name: run.messages(name) for name in REVISIONS}
         (folder / "messages.json").write_text(json.dumps([run.early, run.final], indent=1), encoding="utf-8")
