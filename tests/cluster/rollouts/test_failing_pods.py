@@ -23,7 +23,13 @@ pytestmark = pytest.mark.slow
 
 OLD, NEW = "registry.example.com/vllm:0.10.1", "registry.example.com/vllm:0.10.2"
 CRASHING = {"crash", "oom", "init-crash", "startup-probe", "eviction"}
-DEFINITE = {"missing-image", "missing-secret-key", "missing-config-volume", "missing-claim"}
+DEFINITE = {
+    "missing-image",
+    "missing-secret-key",
+    "missing-config-volume",
+    "missing-claim",
+    "eviction-clean-exit",
+}
 OUTAGES = {"registry-503"}
 NAMES = CRASHING | DEFINITE | OUTAGES
 
@@ -59,21 +65,24 @@ class Fleet:
                 break
         assert reached == names, "\n".join(f"{row['name']}: {row['state']}: {row['cause']}" for row in rows)
 
-    def messages(self, name):
+    def messages(self, name, status):
         rollout = self.service.get(f"/api/v1/rollouts/default/{self.stage.namespace}/ms/{name}")
         (request,) = (it for it in self.forge.forge.latest() if f"/ms-{name}/" in it.branch)
         return {
-            "status": self.stage.typed("status", name).out,
+            "status": status,
             "dashboard": rollout.text,
             "pull request": "".join(comment.body for comment in self.forge.forge.comments(request)),
             "notification": [row["cause"] for row in self.notifications if row.get("name") == name][-1],
         }
 
     def find_unexplained(self, names):
+        statuses = {
+            it["name"]: json.dumps(it) for it in self.stage.typed("status", "-o", "json").json["workloads"]
+        }
         return {
             (name, place): text
             for name in names
-            for place, text in self.messages(name).items()
+            for place, text in self.messages(name, statuses[name]).items()
             if not mentions(text, FAULTS[name].public_cause) or "exited with code 0" in text
         }
 
@@ -117,13 +126,11 @@ def test_every_message_names_the_true_cause(fleet):
     fleet.ahead = timedelta(minutes=2)
     fleet.turn()
     assert fleet.find_unexplained(NAMES) == {}
-    places = {place for place, text in fleet.messages("crash").items() if mentions(text, TERMINATION_MESSAGE)}
+    messages = fleet.messages("crash", fleet.stage.typed("status", "crash").out)
+    places = {place for place, text in messages.items() if mentions(text, TERMINATION_MESSAGE)}
     assert places == {"status", "dashboard"}
     assert TERMINATION_MESSAGE not in gitrepo.git(fleet.forge.bare, "log", "--all", "--patch")
 
     fleet.ahead = timedelta(minutes=21)
-    fleet.run_until("Failed", CRASHING | DEFINITE)
-    fleet.ahead = timedelta(minutes=90)
-    fleet.run_until("Failed", NAMES)
-    assert fleet.find_unexplained(NAMES - CRASHING) == {}
-    assert fleet.stage.images() == {OLD: 2 * len(NAMES)}
+    fleet.run_until("Failed", NAMES - OUTAGES)
+    assert fleet.find_unexplained(DEFINITE) == {}

@@ -196,7 +196,7 @@ def describe_abandoned_pods(
     for name, pod in zip(names, pods, strict=True):
         is_left = at(pod, "status", "phase") == "Succeeded" and not at(pod, "metadata", "deletionTimestamp")
         component, since = components.get(name, ""), readiness_changed(pod)
-        if is_left and newest[component] < since and not find_disruption_time(pod):
+        if is_left and newest[component] <= _end_time(pod) and not find_disruption_time(pod):
             crash = _last_crash(pod, evidence)
             reason = "Evicted" if crash is not None and crash.is_eviction else "Completed"
             cause = crash.detail if crash is not None and crash.is_eviction else "its containers have stopped"
@@ -212,6 +212,12 @@ def describe_abandoned_pods(
                     reason, f"it has ended, and is not replaced: {cause}", is_definite=True
                 ),
             )
+
+
+def _end_time(pod: Object) -> str:
+    """Return when a pod has ended. If it was never Ready, its Ready condition is as old as the pod."""
+    times = (text(at(status, "state", "terminated", "finishedAt")) for status in container_statuses(pod))
+    return max(text(at(pod, "metadata", "creationTimestamp")), readiness_changed(pod), *times)
 
 
 def _find_evidence(pod: Object, evidence: PodEvidence) -> tuple[Crash | None, str]:
