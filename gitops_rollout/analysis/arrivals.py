@@ -8,7 +8,7 @@ import re
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from datetime import datetime
-from itertools import pairwise
+from itertools import accumulate, pairwise
 
 from gitops_rollout.api.json_values import Json, at, mapping, sequence
 from gitops_rollout.api.metrics.engines import Engine
@@ -51,6 +51,31 @@ def _has_counted_health_check(value: Json, engine: Engine) -> bool:
             return True
     members = (*mapping(value).values(), *sequence(value))
     return any(_has_counted_health_check(member, engine) for member in members)
+
+
+def as_request_counters(counters: Sequence[Series]) -> list[Series]:
+    """Replace llama.cpp's counters, of prompt tokens and of steps, by the least number of requests.
+
+    Steps also rise while an earlier answer goes on, so they count only for embeddings, which raise no other.
+    """
+    prompts, steps = (counter.names[0] for counter in REQUEST_COUNTERS[Engine.LLAMACPP])
+    generates = any(
+        value
+        for series in counters
+        if series.labels.get("__name__") == prompts
+        for _, value in series.samples
+    )
+    converted = []
+    for series in counters:
+        name = series.labels.get("__name__")
+        if name not in (prompts, steps):
+            converted.append(series)
+        elif name == (prompts if generates else steps):
+            rises = (before != value for (_, before), (_, value) in pairwise(series.samples))
+            totals = accumulate(rises, initial=0.0)
+            samples = tuple((time, total) for (time, _), total in zip(series.samples, totals, strict=False))
+            converted.append(replace(series, samples=samples))
+    return converted
 
 
 def count_gauge_rises(gauge: Series) -> Series:

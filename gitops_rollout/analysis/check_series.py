@@ -19,9 +19,9 @@ from gitops_rollout.analysis.preset_check import QUANTILE, SHORT_WINDOW, tolerat
 from gitops_rollout.analysis.preset_queries import Counts, Query, TimeGrid, read_counts, slice_ends
 from gitops_rollout.analysis.significance import Limit, Tally
 from gitops_rollout.analysis.work import WorkLog, read_work
-from gitops_rollout.api.metrics.pod_selectors import QuerySubject, find_metric_source
+from gitops_rollout.api.metrics.pod_selectors import QuerySubject, find_mean_source, find_metric_source
 from gitops_rollout.api.metrics.presets import COUNTERS, MEASURES, CounterRole, Preset
-from gitops_rollout.api.policy.checks import Check, build_check_query, needs_stable
+from gitops_rollout.api.policy.checks import Check, build_check_query, needs_stable, why_unmeasurable
 from gitops_rollout.rollout.state.metric_window import query_window_seconds
 
 MAX_POINTS = 180
@@ -98,7 +98,7 @@ def measure_check(run: CheckRun, now: int, query: Query) -> tuple[Plot, ...]:
     run = replace(
         run, subject=prefer_labels(run.subject, query, datetime.fromtimestamp(run.ended or now, UTC))
     )
-    if preset is None:
+    if preset is None or find_mean_source(run.subject, preset, run.check.engine):
         return (_plot_custom_query(run, grid, query),)
     if preset is Preset.ANSWERS:
         return tuple(_plot_answers(run, grid, query))
@@ -120,9 +120,16 @@ def _plot_custom_query(run: CheckRun, grid: TimeGrid, query: Query) -> Plot:
     own = build_check_query(check, run.subject, window)
     # A query that already compares the revisions, or that selects neither, has no separate value for stable.
     stable = run.subject.stable
-    other = build_check_query(check, stable, window) if stable and not needs_stable(check) else own
+    compares = check.query and needs_stable(check)
+    other = (
+        build_check_query(check, stable, window)
+        if stable and not compares and not why_unmeasurable(check, stable)
+        else own
+    )
     stable_values = worst_values(other) if other != own else [None] * len(moments)
     points = _points(run, moments, (worst_values(own), stable_values))
+    if check.preset is not None:
+        return Plot("mean time per token", SECONDS, window, points)
     return Plot("query result", "", window if "{window}" in (check.query or "") else 0, points)
 
 

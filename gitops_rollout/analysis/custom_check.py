@@ -18,10 +18,11 @@ from typing import NamedTuple
 from gitops_rollout.analysis.preset_check import SHORT_WINDOW, grid_since_warmup
 from gitops_rollout.analysis.preset_queries import Query, read_counts
 from gitops_rollout.analysis.significance import MAX_INCONCLUSIVE_SOAKS
-from gitops_rollout.analysis.wording import describe_bounds, format_value
+from gitops_rollout.analysis.wording import describe_bounds, format_value, report_no_data
 from gitops_rollout.api.metrics.pod_selectors import MetricSource
 from gitops_rollout.api.metrics.presets import COUNTERS, REQUESTS, CounterRole, Preset
-from gitops_rollout.api.policy.checks import Check, build_check_query
+from gitops_rollout.api.policy.checks import Check, build_check_query, list_query_metrics
+from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.ports import Series
 from gitops_rollout.rollout.state.facts import Answer, Finding
 from gitops_rollout.rollout.state.metric_window import (
@@ -53,7 +54,10 @@ def judge_samples(check: Check, schedule: QuerySchedule, series: Sequence[Series
     values = list(_sampled_values(check, series, frozenset(map(_milliseconds, moments))))
     worst = max(values, default=None)
     if worst is None:
-        return Finding(Answer.UNKNOWN, "there is no data")
+        # A series may also exist and give no number, as a ratio does without requests.
+        metrics = first_few(list_query_metrics(check))
+        cause = metrics and f": the query of {metrics} has no value"
+        return Finding(Answer.UNKNOWN, f"there is no data{cause}", missing_metric=metrics)
     message = _describe_worst(check, worst)
     if worst.beyond > 0:
         return Finding(Answer.NO, message)
@@ -114,6 +118,8 @@ def evaluate_query(check: Check, source: MetricSource | None, soak: Soak, query:
         counters = {**COUNTERS[Preset.ERRORS, source.engine], CounterRole.REQUESTS: REQUESTS[source.engine]}
         counts = read_counts(query, source, counters, grid)
         requests = max(sum(counts.total), sum(counts.growth_of(CounterRole.REQUESTS)))
+        if grid.slice_count and not any(counts.scraped) and not requests:
+            return report_no_data(counters[CounterRole.GOOD].names[0])
         if requests < check.min_requests:
             return Finding(
                 Answer.UNKNOWN,

@@ -4,6 +4,7 @@ has ended.
 
 from functools import cache
 
+from gitops_rollout.analysis._token_time import evaluate_token_time
 from gitops_rollout.analysis.custom_check import evaluate_query
 from gitops_rollout.analysis.low_traffic import (
     forecast_low_traffic,
@@ -13,7 +14,7 @@ from gitops_rollout.analysis.low_traffic import (
 from gitops_rollout.analysis.preset_queries import Query
 from gitops_rollout.analysis.sizing_load import evaluate_under_load
 from gitops_rollout.api.duration import format_duration
-from gitops_rollout.api.metrics.pod_selectors import MetricSource, find_metric_source
+from gitops_rollout.api.metrics.pod_selectors import MetricSource, find_mean_source, find_metric_source
 from gitops_rollout.api.policy.checks import Check, why_unmeasurable
 from gitops_rollout.rollout.state.facts import Answer, Finding
 from gitops_rollout.rollout.state.metric_window import Soak
@@ -45,7 +46,9 @@ def _evaluate(check: Check, source: MetricSource | None, soak: Soak, query: Quer
     if soak.now < soak.warmup_ends_at(check):
         left = format_duration(soak.warmup_ends_at(check) - soak.now)
         return Finding(Answer.UNKNOWN, f"warming up for another {left}", is_measuring=True)
-    if check.preset is not None and source is not None:
+    if mean_source := find_mean_source(soak.subject, check.preset, check.engine):
+        finding = evaluate_token_time(check, mean_source, soak, without_probe_requests(query, soak))
+    elif check.preset is not None and source is not None:
         finding = evaluate_under_load(check, check.preset, source, soak, query)
     else:
         finding = evaluate_query(check, source, soak, query)

@@ -1,6 +1,6 @@
 """Build and interpret the PromQL queries for the requests still in flight on a draining revision.
 
-vLLM, SGLang and TensorRT-LLM report the running and waiting requests of their engine. A Dynamo frontend
+vLLM, SGLang, TensorRT-LLM and llama.cpp report their running and waiting requests. A Dynamo frontend
 counts a request from its first byte to the last byte of the response. The metric names of vLLM, SGLang and
 Dynamo are from the catalogs of versions 0.12, 0.5 and 1.6 respectively.
 
@@ -38,6 +38,7 @@ IN_FLIGHT_GAUGES: Mapping[Engine, tuple[str, ...]] = {
     Engine.SGLANG: tuple(f"sglang{separator}{name}" for separator in ":_" for name in _SGLANG_GAUGES),
     Engine.TRTLLM: ("trtllm_num_requests_running", "trtllm_num_requests_waiting"),
     Engine.DYNAMO: ("dynamo_frontend_active_requests", "dynamo_frontend_inflight_requests"),
+    Engine.LLAMACPP: ("llamacpp:requests_processing", "llamacpp:requests_deferred"),
 }
 """An engine's gauges add up. Dynamo's are two names for one value, of which the second is deprecated."""
 _FRONTEND_UP = "dynamo_frontend_disconnected_clients"

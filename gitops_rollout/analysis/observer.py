@@ -15,6 +15,7 @@ from datetime import UTC, datetime, timedelta
 
 from gitops_rollout.analysis._stored_labels import prefer_labels
 from gitops_rollout.analysis.arrivals import (
+    as_request_counters,
     check_arrivals_stopped,
     count_gauge_rises,
     engine_counter_selectors,
@@ -50,7 +51,7 @@ from gitops_rollout.rollout.state.metric_subjects import subject_of
 from gitops_rollout.rollout.state.metric_window import Soak, current_soak, probe_spans
 from gitops_rollout.rollout.state.model import Health, State
 from gitops_rollout.rollout.state.ready_replicas import ready_instances
-from gitops_rollout.rollout.state.timestamps import parse_timestamp
+from gitops_rollout.rollout.state.timestamps import format_timestamp, parse_timestamp
 from gitops_rollout.rollout.traffic import routing
 from gitops_rollout.rollout.transitions import soak_facts
 
@@ -164,8 +165,20 @@ class MetricsObserver:
         # Before the route is in effect, and after the drain time, only arrivals change the cluster's finding.
         # Behind a Service, they come over open connections, which only a pod's end closes.
         may_extend = finding.has_arrivals and not state.has_service_route
+        by_time = inputs
+        if by_cluster and since and count is not None:
+            ends = format_timestamp(parse_timestamp(since) + timedelta(seconds=policy.timeouts.drain))
+            wait = (
+                "the drain time has passed"
+                if by_cluster.answer is Answer.YES
+                else f"the drain lasts until {ends}"
+            )
+            by_time = _with_findings(
+                inputs, {fact: replace(by_cluster, description=f"{finding.description}; {wait}")}
+            )
         if not may_extend and (not since or observation.answer_to(fact) is Answer.YES):
-            return inputs
+            return by_time
+        inputs = by_time
         if count is not None:
             inputs = replace(inputs, observation=replace(observation, in_flight={fact.subject: count}))
         if not count and since and inputs.now > settled and _runs_no_server(inputs, published, subject):
@@ -213,6 +226,7 @@ class MetricsObserver:
         window = f"[{2 * lookback}s]"
         selectors = engine_counter_selectors(subject, published.history[subject.revision].text)
         engine_counters = _without_ended_pods(read(*(selector + window for selector in selectors)), pods, now)
+        engine_counters = as_request_counters(engine_counters)
         if spans := probe_spans(state):  # a repeated probe also calls a stable that has no traffic
             engine_counters = [without_rises(counter, spans) for counter in engine_counters]
         backend = subject.backend

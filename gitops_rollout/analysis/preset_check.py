@@ -51,7 +51,7 @@ from gitops_rollout.analysis.significance import (
     ran_alongside,
 )
 from gitops_rollout.analysis.silence import judge_silence
-from gitops_rollout.analysis.wording import describe_bounds, format_value
+from gitops_rollout.analysis.wording import describe_bounds, format_value, report_no_baseline, report_no_data
 from gitops_rollout.analysis.work import WorkLog, read_work
 from gitops_rollout.api.duration import format_duration
 from gitops_rollout.api.metrics.engines import Engine
@@ -156,7 +156,7 @@ class _Evaluation:
         elif any(self._candidate.scraped):
             findings.append(Finding(Answer.UNKNOWN, "the candidate has served no request"))
         else:
-            findings.append(Finding(Answer.UNKNOWN, "there is no data"))
+            findings.append(report_no_data(self._name_metric(self.source)))
         findings += self._judge_lost_requests()
         worst = min((finding.answer for finding in findings), key=_WORST_FIRST.index)
         deciding = [finding for finding in findings if finding.answer is worst]
@@ -166,7 +166,15 @@ class _Evaluation:
             is_measuring=all(finding.is_measuring for finding in deciding),
             fails_most_requests=any(finding.fails_most_requests for finding in deciding),
             lacks_requests=all(finding.lacks_requests for finding in deciding),
+            missing_metric=max(finding.missing_metric for finding in deciding),
         )
+
+    def _name_metric(self, source: MetricSource) -> str:
+        counters = COUNTERS[self.preset, source.engine]
+        main = counters.get(CounterRole.BUCKETS) or counters[CounterRole.GOOD]
+        # vLLM's successes count only together with a metric that would show failures.
+        failures = counters.get(CounterRole.HTTP_BAD)
+        return f"{main.names[0]} or {failures.names[0]}" if failures else main.names[0]
 
     @property
     def _has_few_requests(self) -> bool:
@@ -409,7 +417,7 @@ class _Evaluation:
         """
         source = self._stable_source
         if self.soak.stable_serves and source and not any(self._read(source, self.grid).scraped):
-            yield Finding(Answer.UNKNOWN, "stable serves but has no metrics; run `gitops-rollout doctor`")
+            yield report_no_baseline(self._name_metric(source))
         if self.preset is Preset.ERRORS and self.check.maximum is None:
             yield from self._judge_limits(
                 replace(self.check, maximum=MEASURES[Preset.ERRORS].default_max, minimum=None)

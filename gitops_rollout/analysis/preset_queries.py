@@ -107,7 +107,8 @@ def read_counts(
         if len(scraped) < len(ends) and role in counters and role not in _SHOW_NO_FAILURES:
             scraped.update(filled)
     raw = Counts([index in scraped for index in range(grid.slice_count)], by_role, buckets)
-    counts_failures = counters.items() >= COUNTERS[Preset.ERRORS, source.engine].items()
+    errors = COUNTERS.get((Preset.ERRORS, source.engine))
+    counts_failures = errors is not None and counters.items() >= errors.items()
     return convert_units(raw, source.engine, counts_failures=counts_failures)
 
 

@@ -15,7 +15,7 @@ from gitops_rollout.analysis.significance import MAX_INCONCLUSIVE_SOAKS, MIN_REQ
 from gitops_rollout.analysis.silence import count_arrivals, expected_requests, is_mostly_present, is_scraped
 from gitops_rollout.analysis.sizing_load import skip_overload
 from gitops_rollout.api.metrics.pod_selectors import QuerySubject, find_metric_source
-from gitops_rollout.api.metrics.presets import COUNTERS
+from gitops_rollout.api.metrics.presets import COUNTERS, REQUESTS
 from gitops_rollout.api.policy.checks import Check, build_check_query, needs_stable, why_unmeasurable
 from gitops_rollout.rollout.state.facts import Answer
 from gitops_rollout.rollout.state.metric_window import Soak, query_window_seconds
@@ -43,11 +43,12 @@ def is_starved(check: Check, soak: Soak, deadline: int, query: Query) -> bool:
     if not grid.slice_count or not _began_before(check, soak, soak.now - deadline):
         return False
     source, stable = find_metric_source(soak.subject, check.preset, check.engine), soak.subject.stable
-    if source is None:
-        # Nothing counts the requests of an unknown engine, but the same query can show that stable has some.
+    if source is None or source.engine not in REQUESTS:
+        # Nothing counts the requests of this engine, but the same query can show that stable has some.
         return (
             stable is not None
-            and not needs_stable(check)
+            and not (check.query and needs_stable(check))
+            and not why_unmeasurable(check, stable)
             and not any(_find_values(check, soak, soak.subject, grid, query))
             and is_mostly_present(_find_values(check, soak, stable, grid, query))
         )

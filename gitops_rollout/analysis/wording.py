@@ -2,6 +2,19 @@
 
 from gitops_rollout.api.metrics.presets import MEASURES
 from gitops_rollout.api.policy.checks import Check
+from gitops_rollout.rollout.state.facts import Answer, Finding
+
+
+def report_no_data(metric: str) -> Finding:
+    """Return the result of a check whose metric Prometheus does not have for the candidate."""
+    description = f"there is no data: {metric} is missing for its pods; `doctor` finds the cause"
+    return Finding(Answer.UNKNOWN, description, missing_metric=metric)
+
+
+def report_no_baseline(metric: str) -> Finding:
+    """Return the result of a comparison whose metric Prometheus does not have for stable."""
+    description = f"stable serves but has no metrics: {metric} is missing; run `gitops-rollout doctor`"
+    return Finding(Answer.UNKNOWN, description, missing_metric=metric)
 
 
 def format_fraction(fraction: float) -> str:

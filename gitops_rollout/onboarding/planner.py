@@ -1,6 +1,6 @@
 """Build the proposal of `init`: survey the folders, form pipelines, then choose each workload's policy."""
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cache
 
@@ -12,6 +12,7 @@ from gitops_rollout.api.text.wording import first_few, plural
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.diff.hand_over import review_repository
 from gitops_rollout.errors import BadSettings
+from gitops_rollout.onboarding._live_metrics import ask_prometheus
 from gitops_rollout.onboarding.deploy.carried import find_predecessors
 from gitops_rollout.onboarding.left_out import find_unread_workloads
 from gitops_rollout.onboarding.policies import choose_policies, place_policies
@@ -287,22 +288,23 @@ class _Planner:
         if not self.request.proposes_policies:
             return fields
         finder = RouteFinder(source, cluster, self.request.gateway, len(self.workloads_of_all) > 1)
-        self._check_gate_options(pipeline)
+        unproposed = [key for key in sorted(source.specs) if not canary.has_policy(source, key)]
         capabilities = canary.Capabilities(
             pipeline.observes,
             pipeline.metrics is not None,
             self.request.automatic,
             self.request.frontends,
             self.request.approves_once,
+            ask_prometheus(pipeline.metrics, source, cluster, unproposed),
         )
         options = {
             key: [
                 fit_capacity(source, cluster, option, self.request.spare_gpus)
                 for option in canary.list_options(finder, key, capabilities)
             ]
-            for key in sorted(source.specs)
-            if not canary.has_policy(source, key)
+            for key in unproposed
         }
+        self._check_gate_options(pipeline, finder, unproposed)
         if self.request.approves_once and len(options) < len(source.specs):
             self.notes.to_do.append(
                 "--approve-once changes no existing policy. Write `proof: Cluster` and `gate: Once` in "
@@ -326,10 +328,12 @@ class _Planner:
         self.files = files.with_files(added)
         return self._with_folder(fields, placement.new_folder) if added and placement.new_folder else fields
 
-    def _check_gate_options(self, pipeline: Pipeline) -> None:
+    def _check_gate_options(
+        self, pipeline: Pipeline, finder: RouteFinder, keys: Sequence[WorkloadKey]
+    ) -> None:
         flags = {"--automatic": self.request.automatic, "--approve-once": self.request.approves_once}
         for flag, is_set in flags.items():
-            if is_set and not (pipeline.observes and pipeline.metrics):
+            if is_set and not (pipeline.observes and (pipeline.metrics or canary.lack_metrics(finder, keys))):
                 raise BadSettings(f"{flag}: pipeline {pipeline.name} needs both --context and --prometheus")
 
     def _with_folder(self, fields: Object, folder: str) -> Object:

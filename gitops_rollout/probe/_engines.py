@@ -120,7 +120,7 @@ class Guard:
 
     async def _refuse_other_kind(self, api: Api, model: str, fetch: Fetch) -> Reply | None:
         """Return the reply in place of a request that may end the server; None if the request is safe."""
-        is_suspected = self.engine is Engine.SGLANG and not self._owners <= _SAFE_OWNERS
+        is_suspected = self.engine is Engine.SGLANG and not self._owners & _SAFE_OWNERS
         if not self._is_sglang and not is_suspected:
             return None
         # A single server answers any name with its base model. A router may have several servers.

@@ -27,6 +27,12 @@ class CheckRow:
     """The measured value and its limit, or the reason why there is none."""
     aborts: bool
     """Whether a failure aborts the rollout. Otherwise it holds the rollout."""
+    missing_metric: str = ""
+
+    @property
+    def lack(self) -> str:
+        """Complete "the check has …" if its result is `NO_DATA`."""
+        return f"no data from {self.missing_metric}" if self.missing_metric else "no data"
 
 
 def build_check_rows(report: WorkloadReport) -> tuple[CheckRow, ...]:
@@ -34,7 +40,11 @@ def build_check_rows(report: WorkloadReport) -> tuple[CheckRow, ...]:
     aborting = {name for step in report.outline.steps for name in step.rollback_checks}
     return tuple(
         CheckRow(
-            name, _result(finding, is_metric=name in report.metric_checks), str(finding), name in aborting
+            name,
+            _result(finding, is_metric=name in report.metric_checks),
+            str(finding),
+            name in aborting,
+            finding.missing_metric,
         )
         for name, finding in report.checks.items()
     )

@@ -138,7 +138,7 @@ def _rollout_faults(evidence: Evidence) -> Iterator[Diagnosis]:
             why = reasons.get(check.name, check.detail)
             yield Diagnosis(Health.FAILED, f"check {check.name} failed{f': {why}' if why else ''}")
         elif check.result is CheckResult.NO_DATA and not has_no_pod:
-            yield Diagnosis(Health.WARNING, f"check {check.name} has no data")
+            yield Diagnosis(Health.WARNING, f"check {check.name} has {check.lack}")
     if report.stuck or any(note.code == "ROLLBACK_STUCK" for note in report.notes):
         is_kept = report.stuck and not report.unproven  # a user's route keeps the aborted candidate
         awaited = f"waiting for {report.stuck}" if is_kept else _describe_awaited(evidence)
@@ -288,10 +288,10 @@ def _describe_awaited(evidence: Evidence) -> str:
     if fact is None:
         return "returning to stable"
     if fact.type in (FactType.PASSED, FactType.VERDICT):
-        has_no_data = any(
-            row.name == fact.subject and row.result is CheckResult.NO_DATA for row in evidence.checks
+        empty = (
+            row for row in evidence.checks if row.name == fact.subject and row.result is CheckResult.NO_DATA
         )
-        return f"waiting for check {fact.subject}{', which has no data' * has_no_data}"
+        return f"waiting for check {fact.subject}" + "".join(f", which has {row.lack}" for row in empty)
     shortfall = _describe_shortfall(evidence.revisions)
     if shortfall and fact.type in (FactType.ROUTABLE, FactType.UPDATED):
         return f"waiting for pods: {shortfall}"

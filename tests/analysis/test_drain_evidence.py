@@ -34,6 +34,9 @@ OTHER_ENGINES = {
     "trtllm": ("trtllm_num_requests_running{POD}", "trtllm_request_success_total{POD}"),
     "dynamo": ("dynamo_frontend_active_requests{POD}", "dynamo_frontend_requests_total{POD}"),
 }
+PROCESSING = "llamacpp:requests_processing{POD}"
+PROMPTS = "llamacpp:prompt_tokens_total{POD}"
+STEPS = "llamacpp:n_decode_total{POD}"
 
 
 def zero(second):
@@ -87,6 +90,16 @@ CASES = {
         },
         "no no yes",
     ),
+    "llamacpp-stopped": ({PROCESSING: zero, PROMPTS: stopping, STEPS: stopping}, "unknown yes yes"),
+    "llamacpp-rare": (
+        {PROCESSING: zero, PROMPTS: lambda t: rising(t) // 120 * 900},
+        "unknown arriving arriving",
+    ),
+    "llamacpp-long-answer": (
+        {PROCESSING: lambda t: t < 240, PROMPTS: stopping, STEPS: lambda t: rising(min(t, 240))},
+        "no no yes",
+    ),
+    "llamacpp-embeds": ({PROCESSING: zero, PROMPTS: zero, STEPS: rising}, "arriving arriving arriving"),
     "dynamo-unused": ({"dynamo_frontend_disconnected_clients{POD}": zero}, "yes yes yes"),
     **{
         engine: ({gauge: zero, counter: lambda t: rising(min(t, 120))}, "arriving yes yes")
@@ -119,7 +132,7 @@ def observer(stage, tmp_path_factory):
         yield MetricsObserver(PrometheusClient(MetricsSettings(url), 20))
 
 
-def judge(observer, stage, case, minute, by_cluster=None, *, pods=None):
+def observe(observer, stage, case, minute, by_cluster=None, *, pods=None):
     head = stage.head()
     pools = tuple(
         replace(pool, server={"model": "chat"}, backend=Backend.MODEL_SERVER)
@@ -133,7 +146,11 @@ def judge(observer, stage, case, minute, by_cluster=None, *, pods=None):
     seen = replace(seen, observed_pods=pods)
     now = stage.now + timedelta(minutes=minute, seconds=1)
     inputs = replace(stage.plan_input(), key=replace(KEY, namespace=case), observation=seen, now=now)
-    seen = observer.add_drain_status(inputs, replace(head, file=replace(head.file, state=state))).observation
+    return observer.add_drain_status(inputs, replace(head, file=replace(head.file, state=state))).observation
+
+
+def judge(observer, stage, *arguments, **options):
+    seen, fact = observe(observer, stage, *arguments, **options), Fact(FactType.DRAINED, stage.state.stable)
     if seen.answer_to(fact) is Answer.NO and seen.findings[fact].has_arrivals:
         return "arriving"
     return seen.answer_to(fact).name.lower()
@@ -141,7 +158,7 @@ def judge(observer, stage, case, minute, by_cluster=None, *, pods=None):
 
 @pytest.mark.parametrize("case", CASES)
 def test_a_drain_ends_once_requests_have_stopped_and_finished(observer, stage, case, monkeypatch):
-    if (engine := case.partition("-")[0]) in OTHER_ENGINES:
+    if (engine := case.partition("-")[0]) in (*OTHER_ENGINES, "llamacpp"):
         subject = QuerySubject(case, "chat", stage.state.stable, Engine[engine.upper()])
         monkeypatch.setattr("gitops_rollout.analysis.observer.subject_of", lambda *_: subject)
     assert " ".join(judge(observer, stage, case, minute) for minute in (1, 3, 15)) == CASES[case][1]
@@ -153,6 +170,14 @@ def test_only_arrivals_override_the_drain_time_and_an_unread_route(observer, sta
     assert judge(observer, stage, "gauges-only", 15, passed) == "yes"
     assert judge(observer, stage, "short-requests", 15, Finding(Answer.UNKNOWN)) == "arriving"
     assert judge(observer, stage, "stopped", 15, Finding(Answer.UNKNOWN)) == "unknown"
+
+
+def test_a_drain_that_goes_by_time_says_what_was_counted(observer, stage):
+    waiting = Finding(Answer.YES, "in-flight requests are not counted", stage.state.since.changed)
+    (counted,) = observe(observer, stage, "gauges-only", 3, waiting).findings.values()
+    assert counted.description.startswith("Kthena's router has no request in flight to it, but no counter")
+    assert (counted.answer, counted.description.endswith("; the drain time has passed")) == (Answer.YES, True)
+    assert [*observe(observer, stage, "unscraped", 3, waiting).findings.values()] == [waiting]
 
 
 def test_the_last_samples_of_a_deleted_pod_do_not_hold_a_drain(observer, stage):

@@ -61,7 +61,7 @@ def test_the_finding_counts_the_requests_in_flight(prometheus: str) -> None:
     assert drain_finding(prometheus, "good", 12, 16).description == "6 requests are in flight in 1 replica"
 
 
-@pytest.mark.parametrize("engine", Engine)
+@pytest.mark.parametrize("engine", [engine for engine in Engine if engine is not Engine.OLLAMA])
 def test_every_query_names_exactly_one_metric(engine):
     selectors = in_flight_selectors(
         QuerySubject("serving", "chat", "r1", engine), after_noon(0), after_noon(1)

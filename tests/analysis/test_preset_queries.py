@@ -10,7 +10,7 @@ from gitops_rollout.analysis.prometheus_client import PrometheusClient
 from gitops_rollout.api.metrics.comparison_queries import Side, comparison_queries
 from gitops_rollout.api.metrics.engines import Engine
 from gitops_rollout.api.metrics.pod_selectors import QuerySubject, find_metric_source
-from gitops_rollout.api.metrics.presets import Preset
+from gitops_rollout.api.metrics.presets import REQUESTS, Preset
 from gitops_rollout.api.metrics.router_counters import istio_counter, kthena_counter
 from gitops_rollout.api.policy.checks import build_check_query, required_series
 from gitops_rollout.api.settings.settings import MetricsSettings
@@ -109,7 +109,7 @@ def test_counters_are_read_as_their_engine_writes_them(server, check, revision, 
     ("revision", "answer", "words"),
     [
         ("VLLM-clients", "yes", "unfinished requests 3.0% (stable 3.0%)"),
-        *((f"{engine}-refusing", "no", "refused requests") for engine in Engine),
+        *((f"{engine}-refusing", "no", "refused requests") for engine in REQUESTS),
         *((f"{engine}-hanging", "no", "unfinished requests") for engine in ("VLLM", "SGLANG", "DYNAMO")),
         *((f"{engine}-stuck", "no", "unfinished requests") for engine in ("VLLM", "DYNAMO")),
         *((f"{engine}-unreachable", "no", "completed no request") for engine in ("VLLM", "SGLANG", "DYNAMO")),

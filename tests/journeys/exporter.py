@@ -42,6 +42,11 @@ def _target_labels(pod):
 def _increments(pod, behaviour):
     total = 0 if behaviour == "idle" else REQUESTS_PER_SCRAPE
     failed = {"erroring": total // 2, "flaky": total // 5, "failing": total}.get(behaviour, 0)
+    image = pod["spec"]["containers"][0]["image"]
+    if "llama.cpp" in image:
+        yield from _llama_increments(total, 0.2 if behaviour == "slow" else 0.05)
+    if "llama" in image:
+        return
     if "frontend" in pod["metadata"]["name"]:
         prefix, name = "dynamo_frontend_", "dynamo_frontend_requests_total"
         yield (name, ("status", "success")), total - failed
@@ -56,6 +61,13 @@ def _increments(pod, behaviour):
     for edge in BUCKETS:
         yield (f"{prefix}time_to_first_token_seconds_bucket", ("le", edge)), total * (latency <= float(edge))
         yield (f"{prefix}inter_token_latency_seconds_bucket", ("le", edge)), total * 100
+
+
+def _llama_increments(requests, seconds_per_token):
+    for name in ("prompt_tokens_total", "tokens_predicted_total", "n_decode_total"):
+        yield (f"llamacpp:{name}",), 10 * requests
+    yield ("llamacpp:tokens_predicted_seconds_total",), 10 * requests * seconds_per_token
+    yield ("llamacpp:requests_processing",), 0
 
 
 def _encode(series):

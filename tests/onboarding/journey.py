@@ -19,12 +19,14 @@ def without_policy(stage):
 class ProposedJourney(Journey):
     """A journey whose settings and policy come from `init`."""
 
-    def __init__(self, case, server, folder, exporter, flags=("--automatic",)):
+    def __init__(self, case, server, folder, exporter, flags=("--automatic",), *, engine=""):
         super().__init__(case, server, folder, exporter)
         stage, team, settings = self.stage, self.stage.team, folder / "gitops-rollout.yaml"
         without_policy(stage)
+        if engine:
+            stage.change('image: "vllm:', f'args: [--metrics], image: "{engine}:')
         options = ["--context", "test", "--kubeconfig", folder / "kubeconfig"]
-        options += ["--prometheus", exporter.url, *flags]
+        options += [*(("--prometheus", exporter.url) if exporter else ()), *flags]
         options += ["--gateway", "inference-gateway"] if case.route else []
         result = run("init", team.source, team.output, "-c", settings, *options, "-o", "json")
         assert result.code == 0, result.err

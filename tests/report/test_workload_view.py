@@ -46,6 +46,7 @@ def soaking(**fields):
             "soaking, 12m left",
         ),
         (Finding(Answer.UNKNOWN, "there is no data"), Health.WARNING, "check ttft has no data"),
+        (Finding(Answer.UNKNOWN, missing_metric="a:b"), Health.WARNING, "check ttft has no data from a:b"),
         (Finding(Answer.UNKNOWN, "warming up"), Health.WARNING, "check ttft has no data"),
     ],
 )

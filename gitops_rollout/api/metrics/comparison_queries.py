@@ -17,11 +17,13 @@ from gitops_rollout.api.metrics.presets import (
     MEASURES,
     PREFIX_CACHE,
     QUERIES,
+    TOKEN_TIME,
     Counter,
     CounterRole,
     Preset,
     per_token,
     share_query,
+    token_time_query,
 )
 
 
@@ -66,6 +68,9 @@ def comparison_queries(
     if ratio is None:
         return
     limit = f"divided by stable's, at most {ratio:g}"
+    if candidate.source.engine in TOKEN_TIME:
+        yield f"mean {limit}", both(lambda side: side.fill(token_time_query(side.source.engine)), "/")
+        return
     least = f"{MEASURES[preset].tolerated_share / ratio:.2g}"  # any multiple of zero is zero
     if not MEASURES[preset].unit:
         own, other = _value(preset, candidate), _value(preset, stable)

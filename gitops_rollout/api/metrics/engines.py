@@ -1,10 +1,11 @@
 """Identify the inference engine of a workload from its images and commands."""
 
 import re
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from enum import StrEnum
+from itertools import chain
 
-from gitops_rollout.api.json_values import Json
+from gitops_rollout.api.json_values import Json, mapping, sequence, text
 
 _DYNAMO_FRONTEND = re.compile(r"dynamo[._/-]frontend")
 
@@ -16,6 +17,19 @@ class Engine(StrEnum):
     SGLANG = "SGLANG"
     DYNAMO = "DYNAMO"
     TRTLLM = "TRTLLM"
+    LLAMACPP = "LLAMACPP"
+    OLLAMA = "OLLAMA"
+    """It exports no metrics."""
+
+
+TITLES = {
+    Engine.VLLM: "vLLM",
+    Engine.SGLANG: "SGLang",
+    Engine.TRTLLM: "TensorRT-LLM",
+    Engine.DYNAMO: "Dynamo's frontend",
+    Engine.LLAMACPP: "llama.cpp",
+    Engine.OLLAMA: "Ollama",
+}
 
 
 _NAMES = {
@@ -24,13 +38,30 @@ _NAMES = {
     Engine.TRTLLM: re.compile("(trt|tensorrt)[-_ ]?llm"),
     Engine.DYNAMO: re.compile("dynamo([._/ -]?frontend)?"),
 }
+_LIKE_MODELS = {
+    Engine.LLAMACPP: re.compile(r"(?<![a-z])llama[-_. ]?(cpp|server)(?![-_]python|\.server)"),
+    Engine.OLLAMA: re.compile("(?<![a-z])ollama"),
+}
+"""Models and paths have such names too, so only an image or a program counts."""
+_WITHOUT_PRESETS = {
+    "Text Generation Inference": re.compile("text-generation-(inference|launcher)"),
+    "Text Embeddings Inference": re.compile("text-embeddings-(inference|router)"),
+    "llama-cpp-python": re.compile(r"llama[-_]cpp([-_]python|\.server)"),
+    "LocalAI": re.compile("local-?ai"),
+    "LMDeploy": re.compile("lmdeploy"),
+    "Triton": re.compile("tritonserver"),
+}
+_PROGRAM = re.compile(
+    r"(?:^|[;&|\n]|\bexec |\s-[a-z]{0,4}c |python[\d.]* -m )"
+    r"(?=[ \t]*+(?:\w++=\S*+ +){0,9}([^\s;&|-][^\s;&|]*))"
+)
+"""Finds the words of a command line or shell script that name a program or a Python module."""
 
 
 def parse_engine(name: str) -> Engine | None:
     """Parse an engine's name in any usual spelling, such as `vLLM` or `TensorRT-LLM`."""
-    return next(
-        (engine for engine, pattern in _NAMES.items() if pattern.fullmatch(name.strip().lower())), None
-    )
+    patterns = (_NAMES | _LIKE_MODELS).items()
+    return next((engine for engine, pattern in patterns if pattern.fullmatch(name.strip().lower())), None)
 
 
 def infer_engine(value: Json) -> Engine | None:
@@ -38,8 +69,47 @@ def infer_engine(value: Json) -> Engine | None:
 
     If images and commands together name several engines, the commands alone decide.
     """
+    programs, images = _list_software(value)
+    named = _match_names(programs, re.Pattern.fullmatch) or _match_names(images, re.Pattern.search)
+    if len(named) == 1 and named[0] in _LIKE_MODELS:
+        return named[0]
     fields = (("image", "command", "args"), ("command", "args"))
     return next(filter(None, (match_engine(list(_field_strings(value, names))) for names in fields)), None)
+
+
+def name_other_server(value: Json) -> str:
+    """Name the server within a value if it is a known one that is no `Engine`; else return ""."""
+    names = " ".join(chain(*_list_software(value)))
+    return next((title for title, pattern in _WITHOUT_PRESETS.items() if pattern.search(names)), "")
+
+
+def _match_names(names: Sequence[str], match: Callable[[re.Pattern[str], str], object]) -> list[Engine]:
+    """Return the engines in the names. `match` compares a name with the pattern of a model-like one."""
+    distinct = [engine for engine, pattern in _NAMES.items() if any(map(pattern.search, names))]
+    return distinct + [
+        engine for engine, pattern in _LIKE_MODELS.items() if any(match(pattern, name) for name in names)
+    ]
+
+
+def _list_software(value: Json) -> tuple[list[str], list[str]]:
+    """Return the names of the programs that the containers run, and of their images, without any path."""
+    programs = []
+    images = []
+    for container in _containers(value):
+        words = (*sequence(container.get("command")), *sequence(container.get("args")))
+        for path in _PROGRAM.findall(" ".join(map(text, words)).lower()):
+            programs.append(path.rpartition("/")[2])
+        images.append(text(container.get("image")).lower().rpartition("/")[2])
+    return programs, images
+
+
+def _containers(value: Json) -> Iterator[Mapping[str, Json]]:
+    """Yield the containers at any depth. An init container may only download a model."""
+    fields = mapping(value)
+    if fields.keys() & {"image", "command", "args"}:
+        yield fields
+    for member in (*(fields[name] for name in fields if name != "initContainers"), *sequence(value)):
+        yield from _containers(member)
 
 
 def _field_strings(value: Json, fields: Sequence[str], field: str = "") -> Iterator[str]:

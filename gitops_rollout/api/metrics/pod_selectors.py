@@ -11,7 +11,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from gitops_rollout.api.metrics.engines import Engine
-from gitops_rollout.api.metrics.presets import COUNTERS, Preset
+from gitops_rollout.api.metrics.presets import COUNTERS, REQUEST_COUNTERS, TOKEN_TIME, Preset
 from gitops_rollout.api.metrics.router_counters import RouterCounter
 
 REVISION_LABEL = "gitops_rollout_io_revision"
@@ -49,7 +49,7 @@ class Exporter:
         # Prefill ends every request after one token, with the reason "length".
         if self.prefill and preset in (Preset.ITL, Preset.TRUNCATED, Preset.ANSWERS):
             return False
-        return preset is None or (preset, engine) in COUNTERS
+        return engine in REQUEST_COUNTERS if preset is None else (preset, engine) in COUNTERS
 
 
 @dataclass(frozen=True, slots=True)
@@ -113,6 +113,16 @@ def find_metric_source(
                 pod_matchers(subject, decoding) if decoding else "",
             )
     return None
+
+
+def find_mean_source(
+    subject: QuerySubject, preset: Preset | None, engine: Engine | None
+) -> MetricSource | None:
+    """Choose the pods that measure a preset only as a mean; None if others measure it in full, or none."""
+    if preset is not Preset.ITL or find_metric_source(subject, preset, engine):
+        return None
+    source = find_metric_source(subject, None, engine)
+    return source if source is not None and source.engine in TOKEN_TIME else None
 
 
 def _exporters_running(exporters: Sequence[Exporter], engine: Engine) -> list[Exporter]:

@@ -102,6 +102,8 @@ class CounterRole(StrEnum):
     """Not a counter: the pods that share the work."""
     CLASSIFIED = "classified"
     """Not a counter: present if a Dynamo frontend tells the clients' mistakes from its own failures."""
+    STEPS = "steps"
+    """The batches that the engine has computed."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -139,6 +141,7 @@ _VLLM_HTTP = _counter("http_requests_total").where('method="POST"')
 _SGLANG = _sglang("http_responses_total").where('method="POST"')  # probes and scrapes are GET
 _TRTLLM = _counter("trtllm_request_success_total")
 _DYNAMO = _counter("dynamo_frontend_requests_total")
+_LLAMA_STEPS = _counter("llamacpp:n_decode_total")
 
 _INFERENCE = (
     ".*/(completions|batch|responses|messages|chat|generate|transcriptions|translations"
@@ -233,6 +236,7 @@ REQUEST_COUNTERS: Mapping[Engine, tuple[Counter, ...]] = {
     Engine.SGLANG: (_sglang("num_requests_total"), REQUESTS[Engine.SGLANG], _SGLANG_ACCEPTED),
     Engine.TRTLLM: (_TRTLLM,),
     Engine.DYNAMO: (_DYNAMO, _counter("dynamo_frontend_requests_started_total")),
+    Engine.LLAMACPP: (_counter("llamacpp:prompt_tokens_total"), _LLAMA_STEPS),
 }
 """The counters that inference requests raise, but scrapes and ordinary health checks do not."""
 
@@ -252,6 +256,15 @@ COUNTERS: Mapping[tuple[Preset, Engine], Mapping[CounterRole, Counter]] = {
         CounterRole.GENERATED_TOKENS: _counter("vllm:generation_tokens_total"),
     },
 }
+
+TOKEN_TIME: Mapping[Engine, Mapping[CounterRole, Counter]] = {
+    Engine.LLAMACPP: {
+        CounterRole.ANSWER_TOKENS: _counter("llamacpp:tokens_predicted_total"),
+        CounterRole.LATENCY_SUM: _counter("llamacpp:tokens_predicted_seconds_total"),
+        CounterRole.STEPS: _LLAMA_STEPS,
+    },
+}
+"""The counters of `itl` for engines that have no histogram and count no requests. They give only a mean."""
 
 LOST_REQUESTS: Mapping[Engine, Mapping[CounterRole, Counter]] = {
     Engine.VLLM: {
@@ -332,6 +345,12 @@ def per_token(latency: str, counters: Mapping[CounterRole, Counter]) -> str:
     tokens = f"{_rate(counters[CounterRole.GENERATED_TOKENS])} - {_rate(counters[CounterRole.REQUESTS])}"
     steps = _rate(counters[CounterRole.BUCKETS].where('le="+Inf"'))
     return f"{latency} / (({tokens}) / ({steps}) > 1 or vector(1))"
+
+
+def token_time_query(engine: Engine) -> str:
+    """Return the query for the mean seconds per token, with the placeholders of `QUERIES`."""
+    counters = TOKEN_TIME[engine]
+    return f"{_rate(counters[CounterRole.LATENCY_SUM])} / {_rate(counters[CounterRole.ANSWER_TOKENS])}"
 
 
 def share_query(part: str, rest: str) -> str:

@@ -17,10 +17,11 @@ import promql_parser
 from gitops_rollout.api import json_values
 from gitops_rollout.api.duration import format_duration
 from gitops_rollout.api.json_values import Json, Object, mapping
-from gitops_rollout.api.metrics.engines import Engine
+from gitops_rollout.api.metrics.engines import TITLES, Engine
 from gitops_rollout.api.metrics.pod_selectors import (
     QuerySubject,
     escape_label_value,
+    find_mean_source,
     find_metric_source,
     pod_matchers,
 )
@@ -28,9 +29,12 @@ from gitops_rollout.api.metrics.presets import (
     COUNTERS,
     MEASURES,
     QUERIES,
+    REQUEST_COUNTERS,
     REQUESTS,
+    TOKEN_TIME,
     CounterRole,
     Preset,
+    token_time_query,
 )
 from gitops_rollout.api.policy.probe import Probe
 
@@ -205,8 +209,17 @@ def why_engine_unsupported(check: Check, engine: Engine | None) -> str:
             "" if check.engine is None else "engine applies only to a preset; remove it, or remove the query"
         )
     if engine is None:
-        return f"cannot infer the engine that serves {check.name}; write engine: {', '.join(Engine)}"
-    if check.preset is None or (check.preset, engine) in QUERIES:
+        measurable = ", ".join(known for known in Engine if known in REQUEST_COUNTERS)
+        return f"cannot infer the engine that serves {check.name}; write engine: {measurable}"
+    if engine not in REQUEST_COUNTERS:
+        return f"{TITLES[engine]} exports no metrics; remove {check.name} and use the probe, or write a query"
+    if check.min_requests and engine not in REQUESTS:
+        return f"{TITLES[engine]} counts no requests; remove minRequests"
+    if (
+        check.preset is None
+        or (check.preset, engine) in QUERIES
+        or (check.preset is Preset.ITL and engine in TOKEN_TIME)
+    ):
         return ""
     supported = " or ".join(other for preset, other in QUERIES if preset is check.preset)
     return f"engine {engine} has no metric for {check.preset}, which needs engine {supported}; write a query"
@@ -214,8 +227,11 @@ def why_engine_unsupported(check: Check, engine: Engine | None) -> str:
 
 def why_unmeasurable(check: Check, subject: QuerySubject) -> str:
     """Explain why no pod of a revision has the metrics of a check; empty if some have."""
-    if (check.preset is None and not check.min_requests) or find_metric_source(
-        subject, check.preset, check.engine
+    source = find_metric_source(subject, check.preset, check.engine)
+    if source is not None and source.engine in REQUESTS:
+        return ""
+    if not check.min_requests and (
+        check.preset is None or find_mean_source(subject, check.preset, check.engine)
     ):
         return ""
     engine = check.engine or subject.engine
@@ -237,10 +253,12 @@ def build_check_query(check: Check, subject: QuerySubject, window_seconds: int) 
     """Return the query for a check's value over the last `window_seconds`; ValueError if there is none."""
     if fault := why_unmeasurable(check, subject):
         raise ValueError(fault)
-    source = find_metric_source(subject, check.preset, check.engine)
+    mean_source = find_mean_source(subject, check.preset, check.engine)
+    source = mean_source or find_metric_source(subject, check.preset, check.engine)
     if check.preset is None or source is None:
         return fill_placeholders(check.query or "", subject, window_seconds)
-    query = QUERIES[check.preset, source.engine].replace("{window}", format_duration(max(1, window_seconds)))
+    query = token_time_query(source.engine) if mean_source else QUERIES[check.preset, source.engine]
+    query = query.replace("{window}", format_duration(max(1, window_seconds)))
     return query.replace("{pods}", source.matchers)
 
 
@@ -256,7 +274,9 @@ def required_series(check: Check, subject: QuerySubject) -> tuple[str, ...]:
         if match["side"]
     ]
     source = find_metric_source(subject, check.preset, check.engine)
-    if source is not None and (check.preset or check.min_requests):
+    if mean_source := find_mean_source(subject, check.preset, check.engine):
+        selectors += TOKEN_TIME[mean_source.engine][CounterRole.ANSWER_TOKENS].selectors(mean_source.matchers)
+    elif source is not None and source.engine in REQUESTS and (check.preset or check.min_requests):
         counters = COUNTERS[check.preset, source.engine] if check.preset else {}
         names = (
             counters.get(CounterRole.GOOD) or counters.get(CounterRole.BUCKETS) or REQUESTS[source.engine]
@@ -264,6 +284,11 @@ def required_series(check: Check, subject: QuerySubject) -> tuple[str, ...]:
         start = f"{names[0]}{{" if len(names) == 1 else f'{{__name__=~"{"|".join(names)}",'
         selectors.append(f"{start}{source.matchers}}}")
     return tuple(dict.fromkeys(selectors))
+
+
+def list_query_metrics(check: Check) -> list[str]:
+    """Return the names of the metrics that a custom query selects with label matchers."""
+    return [*dict.fromkeys(filter(None, (found["name"] for found in _SELECTOR.finditer(check.query or ""))))]
 
 
 def describe_check(check: Check, window_seconds: int) -> str:

@@ -115,7 +115,8 @@ class CheckModel(DocumentModel):
         " probe: the same few requests to stable and the candidate, before the candidate gets traffic.",
     )
     engine: (
-        Annotated[Literal["VLLM", "SGLANG", "DYNAMO", "TRTLLM"], BeforeValidator(_parse_engine)] | None
+        Annotated[Literal["VLLM", "SGLANG", "DYNAMO", "TRTLLM", "LLAMACPP"], BeforeValidator(_parse_engine)]
+        | None
     ) = Field(
         None, description="The engine whose metrics a preset reads; inferred from the workload by default."
     )

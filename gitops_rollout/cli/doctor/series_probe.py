@@ -14,9 +14,10 @@ from math import isnan
 import promql_parser as promql
 
 from gitops_rollout.analysis._client_mistakes import USUAL_MISTAKES
+from gitops_rollout.analysis._exported_engines import find_exported_engines
 from gitops_rollout.analysis.custom_check import excess_over_limits
 from gitops_rollout.analysis.wording import describe_bounds, format_value
-from gitops_rollout.api.metrics.engines import Engine
+from gitops_rollout.api.metrics.engines import TITLES, Engine
 from gitops_rollout.api.metrics.pod_selectors import (
     REVISION_LABEL,
     ROLE_LABEL,
@@ -30,6 +31,7 @@ from gitops_rollout.api.policy.checks import (
     build_check_query,
     needs_stable,
     required_series,
+    why_engine_unsupported,
     why_unmeasurable,
 )
 from gitops_rollout.ports import Metrics
@@ -127,7 +129,7 @@ class SeriesProbe:
         missing = [matchers for matchers in required if not self._exists(matchers)]
         # Series are missing, and the query has no value, or has one although all of them are missing.
         if missing and (not values or missing == required):
-            return self._explain(check, subject, missing[0])
+            return self._suspect_engine(check, subject) or self._explain(check, subject, missing[0])
         if self._cannot_count_failures(check, subject):
             return Finding(
                 Answer.NO, "metric absent: this vLLM exports no failures; upgrade it, or write a query"
@@ -144,6 +146,30 @@ class SeriesProbe:
             [] if check.preset else [matchers for matchers in _selectors(query) if not self._exists(matchers)]
         )
         return self._find_cause(empty[0]) if empty else _NO_TRAFFIC
+
+    def _suspect_engine(self, check: Check, subject: QuerySubject) -> Finding | None:
+        """Return a finding if a preset reads the metrics of another engine than the pods run."""
+        source = find_metric_source(subject, None, check.engine)
+        if check.preset is None or source is None:
+            return None
+        exported = find_exported_engines(self.metrics.at, source.matchers, self.now)
+        if source.engine in exported:
+            return None
+        if exported:
+            actual = exported[0]
+            sign = f"these pods export the metrics of {TITLES[actual]}"
+        elif subject.engine in (Engine.LLAMACPP, Engine.OLLAMA) and subject.engine is not source.engine:
+            actual = subject.engine
+            sign = f"the image or command of these pods names {TITLES[actual]}"
+        else:
+            return None
+        can_measure = not why_engine_unsupported(check, actual)
+        remedy = (
+            f"write engine: {actual}" if can_measure else "remove the check, which that engine cannot answer"
+        )
+        metric = next(_selectors(required_series(check, subject)[0]))[0].value.partition("|")[0]
+        cause = f"the check reads {metric} of {TITLES[source.engine]}, but {sign}"
+        return Finding(Answer.NO, f"another engine: {cause}; {remedy}")
 
     def _explain(self, check: Check, subject: QuerySubject, matchers: Sequence[_Matcher]) -> Finding:
         """Explain an empty selector. A request metric that the engine has yet to create means no traffic."""
@@ -172,6 +198,8 @@ class SeriesProbe:
         if index == 0:
             cause = f"metric absent: Prometheus has no {metric}"
             remedy = "scrape the pods (deploy/checks), enable their metrics, or correct the check"
+            if metric.startswith("llamacpp:"):
+                remedy = "start llama.cpp with --metrics, and scrape the pods (deploy/checks)"
         elif self._exists([*matchers[:index], _Matcher(culprit.label, "!=", "")]):
             cause = f"no matching series: {metric} exists, but not with {culprit}"
             remedy = "check that these pods run and that a PodMonitor selects them, or correct the query"

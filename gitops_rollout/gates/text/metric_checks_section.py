@@ -9,7 +9,7 @@ from collections.abc import Iterator
 
 from gitops_rollout.api.duration import format_duration
 from gitops_rollout.api.metrics.comparison_queries import Side, comparison_queries
-from gitops_rollout.api.metrics.pod_selectors import QuerySubject, find_metric_source
+from gitops_rollout.api.metrics.pod_selectors import QuerySubject, find_mean_source, find_metric_source
 from gitops_rollout.api.metrics.presets import LOST_TOLERANCE
 from gitops_rollout.api.policy import checks
 from gitops_rollout.api.policy.checks import Check
@@ -153,7 +153,8 @@ def _comparison_lines(check: Check, subject: QuerySubject, step: Step, state: St
     """Yield the queries that compare a preset with stable: now, or before a step that takes its traffic."""
     if check.preset is None or subject.stable is None:
         return
-    own, other = (find_metric_source(side, check.preset, check.engine) for side in (subject, subject.stable))
+    find = find_mean_source if find_mean_source(subject, check.preset, check.engine) else find_metric_source
+    own, other = (find(side, check.preset, check.engine) for side in (subject, subject.stable))
     if own is None or other is None:
         return
     if step.traffic is not None and step.traffic.weight is not None:

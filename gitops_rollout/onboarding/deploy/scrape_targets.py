@@ -19,7 +19,7 @@ ROUTER_MONITOR = "rollout-checks-kthena-router"
 GRAPH_MONITOR = "rollout-checks-dynamo"
 DEFAULT_PORT = 8000
 """The port in deploy/checks/kthena."""
-_SGLANG_PORT = 30000
+_USUAL_PORTS: dict[Engine | None, int] = {Engine.SGLANG: 30000, Engine.LLAMACPP: 8080}
 _PORT_OPTION = re.compile(r"""(?<!\S)--port[=\s]+["']?(?:(\d{1,5})\b|\$[({]?(\w+))""")
 _ROUTER_LABELS = {"app.kubernetes.io/component": "kthena-router"}
 _COMPONENT_TYPE = "nvidia.com/dynamo-component-type"
@@ -91,6 +91,6 @@ def _find_port(server: Object) -> int | None:
         named.get(text(probed), probed),
         named.get("http"),
         *(at(entry, "containerPort") for entry in declared),
-        _SGLANG_PORT if infer_engine(server) is Engine.SGLANG else None,
+        _USUAL_PORTS.get(infer_engine(server)),
     ]
     return next((int(str(port)) for port in candidates if re.fullmatch("[0-9]{1,5}", str(port))), None)

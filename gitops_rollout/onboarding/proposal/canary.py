@@ -5,10 +5,11 @@ and read like any other source, and `find_objections` collects the resulting ref
 """
 
 import re
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
 from gitops_rollout.api.json_values import Object, at, mapping, text
+from gitops_rollout.api.metrics.engines import Engine
 from gitops_rollout.api.policy.merge import PolicySelection, select_documents
 from gitops_rollout.api.policy.parsing import POLICY_ANNOTATION
 from gitops_rollout.api.policy.policy import BUILT_IN_POLICY
@@ -24,7 +25,7 @@ from gitops_rollout.onboarding.proposal._service_routes import (
     explain_missing_route,
     find_service_routes,
 )
-from gitops_rollout.onboarding.proposal.checks import Checks, choose_checks
+from gitops_rollout.onboarding.proposal.checks import Checks, _explain_checks
 from gitops_rollout.onboarding.proposal.cluster_facts import ClusterFacts, name_of, namespace_of
 from gitops_rollout.onboarding.proposal.routes import Route, RouteFinder
 from gitops_rollout.onboarding.proposal.steps import ProposedStep, Size
@@ -40,6 +41,7 @@ from gitops_rollout.traffic.kthena.selection import role_endpoints
 from gitops_rollout.traffic.pools import NoPool, build_pool
 
 _BLOCKING_WARNINGS = ("STEPS_NOT_KEPT", "CHECK_INEFFECTIVE", "POOL_UNSERVABLE")
+_NEEDS_APPROVAL = "Without checks, its gates still need your approval."
 _FALLBACK_REMEDY = re.compile(r"[;,.] (or )?write `?strategy: Whole`?\.?$", re.IGNORECASE)
 
 
@@ -54,6 +56,8 @@ class Capabilities:
     frontends: tuple[str, ...] = ()
     """The components that the user wants new routes to lead to."""
     approves_once: bool = False
+    exported: Mapping[WorkloadKey, Sequence[Engine]] = field(default_factory=dict, compare=False)
+    """The engines whose metrics Prometheus has, for the workloads about which it could be asked."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -136,8 +140,7 @@ def list_options(finder: RouteFinder, key: WorkloadKey, capabilities: Capabiliti
             kept = steps.service_steps(parallel_kind, spec, route.selected, is_autoscaled=is_scaled)
             options.append(parallel(kept, route))
     if options and capabilities.observes and probe.can_answer_probe(finder, spec):
-        notes = (*single.notes, *probe.advise_on_key(spec), *probe.advise_on_adapters(spec))
-        options = [replace(option, has_probe=True, notes=notes) for option in options]
+        options = [_with_probe(option, spec, capabilities) for option in options]
     if kind.splits:
         own_count = None if single.is_autoscaled else max(kind.counts(spec.controls).values(), default=0)
         moves_together = kind.guarantees(spec.controls).single_step_reason or deletion_labels(spec.text)
@@ -145,6 +148,20 @@ def list_options(finder: RouteFinder, key: WorkloadKey, capabilities: Capabiliti
             options.append(replace(single, steps=steps.replica_steps(own_count)))
         options.append(parallel(steps.replica_steps(count)))
     return [*options, single, Canary(key, has_cluster_proof=capabilities.observes)]
+
+
+def _with_probe(option: Canary, spec: Spec, capabilities: Capabilities) -> Canary:
+    """Add the probe. With the health checks, it suffices for gates without approval."""
+    notes = [note for note in option.notes if note != _NEEDS_APPROVAL]
+    if option.checks is None:
+        notes.append("Only the probe and the pods' health can stop a bad revision.")
+    return replace(
+        option,
+        has_probe=True,
+        automatic=capabilities.automatic,
+        approves_once=capabilities.approves_once,
+        notes=(*notes, *probe.advise_on_key(spec), *probe.advise_on_adapters(spec)),
+    )
 
 
 def with_running_counts(kind: Kind, spec: Spec, cluster: ClusterFacts, canary: Canary) -> Spec:
@@ -157,6 +174,13 @@ def with_running_counts(kind: Kind, spec: Spec, cluster: ClusterFacts, canary: C
     return replace(spec, controls=with_observed_counts(kind.with_counts(spec.controls, totals), totals))
 
 
+def lack_metrics(finder: RouteFinder, keys: Sequence[WorkloadKey]) -> bool:
+    """Return whether Prometheus could not count the failures of any of these workloads."""
+    observed = Capabilities(observes=True, has_metrics=True)
+    found = (_single_step(finder, finder.source.specs[key], observed, ()).checks for key in keys)
+    return bool(keys) and all(checks is None or checks.has_only_means for checks in found)
+
+
 def _single_step(
     finder: RouteFinder, spec: Spec, capabilities: Capabilities, routes: Sequence[Route]
 ) -> Canary:
@@ -164,23 +188,21 @@ def _single_step(
     source, key = finder.source, spec.key
     kind, servers = source.kinds[key.kind], source.passthrough.router_objects.servers
     declared = (text(at(servers[name], "spec", "inferenceEngine")) for name in finder.model_servers(spec))
-    checks = choose_checks(
-        kind, spec, declared, rolls_back=capabilities.observes and capabilities.has_metrics
+    rolls_back = capabilities.observes and capabilities.has_metrics
+    checks, note = _explain_checks(
+        kind, spec, declared, capabilities.exported.get(key), rolls_back=rolls_back
     )
     is_autoscaled = any(_autoscalers(source, finder.cluster, key))
     planned = kind.planned_components(spec.text, spec.controls)
     lacks_metrics = capabilities.observes and not capabilities.has_metrics
-    notes = []
-    if checks is None:
-        notes.append(
-            "No checks: the spec does not reveal vLLM, SGLang, TensorRT-LLM or Dynamo. Add your own."
-        )
-    elif lacks_metrics and (is_autoscaled or planned):
+    if checks is not None and lacks_metrics and checks.has_only_means:
+        checks = None  # the one check is not worth the health checks, which Manual proof lacks
+        note = "No metric checks: the time per token of llama.cpp needs --prometheus."
+    elif checks is not None and lacks_metrics and (is_autoscaled or planned):
         checks = None
         scaler = "a planner" if planned else "an autoscaler"
-        notes.append(f"No checks: {scaler} needs Cluster proof, and checks then need --prometheus.")
-    elif checks.remedy:
-        notes.append(f"The checks have no data until you {checks.remedy}. Do that with your next change.")
+        note = f"No checks: {scaler} needs Cluster proof, and checks then need --prometheus."
+    notes = [note] if note else []
     if not any("route" in route.fields for route in routes):
         notes += finder.advise_on_unknown_pools(spec)
     if is_autoscaled and not capabilities.observes:
@@ -188,7 +210,7 @@ def _single_step(
     if planned:
         notes.append(_describe_planner(planned, is_observed=capabilities.observes))
     if (capabilities.automatic or capabilities.approves_once) and checks is None:
-        notes.append("Without checks, its gates still need your approval.")
+        notes.append(_NEEDS_APPROVAL)
     if any(kind.floors(spec.controls).values()):
         notes.append("The spec has a partition. Rollouts stop there until you remove it.")
     return Canary(

@@ -89,6 +89,8 @@ def _step_and_check_lines(canary: Canary) -> Iterator[str]:
         return
     if checks.remedy:
         yield from _comment(f"These have no data until you {checks.remedy}. Set max to your own objective.")
+    elif checks.has_only_means:
+        yield from _comment("This engine counts no requests or failures, only the time per token.")
     else:
         yield from _comment("maxRatio limits a latency relative to stable's, at equal load and cache hits.")
     if checks.rolls_back:

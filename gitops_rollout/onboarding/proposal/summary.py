@@ -2,19 +2,13 @@
 
 from collections.abc import Iterator
 
-from gitops_rollout.api.metrics.engines import Engine
+from gitops_rollout.api.metrics.engines import TITLES
 from gitops_rollout.api.text.wording import plural
 from gitops_rollout.kinds.registry import workload_ref
 from gitops_rollout.onboarding.proposal.canary import Canary
 from gitops_rollout.onboarding.proposal.policy_file import SOAK
 from gitops_rollout.onboarding.proposal.result import Proposal, WorkloadProposal
 
-_ENGINE_NAMES = {
-    Engine.VLLM: "vLLM",
-    Engine.SGLANG: "SGLang",
-    Engine.TRTLLM: "TensorRT-LLM",
-    Engine.DYNAMO: "Dynamo's frontend",
-}
 _MAX_DETAILED = 6
 """With more workloads, only those with a limitation get more than a line."""
 _MAX_EVIDENCE = 20
@@ -129,14 +123,15 @@ def _describe(canary: Canary) -> Iterator[str]:
         yield "Probe: test requests before any traffic, from inside the cluster. A failure rolls back."
     if canary.checks is not None:
         effect = "A failure rolls back" if canary.checks.rolls_back else "Gates show them to the reviewer"
-        yield f"Checks: errors and latency of {_ENGINE_NAMES[canary.checks.engine]}. {effect}."
+        measured = "the time per token" if canary.checks.has_only_means else "errors and latency"
+        yield f"Checks: {measured} of {TITLES[canary.checks.engine]}. {effect}."
 
 
 def _describe_merges(canary: Canary, merges: int) -> str:
     bound = "up to " if (canary.is_autoscaled or canary.is_planned) and merges > 1 else ""
     first = ", and one more for the first, which deletes the original graph" if canary.merges_address else ""
     count = f"Merges: {bound}{merges} for each new revision{first}."
-    if merges <= 1 or canary.checks is None:
+    if merges <= 1 or (canary.checks is None and not canary.has_probe):
         return count
     if canary.has_cluster_proof:
         return f"{count} With --approve-once, 1."

@@ -227,7 +227,9 @@ def test_unknown_placeholder_error_lists_the_known_ones() -> None:
 def test_every_preset_of_every_engine_is_a_query_or_a_refusal(preset: Preset, engine: Engine) -> None:
     check = Check("own", preset=preset, max_ratio=2)
     subject = QuerySubject("serving", "chat", "r1a2b3c", engine)
-    if (preset, engine) not in QUERIES:
+    if (preset, engine) == (Preset.ITL, Engine.LLAMACPP):
+        promql_parser.parse(build_check_query(check, subject, 1800))
+    elif (preset, engine) not in QUERIES:
         with pytest.raises(ValueError, match="write a query"):
             build_check_query(check, subject, 1800)
     else:

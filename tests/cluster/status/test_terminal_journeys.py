@@ -93,7 +93,9 @@ def test_a_check_without_data_and_a_failed_check_never_look_fine(groups, tmp_pat
         groups.until("Soaking", merges=1)
         # The command reads the real clock: the deadline has passed, and Prometheus has no such late sample.
         assert "✖ ms/chat 1/3 stuck waiting for check errors, which has no data" in shown(groups, "status")
-        assert "Checks: ! errors no data" in shown(groups, "status", "chat")
+        details = shown(groups, "status", "chat")
+        assert "Checks: ! errors no data" in details
+        assert "vllm:request_success_total or http_requests_total is missing" in details
         groups.until("Failed")
         assert "✖ ms/chat 2/3 rolled back: failed check errors" in shown(groups, "status")
         assert "Steps: ✔ 1 replica ✖ 50% ○ 100%" in shown(groups, "status", "chat")
