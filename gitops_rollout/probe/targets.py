@@ -140,6 +140,8 @@ def _has_labels(pod: Object, labels: Mapping[str, Json]) -> bool:
 def _probes_health(container: Object) -> bool:
     """Return whether the kubelet asks the server itself. An open port proves nothing."""
     probes = (mapping(container.get(name)) for name in ("readinessProbe", "startupProbe"))
+    if infer_engine(container) is Engine.OLLAMA:  # it answers HTTP while it still pulls its models
+        return any("exec" in probe for probe in probes)
     return any(probe and "tcpSocket" not in probe for probe in probes)
 
 

@@ -63,6 +63,7 @@ def propose_for(user, image, args=(), options=(), namespace="serving"):
         ("llama.cpp:server", [], {}, "only with --metrics"),
         ("llama.cpp:server", ["--metrics", "--models-dir", "/m"], {}, "as a router"),
         ("ollama:1", [], {}, "Ollama exports no metrics"),
+        ("ollama:1", [], {}, "{httpGet: {path: /, port: PORT}}"),
         ("text-generation-inference:3", [], {}, "it runs Text Generation Inference"),
     ],
 )

@@ -133,3 +133,11 @@ def test_sidecars_readiness_does_not_prove_that_the_model_is_loaded(tmp_path, fi
     assert not find(tmp_path, files.documents, ["server"]).proves_loaded
     files.pod["containers"][1]["readinessProbe"] = files.pod["containers"][0].pop("readinessProbe")
     assert find(tmp_path, files.documents, ["server"]).proves_loaded
+
+
+def test_ollama_may_still_pull_its_models_when_it_answers_http(tmp_path, files):
+    server = {"image": "ollama/ollama:1", "command": ["ollama"], "args": ["serve"]}
+    files.pod["containers"][0] |= {**server, "readinessProbe": {"httpGet": {"port": 8000}}}
+    assert not find(tmp_path, files.documents, ["server"]).proves_loaded
+    files.pod["containers"][0]["readinessProbe"] = {"exec": {"command": ["ollama", "show", "chat"]}}
+    assert find(tmp_path, files.documents, ["server"]).proves_loaded

@@ -6,7 +6,7 @@ Only a ModelServing can have one: Dynamo's operator gives frontends and workers 
 from collections.abc import Iterator
 
 from gitops_rollout.api.json_values import Object, at, sequence
-from gitops_rollout.api.metrics.engines import infer_engine
+from gitops_rollout.api.metrics.engines import Engine, infer_engine
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.workload import Spec
 from gitops_rollout.kinds.accelerators import uses_accelerator
@@ -29,9 +29,11 @@ def describe_missing_probe(spec: Spec) -> str:
     names = [role_name(role) for _, role in roles if _lacks_probe(role)]
     if not names:
         return ""
+    path = "/" if infer_engine(spec.text) is Engine.OLLAMA else "/health"
     return (
         f"pods of {' and '.join(names)} have no readiness probe, so they get requests while the model loads. "
-        "With your next change, add `readinessProbe: {httpGet: {path: /health, port: PORT}}` to the engine"
+        f"With your next change, add `readinessProbe: {{httpGet: {{path: {path}, port: PORT}}}}` "
+        "to the engine"
     )
 
 
