@@ -20,7 +20,10 @@ from gitops_rollout.probe.vectors import best_document, describe_drift
 from gitops_rollout.rollout.state.facts import Answer, Finding
 
 _LEAD = 7
-"""Stable's lead, in good answers, that fails the candidate. Luck gives it less than once in 1,000 times."""
+"""Stable's lead, in good answers, that fails the candidate, whose own count twice.
+
+Luck gives it less than once in 1,000 runs, although the first model is read twice.
+"""
 _ENOUGH = 2
 """The good answers that clear the candidate."""
 _GARBLED = 4
@@ -205,7 +208,7 @@ def _find_failures(graded: Sequence[_Graded], further: int = 0) -> list[_Graded]
     pairs = [*graded, *[_Graded(Grade.RIGHT, Grade.EMPTY, "")] * further]
     for for_stable, for_candidate in _STANDARDS:
         good = sum(pair.candidate in for_candidate for pair in pairs)
-        if good < _ENOUGH and sum(pair.stable in for_stable for pair in pairs) - good >= _LEAD:
+        if good < _ENOUGH and sum(pair.stable in for_stable for pair in pairs) - 2 * good >= _LEAD:
             return [
                 pair for pair in pairs if pair.stable in for_stable and pair.candidate not in for_candidate
             ]
