@@ -105,7 +105,7 @@ test-vllm: programs prometheus
 test-node: programs base
 	$(BIN)/python -m tests.node.install
 	mkdir -p build
-	tests/node/isolated $(BIN)/pytest --capture=no --tb=short --basetemp=build/node $(if $(RECORD),--update-golden) \
+	tests/node/isolated $(BIN)/pytest --capture=no --tb=short --basetemp=build/node $(if $(filter 1,$(RECORD)),--update-golden) \
 		$(or $(TESTS),$(addprefix tests/node/,pods.py own_pod.py rollouts.py))
 
 dynamo: $(INSTALLED)

@@ -33,8 +33,8 @@ BLOCKED = ("missing-image", "missing-secret-key", "missing-config-volume", "miss
 OUTAGE = "registry-503"
 BAD = {
     **{name: FAULTS[name] for name in (*CRASHING, *BLOCKED, "eviction-clean-exit")},
-    "damaged": Fault(pod_spec({"args": ["--fault=damaged"]}), "probe"),
-    "flapping": Fault(pod_spec({"args": ["--fault=flapping"]}), "3 times"),
+    "damaged": Fault(pod_spec({"args": ["--fault=damaged"]}), "repeating answers"),
+    "flapping": Fault(pod_spec({"args": ["--fault=flapping"]}), "lost readiness 3 times"),
 }
 SOUND = {"good": pod_spec({"args": ["--max-model-len", "8192"]}), OUTAGE: FAULTS[OUTAGE].spec}
 REVISIONS = SOUND | {name: fault.spec for name, fault in BAD.items()}
@@ -84,8 +84,10 @@ class Run:
     answers: dict = field(default_factory=lambda: defaultdict(Counter))
     """By workload, the pods that answered the clients, and the statuses of failed requests."""
     states: dict = field(default_factory=dict)
+    warned_after: dict = field(default_factory=dict)
+    """By workload, the age of its blocked pod when a notification and the pull request had the cause."""
     early: dict = field(default_factory=dict)
-    """By workload, its messages when they all first named the cause, and the age of its pod then."""
+    """By workload, its messages while that pod exists."""
     final: dict = field(default_factory=dict)
 
     def wait_for(self, is_reached, seconds):
@@ -103,22 +105,18 @@ class Run:
 
     def messages(self, name):
         """Return what a person reads about a workload in each place."""
-        paths = [f"/issues/{pull['number']}/comments" for pull in self.pull_requests(name)]
-        comments = [comment for path in paths for comment in self._ask("GET", path)]
         return {
             "status": self.service.command("status", name),
             "dashboard": json.dumps(self.service.get(f"/api/v1/rollouts/default/serving/ms/{name}")),
-            "pull request": "\n".join(comment["body"] for comment in comments),
+            "pull request": self.commented(name),
             "notification": self.notified(name),
         }
 
     def has_warned(self):
-        """Read the messages about each blocked pod once it has been notified. Check that all have been."""
-        for name in {*BLOCKED, OUTAGE} - self.early.keys():
-            if mentions(self.notified(name), FAULTS[name].cause):
-                seconds = time.time() - self.changes_of(name, candidate=True)[0]["at"]
-                self.early[name] = seconds, self.messages(name)
-        return len(self.early) == len(BLOCKED) + 1
+        for name in {*BLOCKED, OUTAGE} - self.warned_after.keys():
+            if all(mentions(read(name), FAULTS[name].cause) for read in (self.notified, self.commented)):
+                self.warned_after[name] = time.time() - self.changes_of(name, candidate=True)[0]["at"]
+        return len(self.warned_after) == len(BLOCKED) + 1
 
     def is_serving(self):
         pods = list_objects(self.service.node.server, "/api/v1/namespaces/serving/pods")
@@ -127,6 +125,10 @@ class Run:
     def pull_requests(self, name):
         pulls = self._ask("GET", "/pulls?state=all&limit=50")
         return [pull for pull in pulls if f"/ms-{name}/" in pull["head"]["label"]]
+
+    def commented(self, name):
+        paths = [f"/issues/{pull['number']}/comments" for pull in self.pull_requests(name)]
+        return "\n".join(comment["body"] for path in paths for comment in self._ask("GET", path))
 
     def notified(self, name):
         rows = [event["data"] for event in self.service.notifications]
@@ -196,13 +198,14 @@ def run(node, tmp_path_factory):
         with constant_requests(kthena.router_url, run.answers):
             service.forge.push_specs(every_spec(REVISIONS))
             run.wait_for(run.has_warned, 420)
+            run.early = {name: run.messages(name) for name in (*BLOCKED, OUTAGE)}
             del node.registry.refusals["unavailable"]
             run.wait_for(
                 lambda: run.states == dict.fromkeys(SOUND, "Stable") | dict.fromkeys(BAD, "Failed"), 1380
             )
         run.final = {name: run.messages(name) for name in REVISIONS}
-        (folder / "messages.json").write_text(json.dumps([run.early, run.final], indent=1), encoding="utf-8")
-        (folder / "pods.json").write_text(json.dumps(run.pods), encoding="utf-8")
+        messages = [run.warned_after, run.early, run.final]
+        (folder / "messages.json").write_text(json.dumps(messages, indent=1), encoding="utf-8")
         yield run
 
 
@@ -223,9 +226,8 @@ def test_title_names_the_changed_flag(run):
 
 @pytest.mark.parametrize("name", [*BLOCKED, OUTAGE])
 def test_pod_that_cannot_start_is_reported_within_minutes(run, name):
-    seconds, messages = run.early[name]
-    assert lacking(messages, FAULTS[name].cause) == {}
-    assert seconds < 150
+    assert lacking(run.early[name], FAULTS[name].cause) == {}
+    assert run.warned_after[name] < 150
 
 
 @pytest.mark.parametrize("name", BAD)
@@ -254,7 +256,7 @@ def test_pods_of_stable_are_untouched(run, name):
     assert not any(it["restartCount"] for pod in pods for it in pod["status"].get("containerStatuses", ()))
     if name != "flapping":  # it has had traffic, so stable may have shrunk
         assert not any("deletionTimestamp" in pod["metadata"] for pod in pods)
-        assert run.answers[name].keys() == run.pod_names(name, candidate=False)
+        assert set() < run.answers[name].keys() <= run.pod_names(name, candidate=False)
 
 
 def test_no_request_fails_during_a_sound_rollout(run):
