@@ -105,15 +105,18 @@ def _lack_of_room(evidence: Evidence) -> Iterator[Diagnosis]:
 def _pod_faults(evidence: Evidence) -> Iterator[Diagnosis]:
     failing = (pod for pod in evidence.report.seen.observed_pods or () if pod.state is PodState.FAILING)
     is_room_coming = any(wait.stopping_pods for wait in evidence.report.seen.capacity_waits.values())
+    state = evidence.report.state
+    rejected = state.rejected if state is not None else None
     for pod in sorted(failing, key=lambda pod: pod.since):
         if pod.reason == "Unschedulable" and is_room_coming:
             continue
+        if pod.start_error and rejected and rejected.unhealthy and rejected.revision in pod.revisions:
+            continue  # the rollback names the cause
         # An unschedulable pod may only be waiting for the cluster autoscaler.
         health = Health.WARNING if pod.reason == "Unschedulable" else Health.FAILED
         ready = _describe_shortfall(evidence.revisions) or "a pod is not ready"
-        message = f"; {pod.start_error.message}" if pod.start_error and pod.start_error.message else ""
+        message = f" ({pod.start_error.message})" if pod.start_error and pod.start_error.message else ""
         yield Diagnosis(health, f"{pod.reason or 'failing'}: {ready}{message}", pod.since)
-    state = evidence.report.state
     # In a fast crash loop, most passes meet a pod that is pending or terminating.
     for watched in state.health.watched if state is not None and state.health else ():
         if watched.crash is not None and watched.replacements > 1:

@@ -14,6 +14,7 @@ from gitops_rollout.api.policy.policy import Step
 from gitops_rollout.api.text.masking import mask_text
 from gitops_rollout.api.text.wording import plural
 from gitops_rollout.api.workload import WHOLE, DeviceClaims, Spec, WorkloadKey
+from gitops_rollout.gates.text._changed_settings import describe_changed_setting
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.revision.describe import list_images
 from gitops_rollout.revision.history import History
@@ -54,6 +55,8 @@ class RevisionOutline:
     subject: str = ""
     """The subject of the source commit. Only read for a revision that is not stable."""
     components: tuple[ComponentOutline, ...] = ()
+    setting: str = ""
+    """The flag, argument or variable in which it differs from stable, such as `--max-model-len 8192`."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -86,6 +89,7 @@ def build_outline(
         rejected = known.rejected.revision if known.rejected else None
         in_use |= {known.stable, known.candidate, known.offered, rejected}
     shown = [as_requested(state, revision) for revision in history if revision.id in in_use]
+    stable = history.get(state.stable)
     revisions = {
         revision.id: RevisionOutline(
             shared_value(tuple(dict.fromkeys(list_images(revision.text)))),
@@ -94,6 +98,9 @@ def build_outline(
             shared_value(
                 tuple(_outline_components(kind, key, revision, state.accepted.controls, history.claims))
             ),
+            describe_changed_setting(revision.text, stable.text)
+            if stable and revision.id != stable.id
+            else "",
         )
         for revision in shown
     }

@@ -4,6 +4,7 @@
 changing, and what runs. All texts are plain, and may contain users' text: escape them for the display.
 """
 
+import re
 from collections.abc import Iterable
 from dataclasses import asdict, dataclass, field, replace
 from datetime import datetime
@@ -73,7 +74,7 @@ class Change:
 
     revision: str
     summary: str
-    """The images that change, such as `vllm 0.10.1 → 0.10.2`, or else the changed fields."""
+    """The images that change, such as `vllm 0.10.1 → 0.10.2`, and the changed flags or fields."""
     commit: str
     subject: str
     """The subject of the source commit; empty if it is unknown."""
@@ -255,6 +256,9 @@ def _shown_step(report: WorkloadReport, state: State, names: list[str]) -> tuple
             assert_never(state.phase)
 
 
+_SETTING_PATH = re.compile(r"/(args|command|envs?)\b")
+
+
 def _change(report: WorkloadReport) -> Change | None:
     state = report.state
     revision = state and (state.offered or state.candidate or (state.rejected and state.rejected.revision))
@@ -263,7 +267,9 @@ def _change(report: WorkloadReport) -> Change | None:
     old, new = (report.outline.revisions.get(name, RevisionOutline()) for name in (state.stable, revision))
     paths = [change.path for change in report.impact.changes] if report.impact is not None else []
     fields = [path for path in paths if not path.endswith("/image")]
-    parts = [first_few(_describe_images(old.images, new.images), 2), first_few(fields, 2)]
+    if new.setting:
+        fields = [path for path in fields if not _SETTING_PATH.search(path)]
+    parts = [first_few(_describe_images(old.images, new.images), 2), new.setting, first_few(fields, 2)]
     return Change(revision, "; ".join(filter(None, parts)) or revision, new.commit, new.subject)
 
 

@@ -10,7 +10,6 @@ from gitops_rollout.cluster.observe.read_results import Listed
 from gitops_rollout.cluster.observe.replicas._pod_causes import one_line
 from gitops_rollout.cluster.observe.replicas.from_pods import is_ready, readiness_changed
 from gitops_rollout.cluster.observe.replicas.pod_health import PodEvidence, has_failed
-from gitops_rollout.rollout.phases.observation._start_errors import REPORT_AFTER
 from gitops_rollout.rollout.state.facts import ContainerOutput
 from gitops_rollout.rollout.state.timestamps import format_timestamp
 
@@ -19,12 +18,12 @@ def gather_evidence(
     pods: Sequence[Object],
     failed: Sequence[FailedPod],
     list_events: Callable[[], Listed],
-    now: datetime,
+    unready_since: datetime,
     *,
     publishes_output: bool,
 ) -> PodEvidence:
-    """Gather the evidence. Events are listed only once a pod has failed or is slow to start."""
-    recent = format_timestamp(now - REPORT_AFTER)
+    """Gather the evidence. Events are listed only once a pod has failed, or is `unready_since`."""
+    recent = format_timestamp(unready_since)
     unready = [pod for pod in pods if not is_ready(pod)]
     explained = [pod for pod in unready if readiness_changed(pod) <= recent or has_failed(pod)]
     explained += [record.pod for record in failed]

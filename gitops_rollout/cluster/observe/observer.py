@@ -55,6 +55,7 @@ from gitops_rollout.output.manifests import WORKLOAD_SUBFOLDERS
 from gitops_rollout.output.object_names import change_number_of
 from gitops_rollout.output.workload_folder import WorkloadLocation
 from gitops_rollout.ports import Cluster
+from gitops_rollout.rollout.phases.observation._start_errors import REPORT_AFTER
 from gitops_rollout.rollout.state.facts import EMPTY_OBSERVATION, LIVE, Answer, Finding, Observation
 from gitops_rollout.rollout.state.inputs import Desired, LiveWorkload, PublishedState
 from gitops_rollout.rollout.state.model import State
@@ -187,7 +188,7 @@ class ClusterObserver:
             [pod for listed in pods.values() for pod in or_empty(listed)],
             failed if state.candidate is not None else (),
             partial(self.list_if_allowed, "v1", "Event", namespace),
-            now,
+            now if state.health is not None and state.health.interruptions else now - REPORT_AFTER,
             publishes_output=self.failed_pods is not None and self.failed_pods.publishes_output,
         )
         live_objects = LiveObjects(

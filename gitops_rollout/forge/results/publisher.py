@@ -20,6 +20,7 @@ from gitops_rollout.forge.isolation import FailureIsolation
 from gitops_rollout.forge.pull_requests.snapshot import GateSnapshot
 from gitops_rollout.forge.results import wording
 from gitops_rollout.forge.results.source_commit import ResultSource
+from gitops_rollout.gates.text._changed_settings import describe_changed_setting
 from gitops_rollout.gates.text.message_layout import command_target, in_pipeline
 from gitops_rollout.gates.text.rollback_notice import quote
 from gitops_rollout.kinds.protocol import Kind
@@ -202,6 +203,9 @@ def _describe(
         return _Update(replace(rollout, is_final=after is not None))
     revision = lineage.revision(attempt.revision)
     version = quote(describe_revision(as_requested(state, revision)) if revision else attempt.revision)
+    stable = lineage.revision(state.stable)
+    if revision and stable and (setting := describe_changed_setting(revision.text, stable.text)):
+        version += f" with {quote(setting)}"
     subject = f"{version} of {in_pipeline(f'{key.namespace}/{key.name}', rollout.pipeline)}"
     room, _, blocked_pod = trouble
     if attempt.is_postponed or (room is not None and after is None and blocked_pod is None):

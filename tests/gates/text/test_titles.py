@@ -4,6 +4,7 @@ import pytest
 import yaml
 
 from gitops_rollout.gates.text._changed_settings import describe_changed_field, describe_changed_setting
+from gitops_rollout.report.workload_view import view_of
 from tests import gitrepo
 from tests.reconcile.support.specs import policy, serving
 from tests.reconcile.support.world import World
@@ -75,6 +76,9 @@ def test_a_title_names_the_flag_and_its_new_value(tmp_path):
     world = World(tmp_path)
     offer(world)
     assert last_commit(world, "%s").endswith("→ --max-model-len 16384")
+    with world.open() as runner:
+        (report,) = runner.status(world.now).workloads
+    assert view_of(report, world.now).change.summary == "--max-model-len 16384"
 
 
 def test_a_gate_with_the_title_of_an_earlier_release_stays_open(tmp_path, monkeypatch):

@@ -319,5 +319,5 @@ def _reject(builder: PlanBuilder, code: str, cause: str) -> PlanBuilder:
     rejected = Rejected(
         revision.id, revision.digest, state.attempt, state.published.step, "failed", unhealthy=cause
     )
-    message = f"{revision.id} {cause}; rolling back to {state.stable}"
+    message = f"{revision.id} {cause.rstrip('.')}; rolling back to {state.stable}"
     return end_attempt(builder.with_state(rejected=rejected)).note(code, message)
