@@ -229,7 +229,9 @@ def test_unresponsive_engine_is_reported_as_timed_out(hole: BlackHole) -> None:
 def test_no_other_module_opens_connections() -> None:
     """A new module that opens connections needs an entry in CALLS and in CLIENTS."""
     ways = re.compile(
-        r"^(from|import) .*\b(Session|ClientSession|ApiClient|Connection|urlopen|Transport)\b", re.M
+        r"^(from \S+ import \([^)]*|(from|import) .*)"
+        r"\b(Session|ClientSession|ApiClient|Connection|urlopen|Transport)\b",
+        re.M,
     )
     package = ROOT / "gitops_rollout"
     modules = {str(path.relative_to(package).with_suffix("")): path for path in package.rglob("*.py")}

@@ -36,7 +36,7 @@ def describe_changed_field(path: str, new: Json) -> str:
     """Return a field's name without list positions, and its masked new value if a title can show that."""
     name = re.sub(r"\[\d+\]", "", re.split(r"/(?![^[]*\])", path)[-1])
     value = _shorten(str(new)) if isinstance(new, str | int | float) else ""
-    return f"{name} {value}" if value else f"{name} changed"
+    return f"{name} {value}" if value else name
 
 
 def _shorten(value: str) -> str:

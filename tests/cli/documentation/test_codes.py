@@ -15,7 +15,7 @@ CODE = re.compile(r"[A-Z]{2}[A-Z0-9]*(_[A-Z0-9]+)*")
 CODES = [name for topic in load_topics()[1:] for name in topic.entries]  # the first topic has the states
 # Upper-case strings that are not codes: YAML words, environment variables, headings, methods, engines.
 NOT_CODES = {
-    *("GPU", "LPX"),
+    *("GPU", "LPX", "LLAMACPP", "OLLAMA", "KUBERNETES_SERVICE_HOST"),
     *(verdict.value for verdict in Verdict),
     *("TRUE", "FALSE", "YES", "NO", "ON", "OFF", "NULL", "HEAD"),
     *("HOME", "PATH", "TMPDIR", "LC_ALL", "XDG_CACHE_HOME", "GITOPS_ROLLOUT_METRICS_LISTEN"),

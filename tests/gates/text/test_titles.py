@@ -51,8 +51,8 @@ def test_the_changed_setting_is_named_without_any_credential(old, new, expected)
     ("path", "new", "expected"),
     [
         ("server/containers[main]/resources.limits.memory", "16Gi", "resources.limits.memory 16Gi"),
-        ("server/tolerations[2]", {"key": "gpu"}, "tolerations changed"),
-        ("server/annotations[example.com/token]", "***", "annotations[example.com/token] changed"),
+        ("server/tolerations[2]", {"key": "gpu"}, "tolerations"),
+        ("server/annotations[example.com/token]", "***", "annotations[example.com/token]"),
     ],
 )
 def test_any_other_field_is_named_with_its_value(path, new, expected):
