@@ -63,14 +63,16 @@ def _has_failed(value):
 
 def _adapt(fault):
     """Return a recording's objects up to the pod's failure, with our dates and container name."""
-    values, age = [], _BLOCKED_FOR
+    values = []
     for change in recording.load(fault):
-        if "deletionTimestamp" in change["object"]["metadata"]:
+        if "deletionTimestamp" in change["object"]["metadata"] or (values and _has_failed(values[-1])):
             break
         values.append(change["object"])
-        if _has_failed(change["object"]):
-            age = timedelta(seconds=change["after"])
-            break
-    shift = datetime.now(UTC) - age - datetime.fromisoformat(values[0]["metadata"]["creationTimestamp"])
-    text = _TIME.sub(lambda time: f"{datetime.fromisoformat(time[0]) + shift:%FT%T}", json.dumps(values))
-    return json.loads(re.sub(r"(?<!/)\bengine\b", "main", text))
+    now = datetime.now(UTC)
+    shift = now - _BLOCKED_FOR - datetime.fromisoformat(values[0]["metadata"]["creationTimestamp"])
+
+    def move(time):
+        # A replaced pod lives for an instant, because a failure from before the step would not count.
+        return f"{now if _has_failed(values[-1]) else datetime.fromisoformat(time[0]) + shift:%FT%T}"
+
+    return json.loads(re.sub(r"(?<!/)\bengine\b", "main", _TIME.sub(move, json.dumps(values))))

@@ -14,7 +14,7 @@ from gitops_rollout.service import jobs
 from tests import gitrepo
 from tests.cluster.support.stage import Stage
 from tests.forge.support.fake_testbeds import GitHubTestbed, on_github
-from tests.forge.support.testbed import MEL
+from tests.forge.support.testbed import MEL, eventually
 from tests.node.faults import FAULTS, TERMINATION_MESSAGE, mentions
 from tests.servers.failing_pods import FailingPods
 from tests.service.in_process import ANY_PORT, InProcessService, run_service, serve_post_handler
@@ -126,6 +126,8 @@ def test_every_message_names_the_true_cause(fleet):
     fleet.ahead = timedelta(minutes=2)
     fleet.turn()
     assert fleet.find_unexplained(NAMES) == {}
+    # The dashboard reads the pods of a finished rollout only every 15 seconds.
+    eventually(lambda: mentions(fleet.messages("crash", "")["dashboard"], TERMINATION_MESSAGE))
     messages = fleet.messages("crash", fleet.stage.typed("status", "crash").out)
     places = {place for place, text in messages.items() if mentions(text, TERMINATION_MESSAGE)}
     assert places == {"status", "dashboard"}
