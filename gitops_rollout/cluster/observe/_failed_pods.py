@@ -6,6 +6,7 @@ evidence, and a crash loop is then counted from the pods that the passes see.
 
 import re
 import shutil
+import time
 from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import dataclass
@@ -25,6 +26,8 @@ LogReader = Callable[[Object, str, bool], str]
 """Returns the end of the log of a pod's container, or of its previous run; "" if it cannot be read."""
 
 _MAX_PODS = 100
+_LOG_PAUSE = 3
+"""Of many pods that fail together, one log is enough. Reading them all could delay an abort."""
 _MAX_LINE = 500
 _COLOUR = re.compile(r"\x1b\[[\d;]*[A-Za-z]")
 
@@ -62,7 +65,9 @@ class FailedPodStore:
             if path.exists():
                 return
             self.folder.mkdir(mode=0o700, parents=True, exist_ok=True)
-            CacheFile(path, _File).save(_File(pod, self._read_output(pod)))
+            last = max((file.stat().st_mtime for file in folder.glob("*.json")), default=0)
+            output = self._read_output(pod, with_log=abs(time.time() - last) >= _LOG_PAUSE)
+            CacheFile(path, _File).save(_File(pod, output))
             for other in folder.parent.iterdir():
                 if other != folder:
                     shutil.rmtree(other)
@@ -80,9 +85,9 @@ class FailedPodStore:
     def _folder_of(self, key: WorkloadKey, attempt: int) -> Path:
         return self.folder / _file_name(str(key)) / str(attempt)
 
-    def _read_output(self, pod: Object) -> ContainerOutput:
+    def _read_output(self, pod: Object, *, with_log: bool) -> ContainerOutput:
         container, terminated, has_restarted = find_failed_container(pod)
-        log = self.read_log(pod, container, has_restarted) if container else ""
+        log = self.read_log(pod, container, has_restarted) if container and with_log else ""
         name = text(at(pod, "metadata", "name"))
         return ContainerOutput(
             name, container, _clean_lines(container_message(terminated)), _clean_lines(log)

@@ -239,10 +239,9 @@ class ClusterObserver:
         store, state = self.failed_pods, counter.state
         if store is None:
             return ()
-        if state.rejected is not None and state.offered is None:
-            return store.load(key, state.rejected.attempt) if state.rejected.unhealthy else ()
-        if state.candidate is None:
-            return ()
+        rejected = state.rejected if state.offered is None else None
+        if rejected is not None:
+            counter = replace(counter, state=replace(state, candidate=rejected.revision))
 
         def is_candidates(pod: Object) -> bool:
             labels = mapping(at(pod, "metadata", "labels"))
@@ -252,6 +251,12 @@ class ClusterObserver:
                 for name, published in workloads.items()
             )
 
+        if rejected is not None:
+            failed = store.load(key, rejected.attempt) if rejected.unhealthy else ()
+            # In a shared object, the watch has also kept those of stable.
+            return tuple(record for record in failed if state.graphs or is_candidates(record.pod))
+        if state.candidate is None:
+            return ()
         for listed in pods.values():
             for pod in or_empty(listed):
                 if has_failed(pod) and is_candidates(pod):

@@ -115,8 +115,8 @@ def test_a_log_is_read_once_and_stored_as_plain_text_without_credentials(tmp_pat
         return f"10 %\r100 %\r\n\x1b[31mbad token {TOKEN}\x1b[0m\x07\n"
 
     store = FailedPodStore(tmp_path, read_log)
-    for _ in range(2):
-        store.record(KEY, 1, failed(0))
+    for name in ("chat-0", "chat-0", "chat-1"):
+        store.record(KEY, 1, failed(0, name))
     output = choose_output(store.load(KEY, 1))
     assert (reads, output.log, output.message) == (
         [("main", True)],
