@@ -245,8 +245,10 @@ def test_text_of_a_container_stays_in_the_cluster(run, name):
 
 
 @pytest.mark.parametrize("name", CRASHING)
-def test_crash_loop_ends_after_a_few_pods(run, name):
-    assert len({it["object"]["metadata"]["uid"] for it in run.changes_of(name, candidate=True)}) < 15
+def test_no_more_replacements_are_counted_than_happened(run, name):
+    pods = {it["object"]["metadata"]["uid"] for it in run.changes_of(name, candidate=True)}
+    counted = re.search(r"replaced at least (\d+) times", run.final[name]["dashboard"])
+    assert 3 <= int(counted[1]) < len(pods)
 
 
 @pytest.mark.parametrize("name", BAD)
