@@ -122,10 +122,11 @@ def roll_back(_workspace: Workspace) -> None:
 
 
 def show_status(workspace: Workspace) -> None:
-    """Leave a Dynamo graph waiting at its gate, and list both workloads."""
+    """Revert the bad update, leave a Dynamo graph waiting at its gate, and list both workloads."""
+    workspace.edit_spec("chat.yaml", BAD, GOOD, f"Return vllm to {GOOD}")
     workspace.add_specs(EXAMPLES / "04-dynamo-graph/specs/answers.yaml", message="Serve answers")
     workspace.edit_spec("answers.yaml", "1.1.0", "1.1.1", "Update Dynamo to 1.1.1")
-    print("6. Add a Dynamo graph, and update it\n$ gitops-rollout status")
+    print("6. Revert the bad update. Add a Dynamo graph, and update it\n$ gitops-rollout status")
     app(["status"], standalone_mode=False)
 
 

@@ -52,6 +52,11 @@ def test_simulated_scene_rolls_back_without_a_merge(demo):
     assert missing_lines(story, demo[1]) == []
 
 
+def test_last_scene_points_to_the_open_gate(demo):
+    story = ["6. Revert the bad update…", "● dgd/answers 1/1 needs approval…", "Start with dgd/answers."]
+    assert missing_lines(story, demo[1]) == []
+
+
 def test_the_check_of_the_simulated_scene_passes_a_version_within_its_limit():
     simulate_update = runpy.run_path(ROOT / "examples/demo_rollback.py")["simulate_update"]
     before = (ROOT / "examples/05-canary-by-requests/specs/chat.yaml").read_text(encoding="utf-8")
