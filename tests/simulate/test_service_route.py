@@ -78,10 +78,15 @@ def test_an_abort_stops_the_pods_that_open_connections_would_stay_on(name):
     simulation.world.step("command", "abort")
 
     left = next(each for each in snapshots if candidate not in each.traffic_split.plain)
-    stopped = next(each for each in snapshots if not each.routed_count(candidate).ready)
+    codes = set()
+    for stopped in snapshots:
+        codes |= {note.code for note in simulation.world.services[0].notes}
+        if not stopped.routed_count(candidate).ready:
+            break
     *_, last = snapshots
 
     assert stopped.now - left.now < timedelta(minutes=4), "timeouts.drain is ten"
+    assert "DRAIN_SKIPPED" in codes
     assert last.state.phase is RolloutPhase.IDLE
     assert not simulation.world.violations
 

@@ -146,6 +146,16 @@ def test_losing_output_files_does_not_delete_the_workload(team: ApplyingPipeline
     assert team.get("ModelServing", "chat").status == 200
 
 
+@pytest.mark.parametrize("content", [None, "{"], ids=["missing", "unreadable"])
+def test_a_listed_file_that_is_lost_does_not_delete_its_object(team: ApplyingPipeline, content) -> None:
+    (path,) = (path for path in gitrepo.paths(team.team.output) if "/chat/capacity/modelserving" in path)
+    team.output({path: content})
+    with open_applier(team) as cluster:
+        problems = apply_output_head(team, cluster).problems
+    assert [problem.code for problem in problems] == ["OUTPUT_FILE_MISSING"]
+    assert team.get("ModelServing", "chat").status == 200
+
+
 def test_an_identical_live_workload_is_adopted_unchanged(server: ApiServer, tmp_path: Path) -> None:
     team = create_applying_pipeline(server, tmp_path)
     live = yaml.safe_load(team.local(serving()))

@@ -238,7 +238,8 @@ def test_aborted_candidate_serves_until_the_route_has_left_it(observed, fields):
     assert edit in str(view.status.waiting)
     assert report.targets[1].backend_refs[0]["name"] == new
     observed.cluster.reachable = False
-    merge_all(observed)
+    (report,) = merge_all(observed).workloads
+    assert bool(messages(report, "ROUTES_UNCHECKED")) == (not fields)
     observed.cluster.reachable = True
     observed.cluster.write("httproutes", far_route({old: 1}))
     observed.settle()
