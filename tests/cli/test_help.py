@@ -5,6 +5,7 @@ import shlex
 
 import pytest
 
+from gitops_rollout.api.codes import load_explanations
 from gitops_rollout.cli.registry import COMMANDS
 from tests.cli.shell import run
 
@@ -18,16 +19,27 @@ def walk(path, command):
 ALL = dict(pair for entry in COMMANDS for pair in walk(entry.name, entry.real_command))
 
 
+def parse(line):
+    """Return the parameters of a command line, or raise its usage error."""
+    words = shlex.split(line, comments=True)
+    name = " ".join(words[:2]) if " ".join(words[:2]) in ALL else words[0]
+    command = ALL["doctor check" if name == "doctor" else name]
+    return command.make_context(name, words[len(name.split()) :]).params
+
+
 @pytest.mark.parametrize("path", ["", *ALL])
 def test_help_fits_and_its_examples_are_accepted(path):
     page = run(*path.split(), "--help").out
     assert [line for line in page.splitlines() if len(line) > 80] == []
     for example in re.findall(r"^ +gitops-rollout (.*)$", page.replace("\\\n", ""), re.MULTILINE):
-        words = shlex.split(example, comments=True)
-        name = " ".join(words[:2]) if " ".join(words[:2]) in ALL else words[0]
-        arguments = words[len(name.split()) :]
-        command = ALL["doctor check" if name == "doctor" else name]
-        assert command.make_context(name, arguments).params
+        assert parse(example)
+
+
+def test_the_commands_that_explanations_give_for_a_workload_are_accepted():
+    remedies = " ".join(entry["do"] for entry in load_explanations().values())
+    commands = set(re.findall(r"`gitops-rollout ([^`]* WORKLOAD[^`]*)`", remedies))
+    assert "rollback WORKLOAD --now" in commands
+    assert all(map(parse, commands))
 
 
 @pytest.mark.parametrize("path", ALL)

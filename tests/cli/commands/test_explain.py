@@ -68,6 +68,11 @@ def test_every_explanation_fits_80_columns_and_keeps_commands_on_one_line():
     assert [line for line in lines if len(line) > 80 or line.count("`") % 2] == []
 
 
+def test_only_the_codes_of_a_rollback_say_that_the_pods_return_to_stable():
+    returning = {name for name, entry in load_explanations().items() if "return to stable" in entry["pods"]}
+    assert returning == {"ABORTED_BY_HAND", "CANDIDATE_UNHEALTHY", "CHECK_FAILED", "PROGRESS_DEADLINE"}
+
+
 def test_pages_that_explanations_name_exist():
     pages = set(re.findall(r"\((\S+\.md)\)", str(load_explanations())))
     assert "docs/operate/recovery.md" in pages
