@@ -24,7 +24,7 @@ class PromoteOptions:
     ]
     skip_soak: Annotated[bool, typer.Option("--skip-soak", help="Do not wait for the running soak")] = False
     override: Annotated[
-        bool, typer.Option("--override", help="Promote despite a freeze or a closed window")
+        bool, typer.Option("--override", help="Promote despite a freeze, a window or another hold")
     ] = False
     reason: Annotated[
         str, typer.Option("--reason", help="The reason; required with --skip-soak and --override")
