@@ -189,6 +189,16 @@ class Ledger:
         fewest = {name: min(count, earlier.get(name, count)) for name, count in after.items()}
         return replace(self, replicas_changed=True, fewest_replicas=fewest)
 
+    def needed_replicas(self, kind: Kind, state: State) -> Thresholds:
+        """Return the workload's size. Where a scaler sets the real counts, the true load caps it."""
+        controls = state.accepted.controls
+        counts = kind.counts(controls)
+        if not self.load:
+            return counts
+        scaled = {WHOLE, *observed_counts(controls), *kind.adapter_components(controls)}
+        scaled.update(*state.planned.values())
+        return {name: min(count, self.load) if name in scaled else count for name, count in counts.items()}
+
 
 @dataclass(frozen=True, slots=True)
 class PassContext:
@@ -305,17 +315,13 @@ class WorldSnapshot:
     @property
     def assured_replicas(self) -> Thresholds:
         """Return the replica counts that users can expect: the lowest ones while pods follow a scaling."""
-        return {**self.needed_replicas, **(self.ledger.fewest_replicas or {})}
+        needed = self.needed_replicas
+        fewest = self.ledger.fewest_replicas or {}
+        return {**needed, **{name: min(count, needed.get(name, count)) for name, count in fewest.items()}}
 
     @property
     def needed_replicas(self) -> Thresholds:
-        """Return the workload's size. Where that is only the service's estimate, the true load caps it."""
-        if self.state is None:
-            return {}
-        counts = dict(self.kind.counts(self.state.accepted.controls))
-        for name in observed_counts(self.state.accepted.controls) if self.ledger.load else ():
-            counts[name] = min(counts[name], self.ledger.load)
-        return counts
+        return {} if self.state is None else self.ledger.needed_replicas(self.kind, self.state)
 
     def can_serve(self, revision: str | None) -> bool:
         """Return whether a revision has pods, and a ready one in each component that has any."""

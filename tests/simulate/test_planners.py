@@ -1,6 +1,7 @@
 """Graphs whose workers a Dynamo planner scales, and parallel rollouts with other autoscalers."""
 
 from datetime import timedelta
+from itertools import product
 
 import pytest
 
@@ -203,14 +204,44 @@ SOURCES = {
     "graph-hpa": lambda: (planned_source(4, PARALLEL + FROM_CLUSTER, has_adapter=True, planners=()), None),
     "serving-hpa": lambda: (gpu_source("serving", more_policy=FROM_CLUSTER), None),
 }
+SEEDS = range(4 if LONG else 1)
+LOAD_FALLS = {("planner", 3), ("graph-hpa", 1)}
+"""Runs in which a scaler rightly shrinks a revision below the size that the service has recorded."""
+OVERLOADED = ("surge-one", 2)
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("seed", range(4 if LONG else 1))
-@pytest.mark.parametrize("name", SOURCES)
-def test_invariants_hold_while_the_load_changes(name, seed):
+def run_under_changing_load(name, seed):
     source, spare_gpus = SOURCES[name]()
     faults = Faults.parse("scaler,orders,lag,skip")
     simulation = prepare_simulation(source, faults, seed, spare_gpus=spare_gpus)
     list(simulation.snapshots())
-    assert [(found.invariant.id, found.description) for found in simulation.world.violations] == []
+    return simulation
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("name", "seed"), sorted({*product(SOURCES, SEEDS), *LOAD_FALLS} - {OVERLOADED}))
+def test_invariants_hold_while_the_load_changes(name, seed):
+    violations = run_under_changing_load(name, seed).world.violations
+    assert [(found.invariant.id, found.description) for found in violations] == []
+
+
+ROUNDS_UP = pytest.mark.xfail(
+    strict=True, raises=AssertionError, reason="rounding keeps the total at five, so no GPU is left to surge"
+)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("later_load", [3, pytest.param(4, marks=ROUNDS_UP)])
+def test_a_rollout_waits_while_the_load_takes_the_spare_gpus_and_then_finishes(later_load):
+    simulation = run_under_changing_load(*OVERLOADED)
+    world = simulation.world
+    waiting = world.violations.pop()
+    assert world.ledger.load > 5, "the cluster has GPUs for five replicas"
+    assert (waiting.invariant.id, world.violations) == ("rollout-ends", [])
+    assert "waits for room" in waiting.description
+
+    candidate = world.snapshot.state.candidate
+    simulation.unfinished_reason = ""
+    world.set_load(later_load)
+    list(simulation._calm())
+    assert_ends_on(simulation, candidate)

@@ -55,7 +55,7 @@ def replicas_follow_requests(change: CommitChange) -> str:
     before, after = _serving_replicas(change, change.before), _serving_replicas(change, change.after)
     for revision in sorted(before.keys() & after.keys()):
         fewer = [name for name, count in before[revision].items() if after[revision].get(name, 0) < count]
-        counts = by_component(change.kind.counts(new.accepted.controls), before[revision])
+        counts = by_component(change.ledger.needed_replicas(change.kind, new), before[revision])
         needed = replicas_needed(change.kind, new, _traffic_share(change.before, revision), counts)
         short = [name for name in fewer if after[revision].get(name, 0) < needed.get(name, 0)]
         if short:
