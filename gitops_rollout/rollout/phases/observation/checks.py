@@ -85,11 +85,12 @@ def warn_of_low_traffic(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
     if not undecided:
         return builder
     names = ", ".join(check.name for check in undecided)
-    outcome = "its soak is extended"
+    outcome = "its soak may be extended"
     if any(check.low_traffic is LowTraffic.HOLD for check in undecided):
         outcome = "it waits for more; send some, or write lowTraffic: Pass on its presets"
     step = builder.state.published.step
-    return builder.note("LOW_TRAFFIC", f"step {step} has too few requests to decide {names}, so {outcome}")
+    message = f"step {step} has too few requests so far to decide {names}, so {outcome}"
+    return builder.note("LOW_TRAFFIC", message)
 
 
 def _find_low_traffic(inputs: PlanInput, builder: PlanBuilder) -> dict[Check, Finding]:
