@@ -37,7 +37,9 @@ def most_commits(case):
     interruptions = {"blip": 1, "crash-loop": 3}.get(case.fate, 0) * (2 + case.route)
     steps = per_step + 1 if expected_failure(case) else per_step * case.steps
     diversion = case.fate == "stable-down" and case.route  # the candidate takes over stable's traffic
-    return 2 + steps + interruptions + diversion  # the offer and the end
+    # An old graph's frontends stop before its workers, and its Service then passes to the new graph.
+    retirement = 2 * (case.is_graph and case.is_parallel and case.route and not expected_failure(case))
+    return 2 + steps + interruptions + diversion + retirement  # the offer and the end
 
 
 def check_journey(case, server, tmp_path, create_journey):
