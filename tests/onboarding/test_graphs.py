@@ -107,6 +107,14 @@ def test_graph_that_other_planners_address_keeps_its_name(user):
     assert "it has no frontend" in str(pool)
 
 
+@pytest.mark.parametrize("options", [GATEWAY, []], ids=["gateway", "service"])
+def test_a_pool_of_prefill_workers_is_told_that_it_has_no_frontend(user, options):
+    user.has(files(graph(part("Prefill", "prefill", "python3 -m dynamo.vllm"))))
+    (pool,) = user.init(*options)["workloads"]
+    assert not pool["canary"]
+    assert "it has no frontend" in pool["notes"][0]
+
+
 def gangs(**fields):
     term = {"labelSelector": {"matchLabels": {GRAPH_LABEL: LONG_NAME}}, "topologyKey": "zone"}
     pod = {"affinity": {"podAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [term]}}}
