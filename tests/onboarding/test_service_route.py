@@ -212,10 +212,9 @@ def read_real_files():
         ) and "crds" not in file.parts:
             kinds = (GRAPH, SERVING, "Service", "Ingress", "ModelRoute", "ModelServer")
             values = yaml.load_all(content, yaml.CSafeLoader)
-            yield (
-                file.name,
-                [value for value in values if isinstance(value, dict) and value.get("kind") in kinds],
-            )
+            wanted = [value for value in values if isinstance(value, dict) and value.get("kind") in kinds]
+            # In one template, even the metadata is a variable.
+            yield file.name, [value for value in wanted if isinstance(value.get("metadata"), dict)]
 
 
 @pytest.mark.usefixtures("empty_cluster")
