@@ -118,6 +118,20 @@ def test_abort_after_stable_has_stopped_restores_what_it_last_needed(has_adapter
     assert count_workers(abort.world.snapshot, stable) == 6
 
 
+@pytest.mark.xfail(
+    strict=True, raises=AssertionError, reason="it cannot see that the planner has shrunk stable"
+)
+def test_abort_under_manual_proof_waits_for_the_workers_that_stable_has_lost():
+    simulation = begin(planned_source(2, PARALLEL))
+    stable = simulation.world.snapshot.state.stable
+    halved = (each for each in simulation._calm() if each.state.published.weight == 50)
+    if not any(count_workers(each, stable) == 1 for each in halved):
+        pytest.fail("the planner has not shrunk stable")
+    abort = start_abort(simulation.world)
+    list(abort._calm())
+    assert_ends_on(abort, stable)
+
+
 def test_workers_that_a_planner_wants_on_a_full_cluster_do_not_stop_the_rounds():
     simulation = begin(planned_source(4, limited(NO_SURGE)), spare_gpus=0)
     candidate = run_until(simulation, lambda state: state.published.weight == 50).state.candidate
