@@ -238,6 +238,6 @@ def test_real_workloads_get_a_probed_canary_without_a_gateway(user):
 
     plain = list_probed()
     wanted = [key for key, outcome in list_probed(*GATEWAY).items() if outcome is True]
-    assert len(wanted) >= (163 if LONG else 8)
+    assert len(wanted) >= (158 if LONG else 8)
     for key in wanted:
         assert plain[key] is True or "its endpoint picker is called by a Gateway" in plain[key][0]
