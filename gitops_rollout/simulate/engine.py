@@ -251,6 +251,9 @@ class Simulation:
         # Polling never ends by itself, so wait for a poll only while the rollout may still move.
         polls = unfinished and service.polls and liveness.may_continue
         times = self.list_due_times()
+        if not unfinished and self._idle_polls >= _IDLE_POLLS:
+            # A rollout window opens and closes for ever, and the service may wake for that.
+            times = [time for time in times if time != service.wake_at]
         if polls:
             times.append(find_urgent_poll(self.world) or self._next_poll(liveness))
         due = min(times, default=None)
