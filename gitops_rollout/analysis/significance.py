@@ -41,6 +41,8 @@ _PASS_DISPERSION = 5
 """The largest discount for bursts when passing, so that one blip within the limit does not delay a busy
 service.
 """
+_OUTGROWN = 4
+"""The candidate's requests, as a multiple of a past baseline's, from which waiting for more is futile."""
 _EPSILON = 1e-9
 
 
@@ -97,6 +99,12 @@ class Limit:
         """Return the factor by which stable's own sampling error widens the variance."""
         _, total = self.stable_counts(start, end)
         return 1 + self.ratio * requests / total if total else 1
+
+    def is_outgrown_by(self, requests: float) -> bool:
+        """Return whether the baseline lies in the past, and is so small that more requests tell little."""
+        if self.stable is None or self.stable_is_concurrent:
+            return False
+        return requests >= _OUTGROWN * self.stable.total()
 
 
 @dataclass(frozen=True, slots=True)
@@ -289,12 +297,15 @@ class Judge:
                 return Judgement(Answer.NO, start, end)
             return Judgement(Answer.UNKNOWN, start, end, "this may be chance, so the soak is extended")
         # The share is within the limit. It passes unless there is a reason for doubt.
-        effective_requests = total / max(min(dispersion, _PASS_DISPERSION), uncertainty)
+        own_requests = total / min(max(1, dispersion), _PASS_DISPERSION)
+        effective_requests = min(own_requests, total / uncertainty)
         doubt = self._find_gap(start, end, soak)
         data_stopped = bool(doubt) and self._is_silent(start, end, soak)
         # Otherwise a share near its limit would pass in some lucky round.
         if just_failed and allowed and _z_score(share, allowed, effective_requests) > -_Z_PASS:
             doubt = doubt or "it has not clearly recovered yet"
+        if self.limit.is_outgrown_by(total):
+            effective_requests = own_requests
         if not doubt and not self._excludes_regression(
             share, allowed, total if overdue else effective_requests
         ):

@@ -28,6 +28,7 @@ PODS = {
     "steady": lambda _: {"stop": 1},
     "busy": lambda _: {"stop": 100},
     "drained": lambda minute: {"stop": 100 * (minute < 0)},
+    "brief": lambda minute: {"stop": 100 * (minute == -1)},
     "stops": lambda minute: {"stop": minute < 25},
     "blip": lambda minute: {"stop": 1, "5xx": minute == 7},
     "retried": lambda minute: {"stop": minute % 10 == 5, "5xx": 3 * (minute == 7)},
@@ -110,6 +111,13 @@ def test_few_requests_never_roll_back(query, check, soak, answer, text):
     assert (finding.answer, finding.lacks_requests) == (answer, True), finding
     assert text in finding.description
     assert not has_timed_out(parse_check(check), soak, 600, query)
+
+
+@pytest.mark.parametrize(("candidate", "answer"), [("busy", "yes"), ("endless", "no"), ("empty", "no")])
+def test_a_busy_candidate_does_not_wait_for_a_past_baseline_to_grow(query, candidate, answer):
+    soak = soak_of(candidate, "brief", minute=11, weight=100, stable_serves=False)
+    finding = evaluate_check(parse_check("{preset: answers, lowTraffic: Pass}"), soak, query)
+    assert (finding.answer, finding.lacks_requests) == (answer, False), finding
 
 
 @pytest.mark.parametrize(
