@@ -119,10 +119,7 @@ def test_only_a_candidate_that_fails_most_requests_loses_all_traffic_at_once(fau
     ("capacity", "replicas", "spare_replicas"),
     [(NO_SURGE, 3, 0), (SURGE_ONE, 3, 1), (DOWNTIME, 1, 0), (KEEP_STABLE, 2, 2)],
 )
-def test_invariants_hold_under_faults(capacity, replicas, spare_replicas, kind, seed, *, request):
-    if (capacity, kind, seed) == (DOWNTIME, "graph", 3):
-        reason = "after a sync that is hours late, the progress deadline rejects pods that have just appeared"
-        request.applymarker(pytest.mark.xfail(strict=True, raises=AssertionError, reason=reason))
+def test_invariants_hold_under_faults(capacity, replicas, spare_replicas, kind, seed):
     faults = (
         "lag,skip,reorder,partial,crash,two-services,late-people,orders,changes,stale-facts,failing-requests"
     )

@@ -195,6 +195,8 @@ class PodHealth:
     """Whether a pod has left one of `Health.nodes` that is now cordoned, not Ready or gone."""
     last_failure: str = ""
     """The latest crash or eviction of these pods and their predecessors, or else their last warning."""
+    pending_since: str = ""
+    """When the oldest pod in the phase Pending was created."""
 
 
 class PodState(StrEnum):

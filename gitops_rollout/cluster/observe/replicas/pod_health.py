@@ -71,6 +71,7 @@ def summarize_pods(
     ]
     described = (_as_starting(pod, components or {}, evidence, is_deleted=gone) for pod, gone in unready)
     starting = tuple(sorted(filter(None, described), key=lambda pod: (pod.created, pod.name)))
+    pending = [pod for pod in running if at(pod, "status", "phase") == "Pending"]
     return PodHealth(
         ready=len(ready),
         ready_at=max(map(readiness_changed, ready), default=""),
@@ -81,6 +82,7 @@ def summarize_pods(
         nodes=list_nodes(running),
         disrupted_at=max(map(find_disruption_time, pods), default=""),
         last_failure=_describe_last_failure([*deleted.values(), *running], evidence),
+        pending_since=min((text(at(pod, "metadata", "creationTimestamp")) for pod in pending), default=""),
     )
 
 

@@ -22,7 +22,7 @@ Retries of an init container stop counting once it succeeds. Once a step serves,
 or a failing pod that is shared with stable, only holds the rollout.
 
 The progress deadline is extended while the number of ready pods rises, and by an unreadable cluster or a late
-sync beyond the first 5 minutes.
+sync beyond the first 5 minutes. A pod that is created late has a whole deadline.
 """
 
 from dataclasses import replace
@@ -35,6 +35,7 @@ from gitops_rollout.rollout.phases.observation import _start_errors
 from gitops_rollout.rollout.phases.observation.replacements import describe_watched, watch_pods
 from gitops_rollout.rollout.state._time_limits import SCHEDULING_TIME
 from gitops_rollout.rollout.state.builder import PlanBuilder, end_attempt
+from gitops_rollout.rollout.state.clocks import last_progress
 from gitops_rollout.rollout.state.facts import LIVE, Answer, CapacityWait, Fact, FactType
 from gitops_rollout.rollout.state.inputs import PlanInput
 from gitops_rollout.rollout.state.model import Health, Rejected
@@ -66,7 +67,8 @@ def record_health(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
     serving = inputs.observation.answer_to(_serving_fact(builder))
     wait = _find_wait(inputs, builder)
     # While the pods that it replaces are stopping, the candidate cannot be judged either.
-    health = _discount_unobserved(inputs, before, Answer.UNKNOWN if wait and wait.stopping_pods else serving)
+    judged = Answer.UNKNOWN if wait and wait.stopping_pods else serving
+    health = _discount_unobserved(inputs, before, judged, builder.limits.load)
     if not any(inputs.kind.counts(builder.state.accepted.controls).values()):
         health = replace(health, notServingSince=None)  # scaled to zero on purpose
     elif serving is Answer.YES:
@@ -100,7 +102,7 @@ def _excuse_disruption(inputs: PlanInput, health: Health) -> Health:
     return replace(health, notServingSince=format_timestamp(inputs.now), watched=crashed)
 
 
-def _discount_unobserved(inputs: PlanInput, health: Health, serving: Answer) -> Health:
+def _discount_unobserved(inputs: PlanInput, health: Health, serving: Answer, deadline: timedelta) -> Health:
     """Postpone the deadline by the time in which the output was not applied or the cluster not readable.
 
     Example: Argo CD is paused for an hour after a step was merged. The candidate had no chance to start, so
@@ -114,9 +116,13 @@ def _discount_unobserved(inputs: PlanInput, health: Health, serving: Answer) -> 
     if observed and health.unobservedSince:
         since += max(timedelta(), inputs.now - parse_timestamp(health.unobservedSince))
         return replace(health, notServingSince=format_timestamp(since), unobservedSince=None)
-    if not observed and not health.unobservedSince and inputs.now - since >= SYNC_DELAY:
-        return replace(health, unobservedSince=format_timestamp(inputs.now))
-    return health
+    if observed or health.unobservedSince or inputs.now - since < SYNC_DELAY:
+        return health
+    now = format_timestamp(inputs.now)
+    # A running service would have noticed sooner, so nobody knows when the gap began.
+    if inputs.now - since >= deadline + SYNC_DELAY:
+        health = replace(health, notServingSince=now)
+    return replace(health, unobservedSince=now)
 
 
 def _find_wait(inputs: PlanInput, builder: PlanBuilder) -> CapacityWait | None:
@@ -180,13 +186,22 @@ def _record_not_serving(inputs: PlanInput, builder: PlanBuilder, health: Health)
         since = max(health.notServingSince, min(pods.ready_at, now))
         return replace(health, notServingSince=since, readyPods=pods.ready)
     # After a quota has refused a pod, its controller may wait a quarter of an hour before it tries again.
-    created = max(
-        (pod.created for pod in health.watched if not pod.replacements and not pod.crash), default=""
-    )
+    # A step may also have been applied late while the service was down.
+    created = _find_first_creation(inputs, builder, health)
     late = format_timestamp(parse_timestamp(health.notServingSince) + SYNC_DELAY)
     if late <= created <= now and _is_overdue(inputs, builder, health):
         return replace(health, notServingSince=created)
     return health
+
+
+def _find_first_creation(inputs: PlanInput, builder: PlanBuilder, health: Health) -> str:
+    """Return when the newest pod that is not known to replace a failed one was created, or ""."""
+    watched = _watch_pods(inputs, health).watched
+    pods = inputs.observation.pods
+    # Replacements of a pending pod are not recorded, so it counts only if the deadline has never moved.
+    if not watched and pods is not None and (health.notServingSince or "") <= last_progress(builder.state):
+        return pods.pending_since
+    return max((pod.created for pod in watched if not pod.replacements and not pod.crash), default="")
 
 
 def _watch_pods(inputs: PlanInput, health: Health) -> Health:

@@ -177,6 +177,37 @@ def test_a_pod_that_was_created_late_has_a_whole_deadline():
     assert stage.run(minutes=10, times=1).state.rejected is not None
 
 
+def unready_pod(stage, phase, uid="1"):
+    metadata = {"name": "chat-0", "uid": uid, "creationTimestamp": format_timestamp(stage.now)}
+    return summarize_pods([{"metadata": metadata, "status": {"phase": phase}}], ())
+
+
+@pytest.mark.parametrize("phase", ["Pending", "Running"])
+def test_a_pod_that_appears_while_the_service_is_down_has_a_whole_deadline(phase):
+    stage = starting()
+    stage.later(minutes=3 * DEADLINE_MINUTES)
+    stage.pod_health = unready_pod(stage, phase)
+    assert stage.run(minutes=10, times=DEADLINE_MINUTES // 10 - 1).state.rejected is None
+    assert stage.run(minutes=10, times=1).state.rejected is not None
+
+
+@pytest.mark.parametrize("phase", ["Pending", "Running"])
+def test_a_pod_that_is_created_again_and_again_is_rolled_back(phase):
+    stage = starting()
+    for uid in range(2 * DEADLINE_MINUTES // 10):
+        stage.pod_health = unready_pod(stage, phase, str(uid))
+        stage.run(minutes=10, times=1)
+    assert stage.state.rejected is not None
+
+
+def test_a_step_that_is_applied_after_the_service_was_down_has_a_whole_deadline():
+    stage = starting()
+    stage.no |= {LIVE}
+    stage.run(minutes=3 * DEADLINE_MINUTES, times=1).no -= {LIVE}
+    assert stage.run(minutes=10, times=DEADLINE_MINUTES // 10).state.rejected is None
+    assert stage.run(minutes=10, times=1).state.rejected is not None
+
+
 def test_a_late_sync_leaves_the_candidate_its_time_to_start():
     stage = starting()
     stage.no |= {LIVE}
