@@ -380,10 +380,9 @@ def explain_limits(
     if chosen.steps:
         return reasons
     kind, spec = finder.source.kinds[key.kind], finder.source.specs[key]
-    routes = [*finder.find(spec)]
-    if reasons:  # they may concern only the checks, so also ask whether any new route would find a frontend
-        routes.append(Route({}, ""))
-    if any(frontend.with_frontend(route, spec, frontends) is None for route in routes):
+    is_unroutable = any(frontend.with_frontend(route, spec, frontends) is None for route in finder.find(spec))
+    # The objections may concern only the checks, which would hide that no route finds a frontend.
+    if is_unroutable or (reasons and frontend.lacks_single_frontend(spec, frontends)):
         return (frontend.explain_missing_frontend(spec), *reasons)
     if reasons or kind.under(Strategy.PARALLEL).parallel is None:
         return reasons or (f"a {key.kind} cannot run a second revision as a separate object",)

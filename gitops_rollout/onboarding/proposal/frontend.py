@@ -24,10 +24,7 @@ def with_frontend(route: Route, spec: Spec, preferred: Collection[str]) -> Route
     if "route" in route.fields:
         return _with_http_port(route, spec) if route.has_generated_backend else route
     components, gateway = GraphManifest(spec.text).by_name(), mapping(route.fields.get("gateway"))
-    named = [name for name in components if name in preferred]
-    frontends = named or list_entry_components(spec.text)
-    if not named and frontends and "component" in gateway:
-        frontends = [str(gateway["component"])]
+    frontends = _list_frontends(spec, preferred, text(gateway.get("component")))
     if len(frontends) != 1:
         return None
     component = components[frontends[0]]
@@ -39,6 +36,19 @@ def with_frontend(route: Route, spec: Spec, preferred: Collection[str]) -> Route
     if not component.type and not component.main_container.get("ports"):
         fields.setdefault("targetPort", FRONTEND_PORT)
     return _with_http_port(replace(route, fields={**route.fields, "gateway": fields}), spec)
+
+
+def lacks_single_frontend(spec: Spec, preferred: Collection[str]) -> bool:
+    """Return whether this is a graph for which a new route could not choose a component."""
+    return spec.key.kind == GRAPH and len(_list_frontends(spec, preferred)) != 1
+
+
+def _list_frontends(spec: Spec, preferred: Collection[str], routed: str = "") -> list[str]:
+    """Return the components to choose from. `routed` is the one that the route already names."""
+    if named := [name for name in GraphManifest(spec.text).by_name() if name in preferred]:
+        return named
+    entries = list(list_entry_components(spec.text))
+    return [routed] if entries and routed else entries
 
 
 def _with_http_port(route: Route, spec: Spec) -> Route:
