@@ -52,7 +52,7 @@ def test_real_graphs_get_a_canary_that_finishes_and_aborts(user, mode, options, 
             policy["spec"]["proof"] = proof
             findings = finish_and_abort(graphs[workload["namespace"]], policy, mode)
             if proof == "Manual" and workload["name"] == SHRUNK_BY_ITS_PLANNER:
-                findings.pop("components-cover-traffic-share", None)
+                assert findings.pop("components-cover-traffic-share", None), "remove this exemption"
             if findings:
                 failures[workload["namespace"], proof] = findings
     assert failures == {}
