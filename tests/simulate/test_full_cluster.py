@@ -12,8 +12,10 @@ from gitops_rollout.probe.judge import Pair, run_probe
 from gitops_rollout.probe.replies import Reply
 from gitops_rollout.reconcile.rules import turns
 from gitops_rollout.rollout.state.external_checks import CheckState
+from gitops_rollout.rollout.state.inputs import Command
 from gitops_rollout.simulate.cluster.scheduler import GpuPool
 from gitops_rollout.simulate.faults import Faults
+from gitops_rollout.simulate.source import THIRD
 from tests.drawn import LONG
 from tests.simulate.support.fleet import Fleet
 from tests.simulate.support.full_cluster import (
@@ -129,6 +131,19 @@ def test_invariants_hold_under_faults(capacity, replicas, spare_replicas, kind, 
     assert [
         (found.tick, found.invariant.id, found.description) for found in simulation.world.violations
     ] == []
+
+
+def test_stable_returns_if_a_new_commit_follows_a_decline_in_a_downtime():
+    simulation = prepare(gpu_source("serving", DOWNTIME, 1), 0)
+    world = simulation.world
+    list(simulation.begin())
+    stable = world.snapshot.state.stable
+    next(each for each in simulation._calm() if each.state.candidate and stable not in each.serving_counts)
+    world.step("command", simulation.actors._ordered(Command.DECLINE))
+    assert world.snapshot.state.rejected.why == "declined"
+    world.source_state = world.source.state(THIRD)
+    assert any(stable in each.serving_counts for each in simulation._calm())
+    assert world.violations == []
 
 
 @pytest.mark.parametrize(

@@ -102,8 +102,11 @@ def new_commit_is_no_emergency(change: CommitChange) -> str:
     is_restarted = not _replicas(change, change.before, new.stable) and _replicas(
         change, change.after, new.stable
     )
+    # A candidate that was declined without traffic will never serve, so stable returns in any case.
+    is_declined = old.rejected is not None and not routed_share(change.before, old.candidate or "")
     if (
         is_restarted
+        and not is_declined
         and not new.is_postponed  # no newer revision is the cause then
         and old.phase is RolloutPhase.ROLLING_OUT
         and _replicas(change, change.before, old.candidate)
