@@ -119,10 +119,13 @@ def _discount_unobserved(inputs: PlanInput, health: Health, serving: Answer, dea
     if observed or health.unobservedSince or inputs.now - since < SYNC_DELAY:
         return health
     now = format_timestamp(inputs.now)
-    # A running service would have noticed sooner, so nobody knows when the gap began.
-    if inputs.now - since >= deadline + SYNC_DELAY:
-        health = replace(health, notServingSince=now)
-    return replace(health, unobservedSince=now)
+    if inputs.now - since < deadline + SYNC_DELAY:
+        return replace(health, unobservedSince=now)
+    # A running service would have noticed sooner, so the gap may have lasted all along. Without an answer
+    # nothing is rejected, and the expired deadline reports the rollout as stuck until the gap ends.
+    if serving is Answer.UNKNOWN:
+        return replace(health, unobservedSince=health.notServingSince)
+    return replace(health, notServingSince=now, unobservedSince=now)
 
 
 def _find_wait(inputs: PlanInput, builder: PlanBuilder) -> CapacityWait | None:

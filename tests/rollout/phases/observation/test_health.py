@@ -208,6 +208,17 @@ def test_a_step_that_is_applied_after_the_service_was_down_has_a_whole_deadline(
     assert stage.run(minutes=10, times=1).state.rejected is not None
 
 
+def test_a_cluster_that_is_unreadable_after_the_service_was_down_is_stuck_and_uses_up_no_deadline():
+    stage = starting()
+    failing = stage.no
+    stage.no, stage.unknown = frozenset(), frozenset(FactType)
+    stage.run(minutes=3 * DEADLINE_MINUTES, times=1)
+    assert stage.run(times=1).last.plan.stuck
+    stage.no, stage.unknown = failing, frozenset()
+    assert stage.run(minutes=10, times=DEADLINE_MINUTES // 10).state.rejected is None
+    assert stage.run(minutes=10, times=1).state.rejected is not None
+
+
 def test_a_late_sync_leaves_the_candidate_its_time_to_start():
     stage = starting()
     stage.no |= {LIVE}
