@@ -228,6 +228,13 @@ def test_a_late_sync_leaves_the_candidate_its_time_to_start():
     assert stage.run(minutes=10, times=2).state.rejected is not None
 
 
+@pytest.mark.xfail(strict=True, raises=AssertionError, reason="a gap is discounted only once it has ended")
+def test_a_sync_that_is_paused_for_a_whole_deadline_rejects_nothing():
+    stage = starting()
+    stage.no |= {LIVE}
+    assert stage.run(minutes=10, times=DEADLINE_MINUTES // 10 + 1).state.rejected is None
+
+
 def test_an_unreadable_cluster_does_not_use_up_the_deadline():
     stage = observe(canary_with(), 2, serving=False)
     stage.no, stage.unknown = frozenset(), frozenset(FactType)
