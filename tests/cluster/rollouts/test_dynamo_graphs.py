@@ -52,6 +52,23 @@ def test_a_graph_advances_only_while_its_pods_and_frontends_serve(graphs: Stage)
     assert (graphs.merged, graphs.images()) == (["canary", "half", "all"], {NEW: 8})
 
 
+def test_a_step_that_is_never_synced_is_rolled_back_and_can_be_retried(graphs: Stage) -> None:
+    graphs.until("Stable")
+    graphs.change("1.1.0", "1.2.0", "assist.yaml")
+    graphs.until("WaitingForGate", merges=0)
+    graphs.merge()
+    for _ in range(6):
+        graphs.once()
+        graphs.now += timedelta(hours=1)
+    cause = graphs.stands().state.rejected.unhealthy
+    assert cause.startswith("was not applied to the cluster by its progress deadline: DynamoGraphDeployment")
+    graphs.until("Failed", merges=0)
+    assert graphs.images() == {OLD: 8}
+    assert graphs.typed("gate", "retry", "assist").code == 0
+    graphs.until("Stable")
+    assert graphs.images() == {NEW: 8}
+
+
 IN_PLACE = """\
 apiVersion: gitops-rollout.io/v1alpha1
 kind: RevisionRollout

@@ -22,7 +22,8 @@ Retries of an init container stop counting once it succeeds. Once a step serves,
 or a failing pod that is shared with stable, only holds the rollout.
 
 The progress deadline is extended while the number of ready pods rises, and by an unreadable cluster or a late
-sync beyond the first 5 minutes. A pod that is created late has a whole deadline.
+sync beyond the first 5 minutes. A pod that is created late has a whole deadline. A step that is still not
+applied at its deadline is rolled back.
 """
 
 from dataclasses import replace
@@ -182,7 +183,9 @@ def _record_not_serving(inputs: PlanInput, builder: PlanBuilder, health: Health)
         if is_reachable and pods is not None and 0 < health.readyPods <= pods.ready:
             return health
         return replace(_add_interruption(inputs, health), notServingSince=now)
-    if pods is not None and pods.ready > health.readyPods and _is_overdue(inputs, builder, health):
+    if not _is_overdue(inputs, builder, health):
+        return health
+    if pods is not None and pods.ready > health.readyPods:
         # A step of many replicas may outlast the deadline. Each additional ready pod is progress, so the
         # deadline restarts when the newest became Ready. That time is the cluster's: min() keeps it out of
         # the future, and max() keeps the deadline from moving earlier.
@@ -192,7 +195,7 @@ def _record_not_serving(inputs: PlanInput, builder: PlanBuilder, health: Health)
     # A step may also have been applied late while the service was down.
     created = _find_first_creation(inputs, builder, health)
     late = format_timestamp(parse_timestamp(health.notServingSince) + SYNC_DELAY)
-    if late <= created <= now and _is_overdue(inputs, builder, health):
+    if late <= created <= now:
         return replace(health, notServingSince=created)
     return health
 
@@ -248,9 +251,18 @@ def reject_unhealthy(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder | N
     if inputs.observation.answer_to(_serving_fact(builder)) is Answer.NO and _is_overdue(
         inputs, builder, health
     ):
-        detail = _describe_delay(inputs, builder, health)
-        return _reject(builder, "PROGRESS_DEADLINE", f"was not serving at its progress deadline{detail}")
+        return _reject(builder, "PROGRESS_DEADLINE", _describe_missed_deadline(inputs, builder, health))
     return None
+
+
+def _describe_missed_deadline(inputs: PlanInput, builder: PlanBuilder, health: Health) -> str:
+    if builder.state.candidate not in inputs.observation.unapplied:
+        return f"was not serving at its progress deadline{_describe_delay(inputs, builder, health)}"
+    # A paused sync looks like a manifest that the API server refuses. That may block the sync of other
+    # workloads too, and the rollback removes it.
+    finding = inputs.observation.findings.get(LIVE)
+    detail = f": {finding.description}" if finding else ""
+    return f"was not applied to the cluster by its progress deadline{detail}"
 
 
 def _describe_delay(inputs: PlanInput, builder: PlanBuilder, health: Health) -> str:
