@@ -100,12 +100,6 @@ class Limit:
         _, total = self.stable_counts(start, end)
         return 1 + self.ratio * requests / total if total else 1
 
-    def is_outgrown_by(self, requests: float) -> bool:
-        """Return whether the baseline lies in the past, and is so small that more requests tell little."""
-        if self.stable is None or self.stable_is_concurrent:
-            return False
-        return requests >= _OUTGROWN * self.stable.total()
-
 
 @dataclass(frozen=True, slots=True)
 class Rules:
@@ -304,11 +298,13 @@ class Judge:
         # Otherwise a share near its limit would pass in some lucky round.
         if just_failed and allowed and _z_score(share, allowed, effective_requests) > -_Z_PASS:
             doubt = doubt or "it has not clearly recovered yet"
-        if self.limit.is_outgrown_by(total):
-            effective_requests = own_requests
-        if not doubt and not self._excludes_regression(
-            share, allowed, total if overdue else effective_requests
-        ):
+        if overdue:
+            sample_size = total
+        elif _has_outgrown_baseline(self.limit, total):
+            sample_size = own_requests
+        else:
+            sample_size = effective_requests
+        if not doubt and not self._excludes_regression(share, allowed, sample_size):
             doubt = "too few requests to be sure, so the soak is extended; minRequests sets the number"
         return Judgement(Answer.UNKNOWN if doubt else Answer.YES, start, end, doubt, data_stopped)
 
@@ -355,6 +351,13 @@ def ran_alongside(stable_requests: Sequence[float], candidate_requests: Sequence
     """Return whether stable served enough to be the baseline. The tail of its drain is not enough."""
     enough = sum(stable_requests) >= max(MIN_REQUESTS, sum(candidate_requests) / 100)
     return enough and any(stable_requests[len(stable_requests) // 2 :])
+
+
+def _has_outgrown_baseline(limit: Limit, requests: float) -> bool:
+    """Return whether the baseline lies in the past, and is so small that more requests tell little."""
+    if limit.stable is None or limit.stable_is_concurrent:
+        return False
+    return requests >= _OUTGROWN * limit.stable.total()
 
 
 def _z_score(share: float, expected: float, requests: float) -> float:
