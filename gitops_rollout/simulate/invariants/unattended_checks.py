@@ -103,10 +103,11 @@ def new_commit_is_no_emergency(change: CommitChange) -> str:
         change, change.after, new.stable
     )
     # A candidate that was declined without traffic will never serve, so stable returns in any case.
-    is_declined = old.rejected is not None and not routed_share(change.before, old.candidate or "")
+    is_declined = old.rejected is not None and old.rejected.why == "declined"
+    will_never_serve = is_declined and not routed_share(change.before, old.candidate or "")
     if (
         is_restarted
-        and not is_declined
+        and not will_never_serve
         and not new.is_postponed  # no newer revision is the cause then
         and old.phase is RolloutPhase.ROLLING_OUT
         and _replicas(change, change.before, old.candidate)
