@@ -11,9 +11,11 @@ from typing import NamedTuple, Protocol
 
 from gitops_rollout.api.json_values import Object
 from gitops_rollout.api.policy.probe import AnswerChange, Api, Expectation, Probe, ProbeRequest
-from gitops_rollout.probe._form import CASES, TOKEN_PREFIX, Case, Form, Mark, describe_form
+from gitops_rollout.probe._form import _AMPLE_FOR_TEXT, CASES, TOKEN_PREFIX, Case, Form, Mark, describe_form
 from gitops_rollout.probe._markup import find_tokens, has_reasoning
-from gitops_rollout.probe.reading import _choose_limit
+from gitops_rollout.probe.grading import _ENOUGH_TOKENS
+from gitops_rollout.probe.questions import QUESTIONS
+from gitops_rollout.probe.reading import _MIN_TOKENS, _build_body, _choose_limit
 from gitops_rollout.probe.replies import Ending, Pair, Reply, describe_fault, excerpt, quote
 from gitops_rollout.rollout.state.facts import Answer, Finding
 
@@ -25,6 +27,8 @@ _MIN_CHOICES = 12
 _MIN_FAULTS = 4
 _PATIENCE = 4
 """The tries that stable gets to call the tool, or to fill the schema."""
+_MIN_RECORDED = 4
+"""Against fewer answers of stable, chance could explain even a trait that the candidate always has."""
 _RECORDED = 6
 _RECORDED_IF_UNRELIABLE = 14
 _MAX_TOKENS = 1536
@@ -254,9 +258,10 @@ class FormComparer:
             return False
         if not answers.candidate[0].isdisjoint((Mark.SERVED, Mark.REFUSED, Mark.NO_ROOM)):
             return False
-        plain = _Answers(CASES[0])
-        self._send(plain, spares_stable=True)
-        return Mark.SERVED not in plain.candidate[0]
+        # Only a short stream is known to work. Another kind of request may never have, or may take too long.
+        body = _build_body(Api.CHAT, QUESTIONS[0].chat, _MIN_TOKENS)
+        pair = self.ask(ProbeRequest("sign of life", Api.CHAT), self._model, body, 0, spares_stable=True)
+        return bool(describe_fault(pair.candidate, Expectation()))
 
     def _report_crash(self, answers: _Answers) -> Finding:
         reason = (
@@ -354,6 +359,9 @@ class FormComparer:
             self._may_raise = False
         elif Mark.SERVED in old & new and Mark.ENDED not in old | new:
             self._max_tokens = min(limit, self._first_limit)  # more tokens only cost time
+            is_reasoning = not (old | new).isdisjoint((Mark.REASONS, Mark.LEAKS_REASONING))
+            if self._max_tokens < _AMPLE_FOR_TEXT and not is_reasoning:  # too few to prove `noStop` anyway
+                self._max_tokens = min(self._max_tokens, _ENOUGH_TOKENS)
 
     def conclude(self) -> Finding | None:
         """Return the failure that the answers have proven so far."""
@@ -408,7 +416,7 @@ def _is_refused(stable: Sequence[Form]) -> bool:
 def _is_record_complete(answers: _Answers) -> bool:
     forms = answers.stable
     if len(forms) - _count(forms, Mark.ENDED) > 2 + _count(forms, Mark.ENDED):  # each such answer takes long
-        return True
+        return len(forms) >= _MIN_RECORDED or not answers.is_comparable
     if not answers.is_comparable:
         return len(forms) >= _PATIENCE
     is_reliable = not answers.case.feature or _count(forms, Mark.STRUCTURED) == len(forms)

@@ -35,7 +35,9 @@ from gitops_rollout.probe.targets import Target
 MAX_RESPONSE_BYTES, MAX_RESPONSE_LINES = 4 * 2**20, 50_000
 """A stream of 4096 tokens fits. Lines are limited too, because each costs memory and time to parse."""
 MAX_SECONDS = 600
-"""The time after which a probe sends no further request."""
+"""The time after which a probe sends no further request, unless the candidate is suspect."""
+_MAX_SECONDS_FOR_SUSPECT = 1800
+"""A new run would start over, and stop at the same point."""
 _CONNECT_SECONDS = 5
 _LOAD_SECONDS = 300
 """The time for a request that loads its model. Ollama gives up loading when the client leaves."""
@@ -61,7 +63,7 @@ class PodClient:
 
     def send(self, stable_call: Call, candidate_call: Call) -> Pair:
         """Send both calls at the same time. Raises Stopped."""
-        if self.cancelled.is_set() or time.monotonic() - self.started > MAX_SECONDS:
+        if self.cancelled.is_set() or _is_out_of_time(candidate_call, time.monotonic() - self.started):
             raise Stopped
         pair = asyncio.run(self._send_both(stable_call, candidate_call))
         fails_alone = pair.stable.is_stand_in and not 0 < pair.candidate.status < 429
@@ -144,6 +146,10 @@ class PodClient:
         for spelling in (self.key, escaped, escaped.replace("/", "\\/")) if self.key else ():
             text = text.replace(spelling, "***")
         return text
+
+
+def _is_out_of_time(call: Call, seconds: float) -> bool:
+    return seconds > (_MAX_SECONDS_FOR_SUSPECT if call.is_for_suspect else MAX_SECONDS)
 
 
 def _route(target: Target, call: Call, proxy: PodProxy | None) -> dict[str, Any]:

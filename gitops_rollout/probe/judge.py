@@ -77,6 +77,8 @@ class Call:
     """Whether the pod must first load the model."""
     is_skipped: bool = False
     """Whether a running stable is spared it. The candidate's reply then stands in."""
+    is_for_suspect: bool = False
+    """Whether the candidate is behind, so that the probe has no verdict if it stops now."""
 
 
 class Stopped(Exception):
@@ -175,8 +177,16 @@ def _test_models(conversation: "_Conversation", models: Sequence[str], called: S
 
 def _read_answers(conversation: "_Conversation", answered: dict[str, Judgement], summary: str) -> Finding:
     """Read each model's answers for as long as there is time. Only the first gets the long prompt."""
-    reader = Reader(conversation.probe, conversation.send_once, conversation.nonce)
-    forms = FormComparer(conversation.probe, conversation.send_once, reader.warnings)
+
+    def is_suspect() -> bool:
+        return reader.is_suspicious or forms.is_suspicious or bool(_describe_garbage(served.pair))
+
+    def send(stable_call: Call, candidate_call: Call) -> Pair:
+        return conversation.send(stable_call, replace(candidate_call, is_for_suspect=is_suspect()))
+
+    ask = replace(conversation, send=send).send_once
+    reader: Reader = Reader(conversation.probe, ask, conversation.nonce)
+    forms: FormComparer = FormComparer(conversation.probe, ask, reader.warnings)
     first = next(iter(answered), "")
     suspects_first = sorted(answered, key=lambda model: not _describe_garbage(answered[model].pair))
     for index, model in enumerate(suspects_first):
@@ -189,7 +199,7 @@ def _read_answers(conversation: "_Conversation", answered: dict[str, Judgement],
         except Stopped:
             if found := forms.conclude():
                 return found
-            if reader.is_suspicious or forms.is_suspicious or _describe_garbage(served.pair):
+            if is_suspect():
                 raise
             unread = first_few([*map(excerpt, suspects_first[index:])])
             reader.warnings.append(f"no time was left to read the answers of {unread}")

@@ -13,7 +13,7 @@ from typing import NamedTuple
 
 from gitops_rollout.api.json_values import Object
 from gitops_rollout.api.policy.probe import Api, Expectation, Probe, ProbeRequest
-from gitops_rollout.probe.grading import GARBAGE, SOUND, Grade, grade_answer
+from gitops_rollout.probe.grading import _ENOUGH_TOKENS, GARBAGE, SOUND, Grade, grade_answer
 from gitops_rollout.probe.questions import QUESTIONS, VECTOR_BODIES, long_text
 from gitops_rollout.probe.replies import Ending, Pair, Reply, describe_fault, excerpt, quote
 from gitops_rollout.probe.vectors import best_document, describe_drift
@@ -41,6 +41,8 @@ _MAX_STALL_SECONDS = 10
 _QUESTION_TOKENS = 30
 _MIN_TOKENS = 16
 _MAX_TOKENS = {Api.CHAT: 256, Api.COMPLETIONS: 64}
+_ANSWER_SECONDS = 15
+"""A model that never stops takes this long for every answer, so it must not grow with the timeout."""
 _VECTOR_TRIES = 3
 _MAX_SAMPLES = 4
 _ALONE_REMEDY = "there is no answer of stable to compare; pass the check if that is intended"
@@ -69,6 +71,8 @@ class Reader:
     """Whether the candidate is behind in questions that have not ended."""
     _first_tokens: list[float] = field(default_factory=list, init=False)
     """The seconds to the first token of a running stable, in the current model's answers."""
+    _has_only_garbage: bool = field(default=False, init=False)
+    """Whether all of both revisions' latest answers were garbage. A long prompt then shows nothing more."""
 
     def read(self, model: str, api: Api, served: Pair, *, with_long_prompt: bool) -> Finding | None:
         """Read a model's answers. `served` holds its first replies, which show its speed."""
@@ -79,8 +83,9 @@ class Reader:
             return found
         max_tokens = _choose_limit(self.probe, api, served)
         self._first_tokens.clear()
+        self._has_only_garbage = False
         found = self._read_text(model, api, (0,), max_tokens)
-        if found is None and with_long_prompt:
+        if found is None and with_long_prompt and not self._has_only_garbage:
             return self._read_text(model, api, self._choose_paddings(model, api), max_tokens)
         return found
 
@@ -128,6 +133,7 @@ class Reader:
             if is_alone and not padding:
                 return Finding(Answer.UNKNOWN, f"{reason}; {_ALONE_REMEDY}", samples=samples)
             self.warnings.append(f"{reason}, but stable has no sound one to compare")
+            self._has_only_garbage = all(pair.stable in GARBAGE for pair in graded)
         self._keep(samples)
         return None
 
@@ -222,9 +228,10 @@ class Reader:
 
 def _choose_limit(probe: Probe, api: Api, served: Pair) -> int:
     """Return the tokens that an answer may have, so that it takes at most half of the timeout."""
-    per_token = max(reply.seconds / max(1, reply.tokens) for reply in served)
-    affordable = int(probe.timeout / 2 / max(per_token, 1e-3))
-    return max(_MIN_TOKENS, min(_MAX_TOKENS[api], affordable))
+    per_token = max(1e-3, *(reply.seconds / max(1, reply.tokens) for reply in served))
+    affordable = int(probe.timeout / 2 / per_token)
+    useful = max(_ENOUGH_TOKENS, int(_ANSWER_SECONDS / per_token))
+    return max(_MIN_TOKENS, min(_MAX_TOKENS[api], affordable, useful))
 
 
 def _find_failures(graded: Sequence[_Graded], further: int = 0) -> list[_Graded]:
