@@ -11,8 +11,7 @@ from tests.corpus.bundles import SIDES, corpus, pack, unpack
 from tests.corpus.scenarios import SCENARIOS
 from tests.reconcile.support.world import World, codes, image, partition
 
-EVERY = [folder for number in range(1, FORMAT) for folder in corpus(f"format-{number}")]
-"""The scenarios of earlier formats."""
+EVERY = [folder for number in range(1, FORMAT + 1) for folder in corpus(f"format-{number}")]
 CURRENT = corpus(f"format-{FORMAT}")
 every = pytest.mark.parametrize("folder", EVERY, ids=lambda folder: f"{folder.parent.name}-{folder.name}")
 
@@ -23,6 +22,7 @@ REMAINING_GATES = {
     "aborted": ["complete"],
     "asked_to_go": ["delete", "unprotected"],
     "attached": [],
+    "behind_services": ["drained", "100pct", "100pct-traffic", "drained", "drained", "complete"],
     "by_role": ["complete"],
     "completed": [],
     "declined": [],
@@ -58,7 +58,7 @@ def gate(world: World) -> str:
     return branch
 
 
-@pytest.mark.parametrize("folder", EVERY + CURRENT, ids=lambda folder: f"{folder.parent.name}-{folder.name}")
+@every
 def test_the_next_pass_plans_nothing_and_moves_no_ref(folder: Path, tmp_path: Path) -> None:
     world = unpack(folder, tmp_path / "world")
     before = world.refs()

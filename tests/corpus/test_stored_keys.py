@@ -1,8 +1,15 @@
 """The keys and fixed values of the rollout file change only together with its format."""
 
+from hashlib import sha256
+
+import pytest
+
 from gitops_rollout.rollout.state.model import FORMAT
 from tests.corpus.bundles import FOLDER
 from tests.corpus.stored_keys import list_keys
+
+RELEASED = {3: "c88c77a08eff10a4", 4: "1132bcf1ab5180ba"}
+"""The start of the SHA-256 of each released format's `keys.txt`."""
 
 
 def test_stored_keys_are_those_of_the_format():
@@ -11,3 +18,9 @@ def test_stored_keys_are_those_of_the_format():
         "An earlier release would take the rollout file for damaged, and undo its last step or abort. "
         "Raise FORMAT; tests/upgrade/README.md has the steps."
     )
+
+
+@pytest.mark.parametrize("number", RELEASED)
+def test_released_format_gains_no_key(number):
+    digest = sha256((FOLDER / f"format-{number}" / "keys.txt").read_bytes()).hexdigest()
+    assert digest.startswith(RELEASED[number]), f"format {number} is released: raise FORMAT instead"

@@ -21,9 +21,13 @@ from tests.servers.crds import (
     graph_crd_with_partitions,
     install_crds,
 )
+from tests.servers.deployments import DeploymentPlayer
 from tests.servers.dynamo import DynamoPlayer
+from tests.servers.engine import Engines
 from tests.servers.gateways import CONTROLLER, GatewayPlayer, create_gateway
 from tests.servers.kthena_router import KthenaRouterPlayer
+from tests.servers.planner import Scalers
+from tests.upgrade.scenarios import SCENARIOS
 
 COLLECTIONS = {
     "modelservings": "apis/workload.serving.volcano.sh/v1alpha1",
@@ -32,6 +36,8 @@ COLLECTIONS = {
     "modelroutes": "apis/networking.serving.volcano.sh/v1alpha1",
     "modelservers": "apis/networking.serving.volcano.sh/v1alpha1",
     "controllerrevisions": "apis/apps/v1",
+    "deployments": "apis/apps/v1",
+    "horizontalpodautoscalers": "apis/autoscaling/v2",
     "services": "api/v1",
     "pods": "api/v1",
 }
@@ -63,11 +69,9 @@ def connect(stage, server, metrics_url):
     }
     dynamo = Dynamo(pipeline.get("dynamo", "managed"))
     stage.server = server
-    stage.players = [
-        DynamoPlayer(server, namespace, dynamo) if "graph" in namespace else KthenaPlayers(stage),
-        KthenaRouterPlayer(server, namespace),
-        GatewayPlayer(server, namespace),
-    ]
+    stage.players = _create_players(stage, dynamo)
+    if SCENARIOS[namespace].is_probed:
+        stage.engines = Engines(server, namespace)
     with ExitStack() as stack:
         if dynamo is Dynamo.PROPOSAL:
             stack.enter_context(graph_crd_with_partitions(server))
@@ -76,12 +80,27 @@ def connect(stage, server, metrics_url):
         yield
 
 
+def _create_players(stage, dynamo):
+    where = stage.server, stage.namespace
+    if "deployment" in stage.namespace:
+        return [DeploymentPlayer(*where)]
+    if "planner" in stage.namespace:
+        return [Scalers(*where), DynamoPlayer(*where, dynamo)]
+    if "graph" in stage.namespace:
+        return [DynamoPlayer(*where, dynamo), GatewayPlayer(*where)]
+    return [KthenaPlayers(stage), KthenaRouterPlayer(*where), GatewayPlayer(*where)]
+
+
 def replay(stage, monkeypatch):
     """Bring the cluster to the restored output by applying its commits in order."""
+    planned = SCENARIOS[stage.namespace].planned_workers
     output = stage.team.output
     for commit in gitrepo.git(output, "rev-list", "--first-parent", "--reverse", "main").split():
         gitrepo.point(output, "main", commit)
         converge(stage)
+        if planned and (scalers := Scalers(stage.server, stage.namespace)).components():
+            scalers.plan("chat", "Worker", planned)
+            planned = 0
     (path,) = (path for path in gitrepo.paths(output) if path.endswith("/rollout.yaml"))
     record = yaml.safe_load(gitrepo.read(output, "main", path))
     workload = record["state"]["workload"]

@@ -1,6 +1,6 @@
 """Run passes of the release in PYTHONPATH: one JSON request per input line, one JSON summary per output line.
 
-This script uses only what every recorded release has.
+Except for probes, this script uses only what every recorded release has.
 """
 
 import json
@@ -21,9 +21,14 @@ except ImportError:
 
 def run_pass(request):
     settings, now = read_settings(request["settings"]), datetime.fromisoformat(request["now"])
+    report = None
+    if request.get("probes") and not request["abort"]:
+        from gitops_rollout.pipeline.single_pass import run_single_pass  # noqa: PLC0415
+
+        report = run_single_pass(settings, settings.pipelines[0], lambda runner: runner.run_pass(now))
     with opened(settings, settings.pipelines[0]) as pipeline:
         aborted = pipeline.preview(now).workloads if request["abort"] else ()
-        report = pipeline.once(now, {workload.key: Order.ABORT for workload in aborted})
+        report = report or pipeline.once(now, {workload.key: Order.ABORT for workload in aborted})
         assert not report.refused, report
         (workload,) = report.workloads or pipeline.preview(now).workloads
     return {

@@ -5,7 +5,7 @@ import re
 import subprocess
 import sys
 import tempfile
-from contextlib import ExitStack
+from contextlib import ExitStack, nullcontext
 from dataclasses import dataclass, field
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
@@ -14,6 +14,7 @@ from tests import gitrepo
 from tests.cluster.support.stage import Stage
 from tests.reconcile.support.world import NOON
 from tests.servers import api_server, dynamo
+from tests.servers.planner import Scalers
 from tests.upgrade.cluster import connect, converge, serve_metrics
 from tests.upgrade.recordings import RELEASES, create_stage
 from tests.upgrade.scenarios import SCENARIOS
@@ -34,8 +35,10 @@ class Recorder:
         converge(self.stage)
         self.stage.now += timedelta(seconds=15)
         request = {"settings": self.stage.settings, "now": self.stage.now.isoformat(), "abort": abort}
-        print(json.dumps(request), file=self.release.stdin, flush=True)
-        return json.loads(self.release.stdout.readline())
+        engines = self.stage.engines
+        with engines.answering() if engines else nullcontext():
+            print(json.dumps(request | {"probes": bool(engines)}), file=self.release.stdin, flush=True)
+            return json.loads(self.release.stdout.readline())
 
     def save(self, name):
         """Save the first snapshot of each name."""
@@ -92,7 +95,7 @@ class Recorder:
         unschedulable.clear()
         self.stage.now += timedelta(hours=2)
 
-    def play(self, files, *, lacks_room):
+    def play(self, files, scenario):
         """Publish the files, roll out the tag x.y.98, then abort the tag x.y.99 half way."""
 
         def commit_tag(patch):
@@ -101,9 +104,12 @@ class Recorder:
 
         commit_tag(97)
         self.advance("first")
+        if scenario.planned_workers:
+            Scalers(self.stage.server, self.stage.namespace).plan("chat", "Worker", scenario.planned_workers)
+            self.advance("scaled")
         commit_tag(98)
         self.stage.merged.clear()
-        if lacks_room:
+        if scenario.lacks_room:
             self.wait_for_room()
         self.advance("update")
         if "update-stuck" not in self.snapshots:
@@ -130,8 +136,8 @@ class Recorder:
 
 
 def read_specs(checkout, scenario, namespace):
-    folder = checkout / "examples" / scenario.example / "specs"
-    files = {path.name: path.read_text(encoding="utf-8") for path in folder.iterdir()}
+    paths = (checkout / "examples" / scenario.example / "specs").iterdir() if scenario.example else ()
+    files = {path.name: path.read_text(encoding="utf-8") for path in paths}
     files |= {name: files.get(name, "") + text for name, text in scenario.appended.items()}
     for old, new in scenario.replaced.items():
         files = {name: text.replace(old, new) for name, text in files.items()}
@@ -151,9 +157,7 @@ def record(checkout, name):
             server = stack.enter_context(api_server.serve(temporary()))
             stack.enter_context(connect(stage, server, stack.enter_context(serve_metrics(temporary()))))
         recorder = Recorder(stage, stack.enter_context(start_passes(checkout)))
-        recorder.play(
-            read_specs(checkout, SCENARIOS[name], stage.namespace), lacks_room=SCENARIOS[name].lacks_room
-        )
+        recorder.play(read_specs(checkout, SCENARIOS[name], stage.namespace), SCENARIOS[name])
         recorder.write(RELEASES / checkout.name / name)
         print(name, *recorder.snapshots)
 

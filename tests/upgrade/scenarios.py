@@ -2,6 +2,9 @@
 
 from dataclasses import dataclass, field
 
+from tests.reconcile.support.deployments import deployment, dump
+from tests.reconcile.support.services import GRAPH, SERVING, graph, model_serving, rollout, service
+
 PRESETS = "  soak: 10m\n  checks: [errors, {preset: ttft, max: 1, onFailure: Rollback}]\n"
 QUERY = """\
   soak: 10m
@@ -27,11 +30,19 @@ SHARED_LABEL = {
     "modelserving.volcano.sh/name: chat": "app: chat",
 }
 DEFAULT_ROLES = "    multinode: {nodeCount: 2}\n    roles: [{name: leader}, {name: worker}]\n"
+IMAGE = "registry.example.com/vllm:0.10.1"
+PROBE = "  checks: [{preset: probe, onFailure: Rollback}]\n"
+PLANNER = f"""\
+  - name: Planner
+    type: planner
+    replicas: 1
+    podTemplate: {{spec: {{containers: [{{name: main, image: {IMAGE} }}]}}}}
+"""
 
 
 @dataclass(frozen=True)
 class Scenario:
-    example: str
+    example: str = ""
     appended: dict[str, str] = field(default_factory=dict)
     """Text that is added to the example's files, by file name."""
     settings: dict[str, object] = field(default_factory=dict)
@@ -40,6 +51,27 @@ class Scenario:
     """Text that is replaced in the example's files."""
     lacks_room: bool = False
     """Whether the update's pods get no node until the rollout has been postponed."""
+    is_probed: bool = False
+    planned_workers: int = 0
+    """The number of workers that a planner sets before the update."""
+
+
+def deployment_files(replicas, steps, policy):
+    value = deployment(
+        IMAGE, replicas=replicas, readinessProbe={"httpGet": {"path": "/health", "port": 8000}}
+    )
+    return {
+        "chat.yaml": dump(value),
+        "service.yaml": service({"app": "chat"}),
+        "rollout.yaml": rollout("Deployment", "Service/chat", steps, proof="Cluster") + policy,
+    }
+
+
+def graph_files(policy, components=""):
+    return {
+        "chat.yaml": graph(IMAGE, frontends=2) + components,
+        "rollout.yaml": rollout(GRAPH, "Service/chat-frontend") + policy,
+    }
 
 
 def on_kthena_router(model, policy, replicas):
@@ -88,6 +120,24 @@ SCENARIOS = {
         "12-kthena-router",
         {"rollout.yaml": DOWNTIME},
         replaced={**SHARED_LABEL, "replicas: 4": "replicas: 1"},
+    ),
+    "service": Scenario(
+        appended={
+            "chat.yaml": model_serving(IMAGE, app="chat"),
+            "service.yaml": service({"app": "chat"}),
+            "rollout.yaml": rollout(SERVING, "Service/chat") + PRESETS,
+        }
+    ),
+    "graph-service": Scenario(appended=graph_files(PRESETS)),
+    "graph-planner": Scenario(appended=graph_files(PRESETS, PLANNER)),
+    "cluster-graph-planner": Scenario(
+        appended=graph_files(f"  proof: Cluster\n{QUERY}", PLANNER), cluster=True, planned_workers=4
+    ),
+    "cluster-deployment": Scenario(appended=deployment_files(2, ["50%", "100%"], QUERY), cluster=True),
+    "cluster-deployment-downtime": Scenario(
+        appended=deployment_files(1, ["100%"], f"  soak: 10m\n{DOWNTIME}{PROBE}"),
+        cluster=True,
+        is_probed=True,
     ),
     "cluster-once": Scenario(**on_kthena_router("once", "  gate: Once\n", 4)),
     "cluster-postponed": Scenario(

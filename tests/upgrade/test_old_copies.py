@@ -6,6 +6,7 @@ import sys
 
 import pytest
 
+from gitops_rollout.rollout.state.format_version import FORMAT
 from tests import gitrepo
 from tests.cli.shell import create_team
 from tests.reconcile.support.specs import serving
@@ -13,6 +14,7 @@ from tests.upgrade.recordings import RELEASES
 from tests.upgrade.unpacking import unpack_release
 
 pytestmark = pytest.mark.slow
+FORMATS = {"19c8bc9": 1, "f067b3e": 1, "8ccefc7": 1, "ec34d12": 2, "a3b91c9b": 3, "f2e99fd0": 4}
 POLICY = """
 apiVersion: gitops-rollout.io/v1alpha1
 kind: RevisionRollout
@@ -47,6 +49,7 @@ def test_an_old_pass_undoes_no_step_and_no_abort_and_closes_no_gate(release, run
     team = create_team(tmp_path)
     team.configure("name: default")
     spec = serving(replicas=4)
+    is_outdated = FORMATS[release] < FORMAT
 
     def assert_left_alone(*arguments):
         before = gitrepo.branches(team.output)
@@ -54,7 +57,8 @@ def test_an_old_pass_undoes_no_step_and_no_abort_and_closes_no_gate(release, run
         assert gitrepo.branches(team.output) | {"main": before["main"]} == before, result.stderr
         changed = gitrepo.git(team.output, "diff", "--name-only", before["main"], "main").split()
         assert changed in ([], ["rollouts/.gitattributes"])  # the first release has other attributes
-        assert "newer version" in " ".join((result.stdout + result.stderr).split())
+        assert ("newer version" in " ".join((result.stdout + result.stderr).split())) == is_outdated
+        assert is_outdated or result.returncode == 0, result.stderr
         return result.returncode
 
     team.commit({"chat.yaml": spec, "policy.yaml": POLICY % policy})
@@ -65,7 +69,12 @@ def test_an_old_pass_undoes_no_step_and_no_abort_and_closes_no_gate(release, run
     team.settle()
     assert team.gates()
     assert_left_alone("once")
-    exit_code = assert_left_alone("abort", "ms/chat", "-n", "serving")
-    assert exit_code != 0 or release in ("19c8bc9", "f067b3e")  # those only print the reason
-    assert team("abort", "chat").code == 0
+    if is_outdated:
+        exit_code = assert_left_alone("abort", "ms/chat", "-n", "serving")
+        assert exit_code != 0 or release in ("19c8bc9", "f067b3e")  # those only print the reason
+        assert team("abort", "chat").code == 0
+    else:
+        assert run_old(team, "abort", "ms/chat", "-n", "serving").returncode == 0
+        team.settle()
+        assert team("status", "-o", "json").json["workloads"][0]["reason"] == "RollingBack"
     assert_left_alone("once")

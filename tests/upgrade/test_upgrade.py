@@ -14,6 +14,7 @@ from tests.upgrade.scenarios import SCENARIOS
 from tests.upgrade.snapshots import SNAPSHOTS, with_short_rule_names
 
 GATES = [snapshot for snapshot in SNAPSHOTS if snapshot.merged]
+WITHOUT_ADDRESSES = ("19c8bc9", "f067b3e", "8ccefc7", "ec34d12", "a3b91c9b")
 
 
 def select(snapshots, *names):
@@ -73,9 +74,11 @@ def expected_specs(snapshot, stage, commit):
     return specs
 
 
-def comparable_specs(stage):
-    """Return the published specs, without the address that a graph now keeps when it is renamed."""
+def comparable_specs(snapshot, stage):
+    """Return the published specs, without the address of a renamed graph if the release kept none."""
     specs = with_short_rule_names(published_specs(stage))
+    if snapshot.release not in WITHOUT_ADDRESSES:
+        return specs
     return {path: spec for path, spec in specs.items() if "/traffic/address-" not in path}
 
 
@@ -98,7 +101,14 @@ def test_the_upgrade_alone_changes_no_published_spec(snapshot, stage):
 
 
 @pytest.mark.parametrize("merged_before_upgrade", [False, True], ids=["open", "merged"])
-@select(GATES, "update-gate-1", "update-gate-all", "update-gate-half-traffic", "abort-gate-drained")
+@select(
+    GATES,
+    "update-gate-1",
+    "update-gate-all",
+    "update-gate-half-traffic",
+    "update-gate-100pct",
+    "abort-gate-drained",
+)
 def test_a_gate_of_the_old_release_has_the_approved_effect(snapshot, stage, merged_before_upgrade):
     (gate,) = stage.gates()
     if not merged_before_upgrade:
@@ -108,7 +118,7 @@ def test_a_gate_of_the_old_release_has_the_approved_effect(snapshot, stage, merg
         assert rebuilt == lost_role_limit(snapshot)
     stage.merge()
     run_pass(stage)
-    assert comparable_specs(stage) == expected_specs(snapshot, stage, snapshot.merged)
+    assert comparable_specs(snapshot, stage) == expected_specs(snapshot, stage, snapshot.merged)
     assert gitrepo.branches(stage.team.output).get(gate) != snapshot.output[gate]
 
 
@@ -118,6 +128,7 @@ def test_a_gate_of_the_old_release_has_the_approved_effect(snapshot, stage, merg
     "cluster-once/update-gate-half",
     "plain-init/update-draining",
     "downtime/update-gate-all-traffic",
+    "cluster-deployment-downtime/update-gate-100pct",
     "cluster-downtime/update-withdrawing",
     "cluster-postponed/update-postponed",
     "abort-ordered",
@@ -144,7 +155,7 @@ def test_the_rollout_reaches_its_end(snapshot, stage):
         assert len(stage.merged) == bool(snapshot.merged)
     if snapshot.scenario == "plain-init" and phase == "update":  # deadlines still clean up
         assert not {"drained", "complete"} & set(stage.merged)
-    final = comparable_specs(stage)
+    final = comparable_specs(snapshot, stage)
     recorded = {str(other): other for other in SNAPSHOTS}
     if end := recorded.get(f"{snapshot.release}-{snapshot.scenario}-{phase}-rest"):
         assert final == expected_specs(snapshot, stage, end.output["main"])

@@ -1,4 +1,4 @@
-"""Version 0.2.0 begins a rollout on the real Kthena, and this version finishes it under requests."""
+"""The last release begins a rollout on the real Kthena, and this version finishes it under requests."""
 
 import json
 from contextlib import ExitStack
@@ -16,7 +16,7 @@ from tests.upstream.kube_proxy import serve_kube_proxy
 from tests.upstream.kubelet import Kubelet, running
 from tests.upstream.service_clients import calling, only
 
-RELEASE = "a3b91c9b"
+RELEASE = "f2e99fd0"
 POLICY = """\
 apiVersion: gitops-rollout.io/v1alpha1
 kind: RevisionRollout

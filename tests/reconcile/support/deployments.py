@@ -37,7 +37,7 @@ class RunningOutput(AppliedOutput):
     def __init__(self, output):
         super().__init__(output)
         self.deployments = [value for value in self.objects if value.get("kind") == "Deployment"]
-        self.pods = [pod for value in self.deployments for pod in _list_pods(value)]
+        self.pods = [pod for value in self.deployments for pod in list_pods(value)]
 
     def listed(self, version, kind, namespace, labels):
         if kind != "Pod":
@@ -60,7 +60,7 @@ def _labels(pod):
     return pod["metadata"]["labels"]
 
 
-def _list_pods(value):
+def list_pods(value):
     template = value["spec"]["template"]
     digest = hashlib.sha256(json.dumps(template, sort_keys=True).encode()).hexdigest()[:10]
     owner = f"{value['metadata']['name']}-{digest}"

@@ -1,0 +1,44 @@
+"""A stand-in for the Deployment controller and the kubelet on a real API server. Pods are Ready at once."""
+
+from dataclasses import dataclass
+from typing import Any
+
+from tests.reconcile.support.deployments import list_pods
+from tests.servers.api_server import ApiServer
+from tests.servers.kthena import MERGE
+
+
+@dataclass
+class DeploymentPlayer:
+    """Runs the Deployments of a namespace, which must have no other pods."""
+
+    server: ApiServer
+    namespace: str
+
+    def tick(self) -> None:
+        path = f"/apis/apps/v1/namespaces/{self.namespace}/deployments"
+        deployments = self.server.ask("GET", path).body["items"]
+        self._run_pods({pod["metadata"]["name"]: pod for value in deployments for pod in list_pods(value)})
+        for value in deployments:
+            metadata = value["metadata"]
+            if value["status"].get("observedGeneration") != metadata["generation"]:
+                counts = ("replicas", "updatedReplicas", "readyReplicas", "availableReplicas")
+                status = dict.fromkeys(counts, value["spec"]["replicas"])
+                status["observedGeneration"] = metadata["generation"]
+                self.server.ask("PATCH", f"{path}/{metadata['name']}/status", {"status": status}, MERGE)
+
+    def _run_pods(self, wanted: dict[str, Any]) -> None:
+        path = f"/api/v1/namespaces/{self.namespace}/pods"
+        running = {pod["metadata"]["name"] for pod in self.server.ask("GET", path).body["items"]}
+        for name in running - wanted.keys():
+            self.server.ask("DELETE", f"{path}/{name}?gracePeriodSeconds=0")
+        for name in sorted(wanted.keys() - running):
+            pod = wanted[name]
+            (owner,) = pod["metadata"]["ownerReferences"]
+            owner |= {"apiVersion": "apps/v1", "uid": owner["name"]}
+            metadata = {"name": name, "labels": pod["metadata"]["labels"], "ownerReferences": [owner]}
+            created = self.server.ask("POST", path, {"metadata": metadata, "spec": pod["spec"]})
+            assert created.status == 201, created.message
+            # A fixed time, so that the pods of a restored recording do not seem to have restarted.
+            pod["status"]["conditions"][0]["lastTransitionTime"] = "2026-01-05T12:00:00Z"
+            self.server.ask("PATCH", f"{path}/{name}/status", {"status": pod["status"]}, MERGE)
