@@ -2,6 +2,7 @@
 
 import posixpath
 import re
+from collections.abc import Callable
 from dataclasses import dataclass, field, replace
 from functools import cache, cached_property
 
@@ -137,15 +138,10 @@ class ReleaseProposer:
     def _find_values_files(self, chart: str) -> dict[str, str]:
         """Map each environment to its values file. One outside the chart must set keys that the chart has."""
         files = self.survey.files
-        known_keys = cache(self._read_known_keys)
+        known_keys = self._known_keys
         fitting = [entry.path for entry in files.base.walk(files.commit, chart)]
         exclusive = []
-        for file in self._loose_values_files:
-            keys = mapping(
-                load_single_or_none(
-                    files.tree.read(files.commit, file) or b"", Limits.configured(files.limits)
-                )
-            ).keys()
+        for file, keys in self._loose_keys.items():
             if keys & known_keys(chart):
                 fitting.append(file)
             if keys and keys <= known_keys(chart) and charts.is_generic_path(file):
@@ -153,6 +149,20 @@ class ReleaseProposer:
                 exclusive += [] if any(keys <= known_keys(other) for other in rivals) else [file]
         found = charts.find_values_files(chart, exclusive, is_only_chart=True)
         return found | charts.find_values_files(chart, fitting, is_only_chart=False)
+
+    @cached_property
+    def _loose_keys(self) -> dict[str, set[str]]:
+        """The top-level keys of each values file that is in no chart."""
+        files = self.survey.files
+        limits = Limits.configured(files.limits)
+        return {
+            file: set(mapping(load_single_or_none(files.tree.read(files.commit, file) or b"", limits)))
+            for file in self._loose_values_files
+        }
+
+    @cached_property
+    def _known_keys(self) -> Callable[[str], set[str]]:
+        return cache(self._read_known_keys)
 
     def _read_known_keys(self, chart: str) -> set[str]:
         """Return the top-level values that a chart has defaults for, or that its templates read."""

@@ -6,7 +6,7 @@ cached by content, so the cost depends on the size of the change. A bad document
 does not stop the others from being read.
 """
 
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Collection, Hashable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cache as memoize
 from functools import partial
@@ -94,6 +94,10 @@ class SourceReader:
     """The folders that are not built because they have lost their last reference."""
     listed: Mapping[tuple[str, tuple[str, ...]], DiscoveredFiles] = field(default_factory=dict)
     """The files that were found already, by commit and `paths`."""
+    _layouts: dict[Hashable, tuple[DiscoveredFiles, Layout]] = field(
+        default_factory=dict, repr=False, compare=False
+    )
+    """Layouts that wait for the `read` of their commit. Copies of a reader share them."""
 
     def with_listing(self, commit: str) -> "SourceReader":
         """Return a reader that lists the files of `commit` only once."""
@@ -101,7 +105,10 @@ class SourceReader:
 
     def read_layout(self, commit: str) -> Layout:
         """Read the kustomizations of a commit, without building any."""
-        return Layout(self.parser, self._discover(commit)[1])
+        found, kustomizations = self._discover(commit)
+        layout = Layout(self.parser, kustomizations)
+        self._layouts[self._layout_key(commit)] = found, layout
+        return layout
 
     def list_builds(self, commit: str) -> Sequence[Build]:
         """List the builds that `read` can skip, without running any of them.
@@ -238,7 +245,14 @@ class SourceReader:
             repository, commit, self.paths, max_bytes, any_extension=self.any_extension
         )
 
+    def _layout_key(self, commit: str) -> Hashable:
+        # A stored layout keeps its parser alive, so no other parser gets that id.
+        return id(self.parser), commit, self.paths, self.inner_paths, self.dropped, self.any_extension
+
     def _discover(self, commit: str) -> tuple[DiscoveredFiles, Kustomizations]:
+        if known := self._layouts.pop(self._layout_key(commit), None):
+            found, layout = known
+            return found, layout.kustomizations
         repository, limits, cache = self.parser.repository, self.parser.limits, self.parser.cache
         found = self._list_files(commit)
         named = {*self.paths, *self.inner_paths}

@@ -109,7 +109,8 @@ def _containers(value: Json) -> Iterator[Mapping[str, Json]]:
     if fields.keys() & {"image", "command", "args"}:
         yield fields
     for member in (*(fields[name] for name in fields if name != "initContainers"), *sequence(value)):
-        yield from _containers(member)
+        if isinstance(member, (dict, list)):
+            yield from _containers(member)
 
 
 def _field_strings(value: Json, fields: Sequence[str], field: str = "") -> Iterator[str]:

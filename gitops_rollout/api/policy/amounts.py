@@ -51,7 +51,8 @@ class Amount:
         return math.floor(self._exact_count(replicas))
 
     def _exact_count(self, replicas: int) -> Fraction:
-        return Fraction(self.number) * replicas / 100 if self.percent else Fraction(self.number)
+        numerator, denominator = self.number.as_integer_ratio()
+        return Fraction(numerator * replicas, denominator * 100) if self.percent else Fraction(self.number)
 
     @property
     def yaml_value(self) -> int | str:

@@ -181,6 +181,8 @@ def _load_configuration(settings: ClusterSettings) -> Configuration:
             raise ClusterUnavailable(f"this machine has no credentials for it ({error})") from None
         raise BadSettings(f"cluster: {error}") from None
     config.retries = False
+    # Unless it has been assigned, the client searches the environment for the proxy before every request.
+    config.proxy = config.proxy
     return config
 
 

@@ -5,6 +5,7 @@ v1alpha1 has a mapping of services and v1beta1 a list of components. `GraphManif
 """
 
 from collections.abc import Callable, Iterator, Mapping
+from copy import deepcopy
 from dataclasses import dataclass
 
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
@@ -29,6 +30,7 @@ from gitops_rollout.kinds.dynamograph.roles import (
 from gitops_rollout.kinds.dynamograph.schema import ALPHA
 from gitops_rollout.kinds.protocol import ROUTER, WORKER
 from gitops_rollout.kinds.values import count_pod_gpus, read_count
+from gitops_rollout.semantics.memoize import memoize_by_value
 
 
 def find_container(template: Object, field: str, name: str) -> Object:
@@ -206,10 +208,9 @@ class GraphManifest:
             for index, written in enumerate(sequence(self.spec.get("components"))):
                 yield Component(f"spec.components[{index}]", mapping(written), mapping(written))
             return
-        for name, service in mapping(self.spec.get("services")).items():
-            yield Component(
-                f"spec.services.{name}", mapping(service), service_to_component(name, mapping(service))
-            )
+        services = mapping(self.spec.get("services"))
+        for name, converted in _convert_services(services).items():
+            yield Component(f"spec.services.{name}", mapping(services[name]), converted)
 
     def by_name(self) -> dict[str, Component]:
         """Return the components by name, in document order."""
@@ -238,6 +239,12 @@ class GraphManifest:
         )
         values = (mapping(annotations).get(name) for annotations in annotation_maps)
         return next((value for value in values if value is not None), None)
+
+
+@memoize_by_value
+def _convert_services(services: Object) -> dict[str, Object]:
+    # Copied, because a component shares structure with its service, which the caller may change later.
+    return {name: service_to_component(name, mapping(value)) for name, value in deepcopy(services).items()}
 
 
 _ROLE_BY_TYPE = {

@@ -18,7 +18,8 @@ AnyPlanInput = TypeVar("AnyPlanInput", bound=PlanInput)
 
 def with_accepted_strategy(inputs: AnyPlanInput, builder: PlanBuilder) -> AnyPlanInput:
     """Return the inputs with `kind` configured for the strategy of the accepted policy."""
-    return replace(inputs, kind=inputs.kind.under(builder.state.strategy))
+    kind = inputs.kind.under(builder.state.strategy)
+    return inputs if kind == inputs.kind else replace(inputs, kind=kind)
 
 
 def settle(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:

@@ -7,7 +7,7 @@ from gitops_rollout.rollout.state.model import State
 
 def format_timestamp(now: datetime) -> str:
     """Format a UTC time for the rollout file."""
-    return now.strftime("%Y-%m-%dT%H:%M:%SZ")
+    return f"{now.isoformat()[:19]}Z"
 
 
 def parse_timestamp(timestamp: str) -> datetime:

@@ -20,6 +20,7 @@ from gitops_rollout.kinds.modelserving.schema import TEMPLATE_FIELDS
 from gitops_rollout.kinds.observation.endpoint import Endpoint
 from gitops_rollout.kinds.observation.pod_labels import ANY_VALUE, Exposure, PodLabels
 from gitops_rollout.kinds.rendering.injection import Injection
+from gitops_rollout.semantics.memoize import memoize_by_value
 
 _ENTRY_TEMPLATE = TEMPLATE_FIELDS[0]
 LABEL_DOMAIN = "modelserving.volcano.sh"
@@ -49,7 +50,10 @@ def role_endpoint(source_text: Object, name: str, role: str) -> Endpoint | None:
 
 def find_server_container(template: Object) -> Object:
     """Return the container of a pod template that most likely runs the model server."""
-    return mapping(max(sequence(at(template, "spec", "containers")), key=_rank_as_server, default=None))
+    containers = sequence(at(template, "spec", "containers"))
+    if len(containers) == 1:
+        return mapping(containers[0])
+    return mapping(max(containers, key=_rank_as_server, default=None))
 
 
 def _declared_ports(template: Object) -> dict[int, bool]:
@@ -65,6 +69,7 @@ def _declared_ports(template: Object) -> dict[int, bool]:
     return ports
 
 
+@memoize_by_value
 def _rank_as_server(container: Json) -> tuple[bool, ...]:
     """List the signs of a model server, strongest first. A sidecar may name the engine, or use its image."""
     image = text(at(container, "image")).rpartition("/")[2]
