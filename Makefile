@@ -27,6 +27,8 @@ SECONDS := 60
 LONG ?= 1
 # Limits `test-slow`, `test-vllm` or `test-node` to some folders or files.
 TESTS :=
+# The file that gets each test's duration.
+DURATIONS = .durations/$@.tsv
 SLOW := slow or real or integration
 PURE := api documents semantics timeline kinds revision traffic rollout passthrough
 VERSION := $(shell sed -n 's/^__version__ = "\(.*\)"/\1/p' gitops_rollout/__init__.py)
@@ -87,14 +89,17 @@ check: $(INSTALLED)
 # Without kubectl, kustomize and helm, the tests that need them are skipped.
 test: check
 	@$(BIN)/python -m tests.programs kubectl kustomize helm || true
-	$(BIN)/pytest -n $(WORKERS) --dist loadfile -m "not ($(SLOW))"
+	$(BIN)/pytest -n $(WORKERS) --dist loadfile -m "not ($(SLOW))" --fast-files --record-durations=$(DURATIONS)
+	@echo "Left out: the long tests and those with real servers. Run: make programs prometheus browser test-slow LONG=0"
+	@echo "CONTRIBUTING.md lists the tests with real controllers and engines."
 
 test-pure: $(INSTALLED)
 	$(BIN)/pytest -n $(WORKERS) --dist worksteal -m "not ($(SLOW) or law)" $(addprefix tests/,$(PURE))
 
 # The workers keep every core busy, so more threads in their API servers only add switching.
 test-slow: $(INSTALLED)
-	GOMAXPROCS=1 GITOPS_ROLLOUT_LONG=$(LONG) $(BIN)/pytest -n $(WORKERS) --dist worksteal -m "$(SLOW)$(if $(filter 1,$(LONG)), or law)" $(TESTS)
+	GOMAXPROCS=1 GITOPS_ROLLOUT_LONG=$(LONG) $(BIN)/pytest -n $(WORKERS) --dist worksteal -m "$(SLOW)$(if $(filter 1,$(LONG)), or law)" \
+		--record-durations=$(DURATIONS) $(TESTS)
 
 test-wheel:
 	.ci/newest-python
@@ -207,7 +212,7 @@ publish: check-tag
 	.ci/publish $(IMAGE) $(VERSION)
 
 clean:
-	rm -rf $(VENV) $(RUNTIME) $(TOOLS) build dist demo *.egg-info .mypy_cache .pytest_cache .ruff_cache .hypothesis .import_linter_cache
+	rm -rf $(VENV) $(RUNTIME) $(TOOLS) build dist demo .durations *.egg-info .mypy_cache .pytest_cache .ruff_cache .hypothesis .import_linter_cache
 	find gitops_rollout tests examples -type d -name __pycache__ -prune -exec rm -rf {} +
 
 # The stamp comes last, so that an installation that was cut short is done again.

@@ -12,8 +12,10 @@ from typing import TYPE_CHECKING
 import pytest
 from hypothesis import HealthCheck, is_hypothesis_test, settings
 
-from tests.drawn import SEED, drawn
+from tests.drawn import LONG, SEED, drawn
 from tests.programs import folder_of
+from tests.sampling import find_unsampled
+from tests.summary import Summary
 
 if TYPE_CHECKING:
     from playwright.sync_api import Page
@@ -66,7 +68,9 @@ os.environ["PATH"] = ":".join(
     [*(str(folder_of(name)) for name in ("kustomize", "kubectl", "helm")), os.environ["PATH"]]
 )
 
-_INTEGRATION = Path(__file__).with_name("integration.txt")
+_ROOT = Path(__file__).parents[1]
+_INTEGRATION = {_ROOT / name for name in (_ROOT / "tests/integration.txt").read_text("utf-8").split()}
+_UPSTREAM = _ROOT / "tests/upstream"
 _MEMORY = Path("/dev/shm")
 _MIN_FREE_BYTES = 8 * 2**30
 _TEMP_ROOT = pytest.StashKey[Path]()
@@ -86,6 +90,8 @@ def pytest_configure(config: pytest.Config) -> None:
     elif config.option.hypothesis_seed is not None:
         raise pytest.UsageError("set GITOPS_ROLLOUT_SEED instead of --hypothesis-seed")
     _choose_temp_root(config)
+    if config.option.record_durations and not hasattr(config, "workerinput"):
+        config.pluginmanager.register(Summary(config.option.record_durations))
 
 
 def _choose_temp_root(config: pytest.Config) -> None:
@@ -112,6 +118,13 @@ def pytest_unconfigure(config: pytest.Config) -> None:
 
 def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--update-golden", action="store_true", help="rewrite the golden trees; read the diff")
+    parser.addoption("--record-durations", type=Path, help="write each test's seconds to this file")
+    parser.addoption("--fast-files", action="store_true", help="import no file that has no fast test")
+
+
+def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:
+    has_no_fast_test = collection_path in _INTEGRATION or collection_path == _UPSTREAM
+    return True if config.option.fast_files and has_no_fast_test else None
 
 
 def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:
@@ -129,18 +142,24 @@ def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:
         terminalreporter.write_line(f"To repeat this run, set GITOPS_ROLLOUT_SEED={SEED}")
 
 
-def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
+def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
+    # Cases that were asked for by name always run.
+    is_named = config.option.keyword or any("[" in argument for argument in config.args)
+    if not (LONG or is_named):
+        unsampled = find_unsampled(items)
+        config.hook.pytest_deselected(items=[*unsampled])
+        items[:] = [item for item in items if item not in unsampled]
     items.sort(key=lambda item: not item.nodeid.startswith(_LONGEST))
-    integration = set(_INTEGRATION.read_text(encoding="utf-8").split())
     for item in items:
-        if item.nodeid.partition("::")[0] in integration:
+        if item.path in _INTEGRATION:
             item.add_marker("integration")
         if is_hypothesis_test(getattr(item, "obj", None)):
             item.add_marker("law")
         if _asks_a_server(item):
             item.add_marker("real")
-        if item.get_closest_marker("slow") and not item.get_closest_marker("timeout"):
-            # Slow tests take minutes even on an idle machine.
+        is_long = any(map(item.get_closest_marker, ("slow", "integration", "real")))
+        if is_long and not item.get_closest_marker("timeout"):
+            # These can take minutes on a busy machine.
             item.add_marker(pytest.mark.timeout(1800))
 
 
@@ -152,6 +171,8 @@ def pytest_collection_finish() -> None:
 
 def _asks_a_server(item: pytest.Item) -> bool:
     """Check whether a test needs a program that must be built or fetched first (see `make help`)."""
+    if item.nodeid.startswith("tests/upstream/"):
+        return True
     fixtures = set(getattr(item, "fixturenames", ()))
     return bool(fixtures & {"cluster", "server", "gitea", "prometheus", "browser"}) or "[gitea" in item.name
 

@@ -163,6 +163,7 @@ def test_proposed_policy_decides_on_conversations(candidate, service, verdict):
         ("some-endless-hang", Service("chat", "cache-aware", 0.3, 4), 2001),
     ],
 )
+@pytest.mark.sampled(1)
 def test_streams_that_never_end_fail_even_beside_a_queue(candidate, service, seed):
     outcome = Rollout(service, CANDIDATES[candidate], seed).run()
     assert (outcome.verdict, "unfinished requests" in outcome.findings[0]) == (Answer.NO, True), outcome

@@ -77,6 +77,7 @@ def test_the_next_pass_plans_nothing_and_moves_no_ref(folder: Path, tmp_path: Pa
 
 
 @every
+@pytest.mark.sampled(12)
 def test_a_respelled_source_moves_no_ref(folder: Path, tmp_path: Path) -> None:
     world = unpack(folder, tmp_path / "world")
     before = world.refs()
@@ -88,6 +89,7 @@ def test_a_respelled_source_moves_no_ref(folder: Path, tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("folder", LONG, ids=lambda folder: f"{folder.parent.name}-{folder.name}")
+@pytest.mark.sampled(25)
 def test_open_gates_can_still_be_merged(folder: Path, tmp_path: Path) -> None:
     world = unpack(folder, tmp_path / "world")
     for step in REMAINING_GATES[folder.name]:
@@ -101,6 +103,7 @@ def test_open_gates_can_still_be_merged(folder: Path, tmp_path: Path) -> None:
 
 
 @every
+@pytest.mark.sampled(25)
 def test_old_revision_history_is_readable(folder: Path, tmp_path: Path) -> None:
     world = unpack(folder, tmp_path / "world")
     with world.open() as pipeline:

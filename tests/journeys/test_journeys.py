@@ -12,11 +12,10 @@ def traits(case):
     """Return the combinations that the short suite covers. The simulator runs the whole matrix."""
     fails, family = bool(expected_failure(case)), (case.is_graph, case.is_parallel)
     return {
-        ("strategy", case.strategy, fails),
-        ("route", case.strategy, case.route),
-        ("fate by kind", case.fate, fails, case.is_graph),
-        ("fate by strategy", case.fate, case.is_parallel),
-        *((name, getattr(case, name), family) for name in ("soak", "checks", "automatic")),
+        ("strategy", case.strategy),
+        ("outcome", family, fails),
+        ("route", family, case.route),
+        ("fate", case.fate, fails),
         *((name, getattr(case, name), fails) for name in ("route", "soak", "checks", "automatic")),
     }
 

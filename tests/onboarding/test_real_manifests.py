@@ -46,6 +46,7 @@ def assert_canary_gate(user, workload):
 
 
 @pytest.mark.parametrize("manifest", MANIFESTS, ids=lambda manifest: manifest.rpartition("/")[2])
+@pytest.mark.sampled(3)
 def test_with_single_passes(user, manifest):
     workload = initialize(user, manifest)
     user("once")

@@ -91,6 +91,7 @@ def test_canary_without_a_cluster(user, name):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("name", CANARIES)
+@pytest.mark.sampled(4)
 def test_probed_canary_with_a_cluster(user, monkeypatch, name):
     monkeypatch.setattr(proposing, "read_cluster", lambda _: ClusterFacts())
     objects = load(user, name)

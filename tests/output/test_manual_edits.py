@@ -65,6 +65,7 @@ def test_a_removed_workload_takes_exactly_its_own_files_with_it(published: World
 
 @pytest.mark.parametrize("file", ["modelserving.yaml", "kustomization.yaml", "revisions"])
 @pytest.mark.parametrize("content", [b"kind: Other\n", b"", b"\xff\xfe", None])
+@pytest.mark.sampled(5)
 def test_a_manual_edit_is_reverted_by_a_commit_that_says_so(
     published: World, file: str, content: bytes | None
 ) -> None:

@@ -102,6 +102,7 @@ def with_defaults(shape: Any, value: Any) -> Any:
 
 
 @pytest.mark.parametrize("stop", SNAPSHOTS, ids=snapshot_id)
+@pytest.mark.sampled(12)
 def test_kubectl_builds_every_part_alone_and_the_root_is_all_of_them(stop: Path) -> None:
     alone = [obj for path in parts(stop / "rollouts") for obj in build_part(path).values()]
     assert build_indexed(stop / "rollouts") == by_name(alone)
@@ -109,6 +110,7 @@ def test_kubectl_builds_every_part_alone_and_the_root_is_all_of_them(stop: Path)
 
 @pytest.mark.parametrize("half", ["capacity", "traffic"])
 @pytest.mark.parametrize("stop", SNAPSHOTS, ids=snapshot_id)
+@pytest.mark.sampled(18)
 def test_aggregate_contains_the_capacity_or_traffic_of_every_workload(stop: Path, half: str) -> None:
     halves = [obj for path in (stop / "rollouts").glob(f"*/*/{half}") for obj in build_part(path).values()]
     aggregate = stop / "rollouts" / f"_{half}"

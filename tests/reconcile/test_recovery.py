@@ -69,6 +69,7 @@ def renamed(tmp_path):
         "f067b3e-traffic-update-rest",
     ],
 )
+@pytest.mark.sampled(6)
 def test_the_new_output_has_the_running_specs(name, keeps_records, tmp_path):
     stage = restore(SNAPSHOTS[name], tmp_path)
     before = published_specs(stage)

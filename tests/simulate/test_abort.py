@@ -45,6 +45,7 @@ WORKERS_FOUND = "chosen-workers-are-found"
 
 @pytest.mark.slow
 @pytest.mark.parametrize(("shape", "proof", "stalled_folder"), SWEEPS)
+@pytest.mark.sampled(12)
 def test_abort_at_every_moment_breaks_no_invariant(shape, proof, stalled_folder):
     # The short suite takes every eighth moment, starting at another one in each sweep.
     first = SWEEPS.index((shape, proof, stalled_folder)) % 8
@@ -222,6 +223,7 @@ def test_abort_does_not_wait_for_a_group_that_has_failed():
 @pytest.mark.parametrize(
     "shape", ["parallel-routed", "groups-routed", "parallel-no-room", "new-graph-routed"]
 )
+@pytest.mark.sampled(4)
 def test_immediate_rollback_moves_all_traffic_without_a_merge(monkeypatch, shape, proof):
     simulation, good = run_with_faults(sweep_source(shape, "bare", proof))
     world = simulation.world

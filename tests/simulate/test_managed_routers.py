@@ -55,6 +55,7 @@ def test_router_only_rollout_with_managed_routers_breaks_no_invariant() -> None:
 
 @pytest.mark.law
 @pytest.mark.parametrize("group", FEW)
+@pytest.mark.sampled(2)
 def test_no_fault_breaks_an_invariant_of_managed_routers(group: str) -> None:
     assert sample_findings("told", FAULT_GROUPS[group]) == []
 

@@ -23,6 +23,7 @@ def running(world):
 
 @under_init
 @pytest.mark.parametrize("mistake", Mistake, ids=lambda mistake: mistake.name)
+@pytest.mark.sampled(7)
 def test_only_a_mistake_that_concerns_the_workload_holds_it(scenario, mistake):
     for moment in sweep.moments(scenario)[::-4] if LONG else sweep.with_traffic(scenario, 50)[:1]:
         offered = moment.snapshot.state.offered
@@ -81,6 +82,7 @@ def test_blind_rollback_keeps_the_pods_that_served():
 
 @under_init
 @pytest.mark.parametrize("seed", range(20 if LONG else 1))
+@pytest.mark.sampled(1)
 def test_random_mistakes_break_no_invariant(scenario, seed):
     faults = "stray-files,suspends,typos,restored-backup,lost-branch,slow-load,changes,orders,late-people"
     assert run_findings(scenario, faults, seed) == []

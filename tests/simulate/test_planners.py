@@ -61,6 +61,7 @@ def assert_planner_has_its_counts(simulation, replicas, adapted=()):
 
 @pytest.mark.parametrize("has_adapter", [False, True])
 @pytest.mark.parametrize("written", [1, 2])
+@pytest.mark.sampled(2)
 def test_steps_divide_the_running_workers_and_traffic_follows_them(written, has_adapter):
     simulation = begin(planned_source(written, has_adapter=has_adapter), load=4)
     workers_at = {}
@@ -234,6 +235,7 @@ def run_under_changing_load(name, seed):
 
 @pytest.mark.slow
 @pytest.mark.parametrize(("name", "seed"), sorted({*product(SOURCES, SEEDS), *LOAD_FALLS} - {OVERLOADED}))
+@pytest.mark.sampled(6)
 def test_invariants_hold_while_the_load_changes(name, seed):
     violations = run_under_changing_load(name, seed).world.violations
     assert [(found.invariant.id, found.description) for found in violations] == []
@@ -246,6 +248,7 @@ ROUNDS_UP = pytest.mark.xfail(
 
 @pytest.mark.slow
 @pytest.mark.parametrize("later_load", [3, pytest.param(4, marks=ROUNDS_UP)])
+@pytest.mark.sampled(1)
 def test_a_rollout_waits_while_the_load_takes_the_spare_gpus_and_then_finishes(later_load):
     simulation = run_under_changing_load(*OVERLOADED)
     world = simulation.world

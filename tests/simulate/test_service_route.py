@@ -124,6 +124,7 @@ def test_an_abort_just_after_a_scale_up_waits_for_the_pods_of_stable():
 @pytest.mark.slow
 @pytest.mark.parametrize("group", ["consumers", "people", "facts", "pods"])
 @pytest.mark.parametrize(("name", "proof"), [("groups-without-surge", "Cluster"), ("one-frontend", "Manual")])
+@pytest.mark.sampled(4)
 def test_the_invariants_hold_under_faults(name, proof, group):
     faults = Faults.parse(FAULT_GROUPS[group])
 

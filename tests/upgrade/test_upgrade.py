@@ -94,6 +94,7 @@ def pod_templates(specs):
 
 
 @select(SNAPSHOTS, "update-rest", "update-soaking", "abort-gate-drained")
+@pytest.mark.sampled(24)
 def test_the_upgrade_alone_changes_no_published_spec(snapshot, stage):
     before = expected_specs(snapshot, stage, "main")
     run_pass(stage)
@@ -109,6 +110,7 @@ def test_the_upgrade_alone_changes_no_published_spec(snapshot, stage):
     "update-gate-100pct",
     "abort-gate-drained",
 )
+@pytest.mark.sampled(18)
 def test_a_gate_of_the_old_release_has_the_approved_effect(snapshot, stage, merged_before_upgrade):
     (gate,) = stage.gates()
     if not merged_before_upgrade:
@@ -133,6 +135,7 @@ def test_a_gate_of_the_old_release_has_the_approved_effect(snapshot, stage, merg
     "cluster-postponed/update-postponed",
     "abort-ordered",
 )
+@pytest.mark.sampled(14)
 def test_the_rollout_reaches_its_end(snapshot, stage):
     phase = snapshot.name.partition("-")[0]
     for _ in range(80):

@@ -14,16 +14,6 @@ from tests.servers.api_server import ApiServer
 STEPS = ["canary", "tenth-traffic", "half", "all"]
 
 
-def test_no_request_fails_during_a_four_step_canary(server: ApiServer, tmp_path: Path) -> None:
-    with canary_under_load(server, tmp_path) as canary, server.collecting(tmp_path):
-        canary.stage.until("Stable")
-        assert canary.answering() == ({OLD}, {OLD})
-        canary.let_in("0.10.1", "0.10.2")
-        assert canary.answering() == ({NEW}, {NEW})
-        assert canary.stage.merged == STEPS
-        assert (canary.requests.failed, canary.violations) == ([], [])
-
-
 @dataclass
 class Killer:
     """Starts extra passes at random, and kills each at a random moment."""
@@ -45,6 +35,7 @@ def test_no_request_fails_despite_crashes_outages_and_an_abort(
         canary.pause = 1_500 if LONG else 200
         canary.stage.pace, controller = 300, canary.stage.player.controller
         canary.stage.until("Stable")
+        assert canary.answering() == ({OLD}, {OLD})
         canary.stage.players.append(Killer(canary, random.Random(13)))
         canary.let_in("0.10.1", "0.10.2", merges=3)
         controller.die(controller.groups[0].uid)  # a group below the partition
@@ -52,6 +43,7 @@ def test_no_request_fails_despite_crashes_outages_and_an_abort(
         with server.away():
             canary.stage.once()
         canary.stage.until("Stable")
+        assert canary.answering() == ({NEW}, {NEW})
         canary.let_in("0.10.2", "0.10.3", merges=1)
         canary.stage.run_command("abort")
         canary.stage.until("Aborted")

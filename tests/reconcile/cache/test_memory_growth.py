@@ -7,12 +7,14 @@ from pathlib import Path
 import pytest
 
 from tests.bench.measuring import image_environment
+from tests.drawn import LONG
 
+PASSES = 1_000 if LONG else 400
 SCRIPT = """
 import itertools, pathlib, sys
 from gitops_rollout.output import lineage
 from tests.bench.memory import passes
-for _, megabytes in itertools.islice(passes(pathlib.Path(sys.argv[1]), 1_000), 2):
+for _, megabytes in itertools.islice(passes(pathlib.Path(sys.argv[1]), int(sys.argv[2])), 2):
     print(megabytes)
     lineage._parse_state.cache_clear()  # it is bounded, but takes 5,000 of these passes to fill
 """
@@ -20,10 +22,10 @@ for _, megabytes in itertools.islice(passes(pathlib.Path(sys.argv[1]), 1_000), 2
 
 @pytest.mark.slow
 @pytest.mark.timeout(1800)
-def test_memory_does_not_grow_over_a_thousand_more_passes(tmp_path: Path) -> None:
+def test_memory_does_not_grow_with_more_passes(tmp_path: Path) -> None:
     # A process of its own: this one collects garbage rarely, and reuses memory that other tests have freed.
-    command = [sys.executable, "-c", SCRIPT, tmp_path]
+    command = [sys.executable, "-c", SCRIPT, tmp_path, str(PASSES)]
     output = subprocess.check_output(command, env=image_environment(), cwd=Path(__file__).parents[3])
     first, second = map(float, output.split())
-    print(f"after 1,000 passes {first:.1f} MB, after 2,000 {second:.1f} MB")
+    print(f"after {PASSES} passes {first:.1f} MB, after twice as many {second:.1f} MB")
     assert second - first < 4

@@ -12,6 +12,7 @@ from tests.reconcile.support.world import World
 
 
 @parametrize_scenarios("two_changes", "merged_gate", "requests_leave", "removal")
+@pytest.mark.sampled(6)
 def test_a_pass_that_dies_at_any_moment_is_finished_by_the_next(world: World, scenario: str) -> None:
     SCENARIOS[scenario](world)
     world.keep()
@@ -26,6 +27,7 @@ def test_a_pass_that_dies_at_any_moment_is_finished_by_the_next(world: World, sc
 
 
 @parametrize_scenarios("two_changes", "merged_gate", "requests_leave", "removal")
+@pytest.mark.sampled(5)
 def test_losing_the_cache_after_a_pass_changes_nothing(world: World, scenario: str) -> None:
     SCENARIOS[scenario](world)
     world.keep()

@@ -63,6 +63,7 @@ def test_a_wrong_password_is_reported_without_leaking_and_changes_nothing(
 
 @pytest.mark.parametrize("pushes_only", [False, True])
 @pytest.mark.parametrize("fault", slow_except(["CUT", "UNAVAILABLE", "NOT_FOUND"], "CUT"))
+@pytest.mark.sampled(3)
 def test_a_pass_fails_during_an_outage_and_recovers_after_it(
     world: World, git_server: GitServer, fault: str, pushes_only: bool
 ) -> None:

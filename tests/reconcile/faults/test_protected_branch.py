@@ -32,6 +32,7 @@ def allow_pushes(world: World) -> None:
 
 
 @parametrize_scenarios("two_changes", "merged_gate", "requests_leave")
+@pytest.mark.sampled(3)
 def test_a_protected_branch_opens_no_gate_and_heals_by_itself(world: World, scenario: str) -> None:
     SCENARIOS[scenario](world)
     world.keep()

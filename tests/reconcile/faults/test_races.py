@@ -14,6 +14,7 @@ from tests.reconcile.support.world import World, image
 
 
 @parametrize_scenarios("first_publication", "merged_gate", "removal")
+@pytest.mark.sampled(3)
 def test_a_second_writer_at_any_moment_changes_nothing(world: World, scenario: str) -> None:
     SCENARIOS[scenario](world)
     world.keep()

@@ -60,6 +60,7 @@ def test_hold_does_not_prolong_a_downtime(hold):
 
 @pytest.mark.parametrize("hold", HOLDS)
 @pytest.mark.parametrize(("loading", "held"), [((3, 1, 0), (3, 1, 25)), ((1, 3, 66), (1, 3, 75))])
+@pytest.mark.sampled(8)
 def test_hold_lets_the_round_finish_and_stops_the_next(hold, loading, held):
     pool, chat = reach(loading)
     chat.desired = HOLDS[hold]

@@ -110,6 +110,7 @@ def test_every_control_has_an_accessible_name(browser: Page, page: DashboardServ
 
 @pytest.mark.parametrize("scheme", ["light", "dark"])
 @pytest.mark.parametrize("path", PATHS)
+@pytest.mark.sampled(3)
 def test_all_text_can_be_read_on_a_phone(
     browser: Page, page: DashboardServer, path: str, scheme: Any
 ) -> None:

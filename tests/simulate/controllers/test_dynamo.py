@@ -27,6 +27,7 @@ PLANNER = b"""\
 
 @pytest.mark.parametrize("write", [beta, alpha])
 @pytest.mark.parametrize("policy", GATES)
+@pytest.mark.sampled(2)
 def test_graph_rollout_completes(policy: str, write: Callable[..., bytes]) -> None:
     run = run_simulation(graph_source(policy, write), Faults())
     assert run.violations == ()

@@ -161,6 +161,7 @@ def test_partition_left_by_a_third_revision_ends_with_the_rollout() -> None:
 @pytest.mark.parametrize("group", FAULTS)
 @given(name=st.sampled_from([*ROLE_SCENARIOS]), seed=st.integers(0, 2**32))
 @drawn(3)
+@pytest.mark.sampled(2)
 def test_no_fault_of_one_group_breaks_an_invariant_by_role(group: str, name: str, seed: int) -> None:
     assert run(name, FAULTS[group], seed).world.violations == []
 

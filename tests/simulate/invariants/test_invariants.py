@@ -36,6 +36,7 @@ def test_every_fault_is_in_a_group() -> None:
 @pytest.mark.parametrize("group", FAULT_GROUPS)
 @given(policy=st.sampled_from(ALL_SCENARIO_NAMES), seed=SEEDS)
 @drawn(6, phases=[Phase.generate])
+@pytest.mark.sampled(4)
 def test_no_fault_of_one_group_breaks_an_invariant(group: str, policy: str, seed: int) -> None:
     # test_no_router_idles_while_the_traffic_sync_is_stalled has this case as an expected failure.
     assume((group, policy, seed) != ("stalls", "in-place-routers", 0))
@@ -121,6 +122,7 @@ def test_a_few_random_steps_find_nothing(policy: str, record_property: Record) -
 @pytest.mark.parametrize("part", range(2 if LONG else 1))
 @pytest.mark.parametrize("faults", ["all", "some"])
 @pytest.mark.parametrize("policy", ALL_SCENARIO_NAMES)
+@pytest.mark.sampled(24)
 def test_many_random_steps_find_nothing(policy: str, faults: str, part: int, record_property: Record) -> None:
     steps_per_part = 100_000 if LONG else 20_000
     began = time.monotonic()
