@@ -1,6 +1,10 @@
-"""Stand-ins for OpenAI-compatible engines. Each answers with the image of its pod."""
+"""Stand-ins for OpenAI-compatible engines. Each answers with the image of its pod.
+
+Only a streamed completion runs to its token limit, so that clients can hold a request open.
+"""
 
 import asyncio
+import json
 from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass, field
@@ -52,9 +56,12 @@ class Engines:
             self.served.append(Served(name, image, body))
             if body.get("stream"):
                 fails = image in self.failing and next(numbers) % self.failing[image] == 0
-                return await _stream(request, body["max_tokens"], fails=fails)
+                if "messages" in body:
+                    return await _stream(request, [image], "stop", fails=fails)
+                return await _stream(request, [" word"] * body["max_tokens"], "length", fails=fails)
             await asyncio.sleep(self.latency_seconds)
-            choice = {"text": image, "message": {"role": "assistant", "content": image}}
+            message = {"role": "assistant", "content": image}
+            choice = {"text": image, "message": message, "finish_reason": "stop"}
             usage = {"prompt_tokens": 1, "completion_tokens": 1, "total_tokens": 2}
             return web.json_response(
                 {"id": name, "model": body["model"], "choices": [choice], "usage": usage}
@@ -79,14 +86,20 @@ class Engines:
         return runner
 
 
-async def _stream(request: web.Request, tokens: int, *, fails: bool) -> web.StreamResponse:
+async def _stream(request: web.Request, tokens: list[str], finish: str, *, fails: bool) -> web.StreamResponse:
     """Send ten tokens a second."""
     response = web.StreamResponse(headers={"Content-Type": "text/event-stream"})
     await response.prepare(request)
-    for _ in range(tokens):
-        await response.write(b'data: {"choices": [{"text": "word"}]}\n\n')
+    for token in tokens:
+        await response.write(_event({"text": token, "delta": {"content": token}}))
         await asyncio.sleep(0.1)
     if fails:
         await response.write(b'data: {"error": {"message": "%s"}}\n\n' % FAULT.encode())
+    else:
+        await response.write(_event({"finish_reason": finish}))
     await response.write(b"data: [DONE]\n\n")
     return response
+
+
+def _event(choice: Any) -> bytes:
+    return f"data: {json.dumps({'choices': [choice]})}\n\n".encode()
