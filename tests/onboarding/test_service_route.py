@@ -169,6 +169,8 @@ def test_status_shows_the_share_of_the_replicas(user):
     printed = user("status", "chat").out
     assert re.findall(r"(\d+)%$", printed, re.MULTILINE) == ["80", "20"]
     assert "Service chat: traffic follows the ready replicas" in printed
+    user.git("fetch", "origin")
+    assert "20 % of the requests to" in user.git("log", "--format=%B", "origin/rollouts")
 
 
 def test_step_with_too_few_workers_is_a_warning(user):

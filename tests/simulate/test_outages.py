@@ -56,6 +56,20 @@ def test_a_hold_that_begins_during_a_load_lets_the_round_finish(capacity, replic
     assert_loses_only(fleet, member, loads=1)
 
 
+def test_wait_at_a_header_step_is_not_blamed_on_an_evicted_pod_that_has_returned():
+    fleet = Fleet([gpu_source("serving", NO_SURGE, 3, CLUSTER)], GpuPool(0))
+    (member,) = fleet.members
+    world = member.world
+    fleet.run(hours=1, until=lambda: world.loading.ready_at)
+    member.review_time = 8 * HOUR
+    fleet.run(hours=1)
+    member.simulation.disruptions._evict(Random(1))
+    member.wake()
+    fleet.run(hours=4)
+    assert (world.evictions, world.snapshot.are_pods_ready) == (1, True)
+    assert set(world.meter.excused) == {Excuse.HEADER_STEP}
+
+
 def start_managed_routers(replicas, spare_gpus):
     policy = yaml.safe_load(NEW_GRAPH + MANAGED_ROUTERS)["spec"]
     del policy["workload"]

@@ -36,3 +36,10 @@ def test_stopped_planner_scales_nothing():
 def test_minimum_of_a_role_overrides_the_common_one():
     graph = planned_graph("a", 1, arguments=['{"min_endpoint": 2, "decode_min_endpoint":3}'])
     assert planned_minimums(graph) == {"Prefill": 2, "Decode": 3}
+
+
+@pytest.mark.parametrize("reference", ["$(CONFIG)", "${CONFIG}", "$CONFIG"])
+def test_configuration_may_come_from_a_variable(reference):
+    graph = planned_graph("a", 1, arguments=["--config", reference])
+    graph["spec"]["env"] = [{"name": "CONFIG", "value": '{"mode": "prefill"}'}]
+    assert planned_components(graph, controls_of(graph)) == {"Prefill"}
