@@ -12,7 +12,7 @@ from tests.servers import llama
 from tests.servers.ports import reserve_port
 
 pytestmark = [pytest.mark.real, pytest.mark.skipif(not LONG, reason="downloads models, and takes minutes")]
-weights = pytest.importorskip("tests.servers.real_weights")
+weights = pytest.importorskip("tests.servers.real_weights", reason="real weights: see CONTRIBUTING.md")
 
 
 def probe_weights(folder, repository, kind, damage, *options):
