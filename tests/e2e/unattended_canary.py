@@ -100,7 +100,7 @@ def roll_out_good_revision(stack: Stack) -> None:
     stack.wait_for(
         "the rollout has ended",
         lambda: stack.status["stable"] != former or stack.status["phase"] == "Failed",
-        seconds=480,
+        seconds=720,  # the mocker never ends an answer, so its probe alone takes four minutes
     )
     assert stack.status["stable"] != former, stack.status["message"]
     stack.wait_for(f"{GOOD} is stable", lambda: is_at_rest(stack, "Stable", GOOD))
