@@ -235,7 +235,6 @@ def run_under_changing_load(name, seed):
 
 @pytest.mark.slow
 @pytest.mark.parametrize(("name", "seed"), sorted({*product(SOURCES, SEEDS), *LOAD_FALLS} - {OVERLOADED}))
-@pytest.mark.sampled(6)
 def test_invariants_hold_while_the_load_changes(name, seed):
     violations = run_under_changing_load(name, seed).world.violations
     assert [(found.invariant.id, found.description) for found in violations] == []
