@@ -10,6 +10,7 @@ import re
 from collections.abc import Iterator
 from concurrent.futures import Future
 from contextlib import contextmanager
+from contextvars import ContextVar
 from copy import deepcopy
 from pathlib import Path
 from threading import Thread
@@ -20,6 +21,7 @@ from kubernetes.client import ApiClient, Configuration
 from kubernetes.config import load_incluster_config, load_kube_config
 from kubernetes.config.config_exception import ConfigException
 from kubernetes.dynamic import DynamicClient
+from kubernetes.dynamic.discovery import LazyDiscoverer
 from kubernetes.dynamic.exceptions import (
     DynamicApiError,
     ForbiddenError,
@@ -45,9 +47,26 @@ The charset makes every supported version of the client send our bytes as they a
 to encode them as JSON again.
 """
 _POD_PROXY = re.compile(r"/api/v1/namespaces/[^/]+/pods/[^/]+/proxy")
-_MISSED_AT: dict[tuple[Path, str], float] = {}
-"""When discovery last missed a kind, by cache file and API version. It outlives the connections of a pass."""
-_REDISCOVER_SECONDS = 300
+_SOUGHT: ContextVar[tuple[str, str] | None] = ContextVar("sought", default=None)
+"""The path of the API version and the kind that are being looked up."""
+
+
+class _Discoverer(LazyDiscoverer):
+    """For a kind that it does not know, the library would discard its cache and discover all groups again."""
+
+    def invalidate_cache(self) -> None:
+        sought = _SOUGHT.get()
+        if sought is None or self._may_serve(*sought):
+            super().invalidate_cache()  # type: ignore[no-untyped-call]
+
+    def _may_serve(self, path: str, kind: str) -> bool:
+        try:
+            listed = self.client.request("get", path)
+        except (NotFoundError, ServiceUnavailableError):  # discovery takes both for "no kinds"
+            return False
+        except DynamicApiError:
+            return True  # a proxy may refuse paths that discovery would not request
+        return any(resource.kind == kind for resource in listed.resources or ())
 
 
 class BoundedClient(DynamicClient):
@@ -55,7 +74,7 @@ class BoundedClient(DynamicClient):
 
     def __init__(self, client: ApiClient, cache: str, timeout_seconds: int) -> None:
         self._timeout_seconds = timeout_seconds
-        super().__init__(client, cache_file=cache)  # type: ignore[no-untyped-call]
+        super().__init__(client, cache_file=cache, discoverer=_Discoverer)  # type: ignore[no-untyped-call]
 
     def request(self, method: str, path: str, body: Any = None, **params: Any) -> Any:
         """Send a request, and repeat it after each Retry-After that ends within the deadline.
@@ -104,29 +123,14 @@ class Connection:
         """Look up the API resource for a kind. Raises NotServed."""
         # Without the prefix, the client would search all API groups.
         prefix = "apis" if "/" in api_version else "api"
-        if not self._is_still_missing(prefix, api_version):
-            try:
-                return self.dynamic.resources.get(prefix=prefix, api_version=api_version, kind=kind)
-            except ResourceNotFoundError:
-                _MISSED_AT[self._cache, api_version] = PAUSES.clock()
-        raise NotServed(f"it serves no {kind} of {api_version}: install the CRD")
-
-    def _is_still_missing(self, prefix: str, api_version: str) -> bool:
-        """Check with one request that an API version which was missing recently is still not served.
-
-        For a kind that it does not know, the client discards its cache and discovers every group again.
-        """
-        missed_at = _MISSED_AT.get((self._cache, api_version))
-        if missed_at is None or PAUSES.clock() - missed_at > _REDISCOVER_SECONDS:
-            return False
+        resources = self.dynamic.resources
+        token = _SOUGHT.set((f"/{prefix}/{api_version}", kind))
         try:
-            self.dynamic.request("get", f"/{prefix}/{api_version}")
-        except (NotFoundError, ServiceUnavailableError):  # discovery takes both for "no kinds"
-            return True
-        except DynamicApiError:
-            pass  # a proxy may refuse paths that discovery would not request
-        _MISSED_AT.pop((self._cache, api_version), None)
-        return False
+            return resources.get(prefix=prefix, api_version=api_version, kind=kind)
+        except ResourceNotFoundError:
+            raise NotServed(f"it serves no {kind} of {api_version}: install the CRD") from None
+        finally:
+            _SOUGHT.reset(token)
 
     def close(self) -> None:
         self._client.close()

@@ -19,12 +19,13 @@ def test_missing_kind_keeps_the_discovery_cache_until_it_is_installed(server, tm
         with closing(KubernetesCluster(settings, tmp_path, 60)) as cluster:
             return cluster.listed(api_version, kind, "default", {})
 
-    with pytest.raises(NotServed):
-        list_in_new_pass("late.example.com/v1", "Widget")
     list_in_new_pass("apps/v1", "ControllerRevision")
-    with pytest.raises(NotServed):
-        list_in_new_pass("late.example.com/v1", "Widget")
+    for api_version in ("late.example.com/v1", "batch/v1"):
+        with pytest.raises(NotServed):
+            list_in_new_pass(api_version, "Widget")
     assert "controllerrevisions" in (tmp_path / "discovery.json").read_text()
 
     define_kind(server, "late.example.com/v1", "Widget")
     assert list_in_new_pass("late.example.com/v1", "Widget") == ()
+    define_kind(server, "late.example.com/v1", "Gadget")
+    assert list_in_new_pass("late.example.com/v1", "Gadget") == ()
