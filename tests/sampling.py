@@ -19,7 +19,7 @@ def find_unsampled(items: Sequence[pytest.Item]) -> set[pytest.Item]:
     for item in filter(_is_optional, items):
         tests[item.nodeid.partition("[")[0]][item.callspec.id] = item
     used: dict[object, Counter] = defaultdict(Counter)
-    unsampled = set()
+    unsampled = {item for item in items if item.get_closest_marker("repeats")}
     for cases in tests.values():
         first = next(iter(cases.values()))
         (size,) = first.get_closest_marker("sampled").args

@@ -12,6 +12,7 @@ import pytest
 
 from tests import gitrepo
 from tests.cli.shell import start_process
+from tests.drawn import LONG
 from tests.onboarding.user import User
 from tests.shared import shared
 
@@ -67,10 +68,10 @@ def wait_for(condition):
 @pytest.mark.slow
 @pytest.mark.usefixtures("user")
 def test_with_the_service(tmp_path, monkeypatch):
-    """All six run side by side, because each waits for its service's next poll."""
+    """They run side by side, because each waits for its service's next poll."""
     started = []
     with ExitStack() as stack:
-        for number, manifest in enumerate(MANIFESTS):
+        for number, manifest in enumerate(MANIFESTS if LONG else (MANIFESTS[0], MANIFESTS[-1])):
             user = User(tmp_path / str(number))
             monkeypatch.chdir(user.checkout)
             started.append((user, manifest, initialize(user, manifest)))

@@ -19,6 +19,10 @@ import pytest
 def test_matrix(case):
     assert case != "known"
 
+@pytest.mark.repeats("test_matrix")
+def test_again():
+    pass
+
 @pytest.mark.parametrize("number", range(60))
 def test_needs_a_program(number):
     pytest.skip(f"program {number % 6} is missing")
@@ -37,7 +41,7 @@ def test_tests_of_one_file_share_out_their_matrix():
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("long", "passed"), [("0", 3), ("1", 6)])
+@pytest.mark.parametrize(("long", "passed"), [("0", 3), ("1", 7)])
 def test_run_records_each_duration_and_sums_up_its_skips(tmp_path, long, passed):
     (tmp_path / "test_cases.py").write_text(TESTS)
     record = tmp_path / "durations.tsv"

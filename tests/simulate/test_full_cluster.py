@@ -50,7 +50,7 @@ def assert_finished_unaided(fleet):
 @pytest.mark.parametrize(
     ("count", "kind", "capacity", "replicas", "spare_gpus"),
     [
-        (20, "serving", "", 1, 1),
+        (max(WORKLOADS, 6), "serving", "", 1, 1),
         (WORKLOADS, "multi-node", "", 1, 2),
         (WORKLOADS, "graph", SURGE_ONE, 2, 2),
         (WORKLOADS, "multi-node", NO_SURGE, 2, 0),

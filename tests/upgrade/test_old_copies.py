@@ -45,7 +45,7 @@ def run_old(release, tmp_path_factory):
 
 
 @pytest.mark.parametrize("policy", ["soak: 0s", "strategy: Parallel, renames: Accepted"])
-@pytest.mark.sampled(6)
+@pytest.mark.sampled(len(FORMATS))
 def test_an_old_pass_undoes_no_step_and_no_abort_and_closes_no_gate(release, run_old, policy, tmp_path):
     team = create_team(tmp_path)
     team.configure("name: default")

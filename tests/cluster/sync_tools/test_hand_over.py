@@ -94,6 +94,7 @@ def test_the_old_owner_can_be_deleted_before_the_output_is_published(environment
 
 
 @pytest.mark.parametrize("parent", ["folder", "declaring"])
+@pytest.mark.sampled(2)
 def test_a_parent_neither_restarts_the_old_owner_nor_deletes_through_it(environment, parent):
     old = environment.syncing("old", "specs")
     if parent == "declaring" and environment.tool.name == "argocd":

@@ -109,6 +109,7 @@ def play(stage, *, completes):
         assert not any("scalingAdapter" in component for component in scalers.components().values())
 
 
+@pytest.mark.sampled(1)
 def test_count_survives_a_sync_tool(environment):
     stage = create_stage(environment.pipeline)
     stage.once()

@@ -69,6 +69,7 @@ def poll_idly(team, seconds):
     return list(team.on.speaker.asked), team.on.speaker.charged()
 
 
+@pytest.mark.sampled(1)
 def test_a_thousand_idle_gates_cost_no_more_than_ten(ground, tmp_path):
     count = 1000 if LONG and ground.kind == "github" else 120  # opening 1,000 takes minutes
     refresh_only_for_lists(ground)
@@ -111,6 +112,7 @@ def test_an_automatic_gate_waits_for_its_review_for_free_on_github(asked):
     assert ground.hosted.requests[number].state == "merged"
 
 
+@pytest.mark.sampled(1)
 def test_gates_that_wait_for_a_check_are_polled_in_turns(ground, tmp_path):
     team = open_gates(ground, tmp_path, 30, evaluated=30)
     commits = {request.commit for request in team.requests()}

@@ -13,6 +13,7 @@ ON_GITEA = pytest.mark.parametrize("ground", ["gitea"], indirect=True)
 """Behaviour that does not depend on the forge is tested on the real Gitea only."""
 
 
+@pytest.mark.any_forge
 def test_rollout_takes_one_merge_per_gate(asked: Team) -> None:
     for how in ("merge", "squash", "rebase", "merge"):
         asked.on.merge(MEL, asked.request().number, how)
