@@ -53,6 +53,7 @@ from gitops_rollout.rollout.state.model import Health, State
 from gitops_rollout.rollout.state.ready_replicas import ready_instances
 from gitops_rollout.rollout.state.timestamps import format_timestamp, parse_timestamp
 from gitops_rollout.rollout.traffic import routing
+from gitops_rollout.rollout.traffic._routes import route_of
 from gitops_rollout.rollout.transitions import soak_facts
 
 _MIN_LOOKBACK = 600
@@ -163,8 +164,7 @@ class MetricsObserver:
         if finding.has_arrivals and keeps_traffic:
             return inputs  # it is meant to get them: only some replicas are leaving
         # Before the route is in effect, and after the drain time, only arrivals change the cluster's finding.
-        # Behind a Service, they come over open connections, which only a pod's end closes.
-        may_extend = finding.has_arrivals and not state.has_service_route
+        may_extend = finding.has_arrivals and not route_of(state).keeps_connections
         by_time = inputs
         if by_cluster and since and count is not None:
             ends = format_timestamp(parse_timestamp(since) + timedelta(seconds=policy.timeouts.drain))

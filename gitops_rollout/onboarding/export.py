@@ -33,6 +33,7 @@ from gitops_rollout.reconcile.snapshot import unknown_kind_problem
 from gitops_rollout.rollout.state.facts import Answer
 from gitops_rollout.rollout.state.inputs import PublishedState
 from gitops_rollout.rollout.state.model import State
+from gitops_rollout.rollout.traffic._routes import route_of
 from gitops_rollout.traffic.pickers.render import picker_files
 
 _KUSTOMIZATION = "kustomization.yaml"
@@ -133,7 +134,7 @@ def _add_workload(export: Export, output: Output, location: WorkloadLocation, co
         if version.uses_copy
     }
     retired = (*state.routed.retiring, *state.routed.removed) if state.routed else ()
-    if state.routed is not None and state.has_service_route:
+    if state.routed is not None and route_of(state).selects_pods:
         retired += state.routed.pools  # only probes and checks use them
     addresses = {service.name for service in state.followed_services if service.is_generated}
     retired_pools = {f"traffic/{name}" for pool in retired for name in (pool.filename, *picker_files(pool))}

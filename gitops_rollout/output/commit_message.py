@@ -35,7 +35,7 @@ from gitops_rollout.output.render.diff_text import component_display_name
 from gitops_rollout.rollout.state.inputs import Command, PublishedState
 from gitops_rollout.rollout.state.model import Health, State, encode_partition
 from gitops_rollout.rollout.state.quiet_steps import describe_quiet_steps
-from gitops_rollout.rollout.traffic._shown_share import published_share
+from gitops_rollout.rollout.traffic._routes import published_share
 
 _Summary = ChangeSummary | Wording | str
 

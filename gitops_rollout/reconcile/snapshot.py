@@ -191,10 +191,10 @@ class Snapshot:
         """Hash what may mention a graph's address, or share the pod labels that a Service route selects."""
         rollout = self.source.policies.revision_rollouts.get(key)
         routing = rollout.routing if rollout else None
-        has_service_route = routing is not None and bool(routing.services)
-        if has_gates and (has_service_route or key.kind == GRAPH):
+        names_services = routing is not None and bool(routing.services)
+        if has_gates and (names_services or key.kind == GRAPH):
             return self._objects_digest + self.specs_digest
-        if has_service_route or self.workload_kinds[key].needs_opt_in:
+        if names_services or self.workload_kinds[key].needs_opt_in:
             return self._pod_owner_digests.get(key.namespace)
         return self._objects_digest if routing is not None and key.kind == GRAPH else None
 

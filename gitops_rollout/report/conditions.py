@@ -16,11 +16,12 @@ from gitops_rollout.rollout.state.facts import Answer, FactType, Finding
 from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.state.router_state import manages_routers
 from gitops_rollout.rollout.traffic import routing
+from gitops_rollout.rollout.traffic._routes import Route, route_of
 
 AWAITED_FACTS = {
     FactType.LIVE: "the cluster to sync",
     FactType.ROUTABLE: "pods to become ready",
-    FactType.ACCEPTED: "the gateway to accept the route",
+    FactType.ACCEPTED: Route.awaited,
     FactType.UNCONTESTED: "a conflicting route to be removed",
     FactType.DRAINED: "requests to drain",
     FactType.UPDATED: "all pods to be updated",
@@ -52,8 +53,8 @@ def unproven_findings(report: WorkloadReport) -> list[Finding]:
 
 def describe_awaited(fact_type: FactType, state: State | None) -> str:
     """Complete "waiting for …" for a fact about one workload."""
-    if fact_type is FactType.ACCEPTED and state is not None and state.has_service_route:
-        return "the Service to get its selector"
+    if fact_type is FactType.ACCEPTED and state is not None:
+        return route_of(state).awaited
     return AWAITED_FACTS[fact_type]
 
 

@@ -29,6 +29,7 @@ from gitops_rollout.rollout.state.gate import COMPLETE, DRAINED
 from gitops_rollout.rollout.state.model import Rejected, State
 from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.rollout.state.timestamps import format_timestamp, parse_timestamp
+from gitops_rollout.rollout.traffic._routes import route_of
 
 
 class Diagnosis(NamedTuple):
@@ -284,7 +285,7 @@ def _describe_awaited(evidence: Evidence) -> str:
     candidate = next((row for row in evidence.revisions if row.role == "candidate"), None)
     live, state = evidence.report.seen.live_traffic, evidence.report.state
     # Under a Service route, a pod of stable that is not ready also raises the candidate's share.
-    is_synced = live is not None and live.is_current and state is not None and state.has_service_route
+    is_synced = live is not None and live.is_current and state is not None and route_of(state).selects_pods
     if candidate is not None and not is_synced and (candidate.live_traffic or 0) > (candidate.traffic or 0):
         return f"waiting for the route to sync: the candidate still gets {candidate.live_traffic}%"
     fact = next(iter(evidence.report.unproven), None)

@@ -102,6 +102,7 @@ from gitops_rollout.rollout.strategies import graphs
 from gitops_rollout.rollout.strategies.traits import strategy_traits
 from gitops_rollout.rollout.traffic import routing
 from gitops_rollout.rollout.traffic._open_connections import stopped_senders
+from gitops_rollout.rollout.traffic._routes import route_of
 from gitops_rollout.timeline.rows import ReplicaCount
 
 ROUTE, POOL = "HTTPRoute", "InferencePool"
@@ -216,7 +217,7 @@ class FactEvaluator:
             stable_recorded=self._stable_recorded.answer is Answer.YES,
             observed_pods=observed_pods,
             read_error=replicas.why if isinstance(replicas, Unreadable) else "",
-            live_traffic=self._read_live_traffic(),
+            live_traffic=route_of(self.state).read_live_traffic(self),
             unapplied=frozenset(self._unapplied),
             is_replacing=self._is_replacing(observed_pods or ()),
             unreachable=frozenset(
@@ -226,14 +227,13 @@ class FactEvaluator:
             ),
         )
 
-    def _read_live_traffic(self) -> LiveTraffic | None:
+    def read_selected_pods(self) -> LiveTraffic | None:
+        if isinstance(self.replicas, Unreadable):
+            return None
+        return self._services.read_traffic(self._ready_pods)
+
+    def read_route_weights(self) -> LiveTraffic | None:
         routed = self.state.routed
-        if self.state.has_service_route:
-            return (
-                None
-                if isinstance(self.replicas, Unreadable)
-                else self._services.read_traffic(self._ready_pods)
-            )
         traffic = combine_live_traffic(self._routes, routed) if routed else None
         return traffic and replace(traffic, is_current=traffic.is_current and not self._services.are_outdated)
 

@@ -10,8 +10,8 @@ from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.rollout.strategies import graphs
 from gitops_rollout.rollout.strategies.parallel import sizing
 from gitops_rollout.rollout.traffic import routing
+from gitops_rollout.rollout.traffic._routes import published_share, route_of
 from gitops_rollout.rollout.traffic._services import list_collected, list_route_services, published_selectors
-from gitops_rollout.rollout.traffic._shown_share import published_share
 
 _NO_OWNERS = '{"metadata":{"ownerReferences":null}}'
 
@@ -22,7 +22,11 @@ def name_services(state: State) -> str:
 
 def selects_candidate(state: State) -> bool:
     """Return whether a Service route selects the candidate, so that a new pod gets requests when ready."""
-    return state.has_service_route and state.phase is RolloutPhase.ROLLING_OUT and published_share(state) > 0
+    return (
+        route_of(state).selects_pods
+        and state.phase is RolloutPhase.ROLLING_OUT
+        and published_share(state) > 0
+    )
 
 
 def share_at_weight(state: State, weight: int) -> int:

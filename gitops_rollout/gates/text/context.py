@@ -15,11 +15,12 @@ from gitops_rollout.rollout.state.facts import EMPTY_OBSERVATION, Observation
 from gitops_rollout.rollout.state.gate import Gate
 from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.traffic import routing
+from gitops_rollout.rollout.traffic._routes import HttpRoute, route_of
 from gitops_rollout.rollout.transitions import required_facts
 
 DETAILS_HEADING = "Details:"
 STEP_HEADING = "In this step:"
-ROUTE_ACCEPTED = "each of its Gateways reports Accepted and ResolvedRefs for the newest generation"
+ROUTE_ACCEPTED = HttpRoute.acceptance
 
 
 class ChecklistHeading(str):
@@ -103,13 +104,8 @@ def is_checked_by_service(state: State, gate: Gate) -> bool:
 
 
 def describe_acceptance(state: State) -> str:
-    """Describe the evidence that the workload's route is in effect. Kthena's router writes no status."""
-    route = routing.effective_route(state)
-    if route is not None and route.services:
-        return "each of its Services has the published selector"
-    if route is None or route.model_routing is None:
-        return ROUTE_ACCEPTED
-    return "its ModelServers exist, and no older ModelRoute matches the same requests"
+    """Describe the evidence that the workload's route is in effect."""
+    return route_of(state, routing.effective_route(state)).acceptance
 
 
 def step_section(state: State, gate: Gate, moves: Iterable[str]) -> list[str]:

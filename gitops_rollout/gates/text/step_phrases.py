@@ -18,6 +18,7 @@ from gitops_rollout.gates.text.context import GateContext
 from gitops_rollout.revision.describe import list_images
 from gitops_rollout.rollout.state.gate import COMPLETE, DRAINED, Gate, rollout_steps
 from gitops_rollout.rollout.state.model import State
+from gitops_rollout.rollout.traffic._routes import route_of
 
 COMPLETE_COMES_NEXT = f"the gate `{COMPLETE}` ends the rollout"
 _MAX_TITLE_CHARS = 72
@@ -99,7 +100,7 @@ def later_approved_steps(context: GateContext, gate: Gate) -> list[str]:
     later = steps[[step.name for step in steps].index(gate.base_step) + 1 :]
     return [
         f"`{step.name}` ({step.traffic.weight}% of traffic)"
-        if step.traffic and step.traffic.weight and not context.state.has_service_route
+        if step.traffic and step.traffic.weight and not route_of(context.state).selects_pods
         else f"`{step.name}` ({step.replicas} of the replicas)"
         for step in later
         if step.gate is GateMode.ONCE

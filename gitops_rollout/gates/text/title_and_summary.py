@@ -57,7 +57,7 @@ from gitops_rollout.rollout.strategies.parallel import sizing
 from gitops_rollout.rollout.strategies.parallel.next_gate import weight_during_round
 from gitops_rollout.rollout.strategies.traits import strategy_traits
 from gitops_rollout.rollout.traffic import routing
-from gitops_rollout.rollout.traffic._shown_share import published_share
+from gitops_rollout.rollout.traffic._routes import published_share, route_of
 
 STAYS = "the rollout then stays at its current step"
 _ALL_REPLICAS = "all replicas"
@@ -229,7 +229,7 @@ def _included_traffic(context: GateContext, gate: Gate) -> Traffic | None:
         or needs_merge(context, gate, f"{gate.step}{TRAFFIC_SUFFIX}")
     ):
         return None
-    if state.has_service_route:
+    if route_of(state).selects_pods:
         return Traffic(
             weight=_service_route.forecast_share(context, gate, _approved_partition(context, gate))
         )
@@ -329,7 +329,7 @@ def _describe_follow_up(context: GateContext, gate: Gate) -> str:
         return next_gate
     if strategy_traits(context.kind).object_per_revision and sizing.is_unrouted(context.kind, context.state):
         return f"traffic follows the replicas if your Services select both revisions; then {next_gate}"
-    if context.state.has_service_route and (course := _describe_service_step(context, gate)):
+    if route_of(context.state).selects_pods and (course := _describe_service_step(context, gate)):
         return course
     if (traffic := _included_traffic(context, gate)) is not None:
         share = (

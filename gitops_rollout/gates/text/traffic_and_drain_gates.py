@@ -21,6 +21,7 @@ from gitops_rollout.rollout.strategies.parallel import sizing
 from gitops_rollout.rollout.traffic import routing
 from gitops_rollout.rollout.traffic._open_connections import stopped_senders
 from gitops_rollout.rollout.traffic._rounds import weight_to_publish
+from gitops_rollout.rollout.traffic._routes import route_of
 
 
 def stable_traffic_gate_lines(_key: WorkloadKey, context: GateContext, _gate: Gate) -> list[str]:
@@ -73,7 +74,7 @@ def traffic_gate_lines(_key: WorkloadKey, context: GateContext, gate: Gate) -> l
     facts = [
         f"the current replicas of {gate.revision} are ready and serving",
         f"{name} is applied"
-        if is_first_shift and not state.has_service_route
+        if is_first_shift and not route_of(state).selects_pods
         else f"the current route is applied, and {describe_acceptance(state)}",
         *picker_facts(pool),
     ]
@@ -88,7 +89,7 @@ def traffic_gate_lines(_key: WorkloadKey, context: GateContext, gate: Gate) -> l
         effects.append(f"All traffic then goes to {gate.revision}{rounds}.")
     if not gate.header and state.published.header:
         effects.append(f"The routing rule for the header `{header}` is removed.")
-    if 0 < (gate.weight or 0) < 100 and state.has_service_route:
+    if 0 < (gate.weight or 0) < 100 and route_of(state).selects_pods:
         effects.append(_describe_selection(context, gate))
     elif 0 < (gate.weight or 0) < 100:
         share = f"{gate.weight}% of {'other' if gate.header else 'all'} traffic"

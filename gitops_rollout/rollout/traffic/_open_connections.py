@@ -4,12 +4,11 @@ Prefill always outlasts decode. If clients connect through a Service, all worker
 open connection stays on its frontend until that process ends, and fails once the workers have left.
 """
 
-from gitops_rollout.api.policy.policy import Proof
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.revision.history import History
 from gitops_rollout.rollout.state.model import Graph, State
-from gitops_rollout.rollout.state.router_state import manages_routers
 from gitops_rollout.rollout.strategies import graphs
+from gitops_rollout.rollout.traffic._routes import route_of
 
 
 def components_behind_frontends(state: State, graph: Graph) -> frozenset[str]:
@@ -36,8 +35,6 @@ def stopped_senders(kind: Kind, history: History, state: State, revision: str | 
 
 def list_frontends(state: State) -> frozenset[str]:
     """Return the components that stop first, because clients may hold connections to them."""
-    # Beside a gateway, a second wait would cost Manual proof a merge. Managed routers have their own drain.
-    is_proven = state.accepted.parsed_policy.proof is Proof.CLUSTER
-    if state.has_service_route or (state.has_route and is_proven and not manages_routers(state)):
+    if route_of(state).stops_frontends_first:
         return frozenset(service.component for service in state.followed_services)
     return frozenset()

@@ -46,7 +46,7 @@ def delay_entry_growth(kind: Kind, history: History, state: State, partition: Th
     A frontend is ready in seconds, and a worker when its model is loaded. The next round adds the rest.
     """
     entry = _entry(state)
-    if not state.has_service_route or not state.published.weight or _is_limited(kind, state):
+    if not state.published.weight or _is_limited(kind, state):
         return partition
     counts = kind.counts(state.accepted.controls)
     current = state.partition or {}

@@ -35,6 +35,7 @@ from gitops_rollout.rollout.strategies.parallel import sizing
 from gitops_rollout.rollout.strategies.traits import strategy_traits
 from gitops_rollout.rollout.traffic import routing, stable_capacity, stepwise_return
 from gitops_rollout.rollout.traffic._open_connections import stopped_senders
+from gitops_rollout.rollout.traffic._routes import route_of
 
 _FIRST_SAMPLES = timedelta(minutes=1)
 """The time in which metrics, if there are any, show the requests in flight."""
@@ -169,7 +170,7 @@ def is_overdue(inputs: PlanInput, builder: PlanBuilder) -> bool:
 def find_endless_drain(inputs: PlanInput, builder: PlanBuilder) -> Fact | None:
     """Return the Drained fact of a revision that still gets new requests after `timeouts.drain`."""
     state = builder.state
-    if state.has_service_route:  # they come over open connections, which only a pod's end closes
+    if route_of(state).keeps_connections:
         return None
     began = parse_timestamp(state.since.drain or traffic_changed(state))
     if inputs.now < began + builder.limits.drain:
@@ -245,7 +246,7 @@ def _keeps_clients_on_candidate(inputs: PlanInput, builder: PlanBuilder) -> bool
     state, observation = builder.state, inputs.observation
     live = observation.live_traffic
     is_aborted = builder.rolling_back and state.superseded != state.attempt
-    if not state.has_service_route or not is_aborted or live is None or not live.is_current:
+    if not route_of(state).keeps_connections or not is_aborted or live is None or not live.is_current:
         return False
     if must_unbind_candidate(state) or stable_capacity.why_stable_cannot_serve(inputs, builder):
         return False

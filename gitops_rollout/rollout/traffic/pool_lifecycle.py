@@ -21,6 +21,7 @@ from gitops_rollout.rollout.state.inputs import PlanInput, PublishedPlanInput
 from gitops_rollout.rollout.state.model import Routed
 from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.rollout.traffic import model_servers, route_edits, routing
+from gitops_rollout.rollout.traffic._routes import route_of
 from gitops_rollout.traffic.pools import NoPool, Pool, build_pool, with_unique_name
 
 
@@ -70,11 +71,7 @@ def _accept_service_route(builder: PlanBuilder) -> PlanBuilder:
     routed = state.routed or Routed()
     wanted = routing.wanted_route(state)
     terms = wanted.to_json() if wanted is not None and wanted.services else None
-    if (
-        state.candidate is not None
-        or terms == routed.terms
-        or (state.has_route and not state.has_service_route)
-    ):
+    if state.candidate is not None or terms == routed.terms or route_of(state).is_generated:
         return builder
     return _store_routed(builder, replace(routed, terms=terms))
 

@@ -32,6 +32,7 @@ from gitops_rollout.rollout.state.router_state import is_stable_unbound
 from gitops_rollout.rollout.strategies.parallel import sizing
 from gitops_rollout.rollout.strategies.traits import strategy_traits
 from gitops_rollout.rollout.traffic import _service_share
+from gitops_rollout.rollout.traffic._routes import route_of
 from gitops_rollout.rollout.traffic.model_servers import adjust_wanted_route
 from gitops_rollout.traffic.pools import NoPool, Pool, build_pool, pools_overlap
 
@@ -217,8 +218,7 @@ def limit_traffic(kind: Kind, history: History, state: State, traffic: Traffic) 
         limit = min(limit, carried)
         candidate_runs = carried > 0 and all(split.candidate > 0 for split in splits.values())
     weight = limit if traffic.weight is None else min(traffic.weight, limit)
-    if state.has_service_route:
-        weight = _service_share.limit_weight(kind, history, state, weight, traffic.weight)
+    weight = route_of(state).limit_weight(kind, history, weight, traffic.weight)
     return Traffic(traffic.header and candidate_runs, weight)
 
 

@@ -19,6 +19,7 @@ from gitops_rollout.rollout.state.gate import rollout_steps
 from gitops_rollout.rollout.state.inputs import PublishedState
 from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.state.phase import RolloutPhase
+from gitops_rollout.rollout.traffic._routes import route_of
 from gitops_rollout.service.dashboard.pages import render_page
 from gitops_rollout.service.dashboard.timeline_chart import build_timeline_chart
 from gitops_rollout.service.dashboard.wording import describe_replicas, describe_traffic
@@ -116,7 +117,7 @@ def _default_comparison(published: PublishedState, *, forward: bool) -> tuple[st
 def _shown_steps(kind: Kind, state: State, attempt: Attempt | None) -> tuple[Step, ...]:
     steps = attempt.steps if attempt is not None and state.offered is None else rollout_steps(kind, state)
     # A Service has no weights: its traffic follows the replicas.
-    return tuple(replace(step, traffic=None) for step in steps) if state.has_service_route else steps
+    return tuple(replace(step, traffic=None) for step in steps) if route_of(state).selects_pods else steps
 
 
 def _stages(kind: Kind, state: State) -> tuple[Stage, ...]:
@@ -133,7 +134,7 @@ def _stages(kind: Kind, state: State) -> tuple[Stage, ...]:
         Stage(
             step.name,
             describe_replicas(step),
-            "" if state.has_service_route else describe_traffic(step),
+            "" if route_of(state).selects_pods else describe_traffic(step),
             step.soak,
             DONE if index <= reached else NOW if index == reached + 1 else NEXT,
         )

@@ -12,6 +12,7 @@ from gitops_rollout.rollout.phases.source_spec.respelling import Respelling
 from gitops_rollout.rollout.state.facts import Observation
 from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.state.timestamps import parse_timestamp
+from gitops_rollout.rollout.traffic._routes import route_of
 
 WORKLOAD_LABELS = ("pipeline", "namespace", "kind", "workload")
 """The labels that identify a workload in every per-workload metric."""
@@ -130,7 +131,7 @@ def workload_metrics_of(pipeline: str, report: WorkloadReport) -> WorkloadMetric
         stable=state.stable,
         candidate=state.candidate or "",
         candidate_traffic_percent=view.weight
-        if view.weight is None or state.has_service_route
+        if view.weight is None or route_of(state).selects_pods
         else state.published.traffic_percent,
         reason=status.reason,
         blocked=blocked,

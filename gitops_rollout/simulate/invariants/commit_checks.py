@@ -35,6 +35,7 @@ from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.rollout.state.timestamps import parse_timestamp
 from gitops_rollout.rollout.strategies.graphs import replicas_of
+from gitops_rollout.rollout.traffic._routes import route_of
 from gitops_rollout.simulate.cluster._counts import list_planners, list_scalable, read_applied
 from gitops_rollout.simulate.cluster.gateway import ROUTE, shares_by_revision
 from gitops_rollout.simulate.cluster.manifests import ARGO_PROTECTION, FLUX_PROTECTION, Manifest
@@ -194,7 +195,7 @@ def intended_replicas(change: CommitChange, commit: PublishedCommit, manifest: M
 
 def _route_changed(before: PublishedCommit, after: PublishedCommit) -> bool:
     """Return whether the route changes for any request. Adding or removing the route counts as a change."""
-    if any(commit.state is not None and commit.state.has_service_route for commit in (before, after)):
+    if any(commit.state is not None and route_of(commit.state).selects_pods for commit in (before, after)):
         return _selected_revisions(before) != _selected_revisions(after)
     old = before.route.serving_spec if before.route is not None else None
     new = after.route.serving_spec if after.route is not None else None
@@ -318,7 +319,7 @@ def _is_traffic_gate_merge(commit: PublishedCommit) -> bool:
 def routed_share(commit: PublishedCommit, revision: str | None) -> Fraction:
     """Return the share of requests without the canary header that the route sends to a revision."""
     state = commit.state
-    if state is not None and state.has_service_route:  # the share that the replicas are sized for
+    if state is not None and route_of(state).selects_pods:  # the share that the replicas are sized for
         weight = Fraction(state.published.traffic_percent, 100)
         return {state.candidate: weight, state.stable: 1 - weight}.get(revision, Fraction(0))
     if commit.route is None:

@@ -22,6 +22,7 @@ from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.rollout.strategies.parallel import sizing
 from gitops_rollout.rollout.traffic._open_connections import list_frontends
+from gitops_rollout.rollout.traffic._routes import route_of
 from gitops_rollout.simulate.controllers.dynamo_spec import components_stopped_by_deletion
 from gitops_rollout.simulate.controllers.protocol import DeathCause
 from gitops_rollout.simulate.invariants.commit_checks import (
@@ -303,7 +304,7 @@ def components_cover_traffic_share(_before: WorldSnapshot, after: WorldSnapshot)
         (state.candidate,) if after.ledger.candidate_lost_pods else (state.stable, state.candidate)
     ):
         other = state.candidate if revision == state.stable else state.stable
-        if state.has_service_route and after.is_recovering(other):
+        if route_of(state).selects_pods and after.is_recovering(other):
             continue  # the Service spreads the requests of lost pods by itself
         share = after.traffic_split.plain.get(revision, Fraction(0))
         components = sorted(after.components_by_revision.get(revision, ()))

@@ -16,6 +16,7 @@ from gitops_rollout.api.workload import WHOLE, Thresholds
 from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.rollout.traffic import routing
+from gitops_rollout.rollout.traffic._routes import route_of
 from gitops_rollout.simulate.cluster.gateway import NOWHERE, Shares
 from gitops_rollout.simulate.controllers.dynamo_spec import components_stopped_by_deletion
 from gitops_rollout.simulate.controllers.protocol import DeathCause, Pod
@@ -142,7 +143,7 @@ def replicas_cover_traffic_share(_before: WorldSnapshot, after: WorldSnapshot) -
     if state.published.step == routing.RESTORING_STEP:
         # stable regains replicas before traffic, and in one object it takes them from the candidate
         return ""
-    if state.has_service_route and after.is_recovering(state.stable):
+    if route_of(state).selects_pods and after.is_recovering(state.stable):
         return ""  # the Service spreads the requests of lost pods by itself
     share = after.traffic_split.plain.get(state.candidate, Fraction(0))
     ready = _routed_replicas(after, state.candidate)
@@ -221,7 +222,7 @@ def stable_keeps_protected_replicas(_before: WorldSnapshot, after: WorldSnapshot
 def service_selects_approved_revisions(_before: WorldSnapshot, after: WorldSnapshot) -> str:
     """Check by the pods' labels that a Service route leads only to the revisions that have a weight."""
     state = after.state
-    if state is None or not state.has_service_route or not after.is_route_applied:
+    if state is None or not route_of(state).selects_pods or not after.is_route_applied:
         return ""
     weight = state.published.traffic_percent
     allowed = {state.stable if weight < 100 else None, state.candidate if weight else None}
@@ -271,7 +272,12 @@ def nothing_in_flight_is_cut(before: WorldSnapshot, after: WorldSnapshot) -> str
     draining = before.draining - still_routed
     if before.ledger.stable_down:  # it lost its traffic because no request could reach its unready pods
         draining &= {before.revision_of(pod) for pod in before.pods if pod.ready}
-    if state and state.has_service_route and state.phase.abandons_candidate and not before.ledger.superseded:
+    if (
+        state
+        and route_of(state).keeps_connections
+        and state.phase.abandons_candidate
+        and not before.ledger.superseded
+    ):
         draining -= {state.candidate} - before.traffic_split.revisions
     cut = [revision for revision in gone if revision in draining]
     return f"pods of {cut[0]} are deleted while it has requests in flight" if cut else ""

@@ -27,6 +27,7 @@ from gitops_rollout.rollout.state.timestamps import format_timestamp
 from gitops_rollout.rollout.strategies.bounds import replica_bounds, step_reached
 from gitops_rollout.rollout.strategies.registry import strategy_of
 from gitops_rollout.rollout.traffic import _rounds, draining, pool_lifecycle, routing
+from gitops_rollout.rollout.traffic._routes import route_of
 from gitops_rollout.rollout.traffic.own_routes import find_route_hold
 
 _LATE_HOLDS = (
@@ -258,6 +259,6 @@ def _apply_step_gate(inputs: PlanInput, builder: PlanBuilder, gate: gates.Gate) 
     reached = step_reached(inputs.kind, state, bounds, gate)
     if reached is None and not strategy.one_object and manages_routers(state):
         reached = gate.step  # the first round's routers get ready only when a published step binds them
-    if state.has_service_route and state.published.weight:
+    if route_of(state).selects_pods and state.published.weight:
         reached = gate.step  # the Service selects its pods as soon as they are ready
     return builder.with_published(step=reached)

@@ -28,7 +28,8 @@ from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.state.partition_math import ReplicaBounds, Stage, is_lower
 from gitops_rollout.rollout.strategies import graphs
 from gitops_rollout.rollout.strategies.parallel import no_surge, sizing
-from gitops_rollout.rollout.traffic import _service_share, route_gates, routing
+from gitops_rollout.rollout.traffic import route_gates, routing
+from gitops_rollout.rollout.traffic._routes import route_of
 
 
 def next_parallel_gate(kind: Kind, history: History, state: State, bounds: ReplicaBounds) -> Gate | None:
@@ -77,7 +78,7 @@ def _stage_gate(
     # The first gate of the rollout, which creates the candidate's graph.
     if current is None:
         return build_step_gate(history, state, stage.step, target, bounds)
-    target = _service_share.delay_entry_growth(kind, history, state, target)
+    target = route_of(state).limit_growth(kind, history, target)
     partition = {name: min(number, current.get(name, number)) for name, number in target.items()}
     traffic_gate = route_gates.step_traffic_gate(
         kind, history, state, _limit_weight(kind, history, state, stage, bounds)
