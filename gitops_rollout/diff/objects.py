@@ -10,6 +10,7 @@ from enum import StrEnum
 
 from gitops_rollout.api.impact import FieldChange
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
+from gitops_rollout.api.policy.policy import BUILT_IN_POLICY
 from gitops_rollout.api.text.changed_lines import common_length
 from gitops_rollout.api.text.markdown import code_span
 from gitops_rollout.api.text.masking import MASK, mask_pair
@@ -21,6 +22,8 @@ from gitops_rollout.kinds.registry import workload_ref
 from gitops_rollout.kinds.rendering.prune_protection import NEVER_PRUNED_KINDS
 from gitops_rollout.kinds.revision.diff import merged_keys
 from gitops_rollout.output.render.diff_text import change_line
+from gitops_rollout.passthrough._edits.finder import key_of_kept
+from gitops_rollout.passthrough._edits.forecast import EditForecast
 from gitops_rollout.passthrough.dependencies import Dependencies
 from gitops_rollout.passthrough.display_names import object_name
 from gitops_rollout.passthrough.normalization import normalize, normalize_quantities
@@ -149,6 +152,7 @@ def _notes(before: Source, after: Source, changes: Sequence[ObjectChange]) -> di
     old = {key: other.value for key, other in before.passthrough.items()}
     new = {key: other.value for key, other in after.passthrough.items()}
     old_dependencies, new_dependencies = Dependencies(old), Dependencies({**old, **new}, removed)
+    forecast = EditForecast(before, after)
     notes = {}
     for key in sorted(before.specs):
         route = before.policy(key).policy.gateway if key in before.policies.revision_rollouts else None
@@ -161,6 +165,8 @@ def _notes(before: Source, after: Source, changes: Sequence[ObjectChange]) -> di
             edited_on_path.difference(new_dependencies.request_path(key, needs)) if edited_on_path else ()
         ):
             notes[disconnected] = f"stops sending requests to {workload_ref(key)} at once, without a gate"
+        for kept in forecast.find(key, replace(BUILT_IN_POLICY, gateway=route)):
+            notes[key_of_kept(key.namespace, kept)] = f"in part rolls out with {workload_ref(key)}"
     return notes | {
         key: "stays published: its kind holds data" for key in removed if key.kind in NEVER_PRUNED_KINDS
     }

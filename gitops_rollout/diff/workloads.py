@@ -24,11 +24,17 @@ from gitops_rollout.kinds.config_map_diff import compare_specs
 from gitops_rollout.kinds.protocol import Kind, RouterOnlyUpdate, TextWithContracts
 from gitops_rollout.kinds.registry import workload_ref
 from gitops_rollout.kinds.revision.references import find_config_maps, find_references
+from gitops_rollout.passthrough._edits.forecast import EditForecast, will_hold
+from gitops_rollout.passthrough._edits.messages import build_warning
 from gitops_rollout.passthrough.attachments.findings import forecast_attachments
 from gitops_rollout.passthrough.bypasses import forecast_bypasses
 from gitops_rollout.passthrough.pod_selectors import PodSelector, read_source_selectors
 from gitops_rollout.passthrough.reference_index import ReferenceIndex, read_source_objects
-from gitops_rollout.passthrough.selectors import SelectorForecast, sender_keys_by_namespace
+from gitops_rollout.passthrough.selectors import (
+    SELECTS_NEW_PODS_ONLY,
+    SelectorForecast,
+    sender_keys_by_namespace,
+)
 from gitops_rollout.passthrough.stale_selectors import forecast_stale, warn_of_early_edits
 from gitops_rollout.passthrough.ways_in import SenderIndex
 from gitops_rollout.reconcile.desired_state import MOVED_FROM
@@ -135,6 +141,26 @@ class Side:
     def stranded_warnings(self, key: WorkloadKey, earlier: "Side") -> Iterator[Problem]:
         """Warn of the objects that a rollout from `earlier` to this side would strand, or that bypass it."""
         policy = self.policy(key).policy
+        fields = self._forecast_edits(earlier).find(key, policy) if earlier is not self else []
+        deferred = [
+            build_warning(self.source, key.namespace, kept, holds=will_hold(kept, policy))
+            for kept in fields
+            if kept.kind != "ConfigMap" or not self.versions_config_maps
+        ]
+        yield from deferred
+        places = {(warning.file, warning.document) for warning in deferred}
+        for warning in self._selector_warnings(key, policy, earlier):
+            if warning.code != SELECTS_NEW_PODS_ONLY or (warning.file, warning.document) not in places:
+                yield warning
+
+    def _forecast_edits(self, earlier: "Side") -> EditForecast:
+        return self._edit_forecasts.setdefault(id(earlier.source), EditForecast(earlier.source, self.source))
+
+    @cached_property
+    def _edit_forecasts(self) -> dict[int, EditForecast]:
+        return {}
+
+    def _selector_warnings(self, key: WorkloadKey, policy: Policy, earlier: "Side") -> Iterator[Problem]:
         renames = is_parallel(policy.strategy)
         yield from self.selector_forecast.warnings(
             key, earlier.source, renames=renames, gateway=policy.gateway

@@ -17,7 +17,7 @@ from gitops_rollout.cluster.observe.read_results import Unreadable
 from gitops_rollout.cluster.observe.sync_status import compare_with_live
 from gitops_rollout.documents.emit import emit
 from gitops_rollout.errors import Refused
-from gitops_rollout.kinds.autoscalers.targets import FOLLOWS, restore_source_spec
+from gitops_rollout.kinds.autoscalers.targets import FOLLOWS, SOURCE_SPEC, restore_source_spec
 from gitops_rollout.kinds.registry import workload_ref
 from gitops_rollout.kinds.values import without
 from gitops_rollout.output.listing import Output, read_output, read_workload_kind
@@ -28,6 +28,7 @@ from gitops_rollout.output.published_state import read_published_state
 from gitops_rollout.output.render.kustomization import GENERATED_HEADER, render_kustomization
 from gitops_rollout.output.render.namespace_patches import FolderNamespacer, PatchTarget, read_patch_targets
 from gitops_rollout.output.workload_folder import WorkloadLocation
+from gitops_rollout.passthrough._edits.finder import WATCHED_KINDS
 from gitops_rollout.pipeline.runner import PipelineRunner
 from gitops_rollout.reconcile.snapshot import unknown_kind_problem
 from gitops_rollout.rollout.state.facts import Answer
@@ -165,8 +166,11 @@ def _as_plain_address(exported: ExportedObject) -> Object:
 
 
 def _without_rewrite_record(exported: ExportedObject) -> ExportedObject:
-    """Keep the selector of a followed Service, and drop the annotations about it."""
-    if at(exported.value, "metadata", "annotations", FOLLOWS) is None:
+    """Keep a followed selector and the kept fields, and drop the annotations about them."""
+    is_rewritten = (
+        at(exported.value, "metadata", "annotations", SOURCE_SPEC) and exported.name.kind in WATCHED_KINDS
+    )
+    if not is_rewritten and at(exported.value, "metadata", "annotations", FOLLOWS) is None:
         return exported
     return exported.with_value({**restore_source_spec(exported.value), "spec": exported.value.get("spec")})
 

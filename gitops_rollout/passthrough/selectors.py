@@ -18,6 +18,7 @@ from gitops_rollout.kinds.observation.pod_labels import Exposure, PodLabels, tem
 from gitops_rollout.kinds.registry import exposure_of, renamed_exposure
 from gitops_rollout.kinds.rendering.injection import Injection
 from gitops_rollout.passthrough._followed import describe_keeping, forecast_followed, list_addresses
+from gitops_rollout.passthrough._subsets import DESTINATION_RULE, list_used_subsets
 from gitops_rollout.passthrough.reference_index import ReferenceIndex, parse_object
 from gitops_rollout.passthrough.references import read_links
 from gitops_rollout.passthrough.ways_in import (
@@ -33,7 +34,7 @@ from gitops_rollout.source.parsed_source import ObjectKey, Source
 LAST_PODS_SELECTED = "LAST_PODS_SELECTED"
 SELECTS_NEW_PODS_ONLY = "SELECTS_NEW_PODS_ONLY"
 _SELECTING_KINDS = ("Service", "InferencePool", "ModelServer", "ServiceEntry")
-SENDING_KINDS = frozenset({*_SELECTING_KINDS, *ROUTING_KINDS})
+SENDING_KINDS = frozenset({*_SELECTING_KINDS, *ROUTING_KINDS, DESTINATION_RULE})
 """The kinds that send requests to pods: by a selector, or through a Service that a controller generates."""
 _POD_OWNING_KINDS = ("Deployment", "StatefulSet", "DaemonSet", "LeaderWorkerSet", "Pod")
 _NO_LABELS = Injection({})
@@ -108,10 +109,25 @@ def list_senders(finder: WayFinder, exposure: Exposure, after: Exposure | None =
                     sender, exposure
                 ):
                     yield Sender(key, sender.selectors, frozenset(), *index.locate(key))
+        yield from _list_subsets(index, finder.namespace, exposure, after or exposure)
     removed = finder.without_followed(exposure.generated - (after or Exposure()).generated)
     for way in finder.to(removed, are_removed=after is not None):
         if way.means is not Means.EXPOSED:
             yield _sender_of(way, finder.namespace)
+
+
+def _list_subsets(index: SenderIndex, namespace: str, before: Exposure, after: Exposure) -> Iterator[Sender]:
+    for key, _ in index.of_kind([DESTINATION_RULE]):
+        for subset in list_used_subsets(index.references, key, namespace):
+            if selects(subset.service_labels, (*before.pods, *after.pods)):
+                # The labels that the Service itself loses are judged there.
+                lasting = {
+                    name: value
+                    for name, value in subset.service_labels.items()
+                    if all(selects({name: value}, side.pods) for side in (before, after))
+                }
+                labels = {name: text(value) for name, value in (lasting | subset.labels).items()}
+                yield Sender(key, (labels,), frozenset(), *index.locate(key), key.namespace != namespace)
 
 
 def _sender_of(way: WayIn, namespace: str) -> Sender:

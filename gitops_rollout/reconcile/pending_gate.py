@@ -42,6 +42,7 @@ from gitops_rollout.traffic.kthena.resolve import ROUTE_BYPASSED
 
 _REVIEWER_CODES = (
     *MERGE_REASONS,
+    "EDIT_DEFERRED",
     "ROUTES_UNCHECKED",
     "SCRAPED_TWICE",
     "WAITING_FOR_ROLLOUT",

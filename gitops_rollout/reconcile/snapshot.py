@@ -31,7 +31,7 @@ from gitops_rollout.output.render.root import path_taken_problem
 from gitops_rollout.output.workload_folder import WorkloadLocation
 from gitops_rollout.passthrough.pod_selectors import PodSelector, may_select_pods, read_source_selectors
 from gitops_rollout.passthrough.reference_index import ReferenceIndex
-from gitops_rollout.passthrough.selectors import sender_keys_by_namespace
+from gitops_rollout.passthrough.selectors import SENDING_KINDS, sender_keys_by_namespace
 from gitops_rollout.passthrough.ways_in import SenderIndex
 from gitops_rollout.reconcile.desired_state import DesiredState
 from gitops_rollout.reconcile.objects.config_maps import PassConfigMaps
@@ -144,6 +144,15 @@ class Snapshot:
         return {namespace: fingerprint([*map(digest, keys)]) for namespace, keys in self.sender_keys.items()}
 
     @cached_property
+    def _edit_digests(self) -> Mapping[str, str]:
+        digest = self.source.passthrough.digest
+        return {
+            namespace: fingerprint(digests)
+            for namespace, edits in self.passthrough.edits.items()
+            if (digests := sorted(digest(key) for key in edits if key.kind not in SENDING_KINDS))
+        }
+
+    @cached_property
     def references(self) -> ReferenceIndex:
         """The references of the source's other objects, in all namespaces."""
         return index_written_objects(self.source, self.passthrough)
@@ -182,6 +191,7 @@ class Snapshot:
             self._rollout_inputs(key) if key in source.policies.revision_rollouts else None,
             self.config_maps.digests_for(key),
             self._sender_digests.get(key.namespace),
+            self._edit_digests.get(key.namespace),
             self._address_inputs(key, has_gates=bool(gates)),
             key in self.desired_state.opted_out and self._objects_digest,
             bool(self.desired_state.removal_hold_reason) and key not in self.desired_state.exempt_from_hold,

@@ -76,6 +76,7 @@ Phase = Callable[[PublishedPlanInput, PlanBuilder], PlanBuilder]
 PHASES: tuple[Phase, ...] = (
     apply_merges,  # apply a merged gate, and any edits of the candidate
     handle_manual_edits,  # handle manual edits of the output branch outside a rollout
+    pool_lifecycle.record_kept_fields,  # before the pools are updated, whose ports depend on them
     dispatch.run_command,  # run the user's command
     track_deletion,  # start or cancel the workload's deletion
     sync_with_source,  # adopt the source's policy, revision and replicas; move traffic and pods

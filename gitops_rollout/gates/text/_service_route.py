@@ -64,9 +64,15 @@ def explain_no_traffic(context: GateContext, gate: Gate) -> str:
     if any(step.name == gate.step and step.traffic and step.traffic.weight == 0 for step in steps):
         return "this step gets no traffic"
     if not state.can_select_both:
+        has_own_ports = any(map(state.has_own_ports, list_route_services(state)))
+        cause = (
+            "needs another target port for each revision"
+            if has_own_ports
+            else "has no selector for only these two revisions"
+        )
         return (
-            f"traffic cannot be divided, because {name_services(state)} has no selector for only these two "
-            "revisions: the candidate gets none until the last step, and then all"
+            f"traffic cannot be divided, because {name_services(state)} {cause}: "
+            "the candidate gets none until the last step, and then all"
         )
     return "this step gets no traffic, because its workers could not carry the share of its frontends"
 

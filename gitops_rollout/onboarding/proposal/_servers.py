@@ -10,8 +10,9 @@ from dataclasses import dataclass, replace
 from itertools import pairwise
 
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
-from gitops_rollout.api.metrics.engines import Engine, infer_engine
+from gitops_rollout.api.metrics.engines import infer_engine
 from gitops_rollout.api.workload import WorkloadKey
+from gitops_rollout.kinds.observation._ports import USUAL_PORTS
 from gitops_rollout.source.parsed_source import ObjectKey, Source
 
 _ENGINES = {
@@ -44,7 +45,6 @@ _HELPER = re.compile(
     r"router|gateway|proxy|lmcache|disaggregated|\b(render|bench|pull|download|sleep|tail)\b|--headless"
 )
 """In the command of an engine's image: it does something other than serve a model."""
-_USUAL_PORTS: dict[Engine | None, int] = {Engine.SGLANG: 30000, Engine.LLAMACPP: 8080, Engine.OLLAMA: 11434}
 _PORT_OPTION = re.compile(r"""(?<!\S)--port[=\s]+["']?(?:(\d{1,5})\b|\$[({]?(\w+))""")
 
 _OPTED_IN = ("apps", "Deployment")
@@ -147,7 +147,7 @@ def find_port(server: Object, *, for_metrics: bool = True) -> int | None:
         named.get(text(probed), probed),
         named.get("http"),
         *(at(entry, "containerPort") for entry in declared),
-        _USUAL_PORTS.get(infer_engine(server)),
+        USUAL_PORTS.get(infer_engine(server)),
     ]
     return next((int(str(port)) for port in candidates if re.fullmatch("[0-9]{1,5}", str(port))), None)
 

@@ -17,8 +17,9 @@ from gitops_rollout.kinds.rendering.prune_protection import with_annotations
 from gitops_rollout.output.render.root import OTHERS, PassThroughObject
 from gitops_rollout.output.render.traffic import address_path
 from gitops_rollout.passthrough.reference_index import parse_object
+from gitops_rollout.reconcile.objects._kept_fields import KeptFields, with_kept_fields
 from gitops_rollout.reconcile.objects._stored import read_intact_state, read_published
-from gitops_rollout.reconcile.objects.passthrough import PassThrough, object_path
+from gitops_rollout.reconcile.objects.passthrough import PassThrough, object_path, without_followed_selector
 from gitops_rollout.reconcile.snapshot import Snapshot
 from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.traffic._services import published_selectors
@@ -37,7 +38,7 @@ class ServiceRewriter:
     """The workloads that could not be planned. A merged gate may have changed them all the same."""
 
     def rewrite_desired(self, passthrough: PassThrough) -> PassThrough:
-        """Return the pass-through objects with the source's Services rewritten."""
+        """Return the pass-through objects with the followed selectors and the kept fields."""
         desired = {
             folder: tuple(self._rewrite_object(passthrough, each) for each in objects)
             for folder, objects in passthrough.desired.items()
@@ -50,7 +51,7 @@ class ServiceRewriter:
         namespaces = {
             key.namespace
             for key, state in self._states.items()
-            if state is None or state.graphs or state.routed
+            if state is None or state.graphs or state.routed or state.kept
         }
         for namespace in sorted(namespaces):
             folder = f"{namespace}/{OTHERS}"
@@ -128,26 +129,35 @@ class ServiceRewriter:
             for name, selector in published_selectors(state).items()
         }
 
+    @cached_property
+    def _kept(self) -> KeptFields:
+        return KeptFields(self.snapshot, self.planned)
+
     def _rewrite_object(self, passthrough: PassThrough, written: PassThroughObject) -> PassThroughObject:
         if (written.group, written.kind) != ("", "Service"):
-            return written
+            return self._kept.rewrite(written)
         published = read_published(passthrough, ObjectKey(written.namespace, "", "Service", written.name))
         if (written.namespace, written.name) not in self._selectors and FOLLOWS.encode() not in published:
-            return written
+            return self._kept.rewrite(written)
         service = parse_object(written.raw)
         rewritten = self._rewrite(written.namespace, service, parse_object(published))
         return written if rewritten == service else replace(written, raw=emit(rewritten).encode())
 
     def _rewrite(self, namespace: str, written: Object, published: Object) -> Object:
+        if is_encrypted(written):
+            return written
         name = text(at(written, "metadata", "name"))
-        followed = self._selectors.get((namespace, name)) or self._read_unchanged(namespace, published)
-        if followed is None or is_encrypted(written):
-            return written
-        key, selector = followed
-        if selector == at(written, "spec", "selector"):
-            return written
-        rewritten = with_source_spec(with_at(written, ("spec", "selector"), selector), written)
-        return with_annotations(rewritten, {FOLLOWS: f"{key.kind}/{key.name}"})
+        is_edited = bool(published) and without_followed_selector(published).get("spec") != written.get(
+            "spec"
+        )
+        fields = self._kept.find(ObjectKey(namespace, "", "Service", name), is_edited=is_edited)
+        rewritten = with_kept_fields(written, fields)
+        if followed := self._selectors.get((namespace, name)) or self._read_unchanged(namespace, published):
+            key, selector = followed
+            rewritten = with_at(rewritten, ("spec", "selector"), selector)
+            if selector != at(written, "spec", "selector"):
+                rewritten = with_annotations(rewritten, {FOLLOWS: f"{key.kind}/{key.name}"})
+        return written if rewritten == written else with_source_spec(rewritten, written)
 
     def _read_unchanged(self, namespace: str, published: Object) -> tuple[WorkloadKey, Object] | None:
         """Return the published selector, if its workload still exists and this pass lacks its state."""

@@ -14,11 +14,11 @@ kustomizations that list all folders.
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field
 
-from gitops_rollout.api.json_values import Object, at, text
+from gitops_rollout.api.json_values import Object, at, text, with_at
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.documents._objects import read_object as read_object  # noqa: PLC0414  # re-exported
-from gitops_rollout.kinds.autoscalers.targets import restore_source_spec
+from gitops_rollout.kinds.autoscalers.targets import FOLLOWS, restore_source_spec
 from gitops_rollout.output.dropped_folders import render_dropped_folders
 from gitops_rollout.output.listing import AGGREGATES, Output
 from gitops_rollout.output.render.flux import FLUX_FILES, remove_flux_files, render_flux
@@ -34,7 +34,9 @@ from gitops_rollout.output.render.root import (
     render_aggregates,
     render_passthrough_folder,
 )
+from gitops_rollout.passthrough._edits.finder import WATCHED_KINDS, Edit
 from gitops_rollout.passthrough.attachments.gaps import COPY_OF
+from gitops_rollout.passthrough.reference_index import DATA_KINDS, parse_object
 from gitops_rollout.rollout.phases.source_spec.deletion_guard import NamespacedName
 from gitops_rollout.semantics.sops import is_encrypted
 from gitops_rollout.source.parsed_source import ObjectKey, Source
@@ -73,6 +75,8 @@ class PassThrough:
     """The file and the published content of each object whose kind has become a workload kind."""
     policy_copies: frozenset[str] = frozenset()
     """The files of the generated copies of policies, which are not in the source."""
+    edits: Mapping[str, Mapping[ObjectKey, Edit]] = field(default_factory=dict)
+    """By namespace, the objects whose source differs from the output in a way that could cut off pods."""
 
     def stays_by_item(self) -> dict[NamespacedName, bool]:
         """Map every published object to whether it stays: it is still in the source, or it holds data.
@@ -149,7 +153,30 @@ def read_passthrough(source: Source, output: Output) -> PassThrough:
         {path: present.get(path) or removed[path].key for path in published},
         removed,
         policy_copies=copies,
+        edits=_find_edits(source, published),
     )
+
+
+def _find_edits(source: Source, published: Mapping[str, bytes]) -> dict[str, dict[ObjectKey, Edit]]:
+    edits: dict[str, dict[ObjectKey, Edit]] = {}
+    for key in source.passthrough:
+        if key.kind not in WATCHED_KINDS:
+            continue
+        before = published.get(object_path(key), b"")
+        after = source.passthrough.raw(key)
+        if before != after and (before or key.kind == "NetworkPolicy"):
+            parse = read_object if key.kind in DATA_KINDS else parse_object
+            edit = Edit(without_followed_selector(parse(before)), parse(after))
+            if edit.may_cut_off or edit._replace(before=restore_source_spec(edit.before)).may_cut_off:
+                edits.setdefault(key.namespace, {})[key] = edit
+    return edits
+
+
+def without_followed_selector(published: Object) -> Object:
+    """Return a Service that follows a rollout with the selector that its user wrote."""
+    if at(published, "metadata", "annotations", FOLLOWS) is None:
+        return published
+    return with_at(published, ("spec", "selector"), at(restore_source_spec(published), "spec", "selector"))
 
 
 def is_policy_copy(raw: bytes) -> bool:

@@ -6,7 +6,7 @@ planned again if the list has changed. A part of the source or the cluster that 
 
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, replace
-from functools import cached_property
+from functools import cached_property, partial
 
 from gitops_rollout.api.json_values import Object, at, mapping, sequence, text
 from gitops_rollout.api.policy.gateway import Gateway
@@ -217,6 +217,10 @@ class _ServiceFinder:
             component = self._route.component
         else:
             return None
+        if self._route is not None and self._state.has_own_ports(name):
+            leads_here = any(selects(written, pods.labels) for pods in self._served_pods)
+            if leads_here and not self._is_shared_in_source(written):
+                return FollowedService(name, component, written)
         if name not in self._named and not was_followed and not self._leads_to_workload(manifest, written):
             return None
         reached = [selects(written, pods.labels) for pods in self._pods_by_revision(component).values()]
@@ -252,14 +256,23 @@ class _ServiceFinder:
     def _add_selectors(self, service: FollowedService) -> FollowedService:
         by_revision = self._pods_by_revision(service.component)
         selectors = {revision: pods.narrow(service.written) for revision, pods in by_revision.items()}
+        state = self._state
+        if state.has_own_ports(service.name):
+            return replace(
+                service, selectors=self._pool_selectors() if self._shares_object else selectors, both={}
+            )
         if service.guarded and self._shares_object:  # both revisions have the object's labels
-            state = self._state
             pool = routing.published_pool(self.kind, self.key, self.plan.history, state, state.stable)
             if pool is None or not pool.ours:
                 return service
             selectors[state.stable] = {**service.written, **pool.selector}
         both = self._select_both(service, *by_revision.values()) if len(by_revision) > 1 else {}
         return replace(service, selectors=selectors or service.selectors, both=both)
+
+    def _pool_selectors(self) -> dict[str, dict[str, str]]:
+        find_pool = partial(routing.published_pool, self.kind, self.key, self.plan.history, self._state)
+        pools = (find_pool(revision.id) for revision in self._revisions)
+        return {pool.revision: dict(pool.selector) for pool in pools if pool is not None and pool.ours}
 
     def _select_both(self, service: FollowedService, stable: _Pods, other: _Pods) -> dict[str, str]:
         """Return a selector for both revisions and no other pod, or else an empty one."""

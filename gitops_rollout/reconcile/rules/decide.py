@@ -11,6 +11,7 @@ from gitops_rollout.kinds.registry import workload_ref
 from gitops_rollout.output.workload_folder import WorkloadLocation
 from gitops_rollout.reconcile.rendered_plan import RenderedPlan, render_plan
 from gitops_rollout.reconcile.rules._adopted_pods import select_adopted_pods
+from gitops_rollout.reconcile.rules._deferred_edits import defer_edits
 from gitops_rollout.reconcile.rules._room_guard import guard_room
 from gitops_rollout.reconcile.rules._services import follow_services
 from gitops_rollout.reconcile.rules.config_warning import note_unversioned_config
@@ -58,7 +59,8 @@ def decide(inputs: PlanInput, published: PublishedState, surroundings: Surroundi
     # These rules judge a plan.
     plan_with_selector = partial(select_adopted_pods, cluster, published, run_planner)
     plan_with_services = partial(follow_services, surroundings, published, plan_with_selector)
-    plan_with_policies = partial(guard_policies, surroundings, published, plan_with_services)
+    plan_with_edits = partial(defer_edits, git, plan_with_services)
+    plan_with_policies = partial(guard_policies, surroundings, published, plan_with_edits)
     plan_with_senders = partial(_plan_with_senders, surroundings, plan_with_policies)
 
     def plan_and_render(inputs: PlanInput, precomputed: Plan | None = None) -> RenderedPlan:

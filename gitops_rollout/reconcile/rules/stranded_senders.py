@@ -19,6 +19,7 @@ from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.kinds.registry import exposure_of
 from gitops_rollout.kinds.rendering.injection import Injection
 from gitops_rollout.passthrough import pod_selectors, selectors
+from gitops_rollout.passthrough._edits.finder import key_of_kept
 from gitops_rollout.passthrough.selectors import Stranded
 from gitops_rollout.passthrough.stale_selectors import StaleSelector, find_stale, read_own_selectors
 from gitops_rollout.passthrough.ways_in import WayFinder, is_kept_by_user
@@ -68,6 +69,12 @@ def check_senders(
     # An object that left the source stays published only for as long as stable needs it.
     leaving = () if source.partly_unreadable else snapshot.passthrough.removed.values()
     removed = {removal.key for removal in leaving}
+    # These are published with the values that the new pods need, once those need them.
+    removed.update(
+        key_of_kept(key.namespace, kept)
+        for kept in state.kept
+        if kept.excludes_others or kept.revision == offered.id
+    )
     ignored = _replaced_objects(source, key, state) | removed
     live_senders = observer.senders.read(key.namespace) if observer and reads_cluster else LiveSenders()
     unreadable += live_senders.unreadable
@@ -135,7 +142,9 @@ def warn_of_abandoned_senders(
     if stable is None or candidate is None or candidate.id == state.offered:
         return
     before, after = (predict_pods(kind, key, state, revision) for revision in (candidate, stable))
-    senders = selectors.list_senders(build_finder(snapshot, key, state, LiveSenders()), before, after)
+    fitted = {key_of_kept(key.namespace, kept) for kept in state.kept if kept.revision == stable.id}
+    listed = selectors.list_senders(build_finder(snapshot, key, state, LiveSenders()), before, after)
+    senders = (sender for sender in listed if sender.key not in fitted)
     for stranded in selectors.find_stranded(
         senders, before, after, lambda: selectors.other_pods(snapshot.source, key)
     ):

@@ -4,6 +4,7 @@ from typing import TypedDict
 
 from gitops_rollout.api.json_values import Object
 from gitops_rollout.rollout.state import model
+from gitops_rollout.rollout.state._kept_fields import KeptField
 from gitops_rollout.rollout.state._planned import PlannedCount
 from gitops_rollout.rollout.state.autoscaling import Autoscaling
 from gitops_rollout.rollout.state.check_verdict import CheckVerdict
@@ -54,6 +55,7 @@ class StateChanges(TypedDict, total=False):
     postponed: Postponement | None
     deadlines: dict[str, int]
     origin: model.Origin | None
+    kept: tuple[KeptField, ...]
 
 
 class PublishedChanges(TypedDict, total=False):

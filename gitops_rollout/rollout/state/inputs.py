@@ -23,6 +23,7 @@ from gitops_rollout.compat.kinds import adapt_kinds
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.revision.history import History
 from gitops_rollout.revision.legacy import LegacyRevision
+from gitops_rollout.rollout.state._kept_fields import KeptField
 from gitops_rollout.rollout.state._services import FollowedService
 from gitops_rollout.rollout.state.check_verdict import CheckVerdict
 from gitops_rollout.rollout.state.facts import EMPTY_OBSERVATION, Finding, Observation
@@ -148,6 +149,8 @@ class Desired:
     """The candidate's `Graph.liveCount`; None to keep the recorded one."""
     is_released: bool = False
     """Whether the workload has opted out, and can become a pass-through object without a restart."""
+    kept_fields: tuple[KeptField, ...] | None = None
+    """The next `State.kept`; None to keep the recorded one."""
 
     @property
     def all_holds(self) -> tuple[Hold, ...]:

@@ -19,6 +19,7 @@ from gitops_rollout.api.policy.policy import Cleanup, Policy, Proof, Timeouts
 from gitops_rollout.api.policy.strategy import Contract, Strategy
 from gitops_rollout.api.workload import WHOLE, Thresholds, WorkloadKey
 from gitops_rollout.rollout.state._approvals import Approvals
+from gitops_rollout.rollout.state._kept_fields import KeptField
 from gitops_rollout.rollout.state._planned import PlannedCount
 from gitops_rollout.rollout.state._services import SWITCH_WEIGHT, FollowedService
 from gitops_rollout.rollout.state._time_limits import TimeLimits
@@ -533,6 +534,7 @@ class State:
     """Omitted if the offered revision's record says the same. While a candidate leaves: its successor."""
     planned: dict[str, dict[str, PlannedCount]] = field(default_factory=dict)
     """The components that a Dynamo planner scales, by the name of their object."""
+    kept: tuple[KeptField, ...] = ()
 
     @property
     def phase(self) -> RolloutPhase:
@@ -648,6 +650,15 @@ class State:
     @property
     def followed_services(self) -> tuple[FollowedService, ...]:
         return self.routed.services if self.routed is not None else ()
+
+    def has_own_ports(self, service: str) -> bool:
+        """Return whether stable and its successor need different target ports in a Service."""
+        ports = {
+            kept.revision: kept.value
+            for kept in self.kept
+            if (kept.kind, kept.name, kept.field) == ("Service", service, "ports") and kept.excludes_others
+        }
+        return ports.get(self.stable) != ports.get(self.candidate or self.offered or self.stable)
 
     @property
     def can_select_both(self) -> bool:

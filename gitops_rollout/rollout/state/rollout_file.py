@@ -62,6 +62,7 @@ _OPTIONAL_FIELDS = {
     "postponed",
     "deadlines",
     "origin",
+    "kept",
 }
 """Fields that the first files lack. They are omitted when empty, so that those files keep their seals."""
 _OPTIONAL_GRAPH_FIELDS = (

@@ -62,6 +62,12 @@ def why_undividable(kind: Kind, state: State) -> str:
     """Explain why a rollout in rounds cannot start, as its Service cannot select both revisions; else ""."""
     if state.candidate is not None or state.can_select_both or _can_switch_at_once(kind, state):
         return ""
+    if any(state.has_own_ports(service.name) for service in state.followed_services):
+        return (
+            "the revisions need different target ports, so its Service must switch in one move. For this "
+            "rollout, write `capacity: {maxSurge: 0, maxUnavailable: 67%}`, or remove maxSurge. Or give the "
+            "port one name in both revisions, and use that as targetPort"
+        )
     return (
         "the adopted pods have no label that only this workload has, so its Service cannot select both "
         "revisions, and must switch in one move. For this rollout, write `capacity: {maxSurge: 0, "

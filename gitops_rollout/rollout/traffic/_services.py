@@ -1,8 +1,10 @@
-"""Choose the selector of each Service that follows a rollout: stable, both revisions, or the candidate."""
+"""Choose the revisions that each followed Service selects, and the kept fields that are published."""
 
 from gitops_rollout.api.workload import WorkloadKey
+from gitops_rollout.rollout.state._kept_fields import Keeping, KeptField
 from gitops_rollout.rollout.state._services import SWITCH_WEIGHT, FollowedService
 from gitops_rollout.rollout.state.model import State
+from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.rollout.traffic import routing
 from gitops_rollout.rollout.traffic._selectors import publishable_selector
 
@@ -22,19 +24,48 @@ def published_selectors(state: State) -> dict[str, dict[str, str]]:
 
 
 def _choose_selector(state: State, service: FollowedService) -> dict[str, str]:
+    revision, *others = list_selected(state, service)
+    if others:
+        return service.written if service.guarded else service.both
+    return service.selectors.get(revision) or service.written or next(iter(service.selectors.values()))
+
+
+def list_selected(state: State, service: FollowedService) -> tuple[str, ...]:
+    """Return the revisions that a Service selects, stable first."""
     published = state.published
-    stable = service.selectors.get(state.stable) or service.written or next(iter(service.selectors.values()))
-    candidate = service.selectors.get(state.candidate or "")
-    if candidate is None:
-        return stable
+    if state.candidate is None or state.candidate not in service.selectors:
+        return (state.stable,)
+    both = (state.stable, state.candidate)
     if service.guarded:
         # A monitor may scrape the candidate through this Service, which its drain needs.
-        return service.written if published.has_traffic or state.since.drain else stable
+        return both if published.has_traffic or state.since.drain else (state.stable,)
     # Without a route, the user's own one may rely on this Service for as long as stable has pods.
     weight = published.traffic_percent if state.has_route or published.split == 100 else 0
     if 0 < weight < 100 and service.both:
-        return service.both
-    return candidate if weight > SWITCH_WEIGHT else stable
+        return both
+    return (state.candidate if weight > SWITCH_WEIGHT else state.stable,)
+
+
+def list_published_fields(state: State) -> list[KeptField]:
+    """Return the kept fields that replace the source's values now, stable's first."""
+    fields = (kept for kept in state.kept if _is_published(state, kept))
+    return sorted(fields, key=lambda kept: (not kept.excludes_others, kept.revision != state.stable))
+
+
+def _is_published(state: State, kept: KeptField) -> bool:
+    if kept.keeping is Keeping.SHARED:
+        return kept.revision in (state.stable, state.candidate, state.offered)
+    if kept.keeping is not Keeping.EXCLUSIVE:
+        return True
+    for service in state.followed_services:
+        if (kept.kind, kept.name) == ("Service", service.name):
+            return kept.revision == list_selected(state, service)[0]
+    has_moved = (
+        state.published.traffic_percent > SWITCH_WEIGHT
+        if state.has_route
+        else state.phase is RolloutPhase.ROLLING_OUT
+    )
+    return kept.revision == (state.candidate if has_moved else state.stable)
 
 
 def list_collected(state: State, key: WorkloadKey) -> list[str]:

@@ -38,7 +38,8 @@ def update_pools(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
     for gateway, revision in _needed_pools(builder):
         try:
             name = routing.object_name(builder.state, revision)
-            pool = build_pool(inputs.kind, inputs.key, builder.history[revision], gateway, name)
+            settings = routing.with_kept_port(builder.state, gateway, revision)
+            pool = build_pool(inputs.kind, inputs.key, builder.history[revision], settings, name)
         except NoPool as error:
             builder = builder.note("TRAFFIC_REFUSED", str(error))
             continue
@@ -92,6 +93,12 @@ def _record_adopted_pods(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder
     return builder if tuple(graphs) == state.graphs else builder.with_state(graphs=tuple(graphs))
 
 
+def record_kept_fields(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
+    """Record the fields of other objects that the revisions need."""
+    fields = inputs.desired.kept_fields
+    return builder if fields is None else builder.with_state(kept=fields)
+
+
 def record_services(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
     """Record the Services that follow the rollout."""
     builder = _record_adopted_pods(inputs, builder)
@@ -124,7 +131,7 @@ def _keep_published_port(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder
         routed is None
         or stable is None
         or routed.route is None
-        or routed.route.port
+        or routing.with_kept_port(builder.state, routed.route, stable.id).port
         or routed.route.model_routing
     ):
         return builder

@@ -59,7 +59,13 @@ def _has_pool(kind: Kind, history: History, state: State, gateway: Gateway) -> b
     pools = state.routed.pools if state.routed else ()
     try:
         name = routing.object_name(state, state.stable)
-        needed = build_pool(kind, routing.ANY_WORKLOAD, history[state.stable], gateway, name)
+        needed = build_pool(
+            kind,
+            routing.ANY_WORKLOAD,
+            history[state.stable],
+            routing.with_kept_port(state, gateway, state.stable),
+            name,
+        )
     except NoPool:
         return False
     # The name and the selector depend on the workload's name, for which `needed` has only a placeholder.

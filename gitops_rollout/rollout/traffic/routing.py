@@ -10,7 +10,7 @@ valid policy.
 """
 
 from collections.abc import Collection
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from gitops_rollout.api.json_values import Object
 from gitops_rollout.api.policy.gateway import Gateway, Traffic
@@ -231,6 +231,12 @@ def object_name(state: State, revision: str | None) -> str:
     return graph.name if graph is not None else ""
 
 
+def with_kept_port(state: State, gateway: Gateway, revision: str) -> Gateway:
+    """Return the route's settings for a revision that serves on another port than the source's does."""
+    port = next((kept.port for kept in state.kept if kept.revision == revision and kept.port), None)
+    return replace(gateway, port=port) if port else gateway
+
+
 def published_pool(
     kind: Kind, key: WorkloadKey, history: History, state: State, revision: str | None
 ) -> Pool | None:
@@ -239,7 +245,9 @@ def published_pool(
     if state.routed is None or gateway is None or recorded is None:
         return None
     try:
-        needed = build_pool(kind, key, recorded, gateway, object_name(state, revision))
+        needed = build_pool(
+            kind, key, recorded, with_kept_port(state, gateway, recorded.id), object_name(state, revision)
+        )
     except NoPool:
         return None
     needed = keep_serving_pool(state, needed)
@@ -262,9 +270,19 @@ def why_traffic_refused(kind: Kind, history: History, state: State) -> str:
         return ""
     try:
         stable = build_pool(
-            kind, ANY_WORKLOAD, history[state.stable], gateway, object_name(state, state.stable)
+            kind,
+            ANY_WORKLOAD,
+            history[state.stable],
+            with_kept_port(state, gateway, state.stable),
+            object_name(state, state.stable),
         )
-        candidate = build_pool(kind, ANY_WORKLOAD, offered, gateway, object_name(state, state.offered))
+        candidate = build_pool(
+            kind,
+            ANY_WORKLOAD,
+            offered,
+            with_kept_port(state, gateway, offered.id),
+            object_name(state, state.offered),
+        )
     except NoPool as error:
         return str(error)
     if strategy_traits(kind).object_per_revision:

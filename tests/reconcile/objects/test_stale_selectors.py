@@ -49,7 +49,7 @@ def warnings_of(*words):
     found = {}
 
     def collect(value):
-        if value.get("code") in (HELD, WARNED, "SELECTS_NEW_PODS_ONLY"):
+        if value.get("code") in (HELD, WARNED, "SELECTS_NEW_PODS_ONLY", "EDIT_DEFERRED"):
             found[value["code"]] = value["message"]
 
     json.loads(run(*words, "-o", "json").out, object_hook=collect)
@@ -117,7 +117,7 @@ def test_anti_affinity_of_the_workload_itself_is_named(tmp_path):
     assert "podAntiAffinity" in warnings_of("validate", write(tmp_path / "specs", files(emit(spec))))[WARNED]
 
 
-@pytest.mark.parametrize(("selected", "expected"), [("chat", HELD), ("bot", "SELECTS_NEW_PODS_ONLY")])
+@pytest.mark.parametrize(("selected", "expected"), [("chat", HELD), ("bot", "EDIT_DEFERRED")])
 def test_diff_warns_whether_or_not_a_policy_follows_a_changed_label(tmp_path, selected, expected):
     old = write(tmp_path / "old", files(workload("engine:1"), allow(BY_APP), IN_PLACE))
     edited = allow({"matchLabels": {"app": selected}})

@@ -162,7 +162,9 @@ def test_new_graph_holds_for_the_components_that_it_replaces(world, component, n
 
 def reported_codes(*words):
     result = run(*words)
-    return {code for code in (HELD, "SELECTS_NEW_PODS_ONLY") if code in result.out + result.err}
+    return {
+        code for code in (HELD, "SELECTS_NEW_PODS_ONLY", "EDIT_DEFERRED") if code in result.out + result.err
+    }
 
 
 @pytest.mark.parametrize(
@@ -183,7 +185,7 @@ def test_validate_and_diff_name_a_selector_that_parallel_breaks(tmp_path, kind, 
     ("before", "after", "expected"),
     [
         ({"app": "chat", "v": "a"}, {"app": "chat", "v": "a"}, {HELD}),
-        ({"app": "chat", "v": "a"}, {"app": "chat", "v": "b"}, {"SELECTS_NEW_PODS_ONLY"}),
+        ({"app": "chat", "v": "a"}, {"app": "chat", "v": "b"}, {"EDIT_DEFERRED"}),
         ({"app": "chat", "v": "a"}, {"app": "chat"}, set()),
     ],
 )

@@ -58,7 +58,11 @@ def rollout(kind, route, steps=("50%", "100%"), **fields):
 def published(world, *kinds):
     paths = (path for path in world.tree() if path.endswith(".yaml") and "/revisions/" not in path)
     names = ("dgd", "modelserving", "service", "address")
-    values = (yaml.safe_load(world.read(path)) for path in paths if path.rpartition("/")[2].startswith(names))
+    values = (
+        yaml.load(world.read(path), yaml.CSafeLoader)
+        for path in paths
+        if path.rpartition("/")[2].startswith(names)
+    )
     return [value for value in values if value["kind"] in kinds]
 
 

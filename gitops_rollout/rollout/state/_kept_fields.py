@@ -1,0 +1,43 @@
+"""The record of a field that a revision needs in a user's object. Its names are keys of the rollout file."""
+
+from dataclasses import dataclass
+from enum import StrEnum
+
+from gitops_rollout.api.json_values import Json
+
+
+class Keeping(StrEnum):
+    """When the kept value is published instead of the source's."""
+
+    SHARED = "shared"
+    """It suits the source's revision too: while its own revision has or awaits pods."""
+    EXCLUSIVE = "exclusive"
+    """It suits only its own revision: while that has the traffic."""
+    KEYS = "keys"
+    """It lists keys that keep their published values, also for a rollback. No value is recorded."""
+    ENCRYPTED = "encrypted"
+    """It lists keys of a file that cannot be edited, so the whole file stays as it is published."""
+
+
+@dataclass(frozen=True, slots=True)
+class KeptField:
+    """The source's value of this field suits the source's revision, but would cut off `revision`."""
+
+    group: str
+    kind: str
+    name: str
+    field: str
+    """A field of the object's `spec`, or `data`."""
+    revision: str
+    keeping: Keeping
+    value: Json
+    port: int = 0
+    """For a Service's ports: the revision's port that corresponds to the one in the route's settings."""
+
+    @property
+    def title(self) -> str:
+        return f"{self.kind} {self.name}"
+
+    @property
+    def excludes_others(self) -> bool:
+        return self.keeping in (Keeping.EXCLUSIVE, Keeping.ENCRYPTED)

@@ -1,0 +1,253 @@
+"""An edit that would cut off the serving pods rolls out with its revision. Any other goes out at once."""
+
+import pytest
+import yaml
+
+from gitops_rollout.rollout.state.inputs import Command, CommandKind
+from tests import gitrepo
+from tests.cli.shell import run
+from tests.reconcile.support.routes import open_step
+from tests.reconcile.support.services import SERVING, merge_until, model_serving, rollout, selected, service
+from tests.reconcile.support.world import codes
+
+APP = {"app": "chat"}
+ROUTED = rollout(SERVING, "Service/chat")
+UNROUTED = rollout(SERVING, None)
+DEFERRED = "EDIT_DEFERRED"
+HELD = "SELECTS_NEW_PODS_ONLY"
+
+
+def chat(tag=1, port=8000, key="token", **labels):
+    value = yaml.safe_load(model_serving(f"engine:{tag}", replicas=2, **APP, **labels))
+    (container,) = value["spec"]["template"]["roles"][0]["entryTemplate"]["spec"]["containers"]
+    container["ports"] = [{"containerPort": port}]
+    container["env"] = [{"name": "TOKEN", "valueFrom": {"secretKeyRef": {"name": "chat", "key": key}}}]
+    return yaml.safe_dump(value)
+
+
+def thing(api_version, kind, **fields):
+    metadata = {"name": "chat", "namespace": "serving"}
+    return yaml.safe_dump({"apiVersion": api_version, "kind": kind, "metadata": metadata, **fields})
+
+
+def leading_to(port, **spec):
+    return service(APP, ports=[{"port": 80, "targetPort": port}], **spec)
+
+
+def commit(world, **files):
+    world.commit({f"specs/{name}.yaml": text for name, text in files.items()})
+    return world.poll()
+
+
+def start(world, **files):
+    commit(world, **{"chat": chat(), "service": leading_to(8000), "policy": ROUTED} | files)
+    world.settle()
+
+
+def read(world, kind):
+    return yaml.safe_load(world.read(f"rollouts/serving/_others/{kind}-chat.yaml"))
+
+
+def target(world):
+    return read(world, "service")["spec"]["ports"][0]["targetPort"]
+
+
+def merge_with_open_port(world, until=lambda: False):
+    """Merge the gates, and check after each that the Service leads to the port of the pods it selects."""
+    world.settle()
+    while True:
+        assert (set(selected(world, "chat")), target(world)) in (({"1"}, 8000), ({"2"}, 8080))
+        if until() or not open_step(world):
+            return
+        world.merge()
+        world.settle()
+
+
+def test_port_moves_with_the_traffic_through_an_abort_a_retry_and_a_rollback(world):
+    start(world)
+    assert DEFERRED in codes(commit(world, chat=chat(2, 8080), service=leading_to(8080, type="NodePort")))
+    assert read(world, "service")["spec"]["type"] == "NodePort"
+    gate = gitrepo.git(world.output, "log", "-1", "--format=%B", *world.gates())
+    assert "spec.ports in Service chat" in gate
+
+    merge_with_open_port(world, until=lambda: target(world) == 8080)
+    for command, port in (
+        (Command.ABORT, 8000),
+        (Command.RETRY, 8080),
+        (Command(CommandKind.ROLLBACK), 8000),
+    ):
+        assert target(world) != port
+        world.poll(command)
+        merge_with_open_port(world)
+        assert target(world) == port
+
+
+def test_revert_in_mid_rollout_keeps_the_port_of_the_serving_candidate(world):
+    start(world)
+    commit(world, chat=chat(2, 8080), service=leading_to(8080))
+    merge_until(world, "drained", "chat")
+    commit(world, chat=chat(), service=leading_to(8000))
+    merge_with_open_port(world)
+    assert target(world) == 8000
+    assert DEFERRED not in codes(commit(world, chat=chat() + "# again"))
+
+
+@pytest.mark.parametrize(
+    "spec", [chat(2, 8080).replace("replicas: 2", "replicas: -2"), "{"], ids=["invalid", "unreadable"]
+)
+def test_port_waits_for_a_spec_that_is_refused(world, spec):
+    start(world)
+    commit(world, chat=spec, service=leading_to(8080))
+    assert target(world) == 8000
+    commit(world, chat=chat(2, 8080))
+    assert target(world) == 8000
+
+
+def test_port_without_a_revision_goes_out_at_once(world):
+    start(world)
+    commit(world, service=leading_to(8080))
+    assert target(world) == 8080
+
+
+def test_clients_of_the_old_and_the_new_service_port_reach_stable(world):
+    start(world, service=service(APP, type="NodePort", ports=[{"port": 8000, "nodePort": 30000}]))
+    commit(
+        world,
+        chat=chat(2, 8080),
+        service=service(APP, type="NodePort", ports=[{"port": 8080, "nodePort": 30000}]),
+    )
+    for _ in range(2):
+        assert read(world, "service")["spec"]["ports"] == [
+            {"name": "port-8080", "port": 8080, "targetPort": 8000, "nodePort": 30000},
+            {"name": "port-8000", "port": 8000},
+        ]
+        world.settle()
+
+
+def test_port_holds_steps_without_a_route_until_the_advised_route_is_written(world):
+    start(world, policy=UNROUTED)
+    assert HELD in codes(commit(world, chat=chat(2, 8080), service=leading_to(8080)))
+    assert (target(world), world.gates()) == (8000, [])
+    commit(world, policy=ROUTED)
+    merge_with_open_port(world)
+    assert target(world) == 8080
+
+
+def test_port_moves_with_the_only_gate_of_an_update_in_place(world):
+    start(world, policy="")
+    commit(world, chat=chat(2, 8080), service=leading_to(8080))
+    merge_with_open_port(world, until=lambda: target(world) == 8080)
+    assert target(world) == 8080
+    world.poll(Command.ABORT)
+    assert target(world) == 8000
+
+
+def test_selector_without_a_route_covers_both_revisions(world):
+    start(world, chat=chat(version="v1"), service=service(APP | {"version": "v1"}), policy=UNROUTED)
+    commit(world, chat=chat(2, version="v2"), service=service(APP | {"version": "v2"}))
+    assert selected(world, "chat") == {"1": 2}
+    journey = [pods for _, pods in merge_until(world, "complete", "chat")]
+    assert all(sum(pods.values()) >= 2 for pods in journey)
+    assert read(world, "service")["spec"]["selector"] == APP | {"version": "v2"}
+
+
+def admitting(port, version, *clients):
+    peers = [{"podSelector": {"matchLabels": {"app": client}}} for client in clients]
+    spec = {
+        "podSelector": {"matchLabels": APP | {"version": version}},
+        "ingress": [{"from": peers, "ports": [{"port": port}]}],
+    }
+    return thing("networking.k8s.io/v1", "NetworkPolicy", spec=spec)
+
+
+def test_network_policy_keeps_admitting_to_stable_but_drops_a_client_at_once(world):
+    start(world, chat=chat(version="v1"), network=admitting(8000, "v1", "proxy", "batch"))
+    tighter = admitting(8080, "v2", "proxy")
+    commit(world, chat=chat(2, 8080, version="v2"), service=leading_to(8080), network=tighter)
+
+    spec = read(world, "networkpolicy.networking.k8s.io")["spec"]
+    assert spec["podSelector"]["matchExpressions"][0]["values"] == ["v1", "v2"]
+    (rule,) = spec["ingress"]
+    assert (len(rule["from"]), rule["ports"]) == (1, [{"port": 8080}, {"port": 8000}])
+    merge_with_open_port(world)
+    assert read(world, "networkpolicy.networking.k8s.io") == yaml.safe_load(tighter)
+
+
+def secret(**data):
+    return thing("v1", "Secret", stringData=data)
+
+
+def test_renamed_key_stays_for_stable_while_other_keys_change_at_once(world):
+    world.configure(secrets=True)
+    start(world, secret=secret(token="first-value", rotated="a", revoked="a"))
+    commit(world, chat=chat(2, key="new"), secret=secret(new="second-value", rotated="b"))
+    world.poll(Command.ABORT)
+    assert read(world, "secret")["stringData"] == {
+        "token": "first-value",
+        "new": "second-value",
+        "rotated": "b",
+    }
+    assert "first-value" not in world.read("rollouts/serving/chat/rollout.yaml")
+    commit(world, secret=secret(new="second-value", token=""))
+    assert read(world, "secret")["stringData"] == {"new": "second-value", "token": ""}
+
+
+def test_revoked_key_goes_at_once_during_an_unrelated_rollout(world):
+    world.configure(secrets=True)
+    start(world, secret=secret(token="a", other="a"))
+    commit(world, chat=chat(2), secret=secret(other="a"))
+    assert read(world, "secret")["stringData"] == {"other": "a"}
+
+
+def encrypted(*keys):
+    value = "ENC[AES256_GCM,data:YQ==,iv:YQ==,tag:YQ==,type:str]"
+    return thing(
+        "v1", "Secret", stringData=dict.fromkeys(keys, value), sops={"mac": value, "version": "3.9.0"}
+    )
+
+
+def test_renamed_key_of_an_encrypted_secret_holds_until_both_keys_are_written(world):
+    start(world, secret=encrypted("token"))
+    assert HELD in codes(commit(world, chat=chat(2, key="new"), secret=encrypted("new")))
+    assert (read(world, "secret"), world.gates()) == (yaml.safe_load(encrypted("token")), [])
+    commit(world, secret=encrypted("token", "new"))
+    assert (read(world, "secret")["stringData"].keys(), open_step(world)) == ({"token", "new"}, "50pct")
+
+
+def subsets(**versions):
+    listed = [{"name": name, "labels": {"version": version}} for name, version in versions.items()]
+    return thing("networking.istio.io/v1", "DestinationRule", spec={"host": "chat", "subsets": listed})
+
+
+def sending_to(subset):
+    rules = [{"route": [{"destination": {"host": "chat.serving.svc.cluster.local", "subset": subset}}]}]
+    return thing("networking.istio.io/v1", "VirtualService", spec={"hosts": ["chat"], "http": rules})
+
+
+@pytest.mark.parametrize(
+    ("edit", "used"), [({"rule": subsets(blue="v2")}, 0), ({"route": sending_to("green")}, 1)]
+)
+def test_istio_subset_holds_the_rollout_and_then_covers_both_revisions(world, edit, used):
+    def read_labels():
+        return read(world, "destinationrule.networking.istio.io")["spec"]["subsets"][used]["labels"]
+
+    start(world, chat=chat(version="v1"), rule=subsets(blue="v1", green="v2"), route=sending_to("blue"))
+    report = commit(world, chat=chat(2, version="v2"))
+    assert ("LAST_PODS_SELECTED" in codes(report), world.gates()) == (True, [])
+    assert "GRAPH_RENAMED" not in [warning.code for warning in report.warnings]
+    commit(world, **edit)
+    assert read_labels() == {}
+    merge_until(world, "complete", "chat")
+    assert read_labels() == {"version": "v2"}
+
+
+@pytest.mark.parametrize(
+    ("policy", "code"), [(ROUTED, DEFERRED), (UNROUTED, HELD)], ids=["routed", "unrouted"]
+)
+def test_diff_foretells_it(tmp_path, policy, code):
+    for port in (8000, 8080):
+        (tmp_path / str(port)).mkdir()
+        (tmp_path / f"{port}/all.yaml").write_text("---\n".join([chat(port=port), leading_to(port), policy]))
+    result = run("diff", tmp_path / "8000", tmp_path / "8080", "-o", "json")
+    assert code in result.out
+    assert "rolls out with ms/chat" in result.json["objects"][0]["note"]
