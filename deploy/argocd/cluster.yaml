@@ -29,6 +29,8 @@ spec:
         path: '{{.path.path}}'
       destination:
         server: https://kubernetes.default.svc
+        # Nothing is created in it, but the AppProject must allow it.
+        namespace: serving
       syncPolicy:
         automated:
           prune: false

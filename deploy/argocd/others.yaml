@@ -28,6 +28,7 @@ spec:
         path: '{{.path.path}}'
       destination:
         server: https://kubernetes.default.svc
+        namespace: '{{index .path.segments 1}}'
       syncPolicy:
         automated:
           prune: true

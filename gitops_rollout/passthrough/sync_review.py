@@ -181,6 +181,21 @@ class SyncReview:
                 yield SyncHold(key, "syncWindows", remedy)
             if not self.pipeline.apply:
                 yield from (SyncHold(key, *found) for found in _find_refusals(spec, self.pipeline))
+                yield from self._check_destinations(key, spec)
+
+    def _check_destinations(self, key: ObjectKey, project: Object) -> Iterator[SyncHold]:
+        namespaces = {name.namespace for transfer in self.transfers for name in transfer.objects} - {""}
+        if refused := sorted(name for name in namespaces if not _allows_namespace(project, name)):
+            yield SyncHold(key, "destinations", f"the output has objects in {first_few(refused)}. Allow that")
+        for value in self.tool_objects:
+            spec = at(value, "spec", "template", "spec") or value.get("spec")
+            namespace = text(at(spec, "destination", "namespace"))
+            is_ours = at(spec, "project") == key.name and (
+                value in self.successors or _generates_output(value)
+            )
+            if is_ours and "{{" not in namespace and not _allows_namespace(project, namespace):
+                remedy = f"AppProject {key.name} does not allow it. Set it as `init --deploy` does"
+                yield SyncHold(key_of(value), "destination.namespace", remedy)
 
 
 def list_carried(owner: Object) -> list[SyncField]:
@@ -214,6 +229,22 @@ def _limits_by_name(window: Json, application: str) -> bool:
     patterns = [text(pattern) for pattern in sequence(at(window, "applications"))]
     return (
         not is_hand_over and "*" not in patterns and any(fnmatchcase(application, name) for name in patterns)
+    )
+
+
+def _allows_namespace(project: Object, namespace: str) -> bool:
+    patterns = [text(at(entry, "namespace")) for entry in sequence(project.get("destinations"))]
+    denied = [pattern[1:] for pattern in patterns if pattern.startswith("!")]
+    if denied or not patterns:  # a global project may list them
+        return not any(fnmatchcase(namespace, pattern) for pattern in denied)
+    return any(fnmatchcase(namespace, pattern) for pattern in patterns)
+
+
+def _generates_output(application_set: Object) -> bool:
+    return any(
+        text(at(directory, "path")).endswith("/_others")
+        for generator in sequence(at(application_set, "spec", "generators"))
+        for directory in sequence(at(generator, "git", "directories"))
     )
 
 

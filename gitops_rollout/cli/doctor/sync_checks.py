@@ -17,6 +17,7 @@ from gitops_rollout.cluster.sync_tools.syncers import (
     APPLICATION,
     OutputSyncers,
     SyncTools,
+    conditions_of,
     read_sync_tools,
 )
 from gitops_rollout.output.object_names import name_of
@@ -27,7 +28,7 @@ from gitops_rollout.rollout.state.facts import Answer, Finding
 def check_sync_tools(
     observer: ClusterObserver, pipeline: Pipeline, fleet: Fleet
 ) -> Iterator[tuple[str, Finding]]:
-    """Yield only warnings, because something that this cluster does not show may apply the output."""
+    """Only an invalid Application fails: something that this cluster does not show may apply the output."""
     if not fleet.folders:
         return
     tools = read_sync_tools(observer.cluster)
@@ -107,7 +108,11 @@ def _check_folders(tools: SyncTools, output: OutputSettings, folders: tuple[str,
             "set up Flux or Argo CD, or write `apply: true`",
         )
     if errors := list(dict.fromkeys(filter(None, map(syncers.error_of, folders)))):
-        return Finding(Answer.UNKNOWN, first_few(errors))
+        lives = (syncer.live for folder in folders for syncer in syncers.of_folder(folder))
+        is_invalid = any(
+            each.get("type") == "InvalidSpecError" for live in lives for each in conditions_of(live)
+        )
+        return Finding(Answer.NO if is_invalid else Answer.UNKNOWN, first_few(errors))
     return Finding(
         Answer.YES, f"Flux or Argo CD covers {plural(len(folders), 'folder')}, and reports no error"
     )

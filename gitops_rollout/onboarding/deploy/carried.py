@@ -83,6 +83,11 @@ def carry_to_argocd(owners: Sequence[Object], application_set: Object) -> Object
             template = with_at(template, parents, [*sequence(at(template, *parents)), f"{last}={value}"])
         else:
             template = with_at(template, (*parents, last), value)
+    # Cluster-scoped objects need no namespace, but a project that lists its namespaces demands one of them.
+    place = ("spec", "destination", "namespace")
+    if "{{" not in text(at(template, *place)):
+        namespaces = (text(at(owner, *place)) for owner in owners)
+        template = with_at(template, place, max(namespaces, default="") or "default")
     return with_at(application_set, ("spec", "template"), template)
 
 

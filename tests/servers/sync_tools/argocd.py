@@ -41,7 +41,9 @@ INSTALLED = (
     | {
         "spec": {
             "sourceRepos": ["*"],
-            "destinations": [{"server": "*", "namespace": "*"}],
+            "destinations": [
+                {"server": "*", "namespace": name} for name in ("serving", "argocd", "default", "*-*")
+            ],
             "clusterResourceWhitelist": [{"group": "*", "kind": "*"}],
         }
     },
@@ -159,6 +161,14 @@ class StandIn:
     def _reconcile(self, application: Any) -> None:
         """Compare an Application with the cluster, and sync it if that is requested or automated."""
         change: Any = {"metadata": {"annotations": {REFRESH: None}}}
+        if why := self._why_invalid(application):
+            self._retry_later(application)
+            status = {
+                "conditions": [{"type": "InvalidSpecError", "message": why}],
+                "sync": {"status": "Unknown"},
+            }
+            self._objects.patch(application, change | {"status": status}, "argocd-application-controller")
+            return
         stage = "load target state"
         try:
             commit, targets = self._read_targets(application)
@@ -171,6 +181,13 @@ class StandIn:
             conditions = [{"type": "ComparisonError", "message": f"Failed to {stage}: {error}"}]
             change |= {"operation": None, "status": {"conditions": conditions, "sync": {"status": "Unknown"}}}
         self._objects.patch(application, change, "argocd-application-controller")
+
+    def _why_invalid(self, application: Any) -> str:
+        project = self._objects.get(reference(*PROJECT, "argocd", application["spec"]["project"]))
+        namespace = application["spec"]["destination"].get("namespace", "")
+        if any(fnmatch(namespace, entry["namespace"]) for entry in project["spec"]["destinations"]):
+            return ""
+        return f"namespace '{namespace}' do not match any of the allowed destinations"
 
     def _read_targets(self, application: Any) -> tuple[str, list[Any]]:
         source, name = application["spec"]["source"], application["metadata"]["name"]
