@@ -16,7 +16,7 @@ required, and any other body is the default.
 
 # ruff: noqa: ARG002 (most defaults ignore their arguments)
 
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Protocol
 
@@ -136,6 +136,10 @@ class ReplicaOwnership(Protocol):
 
     Counts are keyed by component, or by "*" for the whole workload. By default the only one is `replicas`.
     """
+
+    def fit_to_published(self, value: Object, read_published: Callable[[], Object]) -> Object:
+        """Adjust a rendered object so that it can be applied over the published one, which may be empty."""
+        return value
 
     def without_replicas(self, controls: Object) -> Object:
         """Return controls that leave the replicas to an autoscaler, so that they are never published.

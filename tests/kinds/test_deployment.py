@@ -8,6 +8,7 @@ from gitops_rollout import sdk
 from gitops_rollout.api.impact import Verdict
 from gitops_rollout.api.json_values import with_at
 from gitops_rollout.api.workload import WorkloadKey
+from gitops_rollout.cluster.sync_tools.edits import release
 from gitops_rollout.kinds._deployment.kind import DEPLOYMENT
 from gitops_rollout.kinds.observation._owner_label import OWNER_LABEL, with_derived_labels
 from tests.reconcile.support.deployments import deployment, dump
@@ -26,6 +27,10 @@ def spec_of(value):
     [
         ((*CONTAINER, "imagePullPolicy"), "IfNotPresent", Verdict.NO_CHANGE),
         ((*CONTAINER, "resources", "limits", "nvidia.com/gpu"), "1000m", Verdict.NO_CHANGE),
+        ((*POD, "securityContext"), {"runAsUser": None, "sysctls": []}, Verdict.NO_CHANGE),
+        ((*POD, "securityContext"), {"runAsUser": 0}, Verdict.RESTART),
+        ((*POD, "fieldOfNextYear"), True, Verdict.RESTART),
+        ((*CONTAINER, "resourcesPolicy"), "New", Verdict.RESTART),
         (("spec", "strategy"), {"type": "RollingUpdate"}, Verdict.NO_CHANGE),
         (("spec", "strategy"), {"type": "Recreate"}, Verdict.CONTROL_ONLY),
         (("metadata", "annotations"), {"team": "chat"}, Verdict.CONTROL_ONLY),
@@ -48,6 +53,11 @@ def test_only_a_change_in_meaning_is_a_revision(path, value, verdict):
     ("path", "value", "code"),
     [
         (("spec", "selector"), None, "REQUIRED"),
+        (("spec", "pasued"), True, "UNKNOWN_FIELD"),
+        ((*CONTAINER, "readynessProbe"), {}, "UNKNOWN_FIELD"),
+        (("spec", "minReadySeconds"), 600, "RANGE"),
+        (("spec", "strategy", "rollingUpdate"), {"maxSurge": 0, "maxUnavailable": "0%"}, "RANGE"),
+        (("spec", "strategy", "rollingUpdate"), {"maxSurge": "1"}, "FORMAT"),
         (("spec", "selector", "matchLabels", "app"), "other", "SELECTOR_MISMATCH"),
         (("spec", "replicas"), "two", "TYPE"),
         (("spec", "replicas"), -1, "RANGE"),
@@ -94,3 +104,34 @@ def test_a_diff_shows_opting_in_or_out_as_neither_new_nor_deleted(tmp_path, imag
     for old, new in ((plain, named), (named, plain)):
         (impact,) = sdk.diff(sdk.load_specs(old), sdk.load_specs(new)).values()
         assert (impact.verdict, impact.warnings[0].code) == (verdict, "OPT_IN_CHANGED")
+
+
+@pytest.mark.parametrize("empty", [{"medium": ""}, {"sizeLimit": None}])
+def test_empty_value_in_a_volume_is_no_revision(empty):
+    plain, written = (
+        with_at(deployment(), (*POD, "volumes"), [{"name": "cache", "emptyDir": each}])
+        for each in ({}, empty)
+    )
+    assert DEPLOYMENT.canonical(spec_of(plain).text) == DEPLOYMENT.canonical(spec_of(written).text)
+
+
+def test_marks_of_a_restart_are_not_adopted():
+    live = deployment(env=[{"name": "STAKATER_HUB_SECRET", "value": "1"}])
+    marks = {"kubectl.kubernetes.io/restartedAt": "1", "reloader.stakater.com/last-reloaded-from": "1"}
+    live["spec"]["template"]["metadata"]["annotations"] = marks
+    assert DEPLOYMENT.observed.read(live).text == spec_of(deployment()).text
+
+
+def test_hand_over_keeps_a_restart_from_being_undone_by_flux():
+    fields = {
+        "f:spec": {
+            "f:template": {"f:metadata": {"f:annotations": {"f:kubectl.kubernetes.io/restartedAt": {}}}}
+        }
+    }
+    live = with_at(
+        deployment(), ("metadata", "managedFields"), [{"manager": "kubectl-rollout", "fieldsV1": fields}]
+    )
+    live["metadata"] |= release([], live)["metadata"]
+    ours = live["metadata"]["managedFields"][-1]
+    assert (ours["manager"], ours["fieldsV1"]["f:spec"]) == ("gitops-rollout-adopt", fields["f:spec"])
+    assert release([], live) == {}

@@ -5,7 +5,7 @@ None of them touches the spec of a workload or of another object in the output, 
 
 from collections.abc import Callable, Collection
 
-from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
+from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text, with_at
 from gitops_rollout.cluster.sync_tools.owners import (
     FLUX_RECONCILE,
     MANAGER,
@@ -19,12 +19,14 @@ from gitops_rollout.cluster.sync_tools.owners import (
     windows_of,
 )
 from gitops_rollout.cluster.sync_tools.syncers import APPLICATION, KUSTOMIZATION, SyncTools, is_automated
+from gitops_rollout.kinds._deployment.restarts import RESTARTED_AT, is_in_manifest
 from gitops_rollout.output.object_names import ObjectName
 
 Edit = Callable[[Object], Object]
 _SYNC_OPTIONS = "argocd.argoproj.io/sync-options"
 _MANAGERS = {KUSTOMIZATION: "kustomize-controller", APPLICATION: "argocd-controller"}
 _HELM_MANAGERS = ("helm", "helm-controller")
+_RESTART = ("f:spec", "f:template", "f:metadata", "f:annotations", f"f:{RESTARTED_AT}")
 _PLACEHOLDER: Object = {"f:metadata": {"f:annotations": {"f:gitops-rollout.io/handed-over": {}}}}
 """A field that no object has. With no manager left, the next apply would give all fields to a made-up one."""
 
@@ -87,13 +89,18 @@ def release(owners: Collection[ObjectName], live: Object) -> Object:
     stale = {*_HELM_MANAGERS, *(_MANAGERS[kind] for kind in kinds & _MANAGERS.keys())}
     entries = list(sequence(at(live, "metadata", "managedFields")))
     kept = [entry for entry in entries if at(entry, "manager") not in stale]
-    if kept != entries:
+    # Flux removes the fields that only kubectl owns. For this one, that would be another restart.
+    restarters = [
+        text(at(entry, "manager")) for entry in kept if at(entry, "fieldsV1", *_RESTART) is not None
+    ]
+    is_restarted = bool(restarters) and not is_in_manifest(live, RESTARTED_AT)
+    if kept != entries or (is_restarted and MANAGER not in restarters):
         placeholder: Object = {
             "manager": MANAGER,
             "operation": "Update",
             "apiVersion": live.get("apiVersion"),
             "fieldsType": "FieldsV1",
-            "fieldsV1": _PLACEHOLDER,
+            "fieldsV1": with_at(_PLACEHOLDER, _RESTART, {}) if is_restarted else _PLACEHOLDER,
         }
         metadata["managedFields"] = [
             *(entry for entry in kept if at(entry, "manager") != MANAGER),

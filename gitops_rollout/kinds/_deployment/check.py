@@ -1,9 +1,11 @@
 """Validate a Deployment as the API server would, and the policy that rolls it out."""
 
+import re
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
+from difflib import get_close_matches
 
-from gitops_rollout.api.json_values import Object, at, mapping, sequence, text, with_at
+from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text, with_at
 from gitops_rollout.api.policy.policy import Policy, Proof, ReplicasFrom
 from gitops_rollout.api.policy.strategy import Strategy
 from gitops_rollout.api.problems import Problem
@@ -15,15 +17,18 @@ from gitops_rollout.kinds.validation import pod_creation, pod_templates
 from gitops_rollout.kinds.validation.names import LABEL_LENGTH, _workload_stem, check_object_identity
 from gitops_rollout.kinds.validation.pod_templates import CONTAINER_FIELDS, PodTemplate
 from gitops_rollout.kinds.validation.policy_rules import check_unused_settings
-from gitops_rollout.kinds.validation.upstream import UpstreamRules
+from gitops_rollout.kinds.validation.upstream import UpstreamRules, webhook_problem
 from gitops_rollout.kinds.validation.validator import Validator
-from gitops_rollout.kinds.values import is_negative, problem, without
+from gitops_rollout.kinds.values import is_negative, problem, read_count, without
 from gitops_rollout.semantics.canonical import canonicalize
+from gitops_rollout.semantics.go_types import TypeRef
+from gitops_rollout.semantics.paths import strip_indices
 
 
 @dataclass(frozen=True, slots=True)
 class _Document:
     value: Object
+    known_fields: tuple[str, ...]
 
     @property
     def name(self) -> str:
@@ -41,7 +46,14 @@ def check_deployment(
         kind=manifest.KIND,
         noun="a Deployment",
         api_versions=(manifest.API_VERSION,),
-        error_rules=(_check_identity, _check_selector, _check_controls, _check_pods),
+        error_rules=(
+            _check_identity,
+            _check_selector,
+            _check_controls,
+            _check_update_limits,
+            _check_pods,
+            _check_spelling,
+        ),
         warning_rules=(_warn_of_pods,),
         source_text=manifest.source_text,
         controls_of=manifest.controls_of,
@@ -51,7 +63,7 @@ def check_deployment(
     )
     value, ignored = _without_ignored_policies(value)
     typed = canonicalize(without(value, ("status",)), manifest.OBJECT, manifest.type_table())
-    checked = validator.check(_Document(value), value, typed, default_namespace)
+    checked = validator.check(_Document(value, known_fields), value, typed, default_namespace)
     warnings = (*checked.warnings, *ignored)
     spec = checked.spec and replace(checked.spec, warnings=warnings)
     return replace(checked, spec=spec, warnings=warnings)
@@ -100,6 +112,48 @@ def _check_controls(document: _Document) -> Iterator[Problem]:
         yield problem("spec.strategy.type", "ENUM", "write RollingUpdate or Recreate")
     if strategy.get("type") == "Recreate" and strategy.get("rollingUpdate") is not None:
         yield problem("spec.strategy.rollingUpdate", "STRATEGY", "Recreate does not allow it; remove it")
+
+
+def _check_update_limits(document: _Document) -> Iterator[Problem]:
+    spec = mapping(document.value.get("spec"))
+    deadline = read_count(spec.get("progressDeadlineSeconds"), 600)
+    if deadline <= read_count(spec.get("minReadySeconds"), 0):
+        message = f"it is {deadline}, but must be greater than minReadySeconds; raise it"
+        yield problem("spec.progressDeadlineSeconds", "RANGE", message)
+    path = "spec.strategy.rollingUpdate"
+    limits = {name: at(spec, "strategy", "rollingUpdate", name) for name in ("maxSurge", "maxUnavailable")}
+    for name, limit in limits.items():
+        if is_negative(limit) or (isinstance(limit, str) and not re.fullmatch("[0-9]{1,9}%", limit)):
+            yield problem(f"{path}.{name}", "FORMAT", "write a count without quotes, or a percentage")
+        elif name == "maxUnavailable" and isinstance(limit, str) and int(limit[:-1]) > 100:
+            yield problem(f"{path}.{name}", "RANGE", "write at most 100%")
+    if all(limit in (0, "0%") for limit in limits.values()):
+        yield problem(path, "RANGE", "maxSurge and maxUnavailable cannot both be 0; raise one")
+
+
+def _check_spelling(document: _Document) -> Iterator[Problem]:
+    """Refuse an unknown field that is nearly a known one. Any other may belong to a newer Kubernetes."""
+    for path, known in _find_misspelt(document.value.get("spec"), manifest.SPEC, "spec"):
+        if strip_indices(path) not in document.known_fields:
+            yield webhook_problem(path, "UNKNOWN_FIELD", f"unknown field; write {known}")
+
+
+def _find_misspelt(value: Json, type_: TypeRef, path: str) -> Iterator[tuple[str, str]]:
+    if isinstance(type_, str):
+        return
+    shape, element = type_
+    if shape == "*":
+        yield from _find_misspelt(value, element, path)
+    for index, member in enumerate(sequence(value) if shape == "[]" else ()):
+        yield from _find_misspelt(member, element, f"{path}[{index}]")
+    for name, member in mapping(value).items() if shape == "struct" else ():
+        fields = manifest.type_table()[str(element)]
+        if name in fields:
+            yield from _find_misspelt(member, fields[name], f"{path}.{name}")
+        elif member is not None:
+            similar = {known.lower(): known for known in fields if abs(len(known) - len(name)) <= 2}
+            for match in get_close_matches(name.lower(), similar, 1, 0.8):
+                yield f"{path}.{name}", similar[match]
 
 
 def _check_pods(document: _Document) -> Iterator[Problem]:

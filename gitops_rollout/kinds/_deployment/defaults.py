@@ -51,9 +51,16 @@ def _strip(value: Json, type_: TypeRef) -> Json:
         return [_strip(member, element) for member in value]
     if shape != "struct" or not isinstance(value, dict):
         return value
-    fields, defaults = core_types()[str(element)], _list_defaults(str(element), value)
+    fields = core_types()[str(element)]
     stripped = {name: _strip(part, fields.get(name, "raw")) for name, part in value.items()}
+    # Empty values go first: a struct that has nothing else may equal its default.
+    stripped = {name: part for name, part in stripped.items() if not _is_unset(part, fields.get(name, "raw"))}
+    defaults = _list_defaults(str(element), stripped)
     return {name: part for name, part in stripped.items() if name not in defaults or part != defaults[name]}
+
+
+def _is_unset(value: Json, type_: TypeRef) -> bool:
+    return value is None or (type_, value) == ("s", "") or (type_[0], value) == ("[]", [])
 
 
 def _list_defaults(struct: str, value: Object) -> Object:

@@ -1,6 +1,6 @@
 """The `Kind` implementation for Deployment. The methods are documented on `Kind`."""
 
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 
 from gitops_rollout.api.impact import ComponentImpact, Impact, Verdict
@@ -93,6 +93,9 @@ class DeploymentKind(Kind):
         partition: Thresholds | None,  # noqa: ARG002
     ) -> Object:
         return manifest.render(text, controls, injection.labels_for(COMPONENT))
+
+    def fit_to_published(self, value: Object, read_published: Callable[[], Object]) -> Object:
+        return manifest.fit_strategy(value, read_published)
 
     def type_table(self) -> Table:
         return manifest.type_table()

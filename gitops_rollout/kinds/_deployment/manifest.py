@@ -1,5 +1,6 @@
 """Split a Deployment into the text that defines a revision and its controls, and join them again."""
 
+from collections.abc import Callable
 from functools import cache
 
 from gitops_rollout.api.json_values import Json, Object, at, mapping, with_at
@@ -104,3 +105,17 @@ def with_owner_label(value: Object, name: str) -> Object:
     """Make an object select only its own pods. The selector is immutable, so it must be a new object."""
     value = with_at(value, ("spec", "selector", "matchLabels", OWNER_LABEL), name)
     return with_at(value, ("spec", "template", "metadata", "labels", OWNER_LABEL), name)
+
+
+def fit_strategy(value: Object, read_published: Callable[[], Object]) -> Object:
+    """Replace a new `Recreate` on an existing object by the rolling update that also stops all pods first.
+
+    Server-side apply keeps the `rollingUpdate` that the API server has filled in, which `Recreate` forbids.
+    """
+    if at(value, "spec", "strategy", "type") != "Recreate":
+        return value
+    published = read_published()
+    if not published or at(published, "spec", "strategy", "type") == "Recreate":
+        return value
+    strategy: Object = {"type": "RollingUpdate", "rollingUpdate": {"maxSurge": 0, "maxUnavailable": "100%"}}
+    return with_at(value, ("spec", "strategy"), strategy)

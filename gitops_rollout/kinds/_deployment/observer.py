@@ -1,20 +1,18 @@
 """Find and count the pods of a Deployment. Each pod is a replica."""
 
-import json
 from collections.abc import Mapping, Sequence
 
-from gitops_rollout.api.json_values import Object, at, mapping, sequence, text, with_at
+from gitops_rollout.api.json_values import Object, at, mapping, text, with_at
 from gitops_rollout.api.workload import Spec
 from gitops_rollout.kinds._deployment.check import check_deployment
 from gitops_rollout.kinds._deployment.manifest import COMPONENT, template_of
+from gitops_rollout.kinds._deployment.restarts import without_restart_marks
 from gitops_rollout.kinds.observation._owner_label import HASH_LABEL, OWNER_LABEL
 from gitops_rollout.kinds.observation.observer import DesiredReplicas, PodMembership, WorkloadObserver
 from gitops_rollout.kinds.protocol import DEFAULT_REPLICAS
 from gitops_rollout.kinds.rendering.metadata import OUR_PREFIX, clean_live_template
 from gitops_rollout.kinds.validation.upstream import LIVE_RULES
 from gitops_rollout.kinds.values import read_count, without
-
-_RESTARTED_AT = "kubectl.kubernetes.io/restartedAt"
 
 
 class DeploymentObserver(WorkloadObserver):
@@ -47,9 +45,7 @@ class DeploymentObserver(WorkloadObserver):
         if any(name.startswith(OUR_PREFIX) for name in mapping(at(template_of(live), "metadata", "labels"))):
             live = _without_key(live, ("spec", "selector", "matchLabels"), OWNER_LABEL)
             live = _without_key(live, ("spec", "template", "metadata", "labels"), OWNER_LABEL)
-        if not _applies_restart(live):
-            live = _without_key(live, ("spec", "template", "metadata", "annotations"), _RESTARTED_AT)
-        live = with_at(live, ("spec", "template"), clean_live_template(template_of(live)))
+        live = with_at(live, ("spec", "template"), clean_live_template(without_restart_marks(live)))
         return check_deployment(live, "", (), LIVE_RULES).spec
 
     def describe_update(self, live: Object) -> str:
@@ -63,9 +59,3 @@ class DeploymentObserver(WorkloadObserver):
 def _without_key(value: Object, path: tuple[str, ...], key: str) -> Object:
     entries = mapping(at(value, *path))
     return with_at(value, path, without(entries, (key,))) if key in entries else value
-
-
-def _applies_restart(live: Object) -> bool:
-    """Return whether the restart annotation comes from the manifest, and not from a restart command."""
-    managers = (json.dumps(entry) for entry in sequence(at(live, "metadata", "managedFields")))
-    return any(_RESTARTED_AT in entry and '"f:selector"' in entry for entry in managers)

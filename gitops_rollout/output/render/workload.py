@@ -16,9 +16,11 @@ equivalent, or where a damaged revision makes rendering impossible.
 
 import json
 from dataclasses import replace
+from functools import partial
 
 from gitops_rollout.api.json_values import Object, mapping
 from gitops_rollout.api.workload import WorkloadKey
+from gitops_rollout.documents._objects import read_object
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.output.render.context import RenderContext
 from gitops_rollout.output.render.kustomization import render_kustomization
@@ -241,6 +243,9 @@ def _render_workload_objects(
         # At the stage "leaving", the object is about to be removed.
         is_released = state.withdraw is not None and state.withdraw.stage == "release"
         protect = (_keeps_protection(state) or is_released) and graph.stage != "leaving"
+        value = context.kind.fit_to_published(
+            value, partial(read_object, context.published_files.get(path, b""))
+        )
         named = _with_name(context.key, graph.name, value)
         files[path] = render_live_object(named, context.reusable_file(path), seq, protect=protect)
     return files

@@ -5,21 +5,23 @@ controller chooses, so that is read from the cluster for as long as both revisio
 candidate's replica count, because the autoscaler that sets it must not stay beside the user's.
 """
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from dataclasses import replace
 
 from gitops_rollout.api.hold import Hold, HoldKind
-from gitops_rollout.api.json_values import Object, at
+from gitops_rollout.api.json_values import Object, at, text
 from gitops_rollout.api.workload import WHOLE
 from gitops_rollout.cluster.observe.read_results import Unreadable
-from gitops_rollout.cluster.observe.replicas.from_pods import _TERMINAL_PHASES
+from gitops_rollout.cluster.observe.replicas.from_pods import _TERMINAL_PHASES, is_ready
 from gitops_rollout.errors import ClusterUnavailable
 from gitops_rollout.kinds.observation._owner_label import OWNER_LABEL
 from gitops_rollout.reconcile.rules.surroundings import ClusterReader
 from gitops_rollout.rollout.plan import Plan
 from gitops_rollout.rollout.state.inputs import PlanInput, PublishedState
-from gitops_rollout.rollout.state.model import Graph
+from gitops_rollout.rollout.state.model import Graph, State
 from gitops_rollout.rollout.strategies.graphs import read_replicas
+from gitops_rollout.rollout.strategies.parallel import sizing
+from gitops_rollout.rollout.traffic._routes import route_of
 
 
 def select_adopted_pods(
@@ -37,7 +39,7 @@ def select_adopted_pods(
         return planned
     if OWNER_LABEL not in inputs.kind.observed.pods(name):
         return planned
-    selector, hold = _read_selector(cluster, inputs, adopted) if state.has_route else (None, None)
+    selector, hold = _read_selector(cluster, inputs, state, adopted) if state.has_route else (None, None)
     candidate = state.graph(state.candidate) if state.autoscaling is not None else None
     count = _read_count(cluster, inputs, candidate) if cluster and candidate else None
     known_count = (candidate.liveCount or 0) if candidate else 0
@@ -59,7 +61,7 @@ def _read_count(cluster: ClusterReader, inputs: PlanInput, graph: Graph) -> int 
 
 
 def _read_selector(
-    cluster: ClusterReader | None, inputs: PlanInput, adopted: Graph
+    cluster: ClusterReader | None, inputs: PlanInput, state: State, adopted: Graph
 ) -> tuple[dict[str, str] | None, Hold | None]:
     """Return the selector to record, and a hold if it does not tell the revisions apart."""
     wanted = f"a label that only the running pods of {adopted.name} have"
@@ -77,7 +79,19 @@ def _read_selector(
     ]
     if not running:
         return adopted.podSelector, None
-    # During a restart the selector is dropped. It would otherwise lose its pods before the next sync.
-    selector = dict(inputs.kind.observed.selector_of(running))
-    restarting = Hold(HoldKind.STABLE_NEEDED, f"{adopted.name} to finish replacing its pods")
-    return selector, None if selector else restarting
+    selector_of = inputs.kind.observed.selector_of
+    if selector := dict(selector_of(running)):
+        return selector, None
+    # During a restart, a selector can lose its pods before the next sync. So it is dropped, unless a
+    # candidate would then get requests that no step has given it.
+    if sizing.candidate_exists(state) and (not state.published.has_traffic or route_of(state).is_generated):
+        groups: dict[str, list[Object]] = {}
+        for pod in running:
+            groups.setdefault(str(selector_of([pod])), []).append(pod)
+        selector = dict(selector_of(max(groups.values(), key=_rank_group)))
+    return selector, Hold(HoldKind.STABLE_NEEDED, f"{adopted.name} to finish replacing its pods")
+
+
+def _rank_group(pods: Sequence[Object]) -> tuple[int, str]:
+    """Prefer the template with the most ready pods, and then the newest."""
+    return sum(map(is_ready, pods)), max(text(at(pod, "metadata", "creationTimestamp")) for pod in pods)

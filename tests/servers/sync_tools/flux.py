@@ -1,6 +1,6 @@
 """A stand-in for Flux's source-controller and kustomize-controller, as observed on v1.9.
 
-It evaluates no health check, decrypts nothing and leaves other field managers alone.
+It evaluates no health check and decrypts nothing. Of other field managers, it only undoes `kubectl rollout`.
 """
 
 import time
@@ -142,10 +142,21 @@ class StandIn:
         ]
         for dry in (True, False):
             for value in wanted:
+                if not dry and value["kind"] == "Deployment":
+                    self._undo_restart(value)
                 answer = self._objects.apply(value, _MANAGER, dry=dry)
                 if answer.status not in (200, 201):
                     namespace, name, _, kind = identity(value)
                     raise SyncError(f"{kind}/{namespace}/{name} dry-run failed: {answer.message}")
+
+    def _undo_restart(self, deployment: Any) -> None:
+        """Flux takes the fields of the managers named `kubectl…`, and so removes those that only they own."""
+        annotation = "kubectl.kubernetes.io/restartedAt"
+        entries = (self._objects.get(deployment) or deployment)["metadata"].get("managedFields", ())
+        owners = [entry["manager"] for entry in entries if annotation in str(entry["fieldsV1"])]
+        if owners and all(name.startswith("kubectl") for name in owners):
+            change = {"spec": {"template": {"metadata": {"annotations": {annotation: None}}}}}
+            self._objects.patch(deployment, change, _MANAGER)
 
     def _prune(self, kustomization: Any, entries: Iterable[Any]) -> None:
         """Delete the objects that still have this Kustomization's labels and no protection."""
