@@ -101,3 +101,17 @@ def test_skipped_dry_run_is_repeated_while_the_gate_waits(world):
     world.answers["chat"] = "no"
     world.commit({"README.md": "unrelated"})
     assert outcomes(world.poll()) == [(True, ["DRY_RUN_REFUSED"]), (True, [])]
+
+
+def test_refused_change_without_a_gate_is_not_written_onto_stable(world):
+    world.poll()
+    path = "rollouts/serving/chat/capacity/modelserving.yaml"
+    before = world.read(path)
+    world.answers["chat"] = "too many"
+    world.commit({"specs/chat.yaml": serving("chat", "engine:1", replicas=99, policy="steps")})
+    assert "DRY_RUN_REFUSED" in outcomes(world.poll())[0][1]
+    assert world.read(path) == before
+    world.answers.clear()
+    world.later(minutes=1)
+    world.poll()
+    assert "replicas: 99" in world.read(path)

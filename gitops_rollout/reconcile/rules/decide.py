@@ -4,7 +4,6 @@ from collections.abc import Callable
 from dataclasses import replace
 from functools import partial
 
-from gitops_rollout.api.hold import Hold
 from gitops_rollout.errors import Refused
 from gitops_rollout.gates.branches import without_drafts
 from gitops_rollout.kinds.registry import workload_ref
@@ -16,7 +15,7 @@ from gitops_rollout.reconcile.rules._room_guard import guard_room
 from gitops_rollout.reconcile.rules._services import follow_services
 from gitops_rollout.reconcile.rules.config_warning import note_unversioned_config
 from gitops_rollout.reconcile.rules.controller_hold import hold_for_profile
-from gitops_rollout.reconcile.rules.dry_run import hold_refused_step
+from gitops_rollout.reconcile.rules.dry_run import hold_refused_step, refuse_controls
 from gitops_rollout.reconcile.rules.former_names import keep_former_names
 from gitops_rollout.reconcile.rules.idle_routes import start_routes_idle
 from gitops_rollout.reconcile.rules.policy_guard import guard_policies
@@ -79,15 +78,19 @@ def decide(inputs: PlanInput, published: PublishedState, surroundings: Surroundi
             planned = replace(planned, notes=(*planned.notes, *notes))
         return render_plan(kind, key, planned, published, (inputs.source_commit, inputs.now))
 
-    def plan_with_hold(hold: Hold) -> RenderedPlan:
-        return plan_and_render(inputs.with_holds(hold))
-
     # The dry run judges the rendered objects.
     rendered = plan_and_render(inputs, trial_plan)
-    if surroundings.judge_step is None:
+    judge = surroundings.judge_step
+    if judge is None:
         return rendered
+    if refused := refuse_controls(inputs, published.file, rendered, judge):
+        inputs = refused
+        rendered = plan_and_render(inputs)
+        rendered = replace(rendered, plan=replace(rendered.plan, watches_cluster=True, timers=None))
     files = published.file.files
-    return hold_refused_step(rendered, files, open_gates, plan_with_hold, surroundings.judge_step, inputs.now)
+    return hold_refused_step(
+        rendered, files, open_gates, lambda hold: plan_and_render(inputs.with_holds(hold)), judge, inputs.now
+    )
 
 
 def _plan_with_senders(

@@ -20,6 +20,8 @@ from gitops_rollout.revision._objects import is_workload_manifest
 from gitops_rollout.rollout.controller_profile import is_gate_open
 from gitops_rollout.rollout.phases.timing import waits_for_freezes
 from gitops_rollout.rollout.state.gate import targets_former_stable
+from gitops_rollout.rollout.state.inputs import PlanInput, Presence
+from gitops_rollout.rollout.state.model import RolloutFile
 
 DRY_RUN_REFUSED, DRY_RUN_SKIPPED = "DRY_RUN_REFUSED", "DRY_RUN_SKIPPED"
 _PENDING = Hold(HoldKind.DRY_RUN_PENDING, "its dry run in the next pass")
@@ -94,6 +96,28 @@ def hold_refused_step(  # noqa: PLR0913, PLR0917
     return _with_warning(rendered, verdict.error, verdict.expires_at) if verdict.error else rendered
 
 
+def refuse_controls(
+    inputs: PlanInput, published: RolloutFile, rendered: RenderedPlan, judge: JudgeStep
+) -> PlanInput | None:
+    """Return the input with its spec refused, if the server refuses a change that needs no gate.
+
+    Such a change, as of `replicas` or a label, would block the sync of stable's folder, and so any abort.
+    """
+    has_changed = rendered.state.accepted.controls != published.state.accepted.controls
+    if inputs.desired.spec is None or not has_changed:
+        return None
+    changes = {path: raw for path, raw in rendered.main_changes.items() if path in published.files}
+    objects = list(_changed_workloads(rendered, published.files, changes))
+    verdict = judge(NextStep(rendered.key, (objects,), lambda: objects), inputs.now) if objects else None
+    if verdict is None or not verdict.refusal:
+        return None
+    problem = replace(
+        _describe_refusal("a change without a gate", verdict.refusal), file=inputs.desired.spec.file
+    )
+    refused = replace(inputs.desired, presence=Presence.REFUSED, spec=None, policy=None, problems=(problem,))
+    return replace(inputs, desired=refused)
+
+
 def _changed_workloads(
     rendered: RenderedPlan, before: Mapping[str, bytes], changes: FileChanges
 ) -> Iterator[tuple[Object, Object]]:
@@ -104,12 +128,16 @@ def _changed_workloads(
                 yield manifest, mapping(load_single_or_none(before[path])) if path in before else {}
 
 
-def _with_refusal(rendered: RenderedPlan, refusal: str) -> RenderedPlan:
+def _describe_refusal(subject: str, refusal: str) -> Problem:
     message = (
-        f"in a dry run of the next step, the API server refuses {refusal}. Correct the spec. If your sync "
+        f"in a dry run of {subject}, the API server refuses {refusal}. Correct the spec. If your sync "
         "tool would not get this refusal, write `dryRun: false` under `cluster`"
     )
-    problems = (*rendered.plan.problems, Problem(code=DRY_RUN_REFUSED, message=message))
+    return Problem(code=DRY_RUN_REFUSED, message=message)
+
+
+def _with_refusal(rendered: RenderedPlan, refusal: str) -> RenderedPlan:
+    problems = (*rendered.plan.problems, _describe_refusal("the next step", refusal))
     return replace(rendered, plan=replace(rendered.plan, problems=problems))
 
 
