@@ -2,11 +2,12 @@
 
 from collections.abc import Collection, Iterable, Sequence
 
-from gitops_rollout.api.json_values import Json, Object, at, sequence
+from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence
 from gitops_rollout.api.policy.gateway import Gateway
 from gitops_rollout.api.policy.policy import Policy
 from gitops_rollout.api.policy.strategy import Strategy, is_parallel
 from gitops_rollout.api.workload import WorkloadKey
+from gitops_rollout.kinds.observation._ports import is_for_metrics, list_client_ports, target_of
 from gitops_rollout.kinds.observation.endpoint import Endpoint
 from gitops_rollout.kinds.observation.pod_labels import PodLabels
 from gitops_rollout.kinds.protocol import Kind
@@ -32,18 +33,33 @@ def describe_keeping(service: str) -> str:
 def serves_clients(service: Object, pods: Sequence[PodLabels], endpoint: Endpoint, route: Gateway) -> bool:
     """Return whether a Service takes requests for these pods, whatever their revision, and can be edited."""
     selector = backend_selector(service)
-    # A headless Service serves discovery.
-    if at(service, "spec", "clusterIP") == "None" or is_encrypted(service) or not selects(selector, pods):
+    if is_for_discovery(service) or is_encrypted(service) or not selects(selector, pods):
         return False
     if any(selector.keys() & pod.hashes for pod in pods):
         return False
     serving = {route.port} if route.port else {port for port, is_main in endpoint.ports.items() if is_main}
-    return may_reach_ports(service, serving)
+    return may_reach_ports(service, serving) or bool(list_proxy_ports(service, endpoint))
+
+
+def is_for_discovery(service: Object) -> bool:
+    """Return whether pods find each other by a headless Service, which they must before they have traffic."""
+    spec = mapping(service.get("spec"))
+    return spec.get("clusterIP") == "None" and bool(
+        spec.get("publishNotReadyAddresses") or not spec.get("ports")
+    )
+
+
+def list_proxy_ports(service: Object, endpoint: Endpoint) -> list[int]:
+    """Return the ports of sidecars to which a Service may send a model's requests."""
+    if is_for_metrics(service.get("metadata")):
+        return []
+    targets = map(target_of, list_client_ports(service))
+    return [port for port in targets if isinstance(port, int) and endpoint.ports.get(port) is False]
 
 
 def may_reach_ports(service: Object, ports: Collection[Json]) -> bool:
     """Return whether a Service may lead to one of these pod ports, unlike one for a metrics port."""
-    targets = (at(port, "targetPort") or at(port, "port") for port in sequence(at(service, "spec", "ports")))
+    targets = (target_of(port) for port in sequence(at(service, "spec", "ports")))
     return not ports or any(isinstance(target, str) or target in ports for target in targets)
 
 

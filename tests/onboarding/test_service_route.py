@@ -12,6 +12,7 @@ from tests.cli.shell import run
 from tests.drawn import LONG
 from tests.onboarding.proposals import propose
 from tests.onboarding.unobserved import Unobserved
+from tests.reconcile.support.deployments import deployment
 from tests.reconcile.support.services import GRAPH, SERVING, graph, model_serving, rollout, service
 from tests.shared import shared
 
@@ -243,3 +244,36 @@ def test_real_workloads_get_a_probed_canary_without_a_gateway(user):
     assert len(wanted) >= (158 if LONG else 8)
     for key in wanted:
         assert plain[key] is True or "its endpoint picker is called by a Gateway" in plain[key][0]
+
+
+def propose_beside_proxy(user, place, *services):
+    chat = deployment("vllm/vllm-openai:v0.11.0")
+    proxy = {"name": "proxy", "image": "proxy:1", "ports": [{"name": "front", "containerPort": 4180}]}
+    proxy |= {"restartPolicy": "Always"} if place == "initContainers" else {}
+    chat["spec"]["template"]["spec"].setdefault(place, []).append(proxy)
+    user.has({"specs/all.yaml": "---\n".join([yaml.safe_dump(chat), *services])})
+    (workload,) = user.init(*OBSERVED)["workloads"]
+    texts = "".join(file.read_text() for file in user.checkout.glob("specs/*.yaml"))
+    assert texts.count("kind: Service\n") == 1
+    return user.policy(workload)
+
+
+@pytest.mark.usefixtures("empty_cluster")
+@pytest.mark.parametrize(
+    ("place", "target", "address"),
+    [
+        ("containers", 4180, {}),
+        ("initContainers", "front", {}),
+        ("initContainers", 4180, {"clusterIP": "None"}),
+    ],
+)
+def test_service_to_a_proxy_is_the_route_and_nothing_leads_past_it(user, place, target, address):
+    ports = [{"name": "http", "port": 80, "targetPort": target}, {"name": "metrics", "port": 8000}]
+    policy = propose_beside_proxy(user, place, service({"app": "chat"}, "front", ports=ports, **address))
+    assert (policy["route"], policy["gateway"]["targetPort"]) == ("Service/front", 4180)
+
+
+@pytest.mark.usefixtures("empty_cluster")
+def test_added_service_leads_to_the_proxy(user):
+    assert propose_beside_proxy(user, "containers")["gateway"]["targetPort"] == 4180
+    assert any("port: 4180" in file.read_text() for file in user.checkout.glob("specs/*.yaml"))

@@ -27,7 +27,7 @@ def target_of(service_port: Json) -> Json:
 
 
 def is_for_metrics(port: Json) -> bool:
-    """Judge a port of a Service or a container by its names."""
+    """Judge a port, or an object's metadata, by its names."""
     return any(_METRICS.search(text(at(port, name))) for name in ("name", "targetPort"))
 
 
@@ -37,6 +37,14 @@ def list_client_ports(service: Object) -> list[Object]:
     return [port for port in ports if port.get("protocol") in (None, "TCP") and not is_for_metrics(port)]
 
 
+def list_running_containers(pod_spec: Json) -> list[Object]:
+    """Return the containers, and the init containers that are sidecars."""
+    sidecars = (
+        each for each in sequence(at(pod_spec, "initContainers")) if at(each, "restartPolicy") == "Always"
+    )
+    return [*map(mapping, (*sequence(at(pod_spec, "containers")), *sidecars))]
+
+
 @dataclass(frozen=True, slots=True)
 class PodPorts:
     containers: Sequence[Object] = ()
@@ -44,19 +52,18 @@ class PodPorts:
     """The ports that the controller adds, by name."""
 
     @classmethod
-    def of(cls, value: Json, endpoint: Endpoint | None = None) -> "PodPorts":
-        """Read a pod, or a component of a workload."""
-        containers: list[Object] = []
-        for name, listed in find_fields(value, ("containers", "initContainers")):
-            containers += (
-                mapping(container)
-                for container in sequence(listed)
-                if name == "containers" or at(container, "restartPolicy") == "Always"
-            )
-        if endpoint is None or not endpoint.ports:
-            return cls(containers)
-        names = (text(port["targetPort"]) for port in endpoint.service_ports)
-        return cls(containers, dict.fromkeys(names, next(iter(endpoint.ports))))
+    def of(cls, value: Json, endpoint: Endpoint | None) -> "PodPorts":
+        """Read a component of a workload."""
+        found = find_fields(value, ("containers", "initContainers"))
+        containers = [each for name, listed in found for each in list_running_containers({name: listed})]
+        return cls(containers, _list_implied(endpoint))
+
+    @classmethod
+    def of_pod(cls, pod: Object, template: Json, endpoint: Endpoint | None) -> "PodPorts":
+        """A listed pod has few fields, but among them the ports that a controller or a webhook has added."""
+        written = {text(each.get("name")): each for each in list_running_containers(at(template, "spec"))}
+        live = list_running_containers(pod.get("spec"))
+        return cls([written.get(text(each.get("name")), {}) | each for each in live], _list_implied(endpoint))
 
     def list_declared(self) -> Iterator[tuple[str, Listener]]:
         """Yield each declared port with its name."""
@@ -91,6 +98,12 @@ class PodPorts:
         if self.find_listener(target):
             return False
         return not isinstance(target, int) or not any(_may_listen(each, target) for each in self.containers)
+
+
+def _list_implied(endpoint: Endpoint | None) -> dict[str, int]:
+    if endpoint is None or not endpoint.ports:
+        return {}
+    return {text(port["targetPort"]): next(iter(endpoint.ports)) for port in endpoint.service_ports}
 
 
 def _may_listen(container: Object, port: int) -> bool:

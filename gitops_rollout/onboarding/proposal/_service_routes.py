@@ -1,7 +1,7 @@
 """Find the Services that can be the route of a workload without a Gateway, or propose a new one."""
 
 import re
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from itertools import count
 
@@ -15,19 +15,28 @@ from gitops_rollout.kinds.dynamograph.observation.pod_labels import list_entry_c
 from gitops_rollout.kinds.dynamograph.schema import KIND as GRAPH
 from gitops_rollout.kinds.modelserving.observation.pod_labels import find_server_container
 from gitops_rollout.kinds.observation._owner_label import OWNER_LABEL
+from gitops_rollout.kinds.observation._ports import (
+    Listener,
+    PodPorts,
+    is_for_metrics,
+    list_client_ports,
+    target_of,
+)
 from gitops_rollout.kinds.observation.endpoint import Endpoint
+from gitops_rollout.kinds.observation.pod_labels import Exposure
 from gitops_rollout.kinds.values import without
 from gitops_rollout.onboarding.proposal._servers import find_port
 from gitops_rollout.onboarding.proposal.cluster_facts import name_of, namespace_of
 from gitops_rollout.onboarding.proposal.frontend import explain_missing_frontend, with_frontend
 from gitops_rollout.onboarding.proposal.routes import Route, RouteFinder
-from gitops_rollout.passthrough._followed import may_reach_ports
+from gitops_rollout.passthrough._followed import is_for_discovery, may_reach_ports
 from gitops_rollout.passthrough.bypasses import serving_part
 from gitops_rollout.passthrough.ways_in import selects
 from gitops_rollout.source.parsed_source import Source
 from gitops_rollout.traffic.gateway_api.target_port import backend_selector, pod_port
 from gitops_rollout.traffic.kthena.selection import role_endpoints
 
+_PROXY = re.compile("proxy|auth|envoy|nginx|caddy|rout")
 _POD_DISCOVERY = re.compile(r"pod-ip .*--k8s-label-selector[= ](\S+)")
 """The arguments with which the router of vLLM's production stack watches pods."""
 
@@ -39,36 +48,47 @@ def find_service_routes(finder: RouteFinder, spec: Spec, frontends: Collection[s
     if key.kind == GRAPH:
         endpoints = {name: endpoints[name] for name in _list_frontends(spec, endpoints, frontends)}
     written = finder.source.passthrough.neighbours(key.namespace).of_kind(SERVICE_ROUTE)
-    # A headless Service is for discovery.
-    services = {name: value for name, value in written if at(value, "spec", "clusterIP") != "None"}
-    reaching = {}
-    for component in endpoints:
-        pods = serving_part(kind, key, spec.text, component).pods
-        reaching[component] = [
-            name for name, service in services.items() if selects(backend_selector(service), pods)
-        ]
+    services = {name: value for name, value in written if not is_for_discovery(value)}
+    reaching = {
+        name: _list_selecting(services, serving_part(kind, key, spec.text, name)) for name in endpoints
+    }
     if key.kind != GRAPH and any(reaching.values()):
         endpoints = {name: endpoint for name, endpoint in endpoints.items() if reaching[name]}
-    if len(endpoints) != 1:
+    # An endpoint picker needs a Gateway.
+    if len(endpoints) != 1 or any(endpoint.pool for endpoint in endpoints.values()):
         return []
     ((component, endpoint),) = endpoints.items()
-    if endpoint.pool:  # an endpoint picker needs a Gateway
-        return []
     settings = _choose_settings(spec, component)
     if len(_list_serving_ports(endpoint, settings)) != 1:
         template = kind.pod_templates(spec.text).get(component)
         settings |= _choose_port(template, [services[name] for name in reaching[component]])
     ports = _list_serving_ports(endpoint, settings)
-    names = [name for name in reaching[component] if may_reach_ports(services[name], ports)]
+    pod_ports = PodPorts.of(kind.components(spec.text)[component], endpoint)
+    proxies = {name: _find_proxy_port(services[name], pod_ports, endpoint) for name in reaching[component]}
+    names = [name for name in reaching[component] if proxies[name] or may_reach_ports(services[name], ports)]
+    # Beside another Service, a headless one follows the rollout without being named.
+    names = [name for name in names if at(services[name], "spec", "clusterIP") != "None"] or names
+    # Each revision gets a Service of its own, which must not lead past a proxy.
+    if proxy := _choose_proxy_port([services[name] for name in names], proxies.values(), pod_ports, ports):
+        settings["targetPort"] = proxy
     if component == kind.entry_component(spec.text) and component not in frontends:
         del settings["component"]
     if names := list(dict.fromkeys(filter(None, (endpoint.service, *names)))):
         choices = dict.fromkeys((tuple(names), *((name,) for name in names)))
         return [_name_services(chosen, component, settings) for chosen in choices]
+    if sidecars := _list_sidecar_ports(pod_ports, endpoint):
+        # Any of them may be a proxy, so the new Service leads only to one that says so.
+        ports = [each.port for each in sidecars if _PROXY.search(each.container)]
+        settings["targetPort"] = next(iter(ports), None)
     if len(ports) != 1:
         return []
     name = next(_list_free_names(finder, key))
-    note = f"It had no Service, so one is added. Its address is http://{name}.{key.namespace}:{ports[0]}."
+    had = (
+        f"Service {first_few(reaching[component])} does not serve its API"
+        if reaching[component]
+        else "It had no Service"
+    )
+    note = f"{had}, so one is added. Its address is http://{name}.{key.namespace}:{ports[0]}."
     service = _build_service(key, name, endpoint, ports[0])
     return [replace(_name_services([name], component, settings), notes=(note,), new_service=service)]
 
@@ -120,6 +140,10 @@ def describe_shared_labels(source: Source, key: WorkloadKey, component: str) -> 
     )
 
 
+def _list_selecting(services: Mapping[str, Object], exposure: Exposure) -> list[str]:
+    return [name for name, service in services.items() if selects(backend_selector(service), exposure.pods)]
+
+
 def _list_frontends(spec: Spec, components: Collection[str], preferred: Collection[str]) -> list[str]:
     return [name for name in components if name in preferred] or list_entry_components(spec.text)
 
@@ -130,12 +154,39 @@ def _choose_settings(spec: Spec, component: str) -> Object:
     return dict(mapping((with_frontend(route, spec, [component]) or route).fields["gateway"]))
 
 
+def _find_proxy_port(service: Object, pods: PodPorts, endpoint: Endpoint) -> int | None:
+    """Return a port behind a Service that is not the engine's. A sidecar need not declare it."""
+    if len(pods.containers) < 2 or is_for_metrics(service.get("metadata")):
+        return None
+    numbers = (pods.resolve(target_of(port)) for port in list_client_ports(service))
+    return next(
+        (port for port in numbers if port and not endpoint.ports.get(port) and not pods.is_closed(port)), None
+    )
+
+
+def _choose_proxy_port(
+    services: Sequence[Object], proxies: Iterable[int | None], pods: PodPorts, engine_ports: Collection[Json]
+) -> int | None:
+    """Return a proxy's port, unless clients can call the engine itself anyway."""
+    targets = (pods.resolve(target_of(port)) for service in services for port in list_client_ports(service))
+    return None if any(port in engine_ports for port in targets) else next(filter(None, proxies), None)
+
+
 def _choose_port(template: Object | None, services: Sequence[Object]) -> Object:
     """Return the `targetPort` of a pod that declares several ports or none, if it can be found."""
     if template is None:
         return {}
     found = (find_port(find_server_container(template), for_metrics=False), *map(pod_port, services))
     return next(({"targetPort": port} for port in found if isinstance(port, int)), {})
+
+
+def _list_sidecar_ports(pods: PodPorts, endpoint: Endpoint) -> list[Listener]:
+    return [
+        listener
+        for name, listener in pods.list_declared()
+        if endpoint.ports.get(listener.port) is False
+        and not is_for_metrics({"name": f"{name} {listener.container}"})
+    ]
 
 
 def _list_serving_ports(endpoint: Endpoint, settings: Object) -> list[Json]:

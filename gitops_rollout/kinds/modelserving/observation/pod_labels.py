@@ -17,6 +17,7 @@ from gitops_rollout.kinds.modelserving.revision.canonical_form import (
     roles_of,
 )
 from gitops_rollout.kinds.modelserving.schema import TEMPLATE_FIELDS
+from gitops_rollout.kinds.observation._ports import list_running_containers
 from gitops_rollout.kinds.observation.endpoint import Endpoint
 from gitops_rollout.kinds.observation.pod_labels import ANY_VALUE, Exposure, PodLabels
 from gitops_rollout.kinds.rendering.injection import Injection
@@ -58,10 +59,9 @@ def find_server_container(template: Object) -> Object:
 
 def _declared_ports(template: Object) -> dict[int, bool]:
     """Map each declared port to whether the model server's container declares it."""
-    containers = sequence(at(template, "spec", "containers"))
     server = find_server_container(template)
     ports: dict[int, bool] = {}
-    for container in containers:
+    for container in list_running_containers(template.get("spec")):
         for port in sequence(mapping(container).get("ports")):
             number = mapping(port).get("containerPort")
             if isinstance(number, int) and not isinstance(number, bool):
