@@ -32,6 +32,7 @@ from gitops_rollout.rollout.state.timestamps import format_timestamp
 _USUAL_REQUESTS = 100
 """The requests without a failure that a pass needs at a limit of 1 %."""
 _LONGEST_EXTENSION = 1800
+_BUSY_MINUTES = 4
 _MISSED_REQUESTS = 5
 """A candidate that completed none of this many requests in a row is not just quiet."""
 _GAUGES = (
@@ -189,4 +190,12 @@ def _has_traffic_stopped(check: Check, soak: Soak, query: Query, candidate: Coun
     before = read_requests(
         check, soak.subject.stable, grid_before(soak.began or soak.step_started, soak), query
     )
-    return sum(map(bool, before.completed)) >= MIN_REQUESTS
+    return sum(map(bool, before.completed)) >= MIN_REQUESTS or _was_busy_until_the_end(before.completed)
+
+
+def _was_busy_until_the_end(completed: Sequence[float]) -> bool:
+    """Prometheus may have watched stable only briefly, and a slow scrape fills one slice in a minute."""
+    width = 60 // SLICE_SECONDS
+    latest = completed[::-1]
+    minutes = [sum(latest[start : start + width]) for start in range(0, _BUSY_MINUTES * width, width)]
+    return minutes.count(0) <= 1 and sum(minutes) >= _USUAL_REQUESTS

@@ -28,6 +28,7 @@ PODS = {
     "steady": lambda _: {"stop": 1},
     "busy": lambda _: {"stop": 100},
     "drained": lambda minute: {"stop": 100 * (minute < 0)},
+    "new": lambda minute: {"stop": 1800 * (minute < 0)},
     "brief": lambda minute: {"stop": 100 * (minute == -1)},
     "stops": lambda minute: {"stop": minute < 25},
     "blip": lambda minute: {"stop": 1, "5xx": minute == 7},
@@ -66,7 +67,7 @@ def query(tmp_path_factory):
     for name, events in PODS.items():
         counts = Counter()
         labels = f'gitops_rollout_io_revision="{name}",namespace="serving",pod="{name}"}}'
-        for minute in range(-30, 91):
+        for minute in range(-5 if name == "new" else -30, 91):
             counts.update(events(minute))
             for series, value in list_series(counts):
                 history[series + labels].append((START + 60 * minute, int(value)))
@@ -95,6 +96,7 @@ def soak_of(candidate, stable="steady", minute=30, **changes):
         (PASS, soak_of("blip"), "yes", "chance explains"),
         (PASS, soak_of("retried"), "unknown", "rule out an excess"),
         (PASS, soak_of("idle", "drained", weight=100), "unknown", "check the route"),
+        (PASS, soak_of("idle", "new", weight=100, by_connection=True), "unknown", "check the route"),
         (PASS, soak_of("stops", "idle", 60, weight=100), "yes", "23 requests"),
         (PASS, soak_of("stops", "idle", 60, weight=100, has_probe=False), "unknown", "have stopped"),
         (PASS, soak_of("idle", "busy", weight=50, by_connection=True), "yes", "open connections sent stable"),
