@@ -7,7 +7,6 @@ A probe that is due before there is a candidate takes the answers of a stable th
 """
 
 import logging
-import secrets
 import time
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
@@ -22,8 +21,6 @@ from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.errors import ClusterUnavailable, CredentialsRefused
 from gitops_rollout.net._pod_proxy import PodProxy
 from gitops_rollout.net.secrets import SecretReader
-from gitops_rollout.probe.judge import Send, Stopped, run_probe
-from gitops_rollout.probe.recording import Recorder, replay_stable
 from gitops_rollout.probe.targets import NoTarget, Target, TargetFinder
 from gitops_rollout.rollout.phases.due_gate import next_gate_due
 from gitops_rollout.rollout.state.clocks import step_started
@@ -63,7 +60,12 @@ class _Run:
     retry_at: float = 0
     recorded: StableAnswers | None = None
     is_unconfirmed: bool = False
-    proxy: PodProxy | None = None
+
+    def keep(self, outcome: StableAnswers | Finding) -> None:
+        if isinstance(outcome, Finding):
+            self.result = outcome
+        else:
+            self.recorded = outcome
 
 
 @dataclass
@@ -83,6 +85,7 @@ class Prober:
         published: PublishedState,
         list_pods: ListPods | None,
         keys: Sequence[ProbeKey],
+        read_services: Callable[[], Mapping[str, Object]] = dict,
     ) -> PlanInput:
         """Start the workload's probes that are due, and add the results of finished ones to the input."""
         state, kind = published.file.state, inputs.kind.under(published.file.state.strategy)
@@ -98,7 +101,7 @@ class Prober:
             return replace(inputs, probe_results=dict.fromkeys(due, Finding(Answer.UNKNOWN, _NO_CLUSTER)))
         if (finder := _read_pods(inputs, published, list_pods)) is None:
             return inputs
-        return self._collect_and_start(due, inputs, finder, keys)
+        return self._collect_and_start(due, inputs, replace(finder, services=read_services()), keys)
 
     def _collect_and_start(
         self, due: Mapping[str, Probe], inputs: PlanInput, finder: TargetFinder, keys: Sequence[ProbeKey]
@@ -172,7 +175,12 @@ class Prober:
             raise NoTarget("the candidate has no Ready pod; give its step a replica")
         may_be_loading = not target.proves_loaded and not _is_overdue(inputs, state)
         answers = next(
-            (found for found in state.stableAnswers if found.check == name and found.replies), None
+            (
+                found
+                for found in state.stableAnswers
+                if found.check == name and (found.replies or found.openPorts)
+            ),
+            None,
         )
         run = _Run(_subject(state, probe), turn, target)
         key = _read_key(keys, inputs.key)
@@ -180,11 +188,18 @@ class Prober:
 
         def work() -> None:
             try:
-                run.proxy = self.find_proxy(inputs.key.namespace)
+                # Imported lazily: the HTTP client is slow to load.
+                from gitops_rollout.probe._pod_calls import probe_candidate, record_stable  # noqa: PLC0415
+                from gitops_rollout.probe.client import PodClient  # noqa: PLC0415
+
+                proxy = self.find_proxy(inputs.key.namespace)
+                client = PodClient(stable, target, probe.timeout, key, run.cancelled, proxy=proxy)
                 if state.candidate is None:
-                    _record_stable(probe, run, key, _blank_answers(state, name, probe))
+                    run.keep(
+                        record_stable(probe, replace(client, stable=None), _blank_answers(state, name, probe))
+                    )
                 else:
-                    result = _probe_pods(probe, stable or answers, run, key, may_be_loading=may_be_loading)
+                    result = probe_candidate(probe, client, answers, may_be_loading=may_be_loading)
                     run.is_unconfirmed = is_young and result.answer is Answer.NO
                     if run.is_unconfirmed:
                         run.result = _await_confirmation(result, inputs)
@@ -237,44 +252,6 @@ def _end_long_outage(result: Finding, name: str, inputs: PlanInput, state: State
         reason = f"undecided at the progress deadline: {result.description}"
         return Finding(Answer.NO, reason, samples=result.samples)
     return result
-
-
-def _record_stable(probe: Probe, run: _Run, key: str, blank: StableAnswers) -> None:
-    """Take stable's answers, unless an obstacle would also keep the candidate from passing."""
-    # Imported lazily: the HTTP client is slow to load.
-    from gitops_rollout.probe.client import PodClient  # noqa: PLC0415
-
-    client = PodClient(None, run.target, probe.timeout, key, run.cancelled, proxy=run.proxy)
-    recorder = Recorder(client.send)
-    result = _run_in_time(probe, recorder.send, lists_only=not run.target.answers_alone)
-    if result.answer is Answer.YES or recorder.is_stable_broken:
-        run.recorded = recorder.fill(blank, probe, key)
-    else:
-        run.result = Finding(Answer.UNKNOWN, client.mask(f"before stable stops: {result.description}"))
-
-
-def _probe_pods(
-    probe: Probe, stable: Target | StableAnswers | None, run: _Run, key: str, *, may_be_loading: bool
-) -> Finding:
-    from gitops_rollout.probe.client import PodClient  # noqa: PLC0415
-
-    stable_pod = stable if isinstance(stable, Target) else None
-    client = PodClient(stable_pod, run.target, probe.timeout, key, run.cancelled, proxy=run.proxy)
-    send = replay_stable(stable, client.send) if isinstance(stable, StableAnswers) else client.send
-    lists_only = not all(target.answers_alone for target in (stable_pod, run.target) if target)
-    result = _run_in_time(probe, send, lists_only=lists_only, may_be_loading=may_be_loading)
-    alone = "" if stable else " (stable has no Ready pod, so only the candidate was called)"
-    return replace(result, description=client.mask(result.description + alone))
-
-
-def _run_in_time(probe: Probe, send: Send, *, lists_only: bool, may_be_loading: bool = False) -> Finding:
-    from gitops_rollout.probe.client import MAX_SECONDS  # noqa: PLC0415
-
-    nonce = f"{secrets.randbelow(10**8):08}"
-    try:
-        return run_probe(probe, send, nonce=nonce, may_be_loading=may_be_loading, lists_only=lists_only)
-    except Stopped:
-        return Finding(Answer.UNKNOWN, f"it takes over {MAX_SECONDS // 60} minutes; send fewer requests")
 
 
 def _read_pods(inputs: PlanInput, published: PublishedState, list_pods: ListPods) -> TargetFinder | None:

@@ -5,18 +5,21 @@ sidecar's. No address ever comes from a user's file.
 """
 
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from ipaddress import ip_address
 
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
 from gitops_rollout.api.metrics.engines import Engine, infer_engine
 from gitops_rollout.api.workload import WorkloadKey
+from gitops_rollout.kinds.observation._ports import PodPorts, is_for_metrics
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.kinds.registry import list_exporters
+from gitops_rollout.probe._client_ports import ClientPort, list_ports
 from gitops_rollout.revision.history import History
 from gitops_rollout.rollout.state.facts import ObservedPod, PodState
 from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.traffic import routing
+from gitops_rollout.rollout.traffic._routes import route_of
 from gitops_rollout.traffic.kthena.objects import pd_group
 from gitops_rollout.traffic.kthena.selection import needs_prefill_partner
 
@@ -38,6 +41,9 @@ class Target:
     answers_alone: bool = True
     engine: Engine | None = None
     """The engine that the pod's images and commands name."""
+    client_ports: tuple[ClientPort, ...] = ()
+    engine_port: int = 0
+    """The engine's own port, if it declares only one."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -51,6 +57,8 @@ class TargetFinder:
     observed: Sequence[ObservedPod]
     live: Mapping[str, Object]
     """The workload's pods by name."""
+    services: Mapping[str, Object] = field(default_factory=dict)
+    """The Services of its namespace by name, as the source has them."""
 
     def find(self, revision: str, turn: int = 0) -> Target | None:
         """Return a target, another one for each `turn`; None if no pod is ready. Raises NoTarget."""
@@ -116,7 +124,24 @@ class TargetFinder:
         declared = [
             at(entry, "containerPort") for part in containers for entry in sequence(part.get("ports"))
         ]
-        if at(template, "spec", "hostNetwork") is True and port not in (frontend_port, *declared):
+        is_on_host = at(template, "spec", "hostNetwork") is True
+        endpoint = self.kind.endpoint(spec_text, self.key.name, observed.component)
+        pod_ports = PodPorts.of_pod(pod, template, endpoint)
+        client_ports = tuple(
+            found
+            for found in list_ports(self.services, self.state, revision, pod, pod_ports)
+            if not is_on_host or found.number in (None, *declared)
+        )
+        called = [found.number for found in client_ports if found.number and not found.is_for_metrics]
+        if route_of(self.state).selects_pods and called and port not in called:
+            # The route's settings name one port for all revisions, but clients follow the Service.
+            port = port if pod_ports.find_listener(port) else called[0]
+        own = [
+            each.port
+            for name, each in PodPorts(engines).list_declared()
+            if not is_for_metrics({"name": name})
+        ]
+        if is_on_host and port not in (frontend_port, *declared):
             raise NoTarget(
                 f"pod {observed.name} uses its node's network, where port {port} may be another program's; "
                 "declare it as a containerPort"
@@ -130,6 +155,8 @@ class TargetFinder:
             proves_loaded=frontend_port is not None or all(map(_probes_health, engines)),
             answers_alone=pool is None or not needs_prefill_partner(pool.server or {}),
             engine=infer_engine([*engines]),
+            client_ports=client_ports,
+            engine_port=own[0] if len(own) == 1 else 0,
         )
 
 

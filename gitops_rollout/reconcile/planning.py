@@ -73,9 +73,8 @@ def _awaits_cluster_proof(published: PublishedState) -> bool:
 def _may_act_without_merge(inputs: PlanInput, published: PublishedState) -> bool:
     """Return whether a deadline or an abort may move traffic or stop pods, which the cluster can forbid."""
     state = published.file.state
-    is_shared_and_routed = state.published.has_traffic and not state.graphs
     has_deadlines = state.has_deadlines or state.cleans_up_at_deadline
-    return has_deadlines or (inputs.command is not None and is_shared_and_routed)
+    return has_deadlines or (inputs.command is not None and state.published.has_traffic)
 
 
 def _needs_live_counts(inputs: PlanInput, published: PublishedState) -> bool:

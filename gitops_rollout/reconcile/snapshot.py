@@ -16,7 +16,7 @@ from functools import cached_property
 
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.workload import WorkloadKey
-from gitops_rollout.cluster.sync_tools.syncers import SyncTools
+from gitops_rollout.cluster.sync_tools.syncers import OutputSyncers, SyncTools
 from gitops_rollout.kinds.dynamograph.schema import KIND as GRAPH
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.output.listing import Output, read_workload_kind
@@ -117,6 +117,12 @@ class Snapshot:
             return False
         has_workloads = any(output.has_file(*folder, NAME) for folder in output.workload_trees)
         return not has_workloads and not output.passthrough_folders()
+
+    @cached_property
+    def syncers(self) -> OutputSyncers:
+        return OutputSyncers(
+            self.read_sync_tools(), self.output.root, self.desired_state.pipeline.output.branch
+        )
 
     @cached_property
     def owned_routes(self) -> Mapping[ObjectKey, Sequence[WorkloadKey]]:

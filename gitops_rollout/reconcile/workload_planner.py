@@ -3,6 +3,7 @@
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass, replace
 from datetime import datetime
+from functools import partial
 
 from gitops_rollout.analysis.observer import MetricsObserver
 from gitops_rollout.api.hold import Hold, HoldKind
@@ -10,6 +11,7 @@ from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.settings.settings import Pipeline
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.cluster.observe.observer import ClusterObserver
+from gitops_rollout.cluster.sync_tools._sync_state import add_sync_state
 from gitops_rollout.errors import Refused
 from gitops_rollout.kinds.registry import workload_ref
 from gitops_rollout.kinds.rendering.prune_protection import remove_prune_protection
@@ -20,6 +22,7 @@ from gitops_rollout.probe.prober import Prober
 from gitops_rollout.reconcile._moves import describe_move
 from gitops_rollout.reconcile.environments import EarlierEnvironments
 from gitops_rollout.reconcile.objects._opted_out import check_opt_out
+from gitops_rollout.reconcile.objects._stored import read_written_services
 from gitops_rollout.reconcile.objects.new_kinds import why_move_waits
 from gitops_rollout.reconcile.objects.routes_and_folders import find_dead_backend, find_route_conflict
 from gitops_rollout.reconcile.planning import add_observations, plan_new_workload
@@ -114,9 +117,13 @@ class WorkloadPlanner:
             profiled = replace(location, kind=inputs.kind)
             cluster, settings = self.cluster_observer, self.pipeline.cluster
             inputs, trial_plan = add_observations(inputs, published, profiled, cluster, self.metrics_observer)
+            inputs = add_sync_state(inputs, published.file.state, lambda: snapshot.syncers)
             if self.prober is not None:
                 keys = settings.probe_keys if settings else ()
-                inputs = self.prober.add_results(inputs, published, cluster.pods if cluster else None, keys)
+                services = partial(read_written_services, snapshot, location.key.namespace)
+                inputs = self.prober.add_results(
+                    inputs, published, cluster.pods if cluster else None, keys, services
+                )
             return inputs, None if inputs.probe_results or inputs.stable_answers else trial_plan
 
         return Surroundings(

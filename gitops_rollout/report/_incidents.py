@@ -57,7 +57,7 @@ class IncidentFinder:
         """Return why nothing serves; None if something does, nothing should, or it is unknown."""
         state = self.state
         if not self._serves_nothing():
-            return None
+            return Downtime.OUTAGE if self.report.seen.route_fault else None
         accepts = state.accepted.parsed_policy.capacity.accepts_downtime
         if state.phase is RolloutPhase.ROLLING_OUT:
             is_expected = (

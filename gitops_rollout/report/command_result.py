@@ -63,7 +63,7 @@ def command_result(report: Report, key: WorkloadKey, command: Command | None, ro
         return CommandResult(True, headline)
     remark = _traffic_remark(workload, workload.state) if command is not None and command.immediate else ""
     if command is not None and command.kind is CommandKind.ABORT:
-        remark = _abort_remark(workload.state)
+        remark = _abort_remark(workload.state) or _sync_remark(workload, workload.state)
     elif command is not None and command.verdict and command.verdict.passed and _awaits_first_gate(workload):
         remark = ". It only lets stable stop unrecorded: the candidate will still be probed"
     message = f"{headline}: {status_of(workload).message}{remark}"
@@ -78,6 +78,15 @@ def _abort_remark(state: State) -> str:
     if state.published.failing:
         return f"{kept} a ready replica"
     return f"{kept} more ready pods. To move it sooner, add --force"
+
+
+def _sync_remark(workload: WorkloadReport, state: State) -> str:
+    """Return a sentence on an earlier commit that the route still lacks; "" if the candidate stops anyway."""
+    live = workload.seen.live_traffic
+    share = live.weights.get(state.candidate or "") if live and not live.is_current else 0
+    if not share or state.since.drain is None:
+        return ""
+    return f". The route is not synced, so the candidate keeps {share}% of the traffic until it is"
 
 
 def _traffic_remark(workload: WorkloadReport, state: State) -> str:

@@ -75,6 +75,7 @@ class Evidence:
 def diagnose(evidence: Evidence) -> Diagnosis:
     """Return the worst health that the evidence supports, with its cause."""
     findings = (
+        *_route_fault(evidence),
         *_diversion(evidence),
         *_lack_of_room(evidence),
         *_pod_faults(evidence),
@@ -88,6 +89,11 @@ def diagnose(evidence: Evidence) -> Diagnosis:
     if evidence.downtime is Downtime.ACCEPTED:
         return worst._replace(cause=f"nothing serves; {worst.cause}")
     return worst
+
+
+def _route_fault(evidence: Evidence) -> Iterator[Diagnosis]:
+    if fault := evidence.report.seen.route_fault:
+        yield Diagnosis(Health.FAILED, fault)
 
 
 def _diversion(evidence: Evidence) -> Iterator[Diagnosis]:

@@ -1,7 +1,7 @@
 """Find the outages of workloads whose pods no pass reads, such as those at rest.
 
-A workload that had all its replicas is observed again only when its object or its pods have changed. Finding
-that out takes a few lists of metadata, however many workloads there are.
+A workload that had all its replicas is observed again only when its object, pods or Services have changed.
+Finding that out takes a few lists of metadata, however many workloads there are.
 """
 
 from collections.abc import Sequence
@@ -12,6 +12,7 @@ from gitops_rollout.cluster.observe.read_log import ReadLog
 from gitops_rollout.cluster.status.live_status import LiveStatus
 from gitops_rollout.report.pass_report import Report, WorkloadReport
 from gitops_rollout.rollout.state.timestamps import format_timestamp
+from gitops_rollout.rollout.traffic._routes import route_of
 from gitops_rollout.service.dashboard.packed_report import PackedReport
 from gitops_rollout.service.dashboard.rows import Row, build_row
 
@@ -79,7 +80,9 @@ def _observe(
         (report,) = live.with_replica_counts(
             Report(base.pipeline, "", live.head, (uncounted,)), now
         ).workloads
-    kinds = ("Pod", report.key.kind)
+    kinds = ["Pod", report.key.kind]
+    if report.state is not None and route_of(report.state).selects_pods:
+        kinds.append("Service")
     reads = [(read, version) for read, version in log if read.verb != "probe" and read.kind in kinds]
     if report.state is None or not report.seen.serving_replicas:
         return replace(last, reads=reads)  # unknown pods neither begin nor end an outage

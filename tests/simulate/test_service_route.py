@@ -105,7 +105,6 @@ def test_a_revision_that_returns_in_a_new_graph_does_not_reuse_its_retiring_pool
     assert not simulation.world.violations
 
 
-@pytest.mark.xfail(strict=True, raises=AssertionError, reason="it takes published replicas for ready ones")
 def test_an_abort_just_after_a_scale_up_waits_for_the_pods_of_stable():
     source = source_of("four-frontends")
     simulation = prepare_simulation(source, Faults(), load_time=LOAD_TIME)
@@ -114,6 +113,7 @@ def test_an_abort_just_after_a_scale_up_waits_for_the_pods_of_stable():
     world.source_state = source.state(AFTER, 9)
     next(each for each in snapshots if each.state.graph(each.state.stable).replicas["Decode"] == 9)
 
+    simulation.actors.observer.has_cluster = True
     simulation.actors._ordered(Command.ABORT)
     world.step("command", "abort")
     next(each for each in snapshots if each.state.candidate not in each.traffic_split.plain)

@@ -191,7 +191,8 @@ def _trim_pod_spec(pod: Object, container_fields: tuple[str, ...]) -> Object:
     spec = _pick(pod.get("spec"), _SCHEDULING_FIELDS)
     if not spec.get("nodeName"):
         spec |= _pick(pod.get("spec"), ("nodeSelector", "affinity"))
-    for key, fields in (("containers", container_fields), ("initContainers", ("resources", "restartPolicy"))):
+    init_fields = (*container_fields, "restartPolicy")
+    for key, fields in (("containers", container_fields), ("initContainers", init_fields)):
         if containers := sequence(at(pod, "spec", key)):
             spec[key] = [_pick(container, fields) for container in containers]
     return spec
@@ -218,7 +219,7 @@ _SCHEDULING_FIELDS = (
     "priorityClassName",
     "tolerations",
 )
-_CONTAINER_FIELDS = ("name", "image", "command", "args", "resources")
+_CONTAINER_FIELDS = ("ports", "name", "image", "command", "args", "resources")
 _OUTLINE_METADATA = (
     "name",
     "namespace",

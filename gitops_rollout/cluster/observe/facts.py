@@ -71,6 +71,7 @@ from gitops_rollout.cluster.observe.traffic.route_acceptance import (
     is_kthena_router,
 )
 from gitops_rollout.cluster.observe.traffic.route_conflicts import check_route_uncontested
+from gitops_rollout.kinds.observation._ports import PodPorts
 from gitops_rollout.kinds.observation.observer import DesiredReplicas
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.revision._objects import is_workload_manifest
@@ -218,6 +219,7 @@ class FactEvaluator:
             observed_pods=observed_pods,
             read_error=replicas.why if isinstance(replicas, Unreadable) else "",
             live_traffic=route_of(self.state).read_live_traffic(self),
+            route_fault=self._find_route_fault(),
             unapplied=frozenset(self._unapplied),
             is_replacing=self._is_replacing(observed_pods or ()),
             unreachable=frozenset(
@@ -226,6 +228,22 @@ class FactEvaluator:
                 if fault.answer is Answer.NO
             ),
         )
+
+    def _find_route_fault(self) -> str:
+        """While a component has no ready replica, its pods are the cause to report."""
+        replicas = self.replicas
+        if isinstance(replicas, Unreadable) or not self._services.of_route:
+            return ""
+        can_serve = any(counts and all(counts.values()) for counts in replicas.serving_counts().values())
+        pods = {text(at(pod, "metadata", "name")): pod for pod in self._all_pods if is_ready(pod)}
+        described = []
+        for observed in (self._observed_pods() or ()) if can_serve else ():
+            revision = self.history.get(next(iter(observed.revisions), None))
+            if revision is not None and (pod := pods.get(observed.name)):
+                template = self.kind.observed.template(revision.text, pod)
+                endpoint = self.kind.endpoint(revision.text, "", observed.component)
+                described.append((pod, PodPorts.of_pod(pod, template, endpoint)))
+        return self._services.find_fault(described)
 
     def read_selected_pods(self) -> LiveTraffic | None:
         if isinstance(self.replicas, Unreadable):
@@ -407,7 +425,7 @@ class FactEvaluator:
         combined = worst_sync_status([*statuses, *unpruned_statuses(self.objects.unpruned)])
         return (
             self._services.check()
-            if combined.answer is Answer.YES and self.objects.services
+            if combined.answer is Answer.YES and self.state.followed_services
             else Finding(combined.answer, combined.message)
         )
 

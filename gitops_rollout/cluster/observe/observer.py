@@ -40,6 +40,7 @@ from gitops_rollout.cluster.observe.replicas.stable_history import CONTROLLER_RE
 from gitops_rollout.cluster.observe.replicas.startup_time import shortest_startup_seconds
 from gitops_rollout.cluster.observe.senders import SenderReader
 from gitops_rollout.cluster.observe.traffic import kthena_router
+from gitops_rollout.cluster.observe.traffic._services import LiveServices
 from gitops_rollout.cluster.observe.traffic.backends import BackendChecker
 from gitops_rollout.cluster.observe.traffic.route_acceptance import (
     NamespacedName,
@@ -62,6 +63,7 @@ from gitops_rollout.rollout.state.facts import EMPTY_OBSERVATION, LIVE, Answer, 
 from gitops_rollout.rollout.state.inputs import Desired, LiveWorkload, PublishedState
 from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.traffic import routing
+from gitops_rollout.rollout.traffic._services import list_route_services
 from gitops_rollout.traffic.gateway_api.defaults import GATEWAY_GROUP
 from gitops_rollout.traffic.gateway_api.schema.httproute import backend_refs
 from gitops_rollout.traffic.kthena.objects import RouterObjects
@@ -205,10 +207,7 @@ class ClusterObserver:
             self._list_controller_revisions(kind, location, object_pairs, published),
             kthena_router=router,
             backend_faults=backends.find_faults(),
-            services={
-                service.name: self._get("v1", "Service", namespace, service.name)
-                for service in state.followed_services
-            },
+            services=self.read_services(namespace, state).live,
             pod_evidence=evidence,
         )
         evaluator = FactEvaluator(kind, namespace, state, published.history, live_objects, now)
@@ -229,6 +228,13 @@ class ClusterObserver:
             observation = replace(observation, capacity_waits=finder.find())
         observation = add_planned_counts(observation, kind, published.file, object_pairs, self._list)
         return add_autoscaling(observation, kind, published, object_pairs, self._list)
+
+    def read_services(self, namespace: str, state: State) -> LiveServices:
+        """Read the Services that are the route, or follow the rollout."""
+        names = {*list_route_services(state), *(service.name for service in state.followed_services)}
+        return LiveServices(
+            namespace, state, {name: self._get("v1", "Service", namespace, name) for name in sorted(names)}
+        )
 
     def _recall_failed_pods(
         self,

@@ -1,6 +1,7 @@
 """Add each workload's sync status and replica counts in the cluster to a report."""
 
 from collections.abc import Mapping
+from contextlib import suppress
 from dataclasses import dataclass, replace
 from datetime import datetime
 from functools import cached_property
@@ -12,11 +13,13 @@ from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.output.manifests import WORKLOAD_SUBFOLDERS
 from gitops_rollout.output.own_commits import OwnCommits
 from gitops_rollout.output.published_state import read_published_state
+from gitops_rollout.output.render.root import OTHERS
 from gitops_rollout.output.workload_folder import WorkloadLocation
 from gitops_rollout.ports import Repository
 from gitops_rollout.report.pass_report import Report, WorkloadReport
-from gitops_rollout.rollout.state.facts import Answer
+from gitops_rollout.rollout.state.facts import Answer, Finding
 from gitops_rollout.rollout.state.inputs import PublishedState
+from gitops_rollout.rollout.state.rollout_file import BadRolloutFile, parse_rollout_file
 
 
 @dataclass
@@ -57,6 +60,7 @@ class LiveStatus:
             read_error=observed.read_error,
             live_traffic=observed.live_traffic,
             container_output=observed.container_output,
+            route_fault=observed.route_fault,
         )
         return replace(report, seen=seen)
 
@@ -81,10 +85,22 @@ class LiveStatus:
                 errors.append(self._syncers.error_of(f"{report.key.namespace}/{report.key.name}/{part}"))
         if not statuses:
             return report
+        if (services := self._check_services(report, files)).answer is Answer.NO:
+            statuses.append(SyncStatus(Answer.NO, "WaitingForSync", services.description))
+            errors.append(self._syncers.error_of(f"{report.key.namespace}/{OTHERS}"))
         status = worst_sync_status(statuses)
         if error := next(filter(None, errors), ""):
             status = replace(status, message=f"{status.message}; {error}", tool_error=error)
         return replace(report, sync_status=status)
+
+    def _check_services(self, report: WorkloadReport, files: Mapping[str, bytes]) -> Finding:
+        """Check the users' Services, which sync with the namespace's other objects."""
+        if report.state is not None and report.state.followed_services:
+            # The report's state may be that of a pass which has not run yet.
+            with suppress(BadRolloutFile):
+                state = parse_rollout_file(report.key, files).state
+                return self.observer.read_services(report.key.namespace, state).check()
+        return Finding(Answer.UNKNOWN)
 
     @cached_property
     def _syncers(self) -> OutputSyncers:

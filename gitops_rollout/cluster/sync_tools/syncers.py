@@ -14,6 +14,7 @@ from gitops_rollout.output.object_names import ObjectName, name_of
 from gitops_rollout.output.render.flux import FLUX_FOLDER
 from gitops_rollout.output.render.root import CLUSTER, OTHERS
 from gitops_rollout.ports import Cluster
+from gitops_rollout.rollout.state.facts import SyncState
 
 KUSTOMIZATION, HELM_RELEASE, GIT_REPOSITORY = "Kustomization", "HelmRelease", "GitRepository"
 APPLICATION, APPLICATION_SET, PROJECT = "Application", "ApplicationSet", "AppProject"
@@ -52,6 +53,12 @@ class Syncer:
     """Why it does not sync, in the tool's own words, and the name of the object that reports it."""
     repository: ObjectName | None = None
     """The GitRepository that a Kustomization reads, if that exists."""
+
+    @property
+    def state(self) -> SyncState:
+        if not self.error:
+            return SyncState.UNKNOWN
+        return SyncState.REFUSED if _has_failed_to_apply(self.live) else SyncState.STALLED
 
     def paths_below(self, root: str, branch: str) -> list[str]:
         """Return its paths relative to an output's root. URLs are not compared: a repository has many."""
@@ -152,6 +159,9 @@ class OutputSyncers:
             syncer for pattern, syncer in self._generators if fnmatchcase(folder, pattern)
         ]
 
+    def state_of(self, folder: str) -> SyncState:
+        return max((syncer.state for syncer in self.of_folder(folder)), default=SyncState.UNKNOWN)
+
     def error_of(self, folder: str) -> str:
         return next((syncer.error for syncer in self.of_folder(folder) if syncer.error), "")
 
@@ -163,6 +173,25 @@ def conditions_of(live: Object) -> Iterator[Object]:
 def is_automated(application: Object) -> bool:
     automated = at(application, "spec", "syncPolicy", "automated")
     return automated is not None and at(automated, "enabled") is not False
+
+
+def _has_failed_to_apply(live: Object) -> bool:
+    if live.get("kind") != APPLICATION:
+        reasons = {text(each.get("reason")) for each in conditions_of(live) if each.get("type") == "Ready"}
+        return not at(live, "spec", "suspend") and bool(reasons & {"ReconciliationFailed", "BuildFailed"})
+    # The same condition reports a refused dry run and an unreachable repository.
+    errors = [
+        text(each.get("message")) for each in conditions_of(live) if each.get("type") == "ComparisonError"
+    ]
+    if errors:
+        return not any(error.startswith("Failed to load") for error in errors)
+    return is_automated(live) and _has_operation_failed(live)
+
+
+def _has_operation_failed(application: Object) -> bool:
+    operation = mapping(at(application, "status", "operationState"))
+    is_retrying = operation.get("phase") == "Running" and bool(operation.get("retryCount"))
+    return is_retrying or operation.get("phase") in ("Failed", "Error")
 
 
 def _normalize_path(path: Json) -> str:
@@ -236,9 +265,11 @@ def _application_error(live: Object) -> Json:
         if text(condition.get("type")).endswith("Error"):
             return condition.get("message")
     operation = mapping(at(live, "status", "operationState"))
-    is_retrying = operation.get("phase") == "Running" and operation.get("retryCount")
-    has_failed = is_retrying or operation.get("phase") in ("Failed", "Error")
-    if has_failed and at(live, "status", "sync", "status") != "Synced":
+    awaits_hook = operation.get("phase") == "Running" and any(
+        at(resource, "hookType") and at(resource, "hookPhase") == "Running"
+        for resource in sequence(at(operation, "syncResult", "resources"))
+    )
+    if (_has_operation_failed(live) or awaits_hook) and at(live, "status", "sync", "status") != "Synced":
         return operation.get("message")
     return "" if is_automated(live) else "automated sync is off"
 

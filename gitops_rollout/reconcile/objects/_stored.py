@@ -2,7 +2,11 @@
 
 from functools import lru_cache
 
+from gitops_rollout.api.json_values import Object, at, text
 from gitops_rollout.api.workload import WorkloadKey
+from gitops_rollout.kinds.autoscalers.targets import restore_source_spec
+from gitops_rollout.output.render.root import OTHERS
+from gitops_rollout.passthrough.reference_index import parse_object
 from gitops_rollout.reconcile.objects.passthrough import PassThrough, object_path
 from gitops_rollout.reconcile.snapshot import Snapshot
 from gitops_rollout.rollout.state.model import State
@@ -35,3 +39,15 @@ def read_published(passthrough: PassThrough, key: ObjectKey, *, generated_only: 
     if listing is None or (generated_only and name not in listing.generated_names):
         return b""
     return listing.files.get(name, b"")
+
+
+def read_written_services(snapshot: Snapshot, namespace: str) -> dict[str, Object]:
+    """Return the source's Services by name. If it is unreadable, the published ones stand in."""
+    source = snapshot.source
+    services = {}
+    if source.repository_error or source.partly_unreadable:
+        for file, raw in snapshot.output.listing(f"{namespace}/{OTHERS}").files.items():
+            if file.startswith("service-"):
+                service = restore_source_spec(parse_object(raw))
+                services[text(at(service, "metadata", "name"))] = service
+    return services | dict(source.passthrough.neighbours(namespace).of_kind("Service"))

@@ -4,10 +4,11 @@ The selectors depend on the revisions and the names of their objects, so the wor
 planned again if the list has changed. A part of the source or the cluster that is unknown changes nothing.
 """
 
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass, replace
 from functools import cached_property, partial
 
+from gitops_rollout.api.hold import Hold, HoldKind
 from gitops_rollout.api.json_values import Object, at, mapping, sequence, text
 from gitops_rollout.api.policy.gateway import Gateway
 from gitops_rollout.api.workload import WorkloadKey
@@ -19,16 +20,19 @@ from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.passthrough._followed import serves_clients
 from gitops_rollout.passthrough.bypasses import serving_part
 from gitops_rollout.passthrough.ways_in import selects
+from gitops_rollout.reconcile.rules import _overlap
 from gitops_rollout.reconcile.rules.stranded_senders import build_finder
 from gitops_rollout.reconcile.rules.surroundings import ClusterReader, GitView, Surroundings
 from gitops_rollout.revision.record import Revision
 from gitops_rollout.rollout.plan import Plan
 from gitops_rollout.rollout.state._services import SERVES_LABEL, FollowedService
+from gitops_rollout.rollout.state.format_version import FORMAT
 from gitops_rollout.rollout.state.inputs import PlanInput, PublishedState
 from gitops_rollout.rollout.state.model import Graph, Routed, State
 from gitops_rollout.rollout.strategies import graphs
 from gitops_rollout.rollout.strategies.traits import strategy_traits
 from gitops_rollout.rollout.traffic import routing
+from gitops_rollout.rollout.traffic._services import is_overlapping
 from gitops_rollout.source.parsed_source import ObjectKey, Source
 
 _FIRST_FORMAT = 4
@@ -42,6 +46,11 @@ def follow_services(
     precomputed: Plan | None = None,
 ) -> Plan:
     """Return the plan with the Services that follow its revisions."""
+    before = published.file.state
+    observation = inputs.observation
+    if (cautious := _overlap.without_moved_traffic(observation, before)) is not observation:
+        inputs = replace(inputs, observation=cautious)
+        precomputed = None
     planned = replan(inputs, precomputed)
     state = planned.state
     if planned.blocked or not (
@@ -49,20 +58,44 @@ def follow_services(
     ):
         return planned
     git = surroundings.git
-    services = _ServiceFinder(
-        inputs.kind.under(state.strategy), inputs.key, planned, git, surroundings.cluster
-    ).find()
+    finder = _ServiceFinder(inputs.kind.under(state.strategy), inputs.key, planned, git, surroundings.cluster)
+    services = tuple(
+        _overlap.track_joining(each, before, state, observation, inputs.now) for each in finder.find()
+    )
     # An upgrade alone makes no commit, which would rebuild an open gate, unless an address has callers.
-    is_upgrade = state.format < _FIRST_FORMAT and state == published.file.state and published.is_untouched
+    is_upgrade = state.format < FORMAT and state == before and published.is_untouched
     addresses = [("Service", service.name) for service in services if service.is_generated]
-    if is_upgrade and not any(
-        build_finder(git, inputs.key, state, LiveSenders()).to(addresses, are_removed=True)
+    if (
+        is_upgrade
+        and state.format < _FIRST_FORMAT
+        and not any(build_finder(git, inputs.key, state, LiveSenders()).to(addresses, are_removed=True))
     ):
         return planned
-    if services != state.followed_services:
-        planned = replan(replace(inputs, desired=replace(inputs.desired, services=services)))
-    reads_cluster = any(service.owner or (service.owned and state.candidate) for service in services)
+    if is_upgrade and _without_precautions(services, state) == state.followed_services:
+        services = state.followed_services
+    holds = tuple(finder.find_reset_addresses(services))
+    if services != state.followed_services or holds:
+        planned = replan(
+            replace(inputs, desired=replace(inputs.desired, services=services)).with_holds(*holds)
+        )
+    for service in services:
+        if (
+            is_overlapping(state, service)
+            and (end := _overlap.find_end(service, state, observation, inputs.now)) > inputs.now
+        ):
+            planned = replace(planned, look_again=min(end, planned.look_again or end))
+    reads_cluster = bool(holds) or any(
+        service.owner or (service.owned and state.candidate) for service in services
+    )
     return replace(planned, watches_cluster=True) if reads_cluster and surroundings.cluster else planned
+
+
+def _without_precautions(services: Iterable[FollowedService], state: State) -> tuple[FollowedService, ...]:
+    """Leave out what an earlier release did not record, and what can wait for the workload's next commit."""
+    recorded = {service.name for service in state.followed_services}
+    return tuple(
+        replace(each, registration=0) for each in services if each.name in recorded or not each.guarded
+    )
 
 
 def with_followed_services(git: GitView, cluster: ClusterReader, inputs: PlanInput, planned: Plan) -> Plan:
@@ -107,6 +140,20 @@ class _ServiceFinder:
         found = {service.name: service for service in self._list_users_services()} | addresses
         completed = (self._add_selectors(found[name]) for name in sorted(found))
         return tuple(self._add_owner(service) for service in completed if service.selectors)
+
+    def find_reset_addresses(self, services: Iterable[FollowedService]) -> Iterator[Hold]:
+        """Yield a hold for each Service of the route whose selector the operator would keep resetting."""
+        for service in services:
+            if service.owned and service.name in self._named and self._state.offered and self._original:
+                live = self._read("v1", "Service", service.name)
+                if live is not None and _is_applied_by_owner(live):
+                    remedy = (
+                        "Add a Service of your own for the frontends, call that, and name it under `route`"
+                    )
+                    message = (
+                        f"another route: the operator resets the selector of Service {service.name}. {remedy}"
+                    )
+                    yield Hold(HoldKind.STABLE_NEEDED, message, (f"Service {service.name}",), remedy=remedy)
 
     @property
     def source(self) -> Source:
@@ -204,7 +251,10 @@ class _ServiceFinder:
         for name in names if source.publishes_passthrough else ():
             manifest = neighbours.get("Service", name) or removed.get(name)
             if manifest and (followed := self._judge(name, manifest)):
-                yield followed
+                seconds = _overlap.find_registration_seconds(
+                    self.git.references, self.key.namespace, manifest
+                )
+                yield replace(followed, registration=seconds)
 
     def _judge(self, name: str, manifest: Object) -> FollowedService | None:
         """Return a Service of the source if it needs another selector now."""
@@ -340,3 +390,14 @@ class _ServiceFinder:
         reference: Object = {"apiVersion": api_version, "kind": kind, "metadata": metadata}
         live = self.cluster.live(reference) if self.cluster is not None else None
         return live if isinstance(live, dict) else None
+
+
+def _is_applied_by_owner(live: Object) -> bool:
+    """Return whether an object's controller applies it on the server, as it then does in every reconcile."""
+    owners = sequence(at(live, "metadata", "ownerReferences"))
+    keys = {f'k:{{"uid":"{at(owner, "uid")}"}}' for owner in owners if at(owner, "controller")}
+    return any(
+        at(entry, "operation") == "Apply"
+        and not keys.isdisjoint(mapping(at(entry, "fieldsV1", "f:metadata", "f:ownerReferences")))
+        for entry in sequence(at(live, "metadata", "managedFields"))
+    )

@@ -55,6 +55,8 @@ class StateChanges(TypedDict, total=False):
     postponed: Postponement | None
     deadlines: dict[str, int]
     origin: model.Origin | None
+    forced: int | None
+    selectedAlone: int | None
     kept: tuple[KeptField, ...]
 
 

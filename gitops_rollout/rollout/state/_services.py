@@ -12,6 +12,14 @@ SWITCH_WEIGHT = 50
 
 
 @dataclass(frozen=True, slots=True)
+class Joining:
+    """The revision that a Service has begun to select. The other one stays selected for a while."""
+
+    revision: str
+    since: str
+
+
+@dataclass(frozen=True, slots=True)
 class FollowedService:
     """A Service by which clients reach a workload, with the selectors that it may be published with."""
 
@@ -31,6 +39,9 @@ class FollowedService:
     """Whether the garbage collector may delete it with the workload's original object."""
     owner: Object | None = None
     """A second ownerReference that prevents this. It is published only around that deletion."""
+    registration: int = 0
+    """The seconds in which its load balancer registers a pod, if that targets the pods."""
+    joining: Joining | None = None
 
     @property
     def is_generated(self) -> bool:

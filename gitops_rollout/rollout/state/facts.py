@@ -8,7 +8,7 @@ of each transition.
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field
-from enum import StrEnum
+from enum import IntEnum, StrEnum
 
 from gitops_rollout.api.workload import Thresholds
 from gitops_rollout.rollout.state._planned import LiveCount
@@ -199,6 +199,17 @@ class PodHealth:
     """When the oldest pod in the phase Pending was created."""
 
 
+class SyncState(IntEnum):
+    """What Flux or Argo CD reports about a folder that the cluster lacks."""
+
+    UNKNOWN = 0
+    """It reports nothing, so it may only be slow."""
+    STALLED = 1
+    """It is suspended, cannot read Git, or waits for a dependency or a hook."""
+    REFUSED = 2
+    """It has tried, and failed."""
+
+
 class PodState(StrEnum):
     """The condition of a pod, as users see it."""
 
@@ -334,6 +345,12 @@ class Observation:
     """The components that scale those. No request needs them, and a rollout stops them at times."""
     container_output: ContainerOutput | None = None
     """From the last failed pod of the candidate, or of the revision that was rolled back."""
+    route_fault: str = ""
+    """Why a Service of the route leads to none of the ready pods."""
+    capacity_sync: SyncState = SyncState.UNKNOWN
+    """Why the workload's objects are not applied."""
+    service_sync: SyncState = SyncState.UNKNOWN
+    """Why a Service lacks its published selector."""
 
     def request_replicas(self, revision: str) -> Thresholds:
         """Return a revision's `serving_replicas` without its planners."""
@@ -363,6 +380,7 @@ class Observation:
             capacity_waits=self.capacity_waits,
             planners=self.planners,
             container_output=self.container_output,
+            route_fault=self.route_fault,
         )
 
     def merged_with(self, other: "Observation") -> "Observation":
@@ -393,6 +411,9 @@ class Observation:
             planned_counts={**other.planned_counts, **self.planned_counts},
             planners=self.planners | other.planners,
             container_output=self.container_output or other.container_output,
+            route_fault=self.route_fault or other.route_fault,
+            capacity_sync=max(self.capacity_sync, other.capacity_sync),
+            service_sync=max(self.service_sync, other.service_sync),
         )
 
     def missing(self, facts: tuple[Fact, ...]) -> tuple[Fact, ...]:

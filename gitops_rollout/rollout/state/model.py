@@ -535,6 +535,10 @@ class State:
     planned: dict[str, dict[str, PlannedCount]] = field(default_factory=dict)
     """The components that a Dynamo planner scales, by the name of their object."""
     kept: tuple[KeptField, ...] = ()
+    forced: int | None = None
+    """The attempt in which `abort --force` lets a candidate behind a Service stop without a drain."""
+    selectedAlone: int | None = None  # noqa: N815
+    """The attempt that withdraws a candidate which a Service was published to select alone."""
 
     @property
     def phase(self) -> RolloutPhase:

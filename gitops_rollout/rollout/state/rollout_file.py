@@ -63,6 +63,8 @@ _OPTIONAL_FIELDS = {
     "deadlines",
     "origin",
     "kept",
+    "forced",
+    "selectedAlone",
 }
 """Fields that the first files lack. They are omitted when empty, so that those files keep their seals."""
 _OPTIONAL_GRAPH_FIELDS = (
@@ -87,6 +89,7 @@ _OPTIONAL_PROBE_FIELDS = (
     "vectorsChanged",
     "forms",
     "answer_changes",
+    "openPorts",
 )
 _OPTIONAL_NESTED_FIELDS = {
     "rejected": ("said", "unhealthy"),
@@ -126,7 +129,10 @@ def as_json(value: State | Approval) -> Object:
             name: [_stored_pool(mapping(pool)) for pool in sequence(routed[name])]
             for name in ("pools", "retiring", "removed")
         }
-        result["routed"] = _omit_empty({**routed, **pools}, ("replaced",))
+        services: Json = [
+            _omit_empty(mapping(each), ("registration", "joining")) for each in sequence(routed["services"])
+        ]
+        result["routed"] = _omit_empty({**routed, **pools, "services": services}, ("replaced",))
     for name, optional in _OPTIONAL_NESTED_FIELDS.items():
         if member := mapping(result.get(name)):
             result[name] = _omit_empty(member, optional)

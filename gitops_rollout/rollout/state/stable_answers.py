@@ -65,6 +65,8 @@ class StableAnswers:
     readings: tuple[RecordedReading, ...] = ()
     at: str = field(default="", compare=False)
     """When it was stored."""
+    openPorts: tuple[str, ...] = ()  # noqa: N815
+    """The ports of Services that led to an answer, such as `chat:80`."""
 
 
 def fingerprint(value: Json) -> str:

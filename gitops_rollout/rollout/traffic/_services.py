@@ -41,9 +41,14 @@ def list_selected(state: State, service: FollowedService) -> tuple[str, ...]:
         return both if published.has_traffic or state.since.drain else (state.stable,)
     # Without a route, the user's own one may rely on this Service for as long as stable has pods.
     weight = published.traffic_percent if state.has_route or published.split == 100 else 0
-    if 0 < weight < 100 and service.both:
+    if (0 < weight < 100 or service.joining) and service.both:
         return both
     return (state.candidate if weight > SWITCH_WEIGHT else state.stable,)
+
+
+def is_overlapping(state: State, service: FollowedService) -> bool:
+    """Return whether a Service still selects a revision that has lost its weight."""
+    return service.joining is not None and state.published.traffic_percent in (0, 100)
 
 
 def list_published_fields(state: State) -> list[KeptField]:

@@ -12,7 +12,7 @@ the first. That one has no deadline if a newer revision is the only reason to le
 
 A deadline stands in for missing knowledge, and does not override what the cluster shows: it neither removes
 pods while the live route is not the published one or requests still arrive, nor sends traffic to a stable
-without ready pods.
+without ready pods. The exception is a Service whose old selector includes stable.
 """
 
 from dataclasses import replace
@@ -22,7 +22,7 @@ from gitops_rollout.api.policy.policy import Proof
 from gitops_rollout.rollout.state._time_limits import is_left_out
 from gitops_rollout.rollout.state.builder import PlanBuilder
 from gitops_rollout.rollout.state.clocks import last_progress, traffic_changed
-from gitops_rollout.rollout.state.facts import Answer, Fact, FactType
+from gitops_rollout.rollout.state.facts import Answer, Fact, FactType, PodState, SyncState
 from gitops_rollout.rollout.state.inputs import PlanInput
 from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.rollout.state.router_state import (
@@ -36,9 +36,12 @@ from gitops_rollout.rollout.strategies.traits import strategy_traits
 from gitops_rollout.rollout.traffic import routing, stable_capacity, stepwise_return
 from gitops_rollout.rollout.traffic._open_connections import stopped_senders
 from gitops_rollout.rollout.traffic._routes import route_of
+from gitops_rollout.rollout.traffic._services import list_selected
 
 _FIRST_SAMPLES = timedelta(minutes=1)
 """The time in which metrics, if there are any, show the requests in flight."""
+_SELECTOR_DELAY = timedelta(minutes=2)
+"""The time in which Flux or Argo CD usually applies a commit."""
 
 
 def drain_abandoned_candidate(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
@@ -68,6 +71,10 @@ def _begin_return(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
     if any(finding.fails_most_requests for finding in findings):
         builder = builder.with_published(failing=True)
     state = builder.state
+    if route_of(state).selects_pods and any(
+        list_selected(state, service) == (state.candidate,) for service in state.followed_services
+    ):
+        builder = builder.with_state(selectedAlone=state.attempt)
     # Stable must first be able to take the traffic: it needs enough replicas, and bound routers.
     if strategy_traits(inputs.kind).object_per_revision:
         return _restore_stable_graph(inputs, builder)
@@ -212,6 +219,9 @@ def _check_deadline(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
     if routing.is_restoring_stable(builder.state):
         builder = _follow_ready_pods(inputs, builder)
         return _wait_for_stable(inputs, builder) if builder.state.published.has_traffic else builder
+    if _can_stop_under_old_selector(inputs, builder):
+        message = "the Service lacks its new selector, so the candidate stops: that ends its traffic too"
+        return end_wait(builder).note("DRAIN_SKIPPED", message)
     return _wait_for_drain(inputs, builder)
 
 
@@ -238,6 +248,30 @@ def _wait_for_drain(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
     return end_wait(builder).note("DRAIN_DEADLINE", message)
 
 
+def _can_stop_under_old_selector(inputs: PlanInput, builder: PlanBuilder) -> bool:
+    """Return whether an abort should go on although its selector is not synced.
+
+    A user's Service syncs with all other objects of its namespace, any of which can block it. If it still
+    selects stable too, the end of the candidate's pods moves the traffic just as well.
+    """
+    state = builder.state
+    observation = inputs.observation
+    live = observation.live_traffic
+    if not route_of(state).selects_pods or not builder.rolling_back or state.superseded == state.attempt:
+        return False
+    if live is None or live.is_current or state.stable not in live.weights or must_unbind_candidate(state):
+        return False
+    if stable_capacity.why_stable_cannot_serve(inputs, builder):
+        return False
+    if state.forced == state.attempt:
+        return True
+    # A late sync may yet apply the commit in which the Service selects the candidate alone.
+    if state.selectedAlone == state.attempt or state.candidate not in live.weights:
+        return False
+    waited = inputs.now - parse_timestamp(state.since.drain or "")
+    return observation.service_sync is not SyncState.UNKNOWN or waited >= _SELECTOR_DELAY
+
+
 def _keeps_clients_on_candidate(inputs: PlanInput, builder: PlanBuilder) -> bool:
     """Return whether the drain of an abort may only prolong the time that clients spend on the candidate.
 
@@ -256,7 +290,11 @@ def _keeps_clients_on_candidate(inputs: PlanInput, builder: PlanBuilder) -> bool
     if waited < builder.limits.settle:
         return False
     has_failed = state.rejected is not None and state.rejected.why == "failed"
-    if has_failed or any(finding.has_arrivals for finding in observation.findings.values()):
+    if (
+        has_failed
+        or state.forced == state.attempt
+        or any(finding.has_arrivals for finding in observation.findings.values())
+    ):
         return True
     return state.candidate not in observation.in_flight and waited >= builder.limits.settle + _FIRST_SAMPLES
 
@@ -340,9 +378,26 @@ def _restore_stable_graph(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilde
         )
     # Stable is already at full size and can serve.
     is_out_of_service = is_stable_unbound(builder.state) or _was_stable_down(builder)
-    if restored_graphs == builder.state.graphs and not is_out_of_service:
+    if (
+        restored_graphs == builder.state.graphs
+        and not is_out_of_service
+        and not _is_stable_growing(inputs, builder)
+    ):
         return remove_candidate_traffic(inputs, builder)
     return _wait_for_replicas(inputs, builder, builder)  # the strategy then scales stable up
+
+
+def _is_stable_growing(inputs: PlanInput, builder: PlanBuilder) -> bool:
+    """Return whether stable is seen to lack published replicas that are on their way, as after a scale-up."""
+    state = builder.state
+    observation = inputs.observation
+    if not state.has_route or observation.answer_to(Fact(FactType.ROUTABLE, state.stable)) is not Answer.NO:
+        return False
+    pods = (pod for pod in observation.observed_pods or () if state.stable in pod.revisions)
+    return (
+        all(pod.state is not PodState.FAILING for pod in pods)
+        and state.stable not in observation.capacity_waits
+    )
 
 
 def _wait_for_replicas(inputs: PlanInput, before: PlanBuilder, restored: PlanBuilder) -> PlanBuilder:

@@ -226,6 +226,8 @@ def service_selects_approved_revisions(_before: WorldSnapshot, after: WorldSnaps
         return ""
     weight = state.published.traffic_percent
     allowed = {state.stable if weight < 100 else None, state.candidate if weight else None}
+    if any(service.joining for service in state.followed_services):
+        allowed = {state.stable, state.candidate}  # the leaving revision has had a weight
     others = sorted(after.traffic_split.revisions - allowed - {NOWHERE})
     return f"the Service selects {others[0]}, which has no weight" if others else ""
 

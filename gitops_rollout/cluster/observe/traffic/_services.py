@@ -6,6 +6,7 @@ from dataclasses import dataclass
 from gitops_rollout.api.json_values import Object, at, mapping
 from gitops_rollout.cluster.observe.read_results import Live, Unreadable
 from gitops_rollout.cluster.observe.traffic.live_traffic import last_spec_write
+from gitops_rollout.kinds.observation._ports import PodPorts, list_client_ports, target_of
 from gitops_rollout.rollout.state.facts import Answer, Finding, LiveTraffic
 from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.traffic._services import list_route_services, published_selectors
@@ -42,6 +43,24 @@ class LiveServices:
         """Return the live Services that are the route."""
         services = (self.live.get(name) for name in list_route_services(self.state))
         return [live for live in services if isinstance(live, dict)]
+
+    def find_fault(self, ready_pods: Sequence[tuple[Object, PodPorts]]) -> str:
+        """Explain why a Service of the route leads to none of these pods; else ""."""
+        for service in self.of_route if ready_pods else ():
+            title = f"Service {at(service, 'metadata', 'name')}"
+            selector = mapping(at(service, "spec", "selector")).items()
+            selected = [
+                ports
+                for pod, ports in ready_pods
+                if selector <= mapping(at(pod, "metadata", "labels")).items()
+            ]
+            # In a rollout, the selected revision may be the one that loads.
+            if not selected and self.state.candidate is None:
+                return f"{title} selects no ready pod"
+            targets = [*map(target_of, list_client_ports(service))]
+            if selected and targets and all(ports.is_closed(each) for ports in selected for each in targets):
+                return f"{title} sends to port {targets[0]}, which none of its pods declares"
+        return ""
 
     def read_traffic(self, ready_pods: Mapping[str, Sequence[Object]]) -> LiveTraffic | None:
         """Describe a Service route by each revision's share of the ready pods that it selects."""

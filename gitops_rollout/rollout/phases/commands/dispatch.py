@@ -20,6 +20,7 @@ from gitops_rollout.rollout.state.builder import PlanBuilder, end_attempt
 from gitops_rollout.rollout.state.external_checks import blocking_checks
 from gitops_rollout.rollout.state.inputs import Command, CommandKind, PlanInput
 from gitops_rollout.rollout.state.model import Rejected
+from gitops_rollout.rollout.traffic._routes import route_of
 
 
 def run_command(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
@@ -44,8 +45,14 @@ def _decline(inputs: PlanInput, builder: PlanBuilder, _command: Command) -> Plan
     return _reject_offered(inputs, builder, "declined")
 
 
-def _abort(inputs: PlanInput, builder: PlanBuilder, _command: Command) -> PlanBuilder:
-    builder = mark_forced(inputs, builder)
+def _abort(inputs: PlanInput, builder: PlanBuilder, command: Command) -> PlanBuilder:
+    builder = _give_up_candidate(inputs, mark_forced(inputs, builder))
+    state = builder.state
+    is_forced = command.force and state.candidate is not None and route_of(state).selects_pods
+    return builder.with_state(forced=state.attempt) if is_forced else builder
+
+
+def _give_up_candidate(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
     if builder.state.offered is not None:
         return end_attempt(mark_aborted(inputs, builder))
     if builder.state.is_postponed:  # it is rolling back, and would be offered again
@@ -82,7 +89,8 @@ def can_abort(inputs: PlanInput, builder: PlanBuilder) -> bool:
     state = builder.state
     # `rejected.why` is otherwise "aborted" or "failed". Only a decline starts no rollback.
     was_aborted = builder.rolling_back or (state.rejected is not None and state.rejected.why != "declined")
-    hurries = state.is_superseded or state.is_postponed or _is_forced(inputs, builder)
+    is_forced = inputs.command is not None and inputs.command.force and state.candidate is not None
+    hurries = state.is_superseded or state.is_postponed or is_forced
     return state.offered is not None or hurries or (was_aborted and inputs.applies_to_cluster)
 
 

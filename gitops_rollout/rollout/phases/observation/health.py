@@ -23,7 +23,7 @@ or a failing pod that is shared with stable, only holds the rollout.
 
 The progress deadline is extended while the number of ready pods rises, and by an unreadable cluster or a late
 sync beyond the first 5 minutes. A pod that is created late has a whole deadline. A step that is still not
-applied at its deadline is rolled back.
+applied at its deadline is rolled back if the sync has refused it, and otherwise only reported as stuck.
 """
 
 from dataclasses import replace
@@ -37,10 +37,11 @@ from gitops_rollout.rollout.phases.observation.replacements import describe_watc
 from gitops_rollout.rollout.state._time_limits import SCHEDULING_TIME
 from gitops_rollout.rollout.state.builder import PlanBuilder, end_attempt
 from gitops_rollout.rollout.state.clocks import last_progress
-from gitops_rollout.rollout.state.facts import LIVE, Answer, CapacityWait, Fact, FactType
+from gitops_rollout.rollout.state.facts import LIVE, Answer, CapacityWait, Fact, FactType, SyncState
 from gitops_rollout.rollout.state.inputs import PlanInput
 from gitops_rollout.rollout.state.model import Health, Rejected
 from gitops_rollout.rollout.state.timestamps import format_timestamp, parse_timestamp
+from gitops_rollout.rollout.traffic._rounds import has_given_up_capacity
 
 RECENT = timedelta(hours=1)
 """The period in which restarts and interruptions count against the policy's `failureThreshold`."""
@@ -246,7 +247,11 @@ def reject_unhealthy(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder | N
     )
     if cause:
         return _reject(builder, "CANDIDATE_UNHEALTHY", f"is unhealthy: {cause}")
-    if health.waitingSince is not None or _find_wait(inputs, builder) is not None:
+    if (
+        health.waitingSince is not None
+        or _find_wait(inputs, builder) is not None
+        or _awaits_sync(inputs, builder)
+    ):
         return None
     if inputs.observation.answer_to(_serving_fact(builder)) is Answer.NO and _is_overdue(
         inputs, builder, health
@@ -255,11 +260,28 @@ def reject_unhealthy(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder | N
     return None
 
 
+def _awaits_sync(inputs: PlanInput, builder: PlanBuilder) -> bool:
+    """Return whether the step is not applied, through no known fault of the candidate.
+
+    A refused manifest may block the sync of other workloads too, and the rollback removes it.
+    """
+    observation = inputs.observation
+    state = builder.state
+    has_no_pod = observation.pods is None or not observation.pods.names
+    is_unapplied = state.candidate in observation.unapplied or (
+        has_no_pod and observation.answer_to(LIVE) is Answer.NO
+    )
+    if not is_unapplied or inputs.applies_to_cluster:
+        return False
+    if observation.capacity_sync is not SyncState.UNKNOWN:
+        return observation.capacity_sync is SyncState.STALLED
+    # If only stable's half of the step was applied, waiting is an outage.
+    return state.stable in observation.unapplied or not has_given_up_capacity(inputs.kind, state)
+
+
 def _describe_missed_deadline(inputs: PlanInput, builder: PlanBuilder, health: Health) -> str:
     if builder.state.candidate not in inputs.observation.unapplied:
         return f"was not serving at its progress deadline{_describe_delay(inputs, builder, health)}"
-    # A paused sync looks like a manifest that the API server refuses. That may block the sync of other
-    # workloads too, and the rollback removes it.
     finding = inputs.observation.findings.get(LIVE)
     detail = f": {finding.description}" if finding else ""
     return f"was not applied to the cluster by its progress deadline{detail}"

@@ -228,7 +228,6 @@ def test_a_late_sync_leaves_the_candidate_its_time_to_start():
     assert stage.run(minutes=10, times=2).state.rejected is not None
 
 
-@pytest.mark.xfail(strict=True, raises=AssertionError, reason="a paused sync looks like a refused manifest")
 def test_a_sync_that_is_paused_for_a_whole_deadline_rejects_nothing():
     stage = starting()
     stage.no |= {LIVE}

@@ -1,0 +1,28 @@
+"""Tell the planner why Flux or Argo CD has not applied a workload's change."""
+
+from collections.abc import Callable
+from dataclasses import replace
+
+from gitops_rollout.cluster.sync_tools.syncers import OutputSyncers
+from gitops_rollout.output.render.root import OTHERS
+from gitops_rollout.rollout.state.clocks import last_progress
+from gitops_rollout.rollout.state.inputs import PlanInput
+from gitops_rollout.rollout.state.model import State
+from gitops_rollout.rollout.state.timestamps import parse_timestamp
+from gitops_rollout.rollout.traffic._routes import route_of
+
+
+def add_sync_state(inputs: PlanInput, state: State, read_syncers: Callable[[], OutputSyncers]) -> PlanInput:
+    """The tools' objects are many, so they are read only for a missed deadline or a delayed abort."""
+    observation = inputs.observation
+    key = inputs.key
+    if state.candidate is None or inputs.applies_to_cluster:
+        return inputs
+    began = (state.health and state.health.notServingSince) or last_progress(state)
+    if observation.unapplied and inputs.now - parse_timestamp(began) >= state.limits.load:
+        sync = read_syncers().state_of(f"{key.namespace}/{key.name}/capacity")
+        observation = replace(observation, capacity_sync=sync)
+    live = observation.live_traffic
+    if state.phase.abandons_candidate and route_of(state).selects_pods and live and not live.is_current:
+        observation = replace(observation, service_sync=read_syncers().state_of(f"{key.namespace}/{OTHERS}"))
+    return inputs if observation is inputs.observation else replace(inputs, observation=observation)

@@ -1,0 +1,169 @@
+"""The clients of a Deployment's Service, while a sync is blocked or a load balancer registers pods."""
+
+from contextlib import contextmanager
+from dataclasses import dataclass, field
+from datetime import timedelta
+
+import pytest
+import yaml
+
+from gitops_rollout.api.settings.settings import ClusterSettings
+from gitops_rollout.api.workload import WorkloadKey
+from gitops_rollout.report.workload_status import status_of
+from gitops_rollout.rollout.state.inputs import Command, CommandKind
+from tests import gitrepo
+from tests.reconcile.support.deployments import RunningOutput, deployment, dump, list_pods
+from tests.reconcile.support.services import rollout, service
+from tests.reconcile.support.world import World, unwrapped
+
+FORCE = Command(CommandKind.ABORT, force=True)
+BALANCED = service({"app": "chat"}, type="LoadBalancer", loadBalancerClass="service.k8s.aws/nlb")
+
+
+@dataclass
+class Team(World):
+    """Passes are half a minute apart. The cluster syncs everything before each, except the blocked kinds."""
+
+    blocked: dict = field(default_factory=dict)
+    """The live objects of each kind that does not sync."""
+    more_pods: list = field(default_factory=list)
+
+    @contextmanager
+    def open(self, around=unwrapped):
+        with super().open(around) as runner:
+            runner.cluster_observer.connect = self.cluster
+            yield runner
+
+    def cluster(self):
+        cluster = RunningOutput(self.output)
+        for kind, objects in self.blocked.items():
+            cluster.objects = [value for value in cluster.objects if value["kind"] != kind] + objects
+        running = cluster.listed("", "Deployment", "", {})
+        cluster.pods = [pod for value in running for pod in list_pods(value)] + self.more_pods
+        return cluster
+
+    def block(self, kind, folder="", **fields):
+        self.blocked[kind] = [*self.cluster().listed("", kind, "", {})]
+        syncer = {
+            "apiVersion": "kustomize.toolkit.fluxcd.io/v1",
+            "kind": "Kustomization",
+            "metadata": {"name": "blocked", "namespace": "flux-system"},
+            "spec": {"path": f"rollouts/serving/{folder}"},
+            "status": {"conditions": [{"type": "Ready", "status": "False", "message": "no", **fields}]},
+        }
+        self.blocked["Kustomization"] = [syncer] if folder else []
+
+    def start(self, written=None, steps=("50%", "100%"), **spec):
+        def chat(image):
+            value = deployment(image)
+            return {"specs/chat.yaml": dump(value | {"spec": value["spec"] | spec})}
+
+        policy = rollout("Deployment", "Service/chat", steps, proof="Cluster")
+        self.commit(chat("engine:1") | {"specs/service.yaml": written or service({"app": "chat"})})
+        self.settle()
+        self.commit({"specs/rollout.yaml": policy})
+        self.settle()
+        self.commit(chat("engine:2"))
+
+    def turn(self, command=None, seconds=30):
+        self.now += timedelta(seconds=seconds)
+        return next(iter(self.poll(command).workloads), None)
+
+    @property
+    def served(self):
+        cluster = self.cluster()
+        return "".join(
+            sorted(cluster.selected(cluster.live("v1", "Service", "", "chat")["spec"]["selector"]))
+        )
+
+    def run_until(self, served):
+        """Merge every gate. Return the seconds for which the Service led to both revisions."""
+        both = 0
+        for _ in range(40):
+            assert self.served
+            if self.served == served:
+                return both
+            both += 30 * (self.served == "12")
+            if self.gates():
+                self.merge()
+            report = self.turn()
+        raise AssertionError(status_of(report))
+
+
+@pytest.fixture
+def team(tmp_path):
+    world = Team(tmp_path)
+    gitrepo.commit_files(world.output, "main", {"README.md": "The output."})
+    world.workload = WorkloadKey("serving", "Deployment", "chat")
+    world.configure(cluster=ClusterSettings("unused", dry_run=False))
+    return world
+
+
+@pytest.mark.parametrize(
+    ("folder", "again", "seconds"), [("_others", None, 0), ("", None, 90), ("", FORCE, 0)]
+)
+def test_abort_stops_the_candidate_if_the_service_does_not_sync(team, folder, again, seconds):
+    team.start()
+    team.run_until("12")
+    team.block("Service", folder, reason="DependencyNotReady")
+    team.turn(Command.ABORT)
+    team.turn(again)
+    assert team.run_until("1") == seconds
+
+
+def test_abort_keeps_a_candidate_that_an_unsynced_service_selects_alone(team):
+    team.start()
+    team.run_until("2")
+    team.block("Service", "_others", reason="ReconciliationFailed")
+    for _ in range(3):
+        report = team.turn(FORCE, seconds=900)
+    assert team.served == "2"
+    assert "ROLLBACK_STUCK" in [note.code for note in report.notes]
+
+
+@pytest.mark.parametrize(
+    ("reason", "is_rejected"), [("ReconciliationFailed", True), ("ArtifactFailed", False)]
+)
+def test_unapplied_step_is_rejected_only_if_the_sync_has_refused_it(team, reason, is_rejected):
+    team.start()
+    team.settle()
+    team.block("Deployment", "chat/capacity", reason=reason)
+    team.merge()
+    reports = [team.turn(seconds=900) for _ in range(7)]
+    assert any(report.state.rejected for report in reports if report) == is_rejected
+
+
+def test_load_balancer_has_both_revisions_for_a_while_in_both_directions(team):
+    team.start(BALANCED, steps=["100%"])
+    assert team.run_until("2") == 180
+    team.turn(Command.ABORT)
+    assert team.run_until("1") == 180
+
+
+def test_stable_stays_selected_for_min_ready_seconds_but_an_abort_does_not_wait(team):
+    team.start(steps=["100%"], minReadySeconds=510)
+    assert team.run_until("2") == 510
+    team.turn(Command.ABORT)
+    assert team.served == "1"
+
+
+def test_restart_of_the_adopted_object_gives_the_candidate_no_traffic(team):
+    team.start(steps=[{"replicas": 1, "traffic": {"weight": 0}}, "100%"])
+    team.settle()
+    team.merge()
+    team.turn()
+    team.more_pods = [*list_pods(deployment("engine:1", args=["restarted"]))]
+    team.more_pods[0]["status"]["conditions"] = []
+    team.turn()
+    assert len(team.cluster().pods) == 3
+    assert team.served == "1"
+
+
+def test_recreate_reaches_new_objects_and_its_equivalent_the_running_one(team):
+    team.start()
+    value = deployment("engine:2")
+    value["spec"]["strategy"] = {"type": "Recreate"}
+    team.commit({"specs/chat.yaml": yaml.safe_dump(value)})
+    team.run_until("12")
+    new, running = (each["spec"]["strategy"] for each in team.cluster().deployments)
+    assert (new["type"], running["rollingUpdate"]) == ("Recreate", {"maxSurge": 0, "maxUnavailable": "100%"})
