@@ -109,7 +109,7 @@ test-oldest: $(INSTALLED)
 
 test-upstream: programs prometheus
 	tests/e2e/isolated $(BIN)/pytest tests/upstream
-	tests/e2e/isolated $(BIN)/pytest tests/cluster/sync_tools tests/manual/test_production.py -k "real-flux or real-argocd"
+	tests/e2e/isolated $(BIN)/pytest tests/cluster/sync_tools tests/manual/test_production*.py -k "real-flux or real-argocd"
 
 compare: programs prometheus
 	tests/e2e/isolated $(BIN)/pytest --capture=no --tb=short tests/peer/compare.py

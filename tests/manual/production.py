@@ -305,6 +305,10 @@ def install(guide, production, folder):
     """Run the commands up to `doctor`. Return the variables of the service's pod."""
     guide.run(until="adopt --take")
     production.tool.resync()  # the old owner sees the policies
+    return finish_install(guide, production, folder)
+
+
+def finish_install(guide, production, folder):
     guide.run(until="exec deploy")
     variables = emulate_pod(guide, production.server, folder / "pod")
     guide.replace(EXEC, env_command(variables))
@@ -328,7 +332,7 @@ def _is_ready(address):
 
 
 @contextmanager
-def open_production(guide, gitea, folder, name, *, real):
+def open_production(guide, gitea, folder, name, *, real, kube_controllers=(), team=Production):
     with ExitStack() as stack:
         metrics_url = stack.enter_context(prometheus.serve(folder, {}))
         server = stack.enter_context(own_cluster(guide, folder, NAMESPACE))
@@ -339,8 +343,8 @@ def open_production(guide, gitea, folder, name, *, real):
         # Listing this many objects five times a second would take a quarter of the test's CPU time.
         running = run_sync_tool(name, server, folder, real=real, authority=authority, tick_seconds=0.6)
         tool = stack.enter_context(running)
-        stack.enter_context(server.collecting(folder))
+        stack.enter_context(server.collecting(folder, *kube_controllers))
         controllers = Controllers(server)
         stack.enter_context(repeating(controllers.reconcile, 1))
         guide.replace("http://prometheus.monitoring:9090", metrics_url)
-        yield Production(guide, gitea, tool, controllers, metrics_url)
+        yield team(guide, gitea, tool, controllers, metrics_url)
