@@ -145,6 +145,11 @@ CASES = {
         "old:ignoreDifferences old:syncPolicy.automated.enabled old:syncPolicy.syncOptions.Replace "
         "llm:namespaceResourceBlacklist",
     ),
+    "destinations": (
+        argo("old", "specs")
+        + document("argoproj.io/v1alpha1", "AppProject", "llm", {"destinations": [{"namespace": "other"}]}),
+        "llm:destinations",
+    ),
     "malformed": (
         flux("a", "../..")
         + argo("b", ["specs"], sources=3)

@@ -7,6 +7,7 @@ import pytest
 from gitops_rollout.report.workload_status import status_of
 from tests.cluster.support.service_route import commit_objects, commit_policy, new_stage
 from tests.reconcile.support.services import SERVING, model_serving, service
+from tests.servers.api_server import wait_until
 from tests.servers.engine import PORT, Engine, serve_engine
 from tests.upstream.kthena import RealController, Release, serve_kthena
 from tests.upstream.kube_proxy import serve_kube_proxy
@@ -19,7 +20,11 @@ FIRST, GARBAGE, SECOND = "v1", "v2", "v3"
 def run_engine(pod, address):
     version = pod["spec"]["containers"][0]["image"].rpartition(":")[2]
     answer = f"\ufffd\ufffd {version}" if version == GARBAGE else f"This is {version}"
-    return serve_engine(Engine(deltas=({"content": answer},), keeps_alive=True), address, PORT)
+    return serve_engine(
+        Engine(deltas=({"content": answer},), keeps_alive=True),
+        address,
+        pod["spec"]["containers"][0]["ports"][0]["containerPort"],
+    )
 
 
 @pytest.fixture
@@ -59,3 +64,35 @@ def test_clients_of_a_plain_service_see_no_failure_and_no_garbage(stage):
         assert clients.sample() == only(SECOND)
     assert GARBAGE not in {version for _, version in clients.answers}
     assert stage.images() == {f"engine:{SECOND}": 4}
+
+
+@pytest.mark.slow
+def test_new_port_is_aborted_and_then_completed_without_a_failed_request(stage):
+    def commit(tag, port):
+        files = {
+            "chat": model_serving(f"engine:{tag}", replicas=1, app="chat"),
+            "service": service({"app": "chat"}),
+        }
+        commit_objects(stage, **{name: text.replace(str(PORT), str(port)) for name, text in files.items()})
+
+    commit(FIRST, PORT)
+    stage.ran_before("chat.yaml", "service.yaml")
+    with calling(stage, "chat", "chat") as clients:
+        commit_policy(stage, "chat")
+        stage.once()
+        assert stage.typed("adopt", "--take").code == 0
+        stage.until("Stable")
+
+        commit(SECOND, 8080)
+        stage.until("WaitingForGate", merges=1)
+        assert clients.sample() == only(FIRST)
+        stage.merge()
+        assert any(stage.turn().state.published.weight == 100 for _ in range(10))
+        wait_until(lambda: clients.sample()[FRESH] == {SECOND})
+        stage.run_command("abort")
+        stage.until("Aborted")
+        assert clients.sample() == only(FIRST)
+
+        stage.run_command("retry")
+        stage.until("Stable")
+        assert clients.sample() == only(SECOND)

@@ -100,3 +100,17 @@ def test_abort_returns_the_users_service_to_stable_over_a_manual_edit(server, tm
     assert (applied.written[0].kind, applied.written[0].name, applied.problems) == ("Service", "chat", ())
     stage.until("Aborted")
     assert (stage.images(), callers.selected) == ({"engine:1": 2}, {"1": 2})
+
+
+def test_first_rollout_holds_if_the_operator_would_reset_the_selector(server, tmp_path):
+    install_crds(server, DYNAMO)
+    stage = new_stage(server, tmp_path, GRAPH, apply=True)
+    start(stage, DynamoPlayer(server, stage.namespace), "chat-frontend", chat=graph())
+    live = stage.live("Service", "chat-frontend")
+    live["metadata"] = {name: live["metadata"][name] for name in ("name", "namespace", "ownerReferences")}
+    assert server.apply(live, "services", manager="dynamo-operator").status == 200
+
+    stage.change("engine:1", "engine:2")
+    reports = [stage.turn() for _ in range(3)]
+    assert "resets the selector of Service chat-frontend" in reports[-1].closed
+    assert (stage.gates(), stage.images()) == ([], {"engine:1": 3})

@@ -7,7 +7,16 @@ from gitops_rollout.rollout.state.inputs import Command, CommandKind
 from tests import gitrepo
 from tests.cli.shell import run
 from tests.reconcile.support.routes import open_step
-from tests.reconcile.support.services import SERVING, merge_until, model_serving, rollout, selected, service
+from tests.reconcile.support.services import (
+    GRAPH,
+    SERVING,
+    graph,
+    merge_until,
+    model_serving,
+    rollout,
+    selected,
+    service,
+)
 from tests.reconcile.support.world import codes
 
 APP = {"app": "chat"}
@@ -251,3 +260,48 @@ def test_diff_foretells_it(tmp_path, policy, code):
     result = run("diff", tmp_path / "8000", tmp_path / "8080", "-o", "json")
     assert code in result.out
     assert "rolls out with ms/chat" in result.json["objects"][0]["note"]
+
+
+def with_proxy(tag, port):
+    value = yaml.safe_load(chat(tag))
+    pod = value["spec"]["template"]["roles"][0]["entryTemplate"]["spec"]
+    pod["containers"].append({"name": "proxy", "image": "proxy:1", "ports": [{"containerPort": port}]})
+    return yaml.safe_dump(value)
+
+
+@pytest.mark.parametrize("strategy", ["Parallel", "InPlace"])
+def test_gateway_reaches_each_revision_on_the_port_of_its_proxy(world, strategy):
+    spec = {"parentRefs": [{"name": "edge"}], "rules": [{"backendRefs": [{"name": "chat", "port": 80}]}]}
+    policy = yaml.safe_load(rollout(SERVING, "chat", strategy=strategy, gateway={"backend": "Service"}))
+    if strategy == "InPlace":
+        del policy["spec"]["renames"]
+        policy["spec"]["adopt"] = {"revisionLabel": {"key": "modelserving.volcano.sh/revision", "value": "a"}}
+    files = {
+        "route": thing("gateway.networking.k8s.io/v1", "HTTPRoute", spec=spec),
+        "policy": yaml.safe_dump(policy),
+    }
+    start(world, chat=with_proxy(1, 4180), service=leading_to(4180), **files)
+    merge_until(world, "", "chat")
+    (report,) = commit(world, chat=with_proxy(2, 4190), service=leading_to(4190)).workloads
+    ports = {report.state.stable: 4180, report.state.offered: 4190}
+    while open_step(world):
+        world.merge()
+        (report,) = world.poll().workloads
+        assert {(pool.revision, pool.port) for pool in report.state.routed.pools} <= ports.items()
+        if report.state.candidate:
+            assert target(world) == (4190 if report.state.published.traffic_percent > 50 else 4180)
+    assert ports[report.state.stable] == target(world) == 4190
+
+
+def test_port_of_a_graphs_frontend_moves_with_the_traffic(world):
+    def listening_on(tag, port):
+        value = yaml.safe_load(graph(f"engine:{tag}", **APP))
+        frontend, worker = (component["podTemplate"] for component in value["spec"]["components"])
+        del worker["metadata"]
+        frontend["spec"]["containers"][0]["ports"] = [{"name": "http", "containerPort": port}]
+        return yaml.safe_dump(value)
+
+    start(world, chat=listening_on(1, 8000), policy=rollout(GRAPH, "Service/chat"))
+    commit(world, chat=listening_on(2, 8080), service=leading_to(8080))
+    merge_with_open_port(world)
+    assert target(world) == 8080
