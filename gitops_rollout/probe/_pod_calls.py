@@ -101,7 +101,9 @@ def _avoid_login(client: PodClient, target: Target) -> Target | None:
 
 def _call_port(client: PodClient, target: Target, port: int) -> Reply:
     call = Call(Api.MODELS)
-    return replace(client, stable=None, candidate=replace(target, port=port)).send(call, call).candidate
+    key = client.key if port in (target.port, target.engine_port) else ""
+    caller = replace(client, stable=None, candidate=replace(target, port=port), key=key)
+    return caller.send(call, call).candidate
 
 
 def _draw_nonce() -> str:

@@ -232,7 +232,7 @@ class FactEvaluator:
     def _find_route_fault(self) -> str:
         """While a component has no ready replica, its pods are the cause to report."""
         replicas = self.replicas
-        if isinstance(replicas, Unreadable) or not self._services.of_route:
+        if isinstance(replicas, Unreadable) or not route_of(self.state).selects_pods:
             return ""
         can_serve = any(counts and all(counts.values()) for counts in replicas.serving_counts().values())
         pods = {text(at(pod, "metadata", "name")): pod for pod in self._all_pods if is_ready(pod)}

@@ -75,14 +75,15 @@ class PodPorts:
             yield name, Listener(number, "main")
 
     def find_listener(self, target: Json) -> Listener | None:
-        """Return the container that declares a port's name or number, or else mentions the number."""
+        """Return the container that declares a port's name or number, or else uses the number."""
         for name, listener in self.list_declared():
             if target in (name, listener.port):
                 return listener
         if not isinstance(target, int):
             return None
         for container in self.containers:
-            if re.search(rf"(?<![\d.]){target}\b", json.dumps([*map(container.get, _MENTIONING_FIELDS)])):
+            mentions = json.dumps([*map(container.get, _MENTIONING_FIELDS)])
+            if re.search(rf"(?<![\d.]){target}\b", mentions) or target == _find_default_port(container):
                 return Listener(target, text(container.get("name")))
         return None
 
@@ -106,9 +107,23 @@ def _list_implied(endpoint: Endpoint | None) -> dict[str, int]:
     return {text(port["targetPort"]): next(iter(endpoint.ports)) for port in endpoint.service_ports}
 
 
+def _find_default_port(container: Object) -> int | None:
+    """Return the usual port of a known engine, if its container gives no sign of another."""
+    engine = infer_engine(container)
+    if engine is None or _has_port_option(container) or not _declares_no_port(container):
+        return None
+    return USUAL_PORTS.get(engine, _DEFAULT_PORT)
+
+
 def _may_listen(container: Object, port: int) -> bool:
     """Return whether a container may use a port that it neither declares nor mentions."""
-    if "--port" in json.dumps([container.get("command"), container.get("args")]):
-        return not container.get("ports")
     is_usual = port == USUAL_PORTS.get(infer_engine(container), _DEFAULT_PORT)
-    return is_usual or all(map(is_for_metrics, sequence(container.get("ports"))))
+    return _declares_no_port(container) or (is_usual and not _has_port_option(container))
+
+
+def _has_port_option(container: Object) -> bool:
+    return "--port" in json.dumps([container.get("command"), container.get("args")])
+
+
+def _declares_no_port(container: Object) -> bool:
+    return all(map(is_for_metrics, sequence(container.get("ports"))))

@@ -54,7 +54,9 @@ class Pods:
                 yield name
 
     def ports_behind(self, labels: Object) -> PodPorts:
-        return self.ports_of(next(self.list_components({"matchLabels": labels}), ""))
+        """Return the ports of the serving component that has these labels, or else those of all pods."""
+        component = next(self.list_components({"matchLabels": labels}), None)
+        return self.ports_of(component) if component else PodPorts.of(self.spec, None)
 
 
 @dataclass(frozen=True)

@@ -26,11 +26,14 @@ def find_service_needs(transition: Transition, before: Object, after: Object) ->
     for old, new in pair_ports(before, after):
         if old and new and _has_moved(target_of(old), target_of(new), *sides):
             ports.append({**new, "targetPort": target_of(old)})
-            keeping = keeping if is_for_metrics(new) else Keeping.EXCLUSIVE
+            keeping = (
+                keeping if is_for_metrics(new) or is_for_metrics(after.get("metadata")) else Keeping.EXCLUSIVE
+            )
         elif new:
             ports.append(new)
         # Clients that the commit does not configure still call the old number.
-        if old and old.get("port") != new.get("port") and _is_lost(target_of(old), *sides):
+        is_known = new or sides[0].find_listener(target_of(old))
+        if old and old.get("port") != new.get("port") and is_known and _is_lost(target_of(old), *sides):
             kept.append(old)
     if kept or keeping is Keeping.EXCLUSIVE:
         yield Need("ports", keeping, _join_ports(ports, kept))
@@ -56,7 +59,7 @@ def read_ports(transition: Transition, before: Object, after: Object) -> tuple[P
     new = transition.new.ports_behind(new_labels)
     if selects(old_labels, transition.old.labels):
         return transition.old.ports_behind(old_labels), new
-    if old_labels != new_labels:
+    if old_labels != new_labels or not transition.new.spec:
         return None
     # Its labels changed in an earlier commit, and the rollout rewrites its selector.
     components = transition.new.list_components({"matchLabels": new_labels})

@@ -305,3 +305,28 @@ def test_port_of_a_graphs_frontend_moves_with_the_traffic(world):
     commit(world, chat=listening_on(2, 8080), service=leading_to(8080))
     merge_with_open_port(world)
     assert target(world) == 8080
+
+
+def test_edit_stays_deferred_in_passes_that_skip_its_workload(world):
+    world.configure(secrets=True)
+    start(world, secret=secret(token="a"))
+    commit(world, chat=chat(2, 8080, "new"), service=leading_to(8080), secret=secret(new="a"))
+    world.poll(Command.ABORT)
+    world.settle()
+    assert not commit(world, notes=thing("v1", "ConfigMap")).workloads
+    assert (target(world), read(world, "secret")["stringData"].keys()) == (8000, {"token", "new"})
+
+
+def test_refused_spec_defers_no_edit_of_another_applications_service(world):
+    start(world, policy="", service=service({"app": "database"}))
+    commit(world, chat="{", service=service({"app": "database"}, ports=[{"port": 80, "targetPort": 5432}]))
+    assert target(world) == 5432
+
+
+def test_repair_of_a_service_does_not_wait_for_a_pending_revision(world):
+    def on_default_port(tag):
+        return chat(tag).replace("engine:", "vllm/vllm-openai:").replace("- containerPort: 8000", "  []")
+
+    start(world, policy="", chat=on_default_port(1), service=leading_to(9999))
+    commit(world, chat=on_default_port(2), service=leading_to(8000))
+    assert (target(world), open_step(world)) == (8000, "all")

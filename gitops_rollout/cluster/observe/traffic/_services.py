@@ -46,8 +46,13 @@ class LiveServices:
 
     def find_fault(self, ready_pods: Sequence[tuple[Object, PodPorts]]) -> str:
         """Explain why a Service of the route leads to none of these pods; else ""."""
-        for service in self.of_route if ready_pods else ():
-            title = f"Service {at(service, 'metadata', 'name')}"
+        for name in list_route_services(self.state) if ready_pods else ():
+            title = f"Service {name}"
+            service = self.live.get(name)
+            if service is None:
+                return f"{title} is not in the cluster"
+            if isinstance(service, Unreadable):
+                continue
             selector = mapping(at(service, "spec", "selector")).items()
             selected = [
                 ports
