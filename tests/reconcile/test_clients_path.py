@@ -53,12 +53,12 @@ class Team(World):
         }
         self.blocked["Kustomization"] = [syncer] if folder else []
 
-    def start(self, written=None, steps=("50%", "100%"), **spec):
+    def start(self, written=None, steps=("50%", "100%"), proof="Cluster", **spec):
         def chat(image):
             value = deployment(image)
             return {"specs/chat.yaml": dump(value | {"spec": value["spec"] | spec})}
 
-        policy = rollout("Deployment", "Service/chat", steps, proof="Cluster")
+        policy = rollout("Deployment", "Service/chat", steps, proof=proof)
         self.commit(chat("engine:1") | {"specs/service.yaml": written or service({"app": "chat"})})
         self.settle()
         self.commit({"specs/rollout.yaml": policy})
@@ -167,3 +167,8 @@ def test_recreate_reaches_new_objects_and_its_equivalent_the_running_one(team):
     team.run_until("12")
     new, running = (each["spec"]["strategy"] for each in team.cluster().deployments)
     assert (new["type"], running["rollingUpdate"]) == ("Recreate", {"maxSurge": 0, "maxUnavailable": "100%"})
+
+
+def test_no_gate_stops_stable_before_the_load_balancer_is_ready_under_manual_proof(team):
+    team.start(BALANCED, steps=["100%"], proof="Manual")
+    assert team.run_until("2") == 180

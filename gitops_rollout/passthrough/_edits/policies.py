@@ -1,6 +1,6 @@
 """The selectors and ports that an old revision needs in a policy on network access.
 
-A NetworkPolicy gives the old pods the access that the source gives the new ones, and no more. So a rule
+A NetworkPolicy gives the old pods the access that the source gives the new ones. So a rule
 that the same commit removes or narrows takes effect at once.
 """
 
@@ -9,6 +9,8 @@ from dataclasses import dataclass
 from functools import cached_property
 
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence
+from gitops_rollout.kinds.observation._ports import PodPorts
+from gitops_rollout.kinds.values import without
 from gitops_rollout.passthrough._edits.pods import Need, Transition
 from gitops_rollout.passthrough.pod_selectors import read_selectors
 from gitops_rollout.rollout.state._kept_fields import Keeping
@@ -103,15 +105,29 @@ class NetworkPolicyEdit:
         if not any(map(self.transition.means_new_pods, receivers)):
             return fitted
         ports = [*sequence(rule.get("ports"))]
+        for entry in self._list_old_ports(field, rule):
+            if entry not in ports:
+                ports.append(entry)
+        return {**fitted, "ports": ports} if rule.get("ports") else fitted
+
+    def _list_old_ports(self, field: str, rule: Object) -> Iterator[Json]:
+        """Yield the entries that a rule needs for the old pods. No port opens that the policy had closed."""
+        old = PodPorts.of(self.transition.old.spec, None)
+        new = PodPorts.of(self.transition.new.spec, None)
+        earlier = sequence(at(self.before, "spec", field))
+        was_open = not self.before or any(not at(each, "ports") for each in earlier)
+        allowed = {
+            old.resolve(at(entry, "port")) for each in earlier for entry in sequence(at(each, "ports"))
+        }
         for entry in map(mapping, sequence(rule.get("ports"))):
-            for new, old in self.moved_ports:
-                if (
-                    entry.get("port") == new
-                    and "endPort" not in entry
-                    and {**entry, "port": old} not in ports
-                ):
-                    ports.append({**entry, "port": old})
-        return {**fitted, "ports": ports} if ports else fitted
+            for port, counterpart in self.moved_ports:
+                if entry.get("port") == port and (was_open or counterpart in allowed):
+                    yield without({**entry, "port": counterpart}, ("endPort",))
+        # A port of the same peers that only the old pods have, such as that of a sidecar which is dropped.
+        for same in (each for each in earlier if at(each, _PEERS[field]) == rule.get(_PEERS[field])):
+            for entry in map(mapping, sequence(at(same, "ports"))):
+                if old.find_listener(entry.get("port")) and not new.find_listener(entry.get("port")):
+                    yield entry
 
     @cached_property
     def _had_old_peers(self) -> bool:

@@ -11,6 +11,7 @@ from gitops_rollout.api.json_values import Object, at, mapping, text
 from gitops_rollout.kinds.values import read_count
 from gitops_rollout.passthrough.reference_index import ReferenceIndex
 from gitops_rollout.passthrough.references import Ref
+from gitops_rollout.rollout.plan import Plan
 from gitops_rollout.rollout.state._services import FollowedService, Joining
 from gitops_rollout.rollout.state.facts import ACCEPTED, LIVE, Answer, FactType, Finding, Observation
 from gitops_rollout.rollout.state.model import State
@@ -72,11 +73,22 @@ def track_joining(
         return service
     service = replace(service, joining=joining)
     live = observation.live_traffic
-    is_over = (live is None or live.is_current) and now >= find_end(service, state, observation, now)
+    is_over = (live is None or live.is_current) and now >= _find_end(service, state, observation, now)
     return replace(service, joining=None) if is_over and len(wanted) == 1 else service
 
 
-def find_end(service: FollowedService, state: State, observation: Observation, now: datetime) -> datetime:
+def delay_gate(plan: Plan, observation: Observation, now: datetime) -> Plan:
+    """Plan again when an overlap ends. Until then, open no gate that would stop the leaving pods."""
+    state = plan.state
+    services = (service for service in state.followed_services if is_overlapping(state, service))
+    end = max((_find_end(service, state, observation, now) for service in services), default=now)
+    if end <= now:
+        return plan
+    gate_from = max(end, plan.gate_from or end) if plan.gate is not None else plan.gate_from
+    return replace(plan, gate_from=gate_from, look_again=min(end, plan.look_again or end))
+
+
+def _find_end(service: FollowedService, state: State, observation: Observation, now: datetime) -> datetime:
     """The wait counts from the sync. A time in the future comes from a clock that is wrong."""
     if service.joining is None:
         return now

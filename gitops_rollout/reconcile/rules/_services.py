@@ -32,7 +32,6 @@ from gitops_rollout.rollout.state.model import Graph, Routed, State
 from gitops_rollout.rollout.strategies import graphs
 from gitops_rollout.rollout.strategies.traits import strategy_traits
 from gitops_rollout.rollout.traffic import routing
-from gitops_rollout.rollout.traffic._services import is_overlapping
 from gitops_rollout.source.parsed_source import ObjectKey, Source
 
 _FIRST_FORMAT = 4
@@ -78,12 +77,7 @@ def follow_services(
         planned = replan(
             replace(inputs, desired=replace(inputs.desired, services=services)).with_holds(*holds)
         )
-    for service in services:
-        if (
-            is_overlapping(state, service)
-            and (end := _overlap.find_end(service, state, observation, inputs.now)) > inputs.now
-        ):
-            planned = replace(planned, look_again=min(end, planned.look_again or end))
+    planned = _overlap.delay_gate(planned, observation, inputs.now)
     reads_cluster = bool(holds) or any(
         service.owner or (service.owned and state.candidate) for service in services
     )

@@ -330,3 +330,14 @@ def test_repair_of_a_service_does_not_wait_for_a_pending_revision(world):
     start(world, policy="", chat=on_default_port(1), service=leading_to(9999))
     commit(world, chat=on_default_port(2), service=leading_to(8000))
     assert (target(world), open_step(world)) == (8000, "all")
+
+
+def test_network_policy_keeps_the_port_of_a_dropped_proxy_and_opens_no_way_past_it(world):
+    def allowing(port):
+        spec = {"podSelector": {}, "ingress": [{"ports": [{"port": port}]}]}
+        return thing("networking.k8s.io/v1", "NetworkPolicy", spec=spec)
+
+    start(world, chat=with_proxy(1, 4180), service=leading_to(4180), network=allowing(4180))
+    commit(world, chat=chat(2, 8080), network=allowing(8080))
+    (rule,) = read(world, "networkpolicy.networking.k8s.io")["spec"]["ingress"]
+    assert rule["ports"] == [{"port": 8080}, {"port": 4180}]
