@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 1-a76e602a5f
+fence: 1-82b432e569
 approved: null
 state:
-  format: 4
+  format: 5
   seq: 1
   workload:
     kind: DynamoGraphDeployment
@@ -122,4 +122,4 @@ state:
   - Service/assist-rc0ba7a97c6
   renderer: 1
   installation: test
-seal: 563032dafea6d743253a6ee5725b7a4bb46905f233339b85943ee3169e387b5e
+seal: 2793f4079961eea6875bbd4a1b4cf960e3137be63b71e0f789f53a428aad4b9c

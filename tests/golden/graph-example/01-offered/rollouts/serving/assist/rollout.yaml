@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 4-e73bbcbed8
+fence: 4-debfdae4c8
 approved: null
 state:
-  format: 4
+  format: 5
   seq: 4
   workload:
     kind: DynamoGraphDeployment
@@ -170,4 +170,4 @@ state:
   - Service/assist-rc0ba7a97c6
   renderer: 1
   installation: test
-seal: 32df17ff79ae989648e57842bee5b21a4b8981daaa9bb72ebb9e9d643e039e88
+seal: bd4df9d53cd8d1543c58554070fa9b399115b0f376e003b98f2217bcb1bf2ea4

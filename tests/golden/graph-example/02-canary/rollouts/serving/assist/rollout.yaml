@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 6-531b18eb6b
+fence: 6-05ae6b825f
 approved:
   attempt: 1
-  base: 4-e73bbcbed8
+  base: 4-debfdae4c8
   revision: rcd8d612a14
   digest: cd8d612a14d82637b2361796eba0fe520faa47876834d1b3f934b4a97ee5a11c
   step: canary
@@ -14,7 +14,7 @@ approved:
     replicas: 1
   effect: e5e21aa5e96348b2c92e6cb4c2622fca
 state:
-  format: 4
+  format: 5
   seq: 6
   workload:
     kind: DynamoGraphDeployment
@@ -200,4 +200,4 @@ state:
   - Service/assist-rcd8d612a14
   renderer: 1
   installation: test
-seal: 0072f734dc56c27a92923ff3a7ed01f82b15371125c4ae5ca97cdbe325575d6d
+seal: 023deab6916b508a0032a193b7c30ad9344bb73db0b73e622021eb73a0427c8f

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 10-1267578e75
+fence: 10-5922a3ab9a
 approved:
   attempt: 1
-  base: 8-9c3ffe19c6
+  base: 8-c154743838
   revision: rcd8d612a14
   digest: cd8d612a14d82637b2361796eba0fe520faa47876834d1b3f934b4a97ee5a11c
   step: half
@@ -14,7 +14,7 @@ approved:
     replicas: 50%
   effect: 75971bd2afbd2e363ce4bf30fa5ea629
 state:
-  format: 4
+  format: 5
   seq: 10
   workload:
     kind: DynamoGraphDeployment
@@ -200,4 +200,4 @@ state:
   - Service/assist-rcd8d612a14
   renderer: 1
   installation: test
-seal: 98b92ac895e443c13b60116b129cad6cb14c7c304e3c323993ece1d8699ba37a
+seal: 18c676fa2fbb93a5078ef43cee78cb935796f106e820e22e54f6980479aff6ae

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 14-aa71ecb9c1
+fence: 14-b6ce246e2e
 approved:
   attempt: 1
-  base: 12-c4763594da
+  base: 12-eeed31820d
   revision: rcd8d612a14
   digest: cd8d612a14d82637b2361796eba0fe520faa47876834d1b3f934b4a97ee5a11c
   step: drained
@@ -18,7 +18,7 @@ approved:
     step: half
   effect: f7ff82487198522cf3a4fabe4a0122d0
 state:
-  format: 4
+  format: 5
   seq: 14
   workload:
     kind: DynamoGraphDeployment
@@ -204,4 +204,4 @@ state:
   - Service/assist-rcd8d612a14
   renderer: 1
   installation: test
-seal: 568292725d2eededb577da2d8896b700d68b4e73d5115441f0699683f6325cc1
+seal: 41dd04044815ae506d1ecdc09f1f326e1386443cea8cc5f161259ff4402191f0

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 20-d37a1edcc6
+fence: 20-021d48739d
 approved:
   attempt: 1
-  base: 18-b7905a6514
+  base: 18-f3befd0ba8
   revision: rcd8d612a14
   digest: cd8d612a14d82637b2361796eba0fe520faa47876834d1b3f934b4a97ee5a11c
   step: drained
@@ -18,7 +18,7 @@ approved:
     step: all
   effect: cf931395427d7ba3e74f798a400f3ec3
 state:
-  format: 4
+  format: 5
   seq: 20
   workload:
     kind: DynamoGraphDeployment
@@ -204,4 +204,4 @@ state:
   - Service/assist-rcd8d612a14
   renderer: 1
   installation: test
-seal: 13113fb3e0fe77de0344c7af18e4f4201c4234d21174df692018ea49074d0cf3
+seal: 4b418ecd284e338db677277a8fe32e591819010ae819dd668e90efbd9a3f32af

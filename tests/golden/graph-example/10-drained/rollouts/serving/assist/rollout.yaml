@@ -3,17 +3,17 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 22-10add92b67
+fence: 22-67493da789
 approved:
   attempt: 1
-  base: 20-d37a1edcc6
+  base: 20-021d48739d
   revision: rcd8d612a14
   digest: cd8d612a14d82637b2361796eba0fe520faa47876834d1b3f934b4a97ee5a11c
   step: drained
   allows: {}
   effect: dc9b263d047dbe9c8698fb1fa6a10926
 state:
-  format: 4
+  format: 5
   seq: 22
   workload:
     kind: DynamoGraphDeployment
@@ -199,4 +199,4 @@ state:
   - Service/assist-rcd8d612a14
   renderer: 1
   installation: test
-seal: 1eb81d1004515e9b35919997825b3cb7b7f4520392be412902bae5abaf86cf36
+seal: 97d8b6515e0f6aba07d4bd3a9f3b297e2ca75199eeb762c8505f80104bd5ad6f

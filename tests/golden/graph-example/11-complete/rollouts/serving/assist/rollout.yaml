@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 24-0dc9b9ffcf
+fence: 24-3aa55658c6
 approved: null
 state:
-  format: 4
+  format: 5
   seq: 24
   workload:
     kind: DynamoGraphDeployment
@@ -171,4 +171,4 @@ state:
   - Service/assist-rcd8d612a14
   renderer: 1
   installation: test
-seal: a68856cb54ba6fae8ea9982764c9ac8e9ac72737a861ae2cdb6611c4974a3bff
+seal: f31715b5f02f634bbe6d543ccc51a391cc2565f8dbeb466cdedd835d5aa602ee

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 15-36d44a4adb
+fence: 15-1693dd5a74
 approved: null
 state:
-  format: 4
+  format: 5
   seq: 15
   workload:
     kind: DynamoGraphDeployment
@@ -197,4 +197,4 @@ state:
   - Service/assist-rcd8d612a14
   renderer: 1
   installation: test
-seal: 14e40a50b37348d2d801196efc53ff95aa9b8e59e636e414f10d4f6307069a10
+seal: 17ee6f2b489b4280d3b5646154117b06d08313ccf1211a3ef80d79aa76c84a89

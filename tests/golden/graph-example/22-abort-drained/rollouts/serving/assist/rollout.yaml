@@ -3,17 +3,17 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 19-88a8fdf3e4
+fence: 19-c2c00b4a26
 approved:
   attempt: 2
-  base: 17-a0321381de
+  base: 17-edc9b16d73
   revision: rc0ba7a97c6
   digest: c0ba7a97c66a431191588fc0b27e5961954fdd66ed0c4b594294d94f9b4ceb9c
   step: drained
   allows: {}
   effect: dc9b263d047dbe9c8698fb1fa6a10926
 state:
-  format: 4
+  format: 5
   seq: 19
   workload:
     kind: DynamoGraphDeployment
@@ -204,4 +204,4 @@ state:
   - Service/assist-rcd8d612a14
   renderer: 1
   installation: test
-seal: a30adc92167eef99d03c643dc485a2fff8b9c8f09fe38236c8f153a5f8692682
+seal: 5fa6f49ab500951ae45df181ce8179fb5a2c88beef2cbd1a992370bb34ec4959

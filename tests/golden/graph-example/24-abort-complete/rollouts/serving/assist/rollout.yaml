@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 23-9c2a20eaaf
+fence: 23-dc32676862
 approved: null
 state:
-  format: 4
+  format: 5
   seq: 23
   workload:
     kind: DynamoGraphDeployment
@@ -175,4 +175,4 @@ state:
   - Service/assist-rcd8d612a14
   renderer: 1
   installation: test
-seal: d881f0d24eaba752b0d28e50c7fa5d38f13e04f99f1687b72bcfba7902d5e240
+seal: c30df4614f67eb1efc81ae34c7f4d552e37df541a5a3c401b426c512827fb76c

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 1-6eda7c8a80
+fence: 1-1cc902d87b
 approved: null
 state:
-  format: 4
+  format: 5
   seq: 1
   workload:
     kind: ModelServing
@@ -143,4 +143,4 @@ state:
   - ModelServing/chat
   renderer: 1
   installation: test
-seal: 00999af327b41606fa77285a9263ca2cf5f6575404d91e725b78164868964dd7
+seal: 94e52e091e109760ae6954ff3d408334f406222b4cd6ac7222d2e81dc33b5fca

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 5-baa18c75a1
+fence: 5-4b66fa60b5
 approved:
   attempt: 0
-  base: 3-40af456a1a
+  base: 3-a769830f2f
   revision: rf7502c6207
   digest: f7502c6207aa43e9ff8eccde48b1c560737b1edfd8673e7ab0da75a2ee006657
   step: attach-traffic
@@ -14,7 +14,7 @@ approved:
     route: chat-rollout
   effect: 49c6c49fa82562fe87124e8095708b64
 state:
-  format: 4
+  format: 5
   seq: 5
   workload:
     kind: ModelServing
@@ -199,4 +199,4 @@ state:
   - ReferenceGrant/lab/serving-chat-d0cfe8
   renderer: 1
   installation: test
-seal: 3087ca1c34b3f32e4f74bfc1ee9e8de2b52fdec7f88d003c43da73fd1abc2e20
+seal: 17b6397d6c919684c16c396bfe8107b147e184202bbd15f3c0dbf6c287794617

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 6-85faedc253
+fence: 6-e21665ea89
 approved: null
 state:
-  format: 4
+  format: 5
   seq: 6
   workload:
     kind: ModelServing
@@ -193,4 +193,4 @@ state:
   - ReferenceGrant/lab/serving-chat-d0cfe8
   renderer: 1
   installation: test
-seal: f014a3ac2768ff42d1ebfec94d20271c1ff9bebde48d1d7c9fa27ee0d23d6314
+seal: ea15f1726a537771b78f318255515a661f7ad220243673b0f1c85f4b4296bae3

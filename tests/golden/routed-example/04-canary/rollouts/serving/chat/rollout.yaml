@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 8-540ed4789f
+fence: 8-63186bdba5
 approved:
   attempt: 1
-  base: 6-85faedc253
+  base: 6-e21665ea89
   revision: r964c4a20c3
   digest: 964c4a20c3cd347b4ceb9632d0fb5da74d18a92ae29d7c4ab178b8e0375735b9
   step: canary
@@ -14,7 +14,7 @@ approved:
     replicas: 1
   effect: ed95000637aa320963d07dbc213ba774
 state:
-  format: 4
+  format: 5
   seq: 8
   workload:
     kind: ModelServing
@@ -214,4 +214,4 @@ state:
   - ReferenceGrant/lab/serving-chat-d0cfe8
   renderer: 1
   installation: test
-seal: 1450c3f59c821a66ef771f5e0f404385cdebeea10223a8bc07f2b9e2d370f9be
+seal: a49f274d73f8dfda5fdc6fe8b4aa3b22faaf2023a7e9776182dc82bb643857f7

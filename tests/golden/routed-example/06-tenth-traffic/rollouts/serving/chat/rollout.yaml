@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 12-552ac84879
+fence: 12-c173c36649
 approved:
   attempt: 1
-  base: 10-dbebff9009
+  base: 10-2c366f8ef3
   revision: r964c4a20c3
   digest: 964c4a20c3cd347b4ceb9632d0fb5da74d18a92ae29d7c4ab178b8e0375735b9
   step: tenth-traffic
@@ -15,7 +15,7 @@ approved:
     weight: 10
   effect: 977e83256788fb2b3e8ec248e17181bf
 state:
-  format: 4
+  format: 5
   seq: 12
   workload:
     kind: ModelServing
@@ -215,4 +215,4 @@ state:
   - ReferenceGrant/lab/serving-chat-d0cfe8
   renderer: 1
   installation: test
-seal: 9e314bcf6f93a18cc4b9f4f51ee0a297965779ef114af59d783ea473ce99514f
+seal: bb2f83220d3ba07c42590f60254b9d6ee0bd2e1dbbefad5aa274454ad47b210c

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 14-8b3a5525ee
+fence: 14-64c0c0c56b
 approved:
   attempt: 1
-  base: 12-552ac84879
+  base: 12-c173c36649
   revision: r964c4a20c3
   digest: 964c4a20c3cd347b4ceb9632d0fb5da74d18a92ae29d7c4ab178b8e0375735b9
   step: half
@@ -14,7 +14,7 @@ approved:
     replicas: 50%
   effect: c118419d2515bb579fe2a040a93da8dc
 state:
-  format: 4
+  format: 5
   seq: 14
   workload:
     kind: ModelServing
@@ -214,4 +214,4 @@ state:
   - ReferenceGrant/lab/serving-chat-d0cfe8
   renderer: 1
   installation: test
-seal: c3e874e89e96720312bd8d13991e24f3e40774924fd538a334e77680aecdb78c
+seal: 19a9fc79b8c183e0dd0c65b52a3761ea73583831e55db7a7330dd087bd989f36

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 16-09197fd713
+fence: 16-c495bc2448
 approved:
   attempt: 1
-  base: 14-8b3a5525ee
+  base: 14-64c0c0c56b
   revision: r964c4a20c3
   digest: 964c4a20c3cd347b4ceb9632d0fb5da74d18a92ae29d7c4ab178b8e0375735b9
   step: half-traffic
@@ -14,7 +14,7 @@ approved:
     weight: 50
   effect: 2be58958b12369efee3f75b6c061e4e0
 state:
-  format: 4
+  format: 5
   seq: 16
   workload:
     kind: ModelServing
@@ -214,4 +214,4 @@ state:
   - ReferenceGrant/lab/serving-chat-d0cfe8
   renderer: 1
   installation: test
-seal: 152db668dfaeb7fa9c9fc10470a2f1aa42519f5d1203b4e9c77e40ffa51fcee6
+seal: 1e5d8a2271e43d98a7b49b8230bc8edb4f065a082cecb876277cf5d39d231b32

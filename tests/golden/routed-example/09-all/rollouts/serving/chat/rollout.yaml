@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 18-fe99a2b6fc
+fence: 18-fe2523b1ea
 approved:
   attempt: 1
-  base: 16-09197fd713
+  base: 16-c495bc2448
   revision: r964c4a20c3
   digest: 964c4a20c3cd347b4ceb9632d0fb5da74d18a92ae29d7c4ab178b8e0375735b9
   step: all
@@ -14,7 +14,7 @@ approved:
     replicas: 100%
   effect: d7054d4b5c29115f7d4d6c67d66fcf19
 state:
-  format: 4
+  format: 5
   seq: 18
   workload:
     kind: ModelServing
@@ -214,4 +214,4 @@ state:
   - ReferenceGrant/lab/serving-chat-d0cfe8
   renderer: 1
   installation: test
-seal: 127a0e5aeffa2535c10312749f34293ec7316417e58a5e3774611f07ae1ea042
+seal: 1f099ae735a8754d6932f2447e83496da7b1dfb075f997659bd3635670ba2858

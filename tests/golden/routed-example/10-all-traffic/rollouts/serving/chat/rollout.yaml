@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 20-1314ec5bf6
+fence: 20-2cdeb107ee
 approved:
   attempt: 1
-  base: 18-fe99a2b6fc
+  base: 18-fe2523b1ea
   revision: r964c4a20c3
   digest: 964c4a20c3cd347b4ceb9632d0fb5da74d18a92ae29d7c4ab178b8e0375735b9
   step: all-traffic
@@ -14,7 +14,7 @@ approved:
     weight: 100
   effect: b74409e2f270c3519c857a109c11d3c1
 state:
-  format: 4
+  format: 5
   seq: 20
   workload:
     kind: ModelServing
@@ -214,4 +214,4 @@ state:
   - ReferenceGrant/lab/serving-chat-d0cfe8
   renderer: 1
   installation: test
-seal: 372f21fb4c892b3aa2c96c71ea1daed8237d330823f1f50ddabad1e000c61cb9
+seal: 014891261d58d4cac77f55512a019ceac6bc50a2916d65cf510cc31a565aa928

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 22-809eff2d0e
+fence: 22-f49c765538
 approved:
   attempt: 1
-  base: 20-1314ec5bf6
+  base: 20-2cdeb107ee
   revision: r964c4a20c3
   digest: 964c4a20c3cd347b4ceb9632d0fb5da74d18a92ae29d7c4ab178b8e0375735b9
   step: drained
@@ -14,7 +14,7 @@ approved:
     replicas: 100%
   effect: a304125fa722eb04286263ed6327be6f
 state:
-  format: 4
+  format: 5
   seq: 22
   workload:
     kind: ModelServing
@@ -214,4 +214,4 @@ state:
   - ReferenceGrant/lab/serving-chat-d0cfe8
   renderer: 1
   installation: test
-seal: b92d8a1c799be6887de1dcfdbe005577e3ff9e7d5228da971200984024c24b80
+seal: 54459b5f1706848156c63f508e0378d11d9034a3ae9067bf2bab1111c0168a56

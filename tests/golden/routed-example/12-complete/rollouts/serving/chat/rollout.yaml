@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 24-25a993de5d
+fence: 24-9c18bb06f4
 approved: null
 state:
-  format: 4
+  format: 5
   seq: 24
   workload:
     kind: ModelServing
@@ -206,4 +206,4 @@ state:
   - ReferenceGrant/lab/serving-chat-d0cfe8
   renderer: 1
   installation: test
-seal: 31aecac2172a6ca86f5c73d53f5751649dbfe50ecd729decfdde5e7fe2d56188
+seal: 9834a85bfe576d6c6253d95c7b6e21c2423f3a1aedc3cbc01ccffc0781480a05

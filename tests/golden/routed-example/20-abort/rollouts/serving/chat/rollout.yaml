@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 17-b52126c76e
+fence: 17-051e7dc070
 approved: null
 state:
-  format: 4
+  format: 5
   seq: 17
   workload:
     kind: ModelServing
@@ -211,4 +211,4 @@ state:
   - ReferenceGrant/lab/serving-chat-d0cfe8
   renderer: 1
   installation: test
-seal: 67e06c215609b9d978b8d2e5db7dc05d83774f1d26cbb39acae299952bebb5c5
+seal: 45fb11b0ae7b3b77cd404a032337d53bee63ffa1e13557180ddba8d8002ece52

@@ -3,17 +3,17 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 19-47675321fd
+fence: 19-fa487f4092
 approved:
   attempt: 2
-  base: 17-b52126c76e
+  base: 17-051e7dc070
   revision: rf7502c6207
   digest: f7502c6207aa43e9ff8eccde48b1c560737b1edfd8673e7ab0da75a2ee006657
   step: drained
   allows: {}
   effect: dc9b263d047dbe9c8698fb1fa6a10926
 state:
-  format: 4
+  format: 5
   seq: 19
   workload:
     kind: ModelServing
@@ -218,4 +218,4 @@ state:
   - ReferenceGrant/lab/serving-chat-d0cfe8
   renderer: 1
   installation: test
-seal: 2df16bcf2e5fa27d3470782d379bf0b30df6d343108786da5806f9b1f5af2f0e
+seal: 308ced1a87b95a12c3f581cf2307189d71582b5ffe93dd5d8e4ffe2be0b64779

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 21-54a772d310
+fence: 21-d5182901d2
 approved: null
 state:
-  format: 4
+  format: 5
   seq: 21
   workload:
     kind: ModelServing
@@ -210,4 +210,4 @@ state:
   - ReferenceGrant/lab/serving-chat-d0cfe8
   renderer: 1
   installation: test
-seal: 7dbdad6c988b7d00132c54d429b2ff57376d270866bc9afed10e59c74df9988c
+seal: 3465a0884a13c00a868a614ef1669ad667d253c28ad6d945ba59d69035354140

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 2-562e94013c
+fence: 2-1316a8f332
 approved: null
 state:
-  format: 4
+  format: 5
   seq: 2
   workload:
     kind: ModelServing
@@ -66,4 +66,4 @@ state:
   - ModelServing/chat
   renderer: 1
   installation: test
-seal: 5adb0060c5a388f2cc635208c3214bf6afbd62268853404fec1a9fb74f465526
+seal: a02d33315917003fabe2d6372779ca93f8c66f01ecf8289cbd85a6482d8648c9

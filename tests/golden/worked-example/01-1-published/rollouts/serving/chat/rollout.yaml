@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 4-e44aaa3219
+fence: 4-5661622a7a
 approved:
   attempt: 1
-  base: 2-562e94013c
+  base: 2-1316a8f332
   revision: r7ed98bca66
   digest: 7ed98bca6652c8f7c4fdc90c82563e2773c6806604fb798ee8af3f62191e4ba8
   step: "1"
@@ -14,7 +14,7 @@ approved:
     replicas: 1
   effect: b1298ac86ec51841661ab1f3a79b2f20
 state:
-  format: 4
+  format: 5
   seq: 4
   workload:
     kind: ModelServing
@@ -74,4 +74,4 @@ state:
   - ModelServing/chat
   renderer: 1
   installation: test
-seal: b9132bec48d9924f0b5c9ce58f2bbb62a3569e545801b19e7b46a7f57c013d63
+seal: 8143a02644f9067d899cfd7f27cba1de27aaffd39ca5238bcbd840bc4776e746

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 6-2c0f786e42
+fence: 6-846ed6e47c
 approved:
   attempt: 1
-  base: 4-e44aaa3219
+  base: 4-5661622a7a
   revision: r7ed98bca66
   digest: 7ed98bca6652c8f7c4fdc90c82563e2773c6806604fb798ee8af3f62191e4ba8
   step: 50pct
@@ -14,7 +14,7 @@ approved:
     replicas: 50%
   effect: 82c5e860d8b0a11be1f04a5c41715e7c
 state:
-  format: 4
+  format: 5
   seq: 6
   workload:
     kind: ModelServing
@@ -74,4 +74,4 @@ state:
   - ModelServing/chat
   renderer: 1
   installation: test
-seal: d9c79536505f8f10bd95e12af72c18edca5e40269766118ed2e6d8041b4e6e46
+seal: ba3f7aec72d2c480a34417bff2885264223a2a866a8418dbae2e675c01dcf9f5

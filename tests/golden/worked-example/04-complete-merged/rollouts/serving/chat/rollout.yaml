@@ -3,17 +3,17 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 9-b0a9a96def
+fence: 9-d12caaa79d
 approved:
   attempt: 1
-  base: 8-10c74c0315
+  base: 8-6669ba7431
   revision: r7ed98bca66
   digest: 7ed98bca6652c8f7c4fdc90c82563e2773c6806604fb798ee8af3f62191e4ba8
   step: complete
   allows: {}
   effect: ab899f698ec6e7c463310e428b412864
 state:
-  format: 4
+  format: 5
   seq: 8
   workload:
     kind: ModelServing
@@ -73,4 +73,4 @@ state:
   - ModelServing/chat
   renderer: 1
   installation: test
-seal: 7b76a9082139016cc543761231e182c6460a1c6d96921b878b3beb35d3f52484
+seal: cdbb54d9c1d2bb67f05991562aef6a25b2b0dd8b1ee06c607e98aa8d8c5523bc

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 10-db358378e1
+fence: 10-e166fdbca7
 approved: null
 state:
-  format: 4
+  format: 5
   seq: 10
   workload:
     kind: ModelServing
@@ -66,4 +66,4 @@ state:
   - ModelServing/chat
   renderer: 1
   installation: test
-seal: 913a3606af464d0cff7b2b39db9863e55bcec7dc8b1d2d4fc5df05059aac153a
+seal: 5909b9dc95eaaffbc4a4124a8fc315a070afdb43029b043c73e980acdc98cbc3

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 7-bb6c55575e
+fence: 7-56e0e0e513
 approved: null
 state:
-  format: 4
+  format: 5
   seq: 7
   workload:
     kind: ModelServing
@@ -71,4 +71,4 @@ state:
   - ModelServing/chat
   renderer: 1
   installation: test
-seal: f82a623a2fadb876bd5e10bb07362fb07a59b7b9923a63bb2287dabf30e3109b
+seal: 72f73dd49f1bef4a74863c55afb7fa8b55d5d81a4b21c28487950f409c09568b

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 7-a783a0bbad
+fence: 7-8f5d2eb105
 approved: null
 state:
-  format: 4
+  format: 5
   seq: 7
   workload:
     kind: ModelServing
@@ -66,4 +66,4 @@ state:
   - ModelServing/chat
   renderer: 1
   installation: test
-seal: fbcad5d5b05d01be304f614322605a42703c9cdbe6a9ffd53e1d1f45d21d0ffd
+seal: fefa45d0ce03025d02db31b39babf3fb491acd16d9193a582c51f76a7a2c46f4

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 9-f8c7e29970
+fence: 9-ba6e14d88e
 approved: null
 state:
-  format: 4
+  format: 5
   seq: 9
   workload:
     kind: ModelServing
@@ -70,4 +70,4 @@ state:
   - ModelServing/chat
   renderer: 1
   installation: test
-seal: 1ed99a59da20ad02d062bc2c629a8c7afa12c8d856c71c951fd3a188aafaaae8
+seal: b423758a88844e32f88f226f53e525087901416a1ebd41c647eedec367938278

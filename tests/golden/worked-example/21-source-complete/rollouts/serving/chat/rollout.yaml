@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 9-f7d753bd68
+fence: 9-47b7b9c0ef
 approved: null
 state:
-  format: 4
+  format: 5
   seq: 9
   workload:
     kind: ModelServing
@@ -65,4 +65,4 @@ state:
   - ModelServing/chat
   renderer: 1
   installation: test
-seal: 6da78dbaa2548b3d98623aa5a04f9f80e1a13b4bfecf87e8f440616de01b669d
+seal: 7b3ad07269fd41721c68361ccafa6fbf8ac370b68185e45348cdaaebd428040d

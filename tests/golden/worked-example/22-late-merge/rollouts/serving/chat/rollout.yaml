@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 8-a34577e657
+fence: 8-15c615ed28
 approved: null
 state:
-  format: 4
+  format: 5
   seq: 8
   workload:
     kind: ModelServing
@@ -66,4 +66,4 @@ state:
   - ModelServing/chat
   renderer: 1
   installation: test
-seal: 0117c271c2e1804c3133aa99fe3604d83473b0662a84d64940cfe01639a39ef3
+seal: 3c2d13c5279e70274db13ff93cc8b9a3008c024ecf0fb645951aa6f02b02ef03

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 7-64cfbd45bb
+fence: 7-601b41c30f
 approved: null
 state:
-  format: 4
+  format: 5
   seq: 7
   workload:
     kind: ModelServing
@@ -67,4 +67,4 @@ state:
   - ModelServing/chat
   renderer: 1
   installation: test
-seal: 20a35120dda2cac32327831eccdfea7a1d9e9f8296d3daa4a23f0587f2e69a79
+seal: a5c11315b71607a0133bcf7b481752cde854a7843ae280be67bd6867853ebc72

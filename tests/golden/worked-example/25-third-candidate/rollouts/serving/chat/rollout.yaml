@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 9-124a6e94ef
+fence: 9-b451ba7180
 approved:
   attempt: 2
-  base: 7-64cfbd45bb
+  base: 7-601b41c30f
   revision: r8420dd9873
   digest: 8420dd9873f929f9f22cd48531dfadf00c3fa048738563fb1f4dfd2670e33e53
   step: 50pct
@@ -14,7 +14,7 @@ approved:
     replicas: 50%
   effect: 82c5e860d8b0a11be1f04a5c41715e7c
 state:
-  format: 4
+  format: 5
   seq: 9
   workload:
     kind: ModelServing
@@ -75,4 +75,4 @@ state:
   - ModelServing/chat
   renderer: 1
   installation: test
-seal: 09a260b8ba5ef6282bc13771b2b0de951e78c16a7b50547f5fa6a4709737c205
+seal: d637467fd1d3ff1a34083de5289318105299dbb3d6bcdf41f8ad65816b92a873

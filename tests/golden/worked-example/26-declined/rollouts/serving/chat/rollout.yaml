@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 7-fbbce00c2c
+fence: 7-34ba4c0ba8
 approved:
   attempt: 1
-  base: 4-e44aaa3219
+  base: 4-5661622a7a
   revision: r7ed98bca66
   digest: 7ed98bca6652c8f7c4fdc90c82563e2773c6806604fb798ee8af3f62191e4ba8
   step: 50pct
@@ -14,7 +14,7 @@ approved:
     replicas: 50%
   effect: 82c5e860d8b0a11be1f04a5c41715e7c
 state:
-  format: 4
+  format: 5
   seq: 7
   workload:
     kind: ModelServing
@@ -79,4 +79,4 @@ state:
   - ModelServing/chat
   renderer: 1
   installation: test
-seal: 2042476c4609f7c3240cd6455346fef5a8d6ea7cfd763ae23672e0edbaf1ef90
+seal: 65543819e56ab9f2af1df24975fa998e7786585560242da167a6b310d066fc36

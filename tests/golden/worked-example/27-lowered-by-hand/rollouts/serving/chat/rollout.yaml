@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 7-c176a86199
+fence: 7-4b13c53617
 approved:
   attempt: 1
-  base: 4-e44aaa3219
+  base: 4-5661622a7a
   revision: r7ed98bca66
   digest: 7ed98bca6652c8f7c4fdc90c82563e2773c6806604fb798ee8af3f62191e4ba8
   step: 100pct
@@ -14,7 +14,7 @@ approved:
     replicas: 100%
   effect: a4d9c7c5cf5e17772d6af0ba7c880ae3
 state:
-  format: 4
+  format: 5
   seq: 7
   workload:
     kind: ModelServing
@@ -74,4 +74,4 @@ state:
   - ModelServing/chat
   renderer: 1
   installation: test
-seal: b541014c4f873dcd2308a44c0e658a7037cc5aa76bc747130815ffdd4f0849de
+seal: 5c6e451dc8d6d27e728ae9078721eecfae35d3ab956a3f2dc0686230794f4481

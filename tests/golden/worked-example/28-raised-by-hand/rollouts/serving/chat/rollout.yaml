@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 7-182677395a
+fence: 7-5a4a897e72
 approved: null
 state:
-  format: 4
+  format: 5
   seq: 7
   workload:
     kind: ModelServing
@@ -71,4 +71,4 @@ state:
   - ModelServing/chat
   renderer: 1
   installation: test
-seal: c7e83d415a21f3af7c84ee768bf534c05b8bf21a7bf57d85e8c1cb732ee2d827
+seal: 0378c86c6ccdf3c6e0718d954e8c47368ab35ce2d538b7331eeab85e325d0934
