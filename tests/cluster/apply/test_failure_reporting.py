@@ -6,6 +6,7 @@ import shutil
 from dataclasses import replace
 
 import pytest
+import yaml
 
 from gitops_rollout.pipeline.runner import open_pipeline
 from gitops_rollout.pipeline.settings_file import load_settings
@@ -64,6 +65,9 @@ def fresh_status(team, **access):
 
 
 def test_a_refused_apply_shows_everywhere_without_its_credentials(team, caplog):
+    # A dry run would keep the change from being published.
+    (pipeline,) = yaml.safe_load(team.settings().read_text())["pipelines"]
+    team.overrides["cluster"] = pipeline["cluster"] | {"dryRun": False}
     policies = limit_replicas(team)
     team.commit({"chat.yaml": serving(replicas=5) + ENV})
     with run_service(replace(load_settings(team.settings()), listen=ANY_PORT), caplog) as service:
