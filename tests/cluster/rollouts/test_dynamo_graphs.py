@@ -52,7 +52,7 @@ def test_a_graph_advances_only_while_its_pods_and_frontends_serve(graphs: Stage)
     assert (graphs.merged, graphs.images()) == (["canary", "half", "all"], {NEW: 8})
 
 
-def test_a_step_that_is_never_synced_is_rolled_back_and_can_be_retried(graphs: Stage) -> None:
+def test_a_step_whose_sync_is_paused_is_not_rejected_and_then_finishes(graphs: Stage) -> None:
     graphs.until("Stable")
     graphs.change("1.1.0", "1.2.0", "assist.yaml")
     graphs.until("WaitingForGate", merges=0)
@@ -60,11 +60,7 @@ def test_a_step_that_is_never_synced_is_rolled_back_and_can_be_retried(graphs: S
     for _ in range(6):
         graphs.once()
         graphs.now += timedelta(hours=1)
-    cause = graphs.stands().state.rejected.unhealthy
-    assert cause.startswith("was not applied to the cluster by its progress deadline: DynamoGraphDeployment")
-    graphs.until("Failed", merges=0)
-    assert graphs.images() == {OLD: 8}
-    assert graphs.typed("gate", "retry", "assist").code == 0
+    assert graphs.stands().state.rejected is None
     graphs.until("Stable")
     assert graphs.images() == {NEW: 8}
 
