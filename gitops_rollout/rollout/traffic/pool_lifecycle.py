@@ -37,9 +37,9 @@ def update_pools(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
     needed: list[Pool] = []
     for gateway, revision in _needed_pools(builder):
         try:
-            name = routing.object_name(builder.state, revision)
-            settings = routing.with_kept_port(builder.state, gateway, revision)
-            pool = build_pool(inputs.kind, inputs.key, builder.history[revision], settings, name)
+            pool = routing.build_revision_pool(
+                inputs.kind, inputs.key, builder.state, builder.history[revision], gateway
+            )
         except NoPool as error:
             builder = builder.note("TRAFFIC_REFUSED", str(error))
             continue

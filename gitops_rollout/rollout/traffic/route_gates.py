@@ -33,7 +33,7 @@ from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.state.partition_math import ReplicaBounds, is_lower, lowest_partition
 from gitops_rollout.rollout.traffic import routing
 from gitops_rollout.semantics.canonical import canonical_bytes
-from gitops_rollout.traffic.pools import NoPool, build_pool
+from gitops_rollout.traffic.pools import NoPool
 
 
 def route_gate_due(kind: Kind, history: History, state: State) -> Gate | None:
@@ -58,13 +58,8 @@ def _has_pool(kind: Kind, history: History, state: State, gateway: Gateway) -> b
     """Return whether stable's pool for this configuration is published, so that a route may reference it."""
     pools = state.routed.pools if state.routed else ()
     try:
-        name = routing.object_name(state, state.stable)
-        needed = build_pool(
-            kind,
-            routing.ANY_WORKLOAD,
-            history[state.stable],
-            routing.with_kept_port(state, gateway, state.stable),
-            name,
+        needed = routing.build_revision_pool(
+            kind, routing.ANY_WORKLOAD, state, history[state.stable], gateway
         )
     except NoPool:
         return False

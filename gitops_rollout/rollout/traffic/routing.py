@@ -237,6 +237,14 @@ def with_kept_port(state: State, gateway: Gateway, revision: str) -> Gateway:
     return replace(gateway, port=port) if port else gateway
 
 
+def build_revision_pool(
+    kind: Kind, key: WorkloadKey, state: State, revision: Revision, gateway: Gateway
+) -> Pool:
+    """Build a revision's pool for the object and the port that the state records."""
+    settings = with_kept_port(state, gateway, revision.id)
+    return build_pool(kind, key, revision, settings, object_name(state, revision.id))
+
+
 def published_pool(
     kind: Kind, key: WorkloadKey, history: History, state: State, revision: str | None
 ) -> Pool | None:
@@ -245,9 +253,7 @@ def published_pool(
     if state.routed is None or gateway is None or recorded is None:
         return None
     try:
-        needed = build_pool(
-            kind, key, recorded, with_kept_port(state, gateway, recorded.id), object_name(state, revision)
-        )
+        needed = build_revision_pool(kind, key, state, recorded, gateway)
     except NoPool:
         return None
     needed = keep_serving_pool(state, needed)
@@ -269,20 +275,8 @@ def why_traffic_refused(kind: Kind, history: History, state: State) -> str:
     if gateway is None or offered is None:
         return ""
     try:
-        stable = build_pool(
-            kind,
-            ANY_WORKLOAD,
-            history[state.stable],
-            with_kept_port(state, gateway, state.stable),
-            object_name(state, state.stable),
-        )
-        candidate = build_pool(
-            kind,
-            ANY_WORKLOAD,
-            offered,
-            with_kept_port(state, gateway, offered.id),
-            object_name(state, state.offered),
-        )
+        stable = build_revision_pool(kind, ANY_WORKLOAD, state, history[state.stable], gateway)
+        candidate = build_revision_pool(kind, ANY_WORKLOAD, state, offered, gateway)
     except NoPool as error:
         return str(error)
     if strategy_traits(kind).object_per_revision:
