@@ -219,7 +219,7 @@ class FactEvaluator:
             observed_pods=observed_pods,
             read_error=replicas.why if isinstance(replicas, Unreadable) else "",
             live_traffic=route_of(self.state).read_live_traffic(self),
-            route_fault=self._find_route_fault(),
+            route_fault=self._find_route_fault(observed_pods or ()),
             unapplied=frozenset(self._unapplied),
             is_replacing=self._is_replacing(observed_pods or ()),
             unreachable=frozenset(
@@ -229,15 +229,16 @@ class FactEvaluator:
             ),
         )
 
-    def _find_route_fault(self) -> str:
+    def _find_route_fault(self, observed_pods: tuple[ObservedPod, ...]) -> str:
         """While a component has no ready replica, its pods are the cause to report."""
         replicas = self.replicas
         if isinstance(replicas, Unreadable) or not route_of(self.state).selects_pods:
             return ""
-        can_serve = any(counts and all(counts.values()) for counts in replicas.serving_counts().values())
+        if not any(counts and all(counts.values()) for counts in replicas.serving_counts().values()):
+            return ""
         pods = {text(at(pod, "metadata", "name")): pod for pod in self._all_pods if is_ready(pod)}
         described = []
-        for observed in (self._observed_pods() or ()) if can_serve else ():
+        for observed in observed_pods:
             revision = self.history.get(next(iter(observed.revisions), None))
             if revision is not None and (pod := pods.get(observed.name)):
                 template = self.kind.observed.template(revision.text, pod)
