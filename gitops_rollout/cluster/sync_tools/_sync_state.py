@@ -1,4 +1,4 @@
-"""Tell the planner why Flux or Argo CD has not applied a workload's change."""
+"""Add the sync status from Flux or Argo CD to the input from which a workload's next step is planned."""
 
 from collections.abc import Callable
 from dataclasses import replace

@@ -200,7 +200,7 @@ class PodHealth:
 
 
 class SyncState(IntEnum):
-    """What Flux or Argo CD reports about a folder that the cluster lacks."""
+    """The status of Flux or Argo CD for an output folder whose latest commit is not applied yet."""
 
     UNKNOWN = 0
     """It reports nothing, so it may only be slow."""
