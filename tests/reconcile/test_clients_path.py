@@ -131,6 +131,11 @@ def test_unapplied_step_is_rejected_only_if_the_sync_has_refused_it(team, reason
     team.merge()
     reports = [team.turn(seconds=900) for _ in range(7)]
     assert any(report.state.rejected for report in reports if report) == is_rejected
+    if is_rejected:
+        cause = next(
+            report.state.rejected.unhealthy for report in reports if report and report.state.rejected
+        )
+        assert cause.startswith("was not applied to the cluster by its progress deadline: Deployment")
 
 
 def test_load_balancer_has_both_revisions_for_a_while_in_both_directions(team):
