@@ -24,6 +24,7 @@ from gitops_rollout.kinds.config_map_diff import compare_specs
 from gitops_rollout.kinds.protocol import Kind, RouterOnlyUpdate, TextWithContracts
 from gitops_rollout.kinds.registry import workload_ref
 from gitops_rollout.kinds.revision.references import find_config_maps, find_references
+from gitops_rollout.passthrough._deployment_names import warn_of_named_deployment
 from gitops_rollout.passthrough._edits.forecast import EditForecast, will_hold
 from gitops_rollout.passthrough._edits.messages import build_warning
 from gitops_rollout.passthrough.attachments.findings import forecast_attachments
@@ -161,7 +162,9 @@ class Side:
         return {}
 
     def _selector_warnings(self, key: WorkloadKey, policy: Policy, earlier: "Side") -> Iterator[Problem]:
-        renames = is_parallel(policy.strategy)
+        renames = is_parallel(policy.strategy) and policy.strategy is not Strategy.RECREATE
+        if renames:
+            yield from warn_of_named_deployment(self.source, key)
         yield from self.selector_forecast.warnings(
             key, earlier.source, renames=renames, gateway=policy.gateway
         )

@@ -21,6 +21,8 @@ def check_capabilities(kind: Kind, policy: Policy, route_field: str) -> Iterator
         missing["strategy"] = "two revisions in one object"
     if is_parallel(strategy) and variant.parallel is None:
         missing["strategy"] = "a separate object for each revision"
+    if strategy is Strategy.RECREATE and not (variant.parallel and variant.parallel.keeps_name()):
+        missing["strategy"] = "Recreate (Parallel stops stable first with `capacity.downtime`)"
     if route_field and not _implements(variant, "endpoint"):
         missing[route_field] = "traffic splitting"
     if policy.replicas_from is ReplicasFrom.CLUSTER and not _implements(variant, "without_replicas"):

@@ -249,6 +249,10 @@ class ParallelObjects(GroupedComponents, Protocol):
         """
         return frozenset()
 
+    def keeps_name(self) -> bool:
+        """Return whether all revisions have the workload's name, so that only one can run at a time."""
+        return False
+
     def with_name(self, value: Object, name: str) -> Object:
         """Adapt a rendered object that a rollout creates to its name, if its controller does not do that."""
         return value

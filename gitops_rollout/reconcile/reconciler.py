@@ -51,6 +51,7 @@ from gitops_rollout.reconcile.dropped_folders import without_dropped_folders
 from gitops_rollout.reconcile.environments import EarlierEnvironments
 from gitops_rollout.reconcile.lost_branch import refuse_if_branch_lost
 from gitops_rollout.reconcile.lost_state import OUTPUT_HELD, hold_new_output, withheld_files
+from gitops_rollout.reconcile.objects._running_templates import keep_running_templates
 from gitops_rollout.reconcile.objects._service_move import ServiceMover
 from gitops_rollout.reconcile.objects._services import ServiceRewriter
 from gitops_rollout.reconcile.objects.attached_policies import PolicyExtender, with_policy_folders
@@ -549,6 +550,7 @@ class Reconciler:
             return mover.complete({**retained, **files}, (staged.report for staged in decisions.staged))
 
         rewritten = services.rewrite_desired(autoscalers.rewrite_desired(passthrough))
+        rewritten = keep_running_templates(rewritten, snapshot.output)
         files, warnings = passthrough_files(rewritten, snapshot.output, outcome, complete)
         decisions.awaits_sync = mover.awaits_sync
         warnings = (

@@ -191,6 +191,11 @@ class SourceObjects(_LazyDocuments[ObjectKey, SourceObject]):
             key.namespace or None, key.group, key.kind, key.name, raw, item.file, item.document
         )
 
+    @cached_property
+    def mentioning_deployments(self) -> list[ObjectKey]:
+        """The objects that may refer to a Deployment."""
+        return [key for key in sorted(self) if b"eploy" in self.raw(key)]
+
     def neighbours(self, namespace: str) -> Neighbours:
         return self._neighbours.get(namespace) or Neighbours()
 

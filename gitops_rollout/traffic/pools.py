@@ -199,6 +199,8 @@ def _operator_pool(revision: Revision, gateway: Gateway, endpoint: Endpoint) -> 
 
 def _revision_selector(revision: Revision, gateway: Gateway, endpoint: Endpoint) -> Mapping[str, str]:
     """Return the label that identifies a revision's pods: the injected one, or `adopt.revisionLabel`."""
+    if endpoint.shares_object:  # adopted pods have no label: see `publishable_selector`
+        return revision.injection.labels_for(gateway.component)
     if endpoint.object_per_revision:
         return {}  # the labels of the revision's own object already identify its pods
     injected = revision.injection.labels_for(gateway.component)

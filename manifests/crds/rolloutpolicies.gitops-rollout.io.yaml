@@ -116,8 +116,8 @@ spec:
                   x-kubernetes-preserve-unknown-fields: true
                 type: array
               strategy:
-                description: 'InPlace (default of a ModelServing; experimental for a DynamoGraphDeployment): each step lowers a partition. Whole (default of a DynamoGraphDeployment): the operator updates everything in one step. Parallel: blue/green, with one object per revision. NewGraph is an older spelling of Parallel for graphs. Values: Whole, Parallel, NewGraph, InPlace.'
-                pattern: ^([Ww][Hh][Oo][Ll][Ee]|[Pp][Aa][Rr][Aa][Ll][Ll][Ee][Ll]|[Nn][Ee][Ww][-_ ]?[Gg][Rr][Aa][Pp][Hh]|[Ii][Nn][-_ ]?[Pp][Ll][Aa][Cc][Ee])$
+                description: 'InPlace (default of a ModelServing; experimental for a DynamoGraphDeployment): each step lowers a partition. Whole (default of a DynamoGraphDeployment): the operator updates everything in one step. Parallel: blue/green, with one object per revision. NewGraph is an older spelling of Parallel for graphs. Recreate: a Deployment keeps its name, and its pods stop before the new ones start. Values: Whole, Parallel, NewGraph, InPlace, Recreate.'
+                pattern: ^([Ww][Hh][Oo][Ll][Ee]|[Pp][Aa][Rr][Aa][Ll][Ll][Ee][Ll]|[Nn][Ee][Ww][-_ ]?[Gg][Rr][Aa][Pp][Hh]|[Ii][Nn][-_ ]?[Pp][Ll][Aa][Cc][Ee]|[Rr][Ee][Cc][Rr][Ee][Aa][Tt][Ee])$
                 type: string
               suspend:
                 description: 'Pause rollouts: no gate is opened and no step is taken.'

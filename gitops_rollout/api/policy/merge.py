@@ -33,7 +33,7 @@ from gitops_rollout.api.policy.policy import (
     Step,
 )
 from gitops_rollout.api.policy.router_settings import RouterSettings
-from gitops_rollout.api.policy.strategy import Strategy
+from gitops_rollout.api.policy.strategy import _STOP_FIRST, Strategy
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.text.wording import describe_absence
 
@@ -188,6 +188,9 @@ def _merge_levels(levels: Sequence[Level], problems: tuple[Problem, ...]) -> Mer
             default = DOCUMENT_FIELDS[attribute].default
             if values[attribute] not in (default, Deletion.KEEP):  # Keep is safer than the default
                 values[attribute], origins[attribute] = default, _explain(attribute, default, _FALLBACK)
+    if values["strategy"] is Strategy.RECREATE:
+        values["capacity"] = _STOP_FIRST
+        origins["capacity"] = _explain("capacity", _STOP_FIRST, "strategy: Recreate")
     values["steps"] = _build_steps(values)
     del values["gate"], values["checks"]
     return MergedPolicy(Policy(**values), tuple(origins.values()), (*problems, *faults))
@@ -209,7 +212,7 @@ def _contradictions(steps: Sequence[Step], values: Mapping[str, object]) -> Iter
     unobserved, routers = values["proof"] is Proof.MANUAL, values["router_policy"]
     managed = isinstance(routers, RouterSettings) and routers.managed
     # Parallel objects are sized from the observed count, so their steps may be counts too.
-    parallel = values["strategy"] in (Strategy.PARALLEL, Strategy.NEW_GRAPH)
+    parallel = values["strategy"] in (Strategy.PARALLEL, Strategy.NEW_GRAPH, Strategy.RECREATE)
     autoscaled = values["replicas_from"] is ReplicasFrom.CLUSTER and not parallel
     # Columns: whether the rule is violated, the field to report, the message.
     rules = (

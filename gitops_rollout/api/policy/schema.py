@@ -335,13 +335,14 @@ class PolicyModel(DocumentModel):
             "observes the cluster."
         ),
     )
-    strategy: Literal["Whole", "Parallel", "NewGraph", "InPlace"] | None = Field(
+    strategy: Literal["Whole", "Parallel", "NewGraph", "InPlace", "Recreate"] | None = Field(
         None,
         description=(
             "InPlace (default of a ModelServing; experimental for a DynamoGraphDeployment): each step "
             "lowers a partition. Whole (default of a DynamoGraphDeployment): the operator updates "
             "everything in one step. Parallel: blue/green, with one object per revision. NewGraph is an "
-            "older spelling of Parallel for graphs."
+            "older spelling of Parallel for graphs. Recreate: a Deployment keeps its name, and its pods "
+            "stop before the new ones start."
         ),
     )
     renames: Literal["Accepted"] | None = Field(

@@ -25,15 +25,17 @@ class Strategy(StrEnum):
     """Blue/green: each revision is a separate object. Works for every kind."""
     IN_PLACE = "InPlace"
     """Both revisions run in one object, separated by a partition."""
+    RECREATE = "Recreate"
+    """PARALLEL with downtime, for a Deployment that keeps its name: the revisions take turns in it."""
 
     @property
     def parallel(self) -> bool:
-        """Return whether each revision is a separate object."""
-        return self in (Strategy.NEW_GRAPH, Strategy.PARALLEL)
+        """Return whether each revision has its own replica counts, rather than a side of a partition."""
+        return self in (Strategy.NEW_GRAPH, Strategy.PARALLEL, Strategy.RECREATE)
 
 
 def is_parallel(strategy: Strategy | None) -> bool:
-    """Return whether each revision is a separate object. No kind's default strategy (None) works that way."""
+    """Return `Strategy.parallel`. No kind's default strategy (None) works that way."""
     return strategy is not None and strategy.parallel
 
 
@@ -110,6 +112,7 @@ class Capacity:
 
 
 UNLIMITED = Capacity()
+_STOP_FIRST = Capacity(Amount(0), Amount(1), accepts_downtime=True)
 
 
 @dataclass(frozen=True, slots=True)

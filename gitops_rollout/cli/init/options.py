@@ -114,7 +114,7 @@ SpareGpus = Annotated[
 AcceptDowntime = Annotated[
     bool | None,
     _option(
-        "--accept-downtime/--no-downtime",
+        "--accept-downtime/--no-accept-downtime",
         None,
         _POLICY,
         "Stop a single replica first if no GPU is spare (default: ask in a terminal)",

@@ -196,9 +196,16 @@ def check_policy(name: str, policy: Policy) -> Iterator[Problem]:
         f"each revision is a separate Deployment named {name}-r<10 hex>, so after the first rollout none is "
         f"called {name} any more"
     )
-    if policy.strategy is not Strategy.PARALLEL:
-        message = f"a Deployment rolls out only in parallel: {renaming}. Write strategy: Parallel"
-        yield problem("strategy", "POLICY_INVALID", f"{message} and renames: Accepted")
+    if policy.strategy is Strategy.RECREATE:
+        if policy.replicas_from is ReplicasFrom.CLUSTER:
+            message = "Recreate needs the replica count from the source; write strategy: Parallel"
+            yield problem("replicasFrom", "POLICY_INVALID", message)
+    elif policy.strategy is not Strategy.PARALLEL:
+        message = (
+            "a Deployment needs one of two strategies. Recreate keeps its name, with downtime. With "
+            f"Parallel, {renaming}. Write strategy: Parallel and renames: Accepted, or strategy: Recreate"
+        )
+        yield problem("strategy", "POLICY_INVALID", message)
     elif not policy.renames_graph:
         message = f"with Parallel, {renaming}. To accept that, write renames: Accepted"
         yield problem("strategy", "POLICY_INVALID", message)

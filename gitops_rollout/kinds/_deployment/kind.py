@@ -8,6 +8,7 @@ from gitops_rollout.api.json_values import Json, Object, at, mapping
 from gitops_rollout.api.metrics.engines import infer_engine
 from gitops_rollout.api.metrics.pod_selectors import Exporter, name_pattern
 from gitops_rollout.api.policy.policy import Policy
+from gitops_rollout.api.policy.strategy import Strategy
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.workload import WHOLE, Spec, Thresholds, WorkloadKey
 from gitops_rollout.kinds._deployment import manifest
@@ -28,7 +29,7 @@ from gitops_rollout.kinds.rendering.injection import Injection
 from gitops_rollout.kinds.revision.diff import diff_by_path, flatten
 from gitops_rollout.kinds.validation.names import _SUFFIXED_OBJECT, _suffixed_object_name
 from gitops_rollout.kinds.validation.upstream import DEFAULT_RULES, UpstreamRules
-from gitops_rollout.kinds.values import count_pod_gpus, read_count, without
+from gitops_rollout.kinds.values import count_pod_gpus, problem, read_count, without
 from gitops_rollout.semantics.changes import find_changes
 from gitops_rollout.semantics.go_types import POD_TEMPLATE, Table
 
@@ -51,7 +52,17 @@ class _ParallelDeployments(SingleCountObjects):
         return manifest.with_owner_label(value, name)
 
 
+@dataclass(frozen=True, slots=True)
+class _OneDeployment(_ParallelDeployments):
+    def name(self, key: WorkloadKey, digest: str, others: Collection[str], text: Object | None = None) -> str:  # noqa: ARG002
+        return key.name
+
+    def keeps_name(self) -> bool:
+        return True
+
+
 _PARALLEL = _ParallelDeployments()
+_ONE = _OneDeployment()
 _OBSERVER = DeploymentObserver()
 
 
@@ -69,6 +80,10 @@ class DeploymentKind(Kind):
     needs_opt_in: bool = True
     parallel: ParallelObjects | None = _PARALLEL
     observed: WorkloadObserver = _OBSERVER
+
+    def under(self, strategy: Strategy | None) -> Kind:
+        variant = _RecreatedKind if strategy is Strategy.RECREATE else DeploymentKind
+        return self if type(self) is variant else variant(self.known_fields, self.upstream)
 
     def check(self, value: Object, default_namespace: str) -> CheckResult:
         return check_deployment(value, default_namespace, self.known_fields, self.upstream)
@@ -141,6 +156,7 @@ class DeploymentKind(Kind):
             OWNER_LABEL,
             frozenset(),
             object_per_revision=True,
+            shares_object=isinstance(self, _RecreatedKind) and not self.is_revision_name(name),
         )
 
     def exposure(self, text: Object, key: WorkloadKey, injection: Injection) -> Exposure:
@@ -174,6 +190,25 @@ class DeploymentKind(Kind):
             scaled = _count_pods(new, Verdict.SCALE_ONLY, added)
             return replace(impact, verdict=Verdict.SCALE_ONLY, components=(scaled,))
         return replace(impact, components=(ComponentImpact(COMPONENT, Verdict.NO_CHANGE),))
+
+
+@dataclass(frozen=True, slots=True)
+class _RecreatedKind(DeploymentKind):
+    """Each revision replaces the pod template of the workload's own Deployment."""
+
+    parallel: ParallelObjects | None = _ONE
+
+    def check_update(self, text: Object, controls: Object, new: Spec) -> tuple[Problem, ...]:  # noqa: ARG002
+        if at(self.canonical(text), "selector") == at(self.canonical(new.text), "selector"):
+            return ()
+        message = (
+            "Kubernetes cannot change a Deployment's selector. Restore it, or roll out this revision with "
+            "strategy: Parallel"
+        )
+        return (problem("spec.selector", "IMMUTABLE", message),)
+
+    def fit_to_published(self, value: Object, read_published: Callable[[], Object]) -> Object:
+        return manifest.fit_strategy(manifest.without_surge(value), read_published)
 
 
 def _count_pods(spec: Spec, verdict: Verdict, pods: int) -> ComponentImpact:

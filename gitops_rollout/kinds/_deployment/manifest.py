@@ -26,6 +26,7 @@ _CONTROL_DEFAULTS: Object = {
     "revisionHistoryLimit": 10,
 }
 CONTROLS = ("replicas", "strategy", *_CONTROL_DEFAULTS)
+_ALL_AT_ONCE: Object = {"type": "RollingUpdate", "rollingUpdate": {"maxSurge": 0, "maxUnavailable": "100%"}}
 _OWN_TYPES: Table = {
     "apps.Deployment": {
         "apiVersion": "s",
@@ -117,5 +118,10 @@ def fit_strategy(value: Object, read_published: Callable[[], Object]) -> Object:
     published = read_published()
     if not published or at(published, "spec", "strategy", "type") == "Recreate":
         return value
-    strategy: Object = {"type": "RollingUpdate", "rollingUpdate": {"maxSurge": 0, "maxUnavailable": "100%"}}
-    return with_at(value, ("spec", "strategy"), strategy)
+    return with_at(value, ("spec", "strategy"), _ALL_AT_ONCE)
+
+
+def without_surge(value: Object) -> Object:
+    """Make the old pods stop without waiting for the new ones, which need their GPUs."""
+    is_recreated = at(value, "spec", "strategy", "type") == "Recreate"
+    return value if is_recreated else with_at(value, ("spec", "strategy"), _ALL_AT_ONCE)

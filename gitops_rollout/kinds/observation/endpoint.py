@@ -32,6 +32,8 @@ class Endpoint:
     service_ports: tuple[Object, ...] = ()
     http_port: int | None = None
     """The port that takes requests, if the controller has a convention for it."""
+    shares_object: bool = False
+    """Whether the revisions take turns in this object after all, so that a revision's own label is needed."""
 
     @property
     def serving_ports(self) -> list[int]:

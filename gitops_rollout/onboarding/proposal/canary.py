@@ -31,6 +31,7 @@ from gitops_rollout.onboarding.proposal.cluster_facts import ClusterFacts, name_
 from gitops_rollout.onboarding.proposal.routes import Route, RouteFinder
 from gitops_rollout.onboarding.proposal.steps import ProposedStep, Size
 from gitops_rollout.passthrough import selectors
+from gitops_rollout.passthrough._deployment_names import warn_of_named_deployment
 from gitops_rollout.passthrough.reference_index import key_of
 from gitops_rollout.passthrough.ways_in import SenderIndex
 from gitops_rollout.revision.record import NO_INJECTION, Revision
@@ -93,6 +94,8 @@ class Canary:
     """Whether its first `complete` needs a merge: without a cluster, the operator's Service has a gap."""
     needs_downtime: bool = field(default=False, kw_only=True)
     """Whether it lacks room, and accepted downtime would make that room."""
+    keeps_name: bool = field(default=False, kw_only=True)
+    """Whether its strategy is Recreate."""
 
     @property
     def selected(self) -> str:
@@ -290,7 +293,8 @@ def find_objections(source: Source, cluster: ClusterFacts, canary: Canary) -> It
     if is_limited and (shared := describe_shared_labels(source, key, canary.selected)):
         yield f"{shared}, which a limited capacity needs"
     yield from describe_dependent_planners(source, key)
-    yield from _rename_objections(source, cluster, key)
+    if not canary.keeps_name:
+        yield from _rename_objections(source, cluster, key)
 
 
 def with_stop_advice(source: Source, canary: Canary, cluster: ClusterFacts | None = None) -> Canary:
@@ -307,7 +311,8 @@ def with_stop_advice(source: Source, canary: Canary, cluster: ClusterFacts | Non
         notes.append(f"At first, traffic moves only in the last step: {shared}.")
     if canary.selected and source.kinds[key.kind].needs_opt_in:
         notes += describe_direct_callers(source, spec, canary.selected)
-    if canary.is_parallel:
+    if canary.is_parallel and not canary.keeps_name:
+        notes += [f"{warning.message}." for warning in warn_of_named_deployment(source, key)]
         claims = cluster.optional_in("PersistentVolumeClaim", key.namespace) if cluster else {}
         notes += [f"In a rollout, {found}." for found in describe_conflicts(source, key, live_claims=claims)]
     return replace(canary, notes=(*canary.notes, *notes))

@@ -5,7 +5,7 @@ from collections.abc import Callable, Iterator
 from dataclasses import replace
 
 from gitops_rollout.api.policy.amounts import Amount
-from gitops_rollout.api.policy.strategy import Capacity, Strategy
+from gitops_rollout.api.policy.strategy import _STOP_FIRST, Capacity, Strategy
 from gitops_rollout.api.text.wording import plural
 from gitops_rollout.api.workload import Spec, Thresholds
 from gitops_rollout.kinds.autoscalers.counts import observed_counts
@@ -19,7 +19,6 @@ from gitops_rollout.rollout.strategies.parallel.sizing import cluster_scaled_com
 from gitops_rollout.source.lint.capacity import WITH_DOWNTIME
 from gitops_rollout.source.parsed_source import Source
 
-_STOP_FIRST = Capacity(Amount(0), Amount(1), accepts_downtime=True)
 _UNKNOWN = "Capacity: not limited, because no node or quota that you may read shows its free GPUs."
 
 
@@ -41,6 +40,8 @@ def fit_capacity(
     if not would_help:
         return _with_note(fitted, "No downtime: it is only for a fixed single replica without a spare GPU.")
     stopping = replace(canary, capacity=_STOP_FIRST, steps=canary.steps[-1:], surge=Size(), lacks_room=False)
+    objects = source.kinds[canary.key.kind].under(Strategy.RECREATE).parallel
+    stopping = replace(stopping, keeps_name=objects is not None and objects.keeps_name())
     return _with_note(stopping, "Capacity: stable stops first, so nothing serves while a new revision loads.")
 
 

@@ -33,15 +33,22 @@ def render_policy(canary: Canary) -> str:
     return "---\n".join(["\n".join(lines) + "\n", *map(emit, objects)])
 
 
-def _spec_lines(canary: Canary) -> Iterator[str]:
-    yield f"workload: {canary.key.kind}/{canary.key.name}"
-    if canary.is_parallel:
+def _strategy_lines(canary: Canary) -> Iterator[str]:
+    if canary.keeps_name:
+        yield from _comment("The old pod stops first, so nothing serves while a new revision loads.")
+        yield "strategy: Recreate"
+    elif canary.is_parallel:
         name, surge = _describe_name(canary.key), canary.surge
         added = f"up to {surge}" if surge.gpus or not canary.size.gpus else "no GPU"
         beside = f"Each revision runs beside stable, as {name}. That adds {added}."
         yield from _comment(f"Each revision runs as {name}." if canary.capacity.accepts_downtime else beside)
         yield from ("strategy: Parallel", "renames: Accepted")
         yield from _capacity_lines(canary)
+
+
+def _spec_lines(canary: Canary) -> Iterator[str]:
+    yield f"workload: {canary.key.kind}/{canary.key.name}"
+    yield from _strategy_lines(canary)
     if canary.is_autoscaled:
         yield "replicasFrom: Cluster"
     if canary.needs_manual_proof:

@@ -47,7 +47,8 @@ def _find_difference(source: Source, key: WorkloadKey, found: ObjectKey, publish
     if running is not None and running.name != key.name:
         return (
             f"it runs as {running.name}, so the source's manifest would start a second set of pods. "
-            f"{_RESTORE}. To leave, use `gitops-rollout export`"
+            f"{_RESTORE}. To leave, use `gitops-rollout export`, or first roll out a revision with "
+            "strategy: Recreate"
         )
     if state.offered is not None or state.candidate is not None or len(state.graphs) > 1:
         return f"a rollout is in progress. {_RESTORE}, or abort the rollout"
@@ -63,6 +64,11 @@ def _find_manifest_difference(
     state = published.file.state
     spec = kind.check(source.passthrough[found].value, key.namespace).spec
     stable = published.history.get(state.stable)
+    if copied := [version.name for version in (stable.config_maps if stable else ()) if version.uses_copy]:
+        return (
+            f"its pods use a copy of ConfigMap {copied[0]}, so they would restart. {_RESTORE}, annotate the "
+            'ConfigMap with gitops-rollout.io/versioned: "false", and let that rollout finish'
+        )
     if (
         spec is None
         or stable is None
@@ -71,7 +77,7 @@ def _find_manifest_difference(
         return (
             f"its pod template is not the one that runs, so its pods would restart. {_RESTORE}, or revert it"
         )
-    if _list_version_labels(spec.text) != _list_version_labels(stable.text):
+    if not stable.injection.labels and _list_version_labels(spec.text) != _list_version_labels(stable.text):
         return (
             "its pods have the labels of another chart version, so they would restart. "
             f"{_RESTORE}, or go back to that version"

@@ -12,9 +12,11 @@ from gitops_rollout.api.json_values import Json, at, mapping, sequence, text
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.api.workload import WorkloadKey
+from gitops_rollout.kinds._deployment.manifest import KIND as DEPLOYMENT
 from gitops_rollout.kinds.autoscalers.targets import API_VERSIONS as AUTOSCALER_VERSIONS
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.kinds.registry import workload_ref
+from gitops_rollout.passthrough._deployment_names import warn_of_named_deployment
 from gitops_rollout.passthrough.selectors import SENDING_KINDS
 from gitops_rollout.passthrough.stale_selectors import GRAPH_RENAMED
 from gitops_rollout.reconcile.rendered_plan import RenderedPlan
@@ -30,6 +32,10 @@ def warn_of_renames(source: Source, rendered_plans: Iterable[tuple[Kind, Rendere
     """Yield GRAPH_RENAMED if a rollout is about to retire a name that a pass-through object mentions."""
     for kind, rendered in rendered_plans:
         key, state = rendered.key, rendered.state
+        if kind.kind == DEPLOYMENT:
+            if any(graph.name != key.name for graph in state.graphs):
+                yield from warn_of_named_deployment(source, key)
+            continue
         retires_plain_name = any(graph.name == key.name for graph in graphs.graphs_of(state, state.stable))
         # At the stage "named", the new revision's object has a name but is not published yet.
         has_new_graph = any(graph.stage == "named" for graph in state.graphs)

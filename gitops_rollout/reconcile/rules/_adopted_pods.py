@@ -16,6 +16,7 @@ from gitops_rollout.cluster.observe.replicas.from_pods import _TERMINAL_PHASES, 
 from gitops_rollout.errors import ClusterUnavailable
 from gitops_rollout.kinds.observation._owner_label import OWNER_LABEL
 from gitops_rollout.reconcile.rules.surroundings import ClusterReader
+from gitops_rollout.revision.history import REVISION_LABEL
 from gitops_rollout.rollout.plan import Plan
 from gitops_rollout.rollout.state.inputs import PlanInput, PublishedState
 from gitops_rollout.rollout.state.model import Graph, State
@@ -36,10 +37,13 @@ def select_adopted_pods(
     """Return the plan with `Graph.podSelector` and `Graph.liveCount`. A route needs the selector to begin."""
     planned = replan(inputs, precomputed)
     state, name = planned.state, inputs.key.name
-    adopted = next((graph for graph in state.graphs if graph.name == name), None)
-    if planned.blocked or adopted is None or len(state.graphs) < 2:
+    adopted = state.graph(state.stable)
+    if planned.blocked or adopted is None or adopted.name != name or len(state.graphs) < 2:
         return planned
     if OWNER_LABEL not in inputs.kind.observed.pods(name):
+        return planned
+    labels = planned.history[state.stable].injection.labels_for(WHOLE)
+    if labels and state.shares_object:
         return planned
     selector, hold = _read_selector(cluster, inputs, state, adopted) if state.has_route else (None, None)
     candidate = state.graph(state.candidate) if state.autoscaling is not None else None
@@ -74,6 +78,8 @@ def _read_selector(
         pods = cluster.pods(inputs.key.namespace, inputs.kind.observed.pods(adopted.name))
     except ClusterUnavailable as error:
         return adopted.podSelector, Hold(HoldKind.STABLE_NEEDED, f"{wanted} ({error})")
+    if state.shares_object:
+        pods = [pod for pod in pods if at(pod, "metadata", "labels", REVISION_LABEL) is None]
     running = [
         pod
         for pod in pods

@@ -199,7 +199,9 @@ class _ServiceFinder:
             return None
         serves = next((graph.serves for graph in state.graphs if graph.name == key.name), "")
         labels = serving_part(self.kind, key, spec, component).pods
-        return _Pods(endpoint, labels, self.kind.observed.pods(key.name), serves)
+        own = revision.injection.labels_for(component) if endpoint.shares_object else {}
+        endpoint = replace(endpoint, labels={**endpoint.labels, **own})
+        return _Pods(endpoint, labels, {**self.kind.observed.pods(key.name), **own}, serves)
 
     def _list_addresses(self) -> Iterator[FollowedService]:
         """Yield the Services that the controller has created for the original object. They stay for good."""

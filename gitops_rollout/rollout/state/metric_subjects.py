@@ -82,14 +82,15 @@ def _revision_exporters(
     own_components = graph.holds if graph else ()  # only set for a graph that has just routers
     for component, exporter in list_exporters(kind, revision.text, graph.name if graph else key.name):
         labels = revision.injection.labels_for(component)
+        has_same_labels = other is not None and labels == other.injection.labels_for(component)
+        # The pattern of stable's pod names then matches the candidate's, so only its past can be measured.
+        is_replaced = state.shares_object and state.candidate is not None and revision.id == state.stable
         if not own_components or component in own_components:
             yield replace(
                 exporter,
                 revision=labels.get(REVISION_LABEL, ""),
                 role_revision=labels.get(ROLE_LABEL, ""),
-                shared=not (graph and is_parallel(state.strategy))
-                and other is not None
-                and labels == other.injection.labels_for(component),
+                shared=is_replaced or (has_same_labels and not (graph and is_parallel(state.strategy))),
             )
     if graph and graph.workers:
         borrowed = list_exporters(kind, revision.text, graph.workers)

@@ -716,9 +716,18 @@ class State:
         """Return a revision's own object, or None if it has none."""
         return next((graph for graph in self.graphs if graph.revision == revision), None)
 
+    @property
+    def shares_object(self) -> bool:
+        """Return whether two revisions take turns in one object, as under Recreate."""
+        return len({graph.name for graph in self.graphs}) < len(self.graphs)
+
     def published_graphs(self, name: str) -> list[Graph]:
         """Return the published objects: one under the workload's `name`, or one for each revision."""
         graphs = [graph for graph in self.graphs if graph.stage != "named"]
+        if len(graphs) > 1 and self.shares_object:
+            stable, candidate = sorted(graphs, key=lambda graph: graph.revision != self.stable)
+            runs_candidate = candidate.stage == "serving" and not any((stable.replicas or {}).values())
+            return [candidate if runs_candidate else replace(stable, stage="serving")]
         return graphs or [Graph(name, self.stable, released=self.released)]
 
     @property

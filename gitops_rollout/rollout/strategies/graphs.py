@@ -11,6 +11,9 @@ long as either needs it.
 For example, revision A runs a frontend and decode workers in one graph, and revision B changes only the
 frontend. B's graph holds just the new frontend, and `workers` names A's graph, which both now share.
 
+Under Recreate, two revisions have graphs of the same name, of which `State.published_graphs` publishes the
+one that has the replicas. So a graph is identified by its revision.
+
 `Graph.stage` goes from `named` (not yet on the output branch) to `serving` to `leaving` (about to be removed,
 so without the prune protection that keeps Argo CD or Flux from deleting it). `Graph.replicas` is None while
 the counts in the source apply.
@@ -68,14 +71,14 @@ def other_revision(state: State, revision: str | None) -> str | None:
 
 def shared_graph_names(state: State, revision: str | None) -> frozenset[str]:
     """Return the names of a revision's graphs that the other revision uses too."""
-    others = {graph.name for graph in graphs_of(state, other_revision(state, revision))}
-    return frozenset(graph.name for graph in graphs_of(state, revision) if graph.name in others)
+    others = {graph.revision for graph in graphs_of(state, other_revision(state, revision))}
+    return frozenset(graph.name for graph in graphs_of(state, revision) if graph.revision in others)
 
 
 def unshared_components(state: State, names: Iterable[str]) -> frozenset[str]:
     """Return the components that stable and the candidate do not share."""
     revision = state.candidate or state.offered
-    if state.graph(revision) is None:
+    if state.graph(revision) is None or state.shares_object:
         return frozenset(names)
     return frozenset(
         name
@@ -103,10 +106,10 @@ def graphs_with_replicas(
     shared graph are kept.
     """
     shared_names = shared_graph_names(state, revision)
-    own_names = {graph.name for graph in graphs_of(state, revision)}
+    own = {graph.revision for graph in graphs_of(state, revision)}
     result = []
     for graph in state.graphs:
-        if graph.name not in own_names:
+        if graph.revision not in own:
             result.append(graph)
             continue
         updated = {

@@ -4,14 +4,18 @@ from collections.abc import Mapping
 
 from gitops_rollout.kinds.observation._owner_label import OWNER_LABEL
 from gitops_rollout.kinds.validation.names import _workload_stem
+from gitops_rollout.revision.history import REVISION_LABEL
 from gitops_rollout.rollout.state.model import State
 
 
 def publishable_selector(state: State, selector: Mapping[str, str]) -> dict[str, str]:
-    """Replace an adopted object's name by its `podSelector`, for as long as that object exists."""
+    """Replace an adopted object's name by its `podSelector`, for as long as that object exists.
+
+    Under Recreate, the later revisions in that object have a label of their own instead.
+    """
     name = selector.get(OWNER_LABEL)
     graph = next((graph for graph in state.graphs if graph.name == name), None)
     if name is None or _workload_stem(name) is not None or (state.graphs and graph is None):
         return dict(selector)
     others = {label: value for label, value in selector.items() if label != OWNER_LABEL}
-    return {**others, **(graph.podSelector or {})} if graph is not None else others
+    return others if graph is None or REVISION_LABEL in others else {**others, **(graph.podSelector or {})}

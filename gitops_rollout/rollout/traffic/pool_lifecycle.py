@@ -86,7 +86,7 @@ def _record_adopted_pods(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder
         selector, count = graph.podSelector, graph.liveCount
         if len(state.graphs) < 2:
             selector = count = None
-        elif graph.name == inputs.key.name and desired.pod_selector is not None:
+        elif graph.revision == state.stable and desired.pod_selector is not None:
             selector = desired.pod_selector
         elif graph.revision == state.candidate and desired.candidate_count is not None:
             count = desired.candidate_count

@@ -16,7 +16,7 @@ from gitops_rollout.api.policy.gateway_schema import GatewayModel, parse_backend
 from gitops_rollout.api.policy.merge import PolicyDocument, merge_documents
 from gitops_rollout.api.policy.parsing import PolicyFields, RevisionRollout, StepFields
 from gitops_rollout.api.policy.policy import MAX_FORMER_STABLES, Cleanup, Deletion, Policy, Proof, Timeouts
-from gitops_rollout.api.policy.strategy import UNLIMITED
+from gitops_rollout.api.policy.strategy import UNLIMITED, Strategy
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.api.workload import Spec, WorkloadKey
@@ -145,6 +145,10 @@ def _sends_canary_header(use: PolicyUse) -> bool:
     return any(step.traffic and step.traffic.header for step in with_default_traffic(use.policy.steps))
 
 
+def _is_recreated(use: PolicyUse) -> bool:
+    return use.policy.strategy is Strategy.RECREATE
+
+
 def _has_operator_pool(use: PolicyUse) -> bool:
     """Return whether requests go to an InferencePool that the workload's operator creates."""
     spec = use.load_spec(use.workloads[0])
@@ -198,6 +202,8 @@ RULES: tuple[Rule, ...] = (
         lambda use: use.is_parallel and use.policy.capacity.keep_stable and _stays_whole_anyway(use),
         "with one replica or one step, stable stays whole until the end anyway; remove it",
     ),
+    Rule("capacity", "capacity", _is_recreated, "Recreate always stops all old pods first; remove it"),
+    Rule("renames", "renames_graph", _is_recreated, "Recreate keeps the Deployment's name; remove it"),
     Rule("renames", "renames_graph", lambda use: not use.is_parallel, _PARALLEL_ONLY),
     Rule("renamesGraph", "renames_graph", lambda use: not use.is_parallel, _PARALLEL_ONLY),
     Rule(

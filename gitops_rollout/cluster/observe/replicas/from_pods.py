@@ -172,7 +172,7 @@ class ReplicaCounter:
         # `state.graphs` lists each revision's own DynamoGraphDeployment; it is empty if they share one
         # object.
         own = {graph.revision for graph in self.state.graphs if graph.name == name}
-        if not strategy_traits(self.kind).object_per_revision or not own & revisions:
+        if not strategy_traits(self.kind).object_per_revision or len(own) > 1 or not own & revisions:
             return revisions
         return frozenset(
             graph.revision

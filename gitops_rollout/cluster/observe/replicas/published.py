@@ -35,6 +35,11 @@ def published_replica_counts(
         name: {component: desired.replicas for component, desired in components.items()}
         for name, components in desired_by_object.items()
     }
+    if state.shares_object:
+        (running,) = state.published_graphs("")
+        revision_by_graph = {running.name: running.revision}
+        stopped = dict.fromkeys(counts_by_object.get(running.name, ()), 0)
+        by_revision = {graph.revision: stopped for graph in state.graphs if graph.stage != "named"}
     for name, components in desired_by_object.items():
         revision = revision_by_graph.get(name)
         if one_object or revision is None:

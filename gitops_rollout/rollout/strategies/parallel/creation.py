@@ -124,7 +124,7 @@ def add_offered_graph(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
         released=tuple(sorted(autoscaled)),
         omittedLabels=tuple(sorted({label for label, _ in deletion_labels(offered.text)})),
         standsFor=f"{key.namespace}/{key.name}" if graphs.names_itself(key, offered.text) else "",
-        serves=key.name if routing.wants_service_route(state) else "",
+        serves=key.name if routing.wants_service_route(state) and not parallel.keeps_name() else "",
     )
     decision = _check_router_only(inputs, builder, offered, graph.contracts)
     workers = graphs.graphs_of(state, state.stable)[-1].name  # the last graph has the workers

@@ -26,6 +26,8 @@ def find_workers(kind: Kind, spec: Spec) -> tuple[str, ...]:
 
 def undividable_workers(kind: Kind, spec: Spec, policy: Policy | None = None) -> tuple[str, ...]:
     """Return the workers that two revisions cannot share: too few, or of a number that is never observed."""
+    if kind.parallel is not None and kind.parallel.keeps_name():
+        return find_workers(kind, spec)
     counts = kind.counts(spec.controls)
     smallest = kind.guarantees(spec.controls).min_replicas
     planned = kind.planned_components(spec.text, spec.controls) - kind.adapter_components(spec.controls)

@@ -197,7 +197,9 @@ def _begin_shutdown(inputs: PlanInput, builder: PlanBuilder, revision: str | Non
     A graph with no replicas left loses its prune protection.
     """
     state, shared_names = builder.state, graphs.shared_graph_names(builder.state, revision)
-    by_name, empty, needs_second_phase = {graph.name: graph for graph in state.graphs}, [], False
+    by_revision = {graph.revision: graph for graph in state.graphs}
+    empty = []
+    needs_second_phase = False
     for graph in graphs.graphs_of(state, revision):
         stopped_last = components_stopped_last(inputs, builder, graph)
         remaining = {
@@ -205,21 +207,21 @@ def _begin_shutdown(inputs: PlanInput, builder: PlanBuilder, revision: str | Non
             for name, count in graphs.exclusive_replicas(state, graph, revision).items()
         }
         if remaining:  # otherwise leave `replicas` alone, because None means the source's counts
-            by_name[graph.name] = replace(graph, replicas={**(graph.replicas or {}), **remaining})
+            by_revision[graph.revision] = replace(graph, replicas={**(graph.replicas or {}), **remaining})
         needs_second_phase = needs_second_phase or any(remaining.values())
         if graph.name not in shared_names and not any(remaining.values()):
             empty.append(graph)
-    builder = _mark_leaving(builder.with_state(graphs=tuple(by_name.values())), empty)
+    builder = _mark_leaving(builder.with_state(graphs=tuple(by_revision.values())), empty)
     return draining.start_wait(inputs, builder) if needs_second_phase else builder
 
 
 def _mark_leaving(builder: PlanBuilder, leaving: Collection[Graph]) -> PlanBuilder:
     """Scale the graphs to zero and mark them `leaving`, which removes their prune protection."""
-    names = {graph.name for graph in leaving}
+    revisions = {graph.revision for graph in leaving}
     return builder.with_state(
         graphs=tuple(
             replace(graph, replicas=dict.fromkeys(graph.replicas or {}, 0), stage="leaving")
-            if graph.name in names
+            if graph.revision in revisions
             else graph
             for graph in builder.state.graphs
         )

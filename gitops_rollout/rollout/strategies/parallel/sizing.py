@@ -349,10 +349,8 @@ def graphs_with_full_stable(kind: Kind, history: History, state: State) -> tuple
     stable = state.graph(state.stable)
     if stable is None or stable.replicas is None:
         return state.graphs
-    stable_names = {graph.name for graph in graphs.graphs_of(state, state.stable)}
+    own = {graph.revision for graph in graphs.graphs_of(state, state.stable)}
     resized = graphs.graphs_with_replicas(
         state, state.stable, full_replicas(kind, history, state, state.stable)
     )
-    return tuple(
-        replace(graph, stage="serving") if graph.name in stable_names else graph for graph in resized
-    )
+    return tuple(replace(graph, stage="serving") if graph.revision in own else graph for graph in resized)

@@ -1,0 +1,152 @@
+"""A Deployment under Recreate keeps its name, from opting in to opting out. A load takes ten minutes."""
+
+import pytest
+
+from gitops_rollout.kinds.rendering.prune_protection import is_protected
+from gitops_rollout.rollout.state.inputs import Command
+from tests.reconcile.support.deployments import deployment, dump
+from tests.reconcile.support.single_replica import DOWNTIME, open_owner
+
+pytestmark = pytest.mark.slow
+RECREATE = {"strategy": "Recreate", "renames": None, "steps": ["100%"]}
+
+
+@pytest.fixture
+def owner(tmp_path, monkeypatch):
+    with open_owner(tmp_path, monkeypatch) as opened:
+        yield opened
+
+
+def names(owner):
+    return [value["metadata"]["name"] for value in owner.cluster().deployments]
+
+
+def is_at_rest(owner):
+    return owner.cluster().live("v1", "Service", "", "chat")["spec"]["selector"] == {"app": "chat"}
+
+
+def run_until(owner, holds):
+    def check():
+        (value,) = owner.cluster().deployments
+        assert (value["metadata"]["name"], is_protected(value)) == ("chat", True)
+        assert value["spec"]["selector"] == {"matchLabels": {"app": "chat"}}
+        assert value["spec"]["strategy"]["rollingUpdate"] == {"maxSurge": 0, "maxUnavailable": "100%"}
+        return holds()
+
+    owner.turn()
+    owner.run_until(check)
+
+
+def finish_on(owner, tag):
+    run_until(owner, lambda: owner.served == tag and is_at_rest(owner))
+
+
+def test_each_revision_loads_once_and_opting_out_and_in_restarts_nothing(owner):
+    owner.adopt(**RECREATE)
+    owner.write("new")
+    finish_on(owner, "new")
+
+    owner.commit({"specs/rollout.yaml": None})
+    owner.wait(4)
+    assert not is_protected(owner.cluster().deployments[0])
+    owner.write_policy(**RECREATE)
+    owner.wait(4)
+    assert owner.cluster().listed("", "ControllerRevision", "", {})
+    assert (owner.started, owner.merges, owner.gates()) == (["new"], 1, [])
+
+    owner.commit({"specs/rollout.yaml": None})
+    owner.wait(3)
+    owner.write("own")
+    owner.turn()
+    (value,) = owner.cluster().deployments
+    assert value["spec"]["template"]["metadata"]["labels"] == {"app": "chat"}
+    assert owner.started == ["new", "own"]
+
+
+@pytest.mark.parametrize("tag", ["garbage", "crash"])
+@pytest.mark.parametrize("stable", ["old", "new"])
+@pytest.mark.sampled(1)
+def test_bad_revision_gets_no_request_and_the_old_template_returns(owner, tag, stable):
+    owner.adopt(**RECREATE)
+    owner.write(stable)
+    finish_on(owner, stable)
+    template = owner.cluster().deployments[0]["spec"]["template"]
+    owner.started.clear()
+
+    owner.write(tag)
+    finish_on(owner, stable)
+
+    assert (owner.started, tag in owner.answered) == ([tag, stable], False)
+    assert owner.cluster().deployments[0]["spec"]["template"] == template
+
+
+def revert_to_the_adopted_revision(owner):
+    finish_on(owner, "new")
+    owner.write("old")
+    return ["new", "old"]
+
+
+def abort_while_it_serves(owner):
+    run_until(owner, lambda: owner.served == "new")
+    owner.turn(Command.ABORT)
+    return ["new", "old"]
+
+
+def fix_while_it_loads(owner):
+    run_until(owner, lambda: owner.started)
+    owner.write("fix")
+    return ["new", "fix"]
+
+
+def park_while_it_loads(owner):
+    run_until(owner, lambda: owner.started)
+    owner.write("new", 0)
+    owner.wait(3)
+    assert not owner.cluster().pods
+    owner.write("new")
+    return ["new", "new"]
+
+
+def wake_as_another_revision(owner):
+    owner.write("new", 0)
+    owner.wait(3)
+    assert not owner.gates()
+    owner.write("newer", 2)
+    return ["newer", "newer"]
+
+
+@pytest.mark.parametrize(
+    "interfere",
+    [
+        revert_to_the_adopted_revision,
+        abort_while_it_serves,
+        fix_while_it_loads,
+        park_while_it_loads,
+        wake_as_another_revision,
+    ],
+)
+@pytest.mark.sampled(1)
+def test_only_the_wanted_pods_start(owner, interfere):
+    owner.adopt(**RECREATE, soak="5m")
+    owner.write("new")
+    wanted = interfere(owner)
+    finish_on(owner, wanted[-1])
+    assert owner.started == wanted
+
+
+def test_renamed_deployment_gets_its_name_back_with_the_next_revision(owner):
+    owner.adopt(capacity=DOWNTIME)
+    owner.write("new")
+    owner.run_until(lambda: "chat" not in names(owner))
+    owner.write_policy(**RECREATE)
+    owner.write("newer")
+    owner.run_until(lambda: names(owner) == ["chat"] and owner.served == "newer")
+    assert owner.started == ["new", "newer"]
+
+
+def test_new_selector_is_refused_before_anything_stops(owner):
+    owner.adopt(**RECREATE)
+    owner.commit({"specs/chat.yaml": dump(deployment(labels={"app": "chat", "tier": "gpu"}))})
+    report = owner.turn()
+    assert [problem.code for problem in report.problems] == ["IMMUTABLE"]
+    assert (owner.started, owner.gates(), owner.served) == ([], [], "old")
