@@ -422,7 +422,7 @@ class WorldSnapshot:
             )
         # A pod that does not run its graph's recorded revision counts by its template alone.
         own = {graph.revision for graph in state.graphs if graph.name == pod.graph}
-        return self._served_cache[key] if own & revisions else revisions
+        return self._served_cache[key] if own & revisions and len(own) == 1 else revisions
 
     def revisions_of(self, pod: Pod) -> frozenset[str]:
         """Return the recorded revisions that have this pod's template."""

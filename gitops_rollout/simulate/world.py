@@ -342,8 +342,15 @@ class World:
     def _divide_by_endpoints(self, service: Manifest) -> Shares:
         live = self.cluster.of_kind(self.controller.kind).values()
         by_object = {manifest.object_name: self.revision_of(manifest) for manifest in live}
+
+        def find_revision(pod: Pod) -> str:
+            """A pod outlives the template that Recreate has replaced."""
+            current = by_object[pod.graph]
+            matching = self.revisions_by_template.get(pod.made_from, frozenset())
+            return current if current in matching else min(matching, default=current)
+
         pods = (
-            (by_object[pod.graph], self.controller.labels(pod), pod.ready)
+            (find_revision(pod), self.controller.labels(pod), pod.ready)
             for pod in self.pods
             if pod.graph in by_object
         )
@@ -608,7 +615,8 @@ class World:
     def _record_zero_replicas(self, objects: Iterable[Manifest], state: State | None) -> None:
         """Begin the excuse of a scaling to zero once that has reached the cluster."""
         is_asked_for = 0 in (self.ledger.fewest_replicas or {}).values()
-        leaving = {graph.name for graph in state.graphs if graph.stage == "leaving"} if state else set()
+        published = state.published_graphs("") if state else ()
+        leaving = {graph.name for graph in published if graph.stage == "leaving"}
         serving = [manifest for manifest in objects if manifest.object_name not in leaving]
         if is_asked_for and any(0 in self.controller.wanted(manifest).values() for manifest in serving):
             self.ledger = replace(self.ledger, scaled_to_zero=True)

@@ -52,6 +52,7 @@ SIZES = {
     "four": (4, {}),
     "four-without-surge": (4, NO_SURGE),
     "one-with-downtime": (1, NO_SURGE | {"downtime": "Accepted"}),
+    "recreated-with-downtime": (1, None),
 }
 LOAD_TIME = timedelta(minutes=40)
 
@@ -60,6 +61,8 @@ def source_of(way_in, size, others="", front="", **policy):
     name, fields, objects = ROUTES[way_in]
     replicas, capacity = SIZES[size]
     policy = {"proof": "Cluster", "capacity": capacity, "timeouts": {"progress": "1h"}, **fields, **policy}
+    if capacity is None:
+        policy |= {"strategy": "Recreate", "renames": None}
     files = {"policy.yaml": rollout("Deployment", name, ("25%", "50%", "100%"), **policy)}
     files |= {"route.yaml": front or objects, "others.yaml": others}
     manifests = {
@@ -76,7 +79,7 @@ def source_of(way_in, size, others="", front="", **policy):
 @pytest.mark.sampled(6)
 def test_a_rollout_finishes_without_an_outage_that_the_policy_does_not_accept(way_in, size):
     simulation = prepare_simulation(
-        source_of(way_in, size), Faults(), load_time=LOAD_TIME, spare_gpus=0 if SIZES[size][1] else None
+        source_of(way_in, size), Faults(), load_time=LOAD_TIME, spare_gpus=None if SIZES[size][1] == {} else 0
     )
 
     first, *_, last = (snapshot for snapshot in play(simulation) if snapshot.state)
@@ -89,7 +92,9 @@ def test_a_rollout_finishes_without_an_outage_that_the_policy_does_not_accept(wa
 
 @pytest.mark.slow
 @pytest.mark.parametrize("group", sorted(FAULT_GROUPS.keys() - {"routers"}))
-@pytest.mark.parametrize(("way_in", "size"), [("service", "one"), ("pool", "four")])
+@pytest.mark.parametrize(
+    ("way_in", "size"), [("service", "one"), ("pool", "four"), ("service", "recreated-with-downtime")]
+)
 @pytest.mark.sampled(8)
 def test_the_invariants_hold_under_faults(way_in, size, group):
     faults = Faults.parse(FAULT_GROUPS[group])

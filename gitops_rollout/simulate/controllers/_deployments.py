@@ -147,7 +147,8 @@ class DeploymentController:
         return {COMPONENT: 0}
 
     def least(self, manifest: Manifest) -> Mapping[str, int]:
-        return self.wanted(manifest)
+        spec = self._read_spec(manifest)
+        return {COMPONENT: 0 if spec.recreate else max(0, spec.replicas - spec.max_unavailable)}
 
 
 def _encode(content: bytes, length: int) -> str:

@@ -41,6 +41,8 @@ def namespaces_do_not_overlap(change: CommitChange) -> str:
     file, parallel = change.after.folder.file, change.kind.parallel
     if file is None or parallel is None:
         return ""
+    if parallel.keeps_name():
+        return ""  # it has one object
     scopes = sorted(parallel.scope(file.key.namespace, graph.name) for graph in file.state.graphs)
     for first, second in combinations(scopes, 2):
         if second.startswith(first):
@@ -212,9 +214,11 @@ def removed_graph_is_empty(change: CommitChange) -> str:
     if change.states is None:
         return ""
     before, after = _stoppable_replicas(change, change.before), _stoppable_replicas(change, change.after)
+    names = {manifest.object_name for manifest in change.after.workloads}
+    staying = {change.revision_of(each) for each in change.before.workloads if each.object_name in names}
     non_empty = [
         revision
-        for revision in sorted(before.keys() - after.keys() - _idle_orphans(change))
+        for revision in sorted(before.keys() - after.keys() - staying - _idle_orphans(change))
         if any(before[revision].values())
     ]
     return f"the graph of {non_empty[0]} is removed while it has replicas" if non_empty else ""
@@ -358,6 +362,8 @@ def routers_have_their_workers(_before: WorldSnapshot, after: WorldSnapshot) -> 
 
 def nothing_is_changed_in_place(_before: WorldSnapshot, after: WorldSnapshot) -> str:
     """Check that no pod is replaced by a rolling update: a new revision gets a new graph."""
+    if after.kind.parallel is not None and after.kind.parallel.keeps_name():
+        return ""  # that is how Recreate works
     rolled = [death.pod for death in after.deaths if death.cause is DeathCause.ROLLED]
     return f"{rolled[0].component} of {rolled[0].graph} gets a rolling update" if rolled else ""
 
