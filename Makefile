@@ -120,9 +120,11 @@ test-vllm: programs prometheus
 
 test-node: programs base
 	$(BIN)/python -m tests.node.install
+	$(BIN)/python -m pip install --quiet --disable-pip-version-check gguf==0.19.0 numpy huggingface_hub
+	$(BIN)/python -m tests.node.model
 	mkdir -p build
 	tests/node/isolated $(BIN)/pytest --capture=no --tb=short --basetemp=build/node $(if $(filter 1,$(RECORD)),--update-golden) \
-		$(or $(TESTS),$(addprefix tests/node/,pods.py own_pod.py rollouts.py trial.py))
+		$(or $(TESTS),$(addprefix tests/node/,pods.py own_pod.py one_gpu.py rollouts.py trial.py))
 
 dynamo: $(INSTALLED)
 	$(BIN)/python -m tests.e2e.dynamo

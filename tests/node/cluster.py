@@ -1,7 +1,8 @@
 """Start a one-node Kubernetes: the control plane, containerd and the kubelet.
 
-Pods have a network of their own, but no DNS, and Services only in `trial.py`. They reach the tests' servers,
-which listen on loopback, at `NODE_ADDRESS`. That is also the address of the Service `kubernetes`.
+Pods have a network of their own, but no DNS, and Services only with `node_with_services`. They reach the
+tests' servers, which listen on loopback, at `NODE_ADDRESS`. That is also the address of the Service
+`kubernetes`.
 """
 
 import json

@@ -12,6 +12,7 @@ CACHE = cached("node")
 BASE_LAYER = CACHE / "base.tar"
 SERVICE_LAYER = CACHE / "service.tar"
 SERVICE_CONFIG = CACHE / "service.json"
+MODEL = CACHE / "chat.gguf"
 
 
 def pack(root: Path, layer: Path) -> None:

@@ -13,14 +13,12 @@ from pathlib import Path
 import pytest
 import requests
 
-from tests.e2e.cluster import list_objects, running
+from tests.e2e.cluster import list_objects
 from tests.node.cluster import Node
 from tests.node.install import BASE_LAYER
 from tests.programs import program
-from tests.servers.kthena import MERGE
 from tests.servers.ports import reserve_port
 from tests.trial.support import start_trial
-from tests.upstream.kube_proxy import proxy_flags
 
 pytestmark = pytest.mark.timeout(1800)
 
@@ -41,8 +39,9 @@ def nft(*arguments, rules=None):
 
 
 @pytest.fixture(scope="module")
-def cluster_with_services(node, tmp_path_factory):
-    """Add the trial's images, kube-proxy, and a firewall that leaves the laptop only the API server."""
+def cluster_with_services(node_with_services, tmp_path_factory):
+    """Add the trial's images, and a firewall that leaves the laptop only the API server."""
+    node = node_with_services
     folder = tmp_path_factory.mktemp("trial")
     with tarfile.open(folder / "prometheus.tar", "w") as archive:
         archive.add(program("upstream-prometheus"), "prometheus")
@@ -51,14 +50,9 @@ def cluster_with_services(node, tmp_path_factory):
     node.registry.push(
         "prometheus", {"Entrypoint": ["/prometheus"]}, node.registry.add(folder / "prometheus.tar")
     )
-    # The node itself forwards this Service, which has no endpoints.
-    label = {"metadata": {"labels": {"service.kubernetes.io/service-proxy-name": "node"}}}
-    node.server.ask("PATCH", "/api/v1/namespaces/default/services/kubernetes", label, MERGE)
-    Path("/proc/sys/net/ipv4/ip_forward").write_text("1", encoding="utf-8")
     nft("--file", "-", rules=_NO_ROUTE)
-    with running([program("kube-proxy"), *proxy_flags(node.kubeconfig)], folder / "kube-proxy.log"):
-        yield node
-    nft("delete table ip laptop; delete table ip kube-proxy")
+    yield node
+    nft("delete table ip laptop")
 
 
 @dataclass
