@@ -56,8 +56,15 @@ class IncidentFinder:
     def find_downtime(self) -> Downtime | None:
         """Return why nothing serves; None if something does, nothing should, or it is unknown."""
         state = self.state
+        if state.is_waking and state.candidate is None:  # only an approval is missing for the scale-up
+            is_overdue = self.now - parse_timestamp(state.since.changed) > state.limits.progress
+            return Downtime.OUTAGE if is_overdue else Downtime.STARTING
         if not self._serves_nothing():
             return Downtime.OUTAGE if self.report.seen.route_fault else None
+        return self._classify_downtime()
+
+    def _classify_downtime(self) -> Downtime:
+        state = self.state
         accepts = state.accepted.parsed_policy.capacity.accepts_downtime
         if state.phase is RolloutPhase.ROLLING_OUT:
             is_loading = self._is_first_load_of_round() and self._is_on_its_way(self.revisions[-1])
