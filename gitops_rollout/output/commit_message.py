@@ -270,18 +270,21 @@ def _describe_traffic(state: State) -> _Summary:
 
 def _describe_parallel_objects(before: State, after: State) -> str:
     """Describe the changes to the objects of a Parallel rollout; empty if there are none."""
-    previous = {graph.name: graph for graph in before.graphs}
+    previous = {graph.revision: graph for graph in before.graphs}
     descriptions = []
     for graph in after.graphs:
-        old = previous.get(graph.name)
+        old = previous.get(graph.revision)
         if old is None or old == graph:
             continue
         # At the stage "leaving", an object has lost its prune protection and is about to be removed.
         leaves = graph.stage == "leaving" and old.stage != "leaving"
         sizes = _format_counts(graph.replicas or {}, after.workload.kind)
-        descriptions.append(
-            f"remove the prune protection of {graph.name}" if leaves else f"{graph.name} at {sizes}"
-        )
+        if after.shares_object:
+            descriptions.append(f"retire {graph.revision}" if leaves else f"{graph.revision} at {sizes}")
+        else:
+            descriptions.append(
+                f"remove the prune protection of {graph.name}" if leaves else f"{graph.name} at {sizes}"
+            )
     return " and ".join(descriptions)
 
 

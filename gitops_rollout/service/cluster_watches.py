@@ -20,9 +20,11 @@ from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.cluster.observe._failed_pods import FailedPodStore
 from gitops_rollout.cluster.observe.replicas.pod_health import has_failed
 from gitops_rollout.errors import RolloutError
+from gitops_rollout.kinds.observation._owner_label import HASH_LABEL, OWNER_LABEL, with_derived_labels
 from gitops_rollout.kinds.registry import KINDS, kind_named, known_kinds
 from gitops_rollout.pipeline.connections import open_failed_pods, open_watch
 from gitops_rollout.report.pass_report import Report
+from gitops_rollout.revision.history import REVISION_LABEL
 from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.rollout.strategies.graphs import graphs_of
@@ -59,6 +61,7 @@ class _FailedPodRecorder:
     def record(self, pod: Object) -> None:
         if self.store is None or not has_failed(pod):
             return
+        pod = with_derived_labels(pod)
         namespace, labels = at(pod, "metadata", "namespace"), mapping(at(pod, "metadata", "labels"))
         for key, state in self._rollouts.items():
             names = [graph.name for graph in graphs_of(state, state.candidate or "")] or [key.name]
@@ -94,6 +97,7 @@ class ClusterWatch:
         workloads = [(kind.api_versions[0], kind.kind) for kind in KINDS.values()]
         # For each workload kind, the key of the label that its controller puts on its pods.
         labels = [next(iter(kind.observed.pods(""))) for kind in known_kinds().values()]
+        labels.append(f"{REVISION_LABEL},{HASH_LABEL},!{OWNER_LABEL}")  # a Deployment under Recreate
         for resource in (
             *((*names, "") for names in (*routes, *workloads)),
             *(("v1", "Pod", label) for label in labels),

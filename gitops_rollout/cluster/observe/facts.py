@@ -23,7 +23,7 @@ from dataclasses import dataclass, field, replace
 from datetime import datetime, timedelta
 from functools import cached_property
 
-from gitops_rollout.api.json_values import Object, at, text
+from gitops_rollout.api.json_values import Object, at, mapping, text
 from gitops_rollout.api.policy.gateway import MODEL_ROUTE, ROUTE_GROUPS, Gateway
 from gitops_rollout.api.policy.strategy import uses_component_partitions
 from gitops_rollout.api.workload import WorkloadKey
@@ -71,9 +71,11 @@ from gitops_rollout.cluster.observe.traffic.route_acceptance import (
     is_kthena_router,
 )
 from gitops_rollout.cluster.observe.traffic.route_conflicts import check_route_uncontested
+from gitops_rollout.kinds.observation._owner_label import HASH_LABEL, OWNER_LABEL
 from gitops_rollout.kinds.observation._ports import PodPorts
 from gitops_rollout.kinds.observation.observer import DesiredReplicas
 from gitops_rollout.kinds.protocol import Kind
+from gitops_rollout.kinds.validation.names import _workload_stem
 from gitops_rollout.revision._objects import is_workload_manifest
 from gitops_rollout.revision.history import History
 from gitops_rollout.rollout.phases.source_spec import replica_ownership
@@ -587,6 +589,10 @@ class FactEvaluator:
             f"{label}={values[0]}" if len(values) == 1 else f"'{label} in ({','.join(values)})'"
             for label, values in values_by_label.items()
         )
+        if any(_workload_stem(name) is None for name in values_by_label.get(OWNER_LABEL, ())):
+            # The pods of the user's own Deployment lack that label in the cluster.
+            own = mapping(at(self.history[self.state.stable].text, "spec", "selector", "matchLabels"))
+            selector = ",".join(f"{label}={value}" for label, value in own.items()) or HASH_LABEL
         return ReplicaExplainer(
             replicas,
             tuple(self._all_pods),

@@ -16,7 +16,7 @@ from functools import cached_property, partial
 
 from gitops_rollout.api.failures import Component, Failure
 from gitops_rollout.api.json_values import Json, Object, at, mapping, text
-from gitops_rollout.api.policy.strategy import uses_component_partitions
+from gitops_rollout.api.policy.strategy import Strategy, uses_component_partitions
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.cluster.client.batching import BatchedCluster
@@ -262,7 +262,8 @@ class ClusterObserver:
         if rejected is not None:
             failed = store.load(key, rejected.attempt) if rejected.unhealthy else ()
             # In a shared object, the watch has also kept those of stable.
-            return tuple(record for record in failed if state.graphs or is_candidates(record.pod))
+            has_own_object = state.graphs and state.strategy is not Strategy.RECREATE
+            return tuple(record for record in failed if has_own_object or is_candidates(record.pod))
         if state.candidate is None:
             return ()
         for listed in pods.values():

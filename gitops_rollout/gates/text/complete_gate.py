@@ -134,6 +134,9 @@ def parallel_complete_lines(context: GateContext) -> list[str]:
     remaining = state.offered or state.stable
     serving = state.graph(remaining)
     all_serving = f"every replica of {serving.name if serving else remaining} is updated, ready and serving"
+    if state.shares_object:
+        then = f"After the merge, {remaining} is stable. No object is removed."
+        return confirmation_lines(f"no pod of {retired} is left", all_serving, then=then)
     # A `leaving` object has lost its prune protection and is about to be removed.
     retiring = [graph.name for graph in state.graphs if graph.stage == "leaving"]
     if retiring:

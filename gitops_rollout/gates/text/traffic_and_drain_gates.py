@@ -151,6 +151,8 @@ def parallel_drained_lines(context: GateContext, stable_replicas: Thresholds) ->
         if _service_route.selects_candidate(state):
             share = _service_route.share_after_shrinking(state, stable_replicas)
             outcome += f". {state.candidate} then gets {share}% of traffic"
+    elif state.shares_object:
+        outcome = f"no pod changes, because {state.stable} has already stopped"
     elif retiring := [name for name in objects if name not in shared]:
         last = "; components that others depend on stop last" if WHOLE not in stable_replicas else ""
         outcome = f"{_names_with_verb(retiring, 'is', 'are')} scaled to zero{last}"

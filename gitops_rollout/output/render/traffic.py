@@ -23,7 +23,7 @@ from gitops_rollout.output.render.object_files import render_live_object
 from gitops_rollout.revision.history import History
 from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.traffic import routing
-from gitops_rollout.rollout.traffic._selectors import publishable_selector
+from gitops_rollout.rollout.traffic._selectors import publishable_pool_selector
 from gitops_rollout.rollout.traffic._services import published_selectors
 from gitops_rollout.traffic.gateway_api.render import render_reference_grants, rule_name_suffix
 from gitops_rollout.traffic.kthena.objects import rules_of
@@ -116,7 +116,7 @@ def _route_files(gateway: Gateway) -> dict[str, Gateway]:
 def _render_pool(context: RenderContext, state: State, pool: Pool) -> Object:
     """Render a pool with the copied fields of the published route, or of the wanted one if only that fits."""
     routes = filter(None, (routing.published_route(state), routing.wanted_route(state)))
-    pool = replace(pool, selector=publishable_selector(state, pool.selector))
+    pool = replace(pool, selector=publishable_pool_selector(state, pool))
     value = render_pool(
         context.key, pool, next((route for route in routes if route.backend is pool.backend), None)
     )

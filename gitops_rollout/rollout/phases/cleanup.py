@@ -34,7 +34,7 @@ def clean_up_at_deadline(inputs: PublishedPlanInput, builder: PlanBuilder) -> Pl
         builder = builder.note(
             "DRAIN_DEADLINE", "the drain deadline has passed: the unused pods of stable stop"
         )
-    elif inputs.observation.answer_to(LIVE) is not Answer.YES:
+    elif inputs.observation.answer_to(LIVE) is not Answer.YES and not state.shares_object:
         names = ", ".join(graph.name for graph in state.graphs if graph.stage == "leaving")
         message = f"{names} is removed unconfirmed: if the sync has been down, check that it is gone"
         builder = builder.note("CLEANUP_UNCONFIRMED", message) if names else builder

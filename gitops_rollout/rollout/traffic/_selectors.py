@@ -6,6 +6,7 @@ from gitops_rollout.kinds.observation._owner_label import OWNER_LABEL
 from gitops_rollout.kinds.validation.names import _workload_stem
 from gitops_rollout.revision.history import REVISION_LABEL
 from gitops_rollout.rollout.state.model import State
+from gitops_rollout.traffic.pools import Pool
 
 
 def publishable_selector(state: State, selector: Mapping[str, str]) -> dict[str, str]:
@@ -19,3 +20,11 @@ def publishable_selector(state: State, selector: Mapping[str, str]) -> dict[str,
         return dict(selector)
     others = {label: value for label, value in selector.items() if label != OWNER_LABEL}
     return others if graph is None or REVISION_LABEL in others else {**others, **(graph.podSelector or {})}
+
+
+def publishable_pool_selector(state: State, pool: Pool) -> dict[str, str]:
+    """Keep the pool of an unlabelled revision empty while another one has its object."""
+    running = {state.stable, *(graph.revision for graph in state.published_graphs(""))}
+    if pool.revision not in running and REVISION_LABEL not in pool.selector:
+        return dict(pool.selector)  # no pod of that object has the owner label
+    return publishable_selector(state, pool.selector)

@@ -163,7 +163,8 @@ class CapacityWaitFinder:
         template = mapping(at(deployment, "spec", "template"))
         labels = mapping(at(template, "metadata", "labels"))
         for name, published in self.workloads.items():
-            if self.counter.kind.observed.pods(name).items() <= labels.items():
+            is_itself = published.get("kind") == "Deployment" and at(deployment, "metadata", "name") == name
+            if is_itself or self.counter.kind.observed.pods(name).items() <= labels.items():
                 [replica] = self.counter.replicas(published, [template])
                 return replica.component == component and revision in replica.serves
         return False

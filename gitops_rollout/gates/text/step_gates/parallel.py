@@ -45,6 +45,9 @@ def parallel_lines(context: GateContext, gate: Gate) -> list[str]:
     )
     if stable_replicas_making_room(context, gate):
         start_line = f"- stable gives up replicas first, and {name} starts in their place"
+    if state.shares_object:
+        start_line = f"- {name} keeps its name, and gets the new pod template"
+        shrink_lines = []
     # A router-only candidate has no workers of its own and uses those in another object.
     shared_workers = [
         f"- it has routers only: the workers of {graph_name} serve both"

@@ -187,6 +187,8 @@ def parallel_impact(  # noqa: PLR0913, PLR0917  # the first five are released
         surge = forecast_surge(kind, policy, old, new, router_only_components)
     subject = ", ".join(sorted(router_only_components)) or "all of it"
     message = warning_text.format(subject, plural(surge.pods, "pod"), plural(surge.gpus, "GPU"))
+    if kind.parallel.keeps_name():
+        message = f"DOWNTIME: the pods of {new.key.name} stop before their replacements start"
     warnings = [warning for warning in impact.warnings if warning.code not in _IN_PLACE_WARNINGS]
     warnings.append(Problem(code="SECOND_OBJECT", message=message))
     return replace(
