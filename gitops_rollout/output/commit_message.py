@@ -72,13 +72,16 @@ def summarize_transition(
         (_describe_route_stage(before) != _describe_route_stage(after), _describe_route_stage(after)),
         (bool(_describe_totals(before, after)), _describe_totals(before, after)),
         (bool(after.partition) and before.partition != after.partition, _describe_step(after)),
+        (before.is_replacing_load and after.offered == after.candidate, f"continue with {after.candidate}"),
         (
             before.offered != after.offered and after.offered is not None,
             Wording.OFFER.format(revision=after.offered),
         ),
         (
             before.offered != after.offered and before.candidate is not None,
-            Wording.TAKE_BACK.format(revision=before.offered),
+            Wording.TAKE_BACK.format(
+                revision=before.candidate if before.is_replacing_load else before.offered
+            ),
         ),
         (before.offered != after.offered, Wording.DROP_OFFER.format(revision=before.offered)),
         (before.rejected != after.rejected and after.rejected is not None, _describe_rejection(after)),

@@ -48,7 +48,7 @@ from gitops_rollout.rollout.phases.output_branch.orphans import retire_orphans
 from gitops_rollout.rollout.phases.settle import update_capacity_and_pools, with_accepted_strategy
 from gitops_rollout.rollout.phases.source_spec import config_maps, replica_ownership
 from gitops_rollout.rollout.phases.source_spec.respelling import Respelling, detect_respelling
-from gitops_rollout.rollout.phases.source_spec.spec_changes import track_deletion
+from gitops_rollout.rollout.phases.source_spec.spec_changes import resume_candidate, track_deletion
 from gitops_rollout.rollout.phases.source_spec.sync import sync_with_source
 from gitops_rollout.rollout.state import clocks
 from gitops_rollout.rollout.state._room_use import NO_ROOM_USE, RoomUse
@@ -80,6 +80,7 @@ PHASES: tuple[Phase, ...] = (
     pool_lifecycle.record_kept_fields,  # before the pools are updated, whose ports depend on them
     dispatch.run_command,  # run the user's command
     track_deletion,  # start or cancel the workload's deletion
+    resume_candidate,  # go on with a candidate that has loaded before its successor was approved
     sync_with_source,  # adopt the source's policy, revision and replicas; move traffic and pods
     update_waking,  # leave stable at zero replicas if a scale-up comes with a new revision
     postponement.update_postponement,  # carry the approvals of a rollout that found no room into its next try

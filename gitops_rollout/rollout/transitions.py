@@ -34,7 +34,7 @@ def required_facts(state: State, gate: Gate) -> tuple[Fact, ...]:
     has_stopped = (
         transition is Transition.STEP and state.graph(state.candidate) and is_shut_down(state, state.stable)
     )
-    if has_stopped or state.is_waking:
+    if has_stopped or state.is_waking or state.is_replacing_load:
         return tuple(fact for fact in facts if fact != Fact(FactType.ROUTABLE, state.stable))
     if transition is Transition.ATTACH and routing.activates_idle_route(state):
         return (*facts, ACCEPTED)

@@ -190,6 +190,11 @@ def _notices(context: GateContext, gate: Gate, wait_reason: str) -> Iterator[str
         yield f"{DOWNTIME_PREFIX}{describe_downtime(context)}"
     if state.is_waking and state.candidate is None:
         yield f"{WARNING_PREFIX}nothing runs until you merge this. Decline it to start stable instead"
+    if state.is_replacing_load:
+        yield (
+            f"{WARNING_PREFIX}nothing serves, and this merge stops the start of {state.candidate}. If that "
+            "gets ready or fails first, a new gate follows"
+        )
     if context.setbacks:
         latest = "; before that, it ".join(map(describe_setback, context.setbacks[:3]))
         yield f"{RETRY_PREFIX}try {len(context.setbacks) + 1} of this revision. Last time it {latest}"

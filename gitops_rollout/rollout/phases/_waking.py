@@ -17,7 +17,7 @@ from gitops_rollout.rollout.state.router_state import manages_routers
 
 def update_waking(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
     state = builder.state
-    if state.phase is RolloutPhase.ROLLING_OUT:
+    if state.runs_candidate:
         # A new attempt with the same candidate, as after `gate retry`, still has no stable beside it.
         return builder if state.waking is None else builder.with_state(waking=state.attempt)
     if state.phase is RolloutPhase.OFFERED and _is_stable_off(inputs, builder):

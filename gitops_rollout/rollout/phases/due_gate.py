@@ -88,11 +88,10 @@ def _step_gate(kind: Kind, history: History, state: State) -> Gate | None:
     if autoscaling.awaits_counts(state) or _planned_counts.awaits_totals(kind, history, state):
         return None
     bounds = replica_bounds(kind, history, state)
-    declined = state.rejected is not None and state.rejected.revision == state.offered
     traffic_impossible = routing.wanted_route(state) and (
         bounds.is_scaled_to_zero or routing.why_traffic_refused(kind, history, state)
     )
-    if declined or traffic_impossible:
+    if state.is_declined or traffic_impossible:
         return None
     gate = strategy_of(kind).step_due(kind, history, state, bounds)
     return None if gate is None else bind_to_policy(kind, state, gate)

@@ -27,7 +27,6 @@ from gitops_rollout.rollout.state.builder import PlanBuilder
 from gitops_rollout.rollout.state.gate import DRAINED
 from gitops_rollout.rollout.state.model import Health, Since, State
 from gitops_rollout.rollout.state.partition_math import is_lower
-from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.rollout.state.timestamps import format_timestamp, parse_timestamp
 
 
@@ -124,9 +123,12 @@ def _carry_health(before: State, after: State, stamp: str, *, new_step: bool) ->
     A pod that is not ready counts as an interruption only while `notServingSince` is unset. So a commit that
     may start pods sets that field, and its new pods are not mistaken for failures.
     """
-    if after.phase is not RolloutPhase.ROLLING_OUT:
+    if not after.runs_candidate:
         return None
-    if _attempt_fields(before) != _attempt_fields(after):
+    is_same_load = before.candidate == after.candidate and (
+        before.is_replacing_load or after.is_replacing_load
+    )
+    if _attempt_fields(before) != _attempt_fields(after) and not is_same_load:
         return Health(notServingSince=stamp)
     health = after.health or Health()
     # A step starts pods, which get a full progress deadline. Scaling does not extend a running deadline.

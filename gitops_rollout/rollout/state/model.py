@@ -620,6 +620,27 @@ class State:
         return graph is not None and graph.stopsStable
 
     @property
+    def is_replacing_load(self) -> bool:
+        """Return whether a newer revision is offered while a candidate of its own object keeps starting."""
+        return self.phase is RolloutPhase.REPLACING and len(self.graphs) > 1
+
+    @property
+    def runs_candidate(self) -> bool:
+        """Return whether a candidate is published that can still become stable."""
+        return self.phase is RolloutPhase.ROLLING_OUT or self.is_replacing_load
+
+    @property
+    def is_in_downtime(self) -> bool:
+        """Return whether stable has no pods, and the candidate no traffic yet."""
+        is_alone = self.stops_stable_first or self.is_waking
+        return is_alone and self.runs_candidate and not self.published.has_traffic
+
+    @property
+    def is_declined(self) -> bool:
+        """Return whether the offered revision is rejected, as opposed to one that waits behind it."""
+        return self.rejected is not None and self.rejected.revision == self.offered
+
+    @property
     def needs_new_approval(self) -> bool:
         return self.approvals.loss is not None
 

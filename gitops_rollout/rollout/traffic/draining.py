@@ -49,7 +49,7 @@ def drain_abandoned_candidate(inputs: PlanInput, builder: PlanBuilder) -> PlanBu
     """Advance the current wait, and move an abandoned candidate's traffic to stable when that is safe."""
     builder = _check_deadline(inputs, builder)
     state = builder.state
-    abandoned = state.phase.abandons_candidate
+    abandoned = state.phase.abandons_candidate and not state.is_replacing_load
     if abandoned:
         builder = _undo_traffic_increase(builder)
         state = builder.state

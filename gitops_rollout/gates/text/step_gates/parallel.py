@@ -48,6 +48,8 @@ def parallel_lines(context: GateContext, gate: Gate) -> list[str]:
     if state.shares_object:
         start_line = f"- {name} keeps its name, and gets the new pod template"
         shrink_lines = []
+    elif state.is_replacing_load:
+        start_line = f"- {state.candidate} stops, and {name} starts in its place"
     # A router-only candidate has no workers of its own and uses those in another object.
     shared_workers = [
         f"- it has routers only: the workers of {graph_name} serve both"
@@ -137,7 +139,7 @@ def _preconditions(context: GateContext) -> list[str]:
         "the output branch is synced to the cluster",
         f"every replica of {state.stable} is ready and serving",
     ]
-    if state.is_waking:
+    if state.is_waking or state.is_replacing_load:
         return facts[:1]
     if state.stops_stable_first:
         return [facts[0], "the workload may be down from now on"]

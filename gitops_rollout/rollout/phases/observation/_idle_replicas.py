@@ -116,7 +116,7 @@ def end_stalled_replacement(inputs: PlanInput, builder: PlanBuilder) -> PlanBuil
     is_drained = state.has_route and not state.published.has_traffic and state.since.drain is None
     if state.phase is not RolloutPhase.REPLACING or not is_drained or gates.targets_former_stable(state):
         return None
-    if not _rounds.has_given_up_capacity(inputs.kind, state):
+    if state.is_replacing_load or not _rounds.has_given_up_capacity(inputs.kind, state):
         return None
     gate = due_gate.next_gate_due(inputs.kind, builder.history, state)
     hold = timing.gate_timing(inputs, builder, gate).hold
@@ -144,7 +144,7 @@ def end_stalled_round(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder | 
         return None
     if inputs.observation.missing(transitions.soak_facts(state)) or gates.targets_former_stable(state):
         return None
-    if state.rejected is not None:
+    if state.is_declined:
         return end_attempt(builder)
     obstacle = _find_lasting_obstacle(inputs, builder, gate)
     return checks.reject_for_check(builder, obstacle) if obstacle else None

@@ -12,6 +12,7 @@ Terms:
 """
 
 from dataclasses import replace
+from datetime import timedelta
 
 from gitops_rollout.api.policy.policy import Proof, ReplicasFrom
 from gitops_rollout.rollout import transitions
@@ -46,6 +47,9 @@ from gitops_rollout.rollout.strategies.registry import strategy_of
 from gitops_rollout.rollout.traffic import _rounds, draining, pool_lifecycle, routing, stable_capacity
 from gitops_rollout.rollout.traffic.routing import is_candidate_alone
 
+_SUCCESSOR_DELAY = timedelta(minutes=2)
+"""The time in which an offer is usually synced, and its automatic gate merged."""
+
 
 def act_on_observation(inputs: PublishedPlanInput, builder: PlanBuilder) -> PlanBuilder:
     """Act on the observation, then update traffic, partitions and pools to match.
@@ -76,6 +80,8 @@ def _apply_observation(inputs: PlanInput, published: PublishedState, builder: Pl
     gate = due_gate.next_gate_due(inputs.kind, builder.history, builder.state)
     gate = count_renumbered(inputs, builder, gate)
     builder = soak.track_soak(inputs, health.record_health(inputs, builder), gate)
+    if _is_successor_imminent(inputs, builder, gate):
+        return _take_gate_if_ready(inputs, builder, gate)
     # In order of urgency. Each but the last returns None if it has nothing to do.
     return (
         _take_traffic_back(inputs, builder)
@@ -93,6 +99,15 @@ def _apply_observation(inputs: PlanInput, published: PublishedState, builder: Pl
         or _end_quiet_step(inputs, builder, gate)
         or _take_gate_if_ready(inputs, builder, gate)
     )
+
+
+def _is_successor_imminent(inputs: PlanInput, builder: PlanBuilder, gate: Gate | None) -> bool:
+    """Return whether an approved revision is about to replace the candidate, so stable need not start."""
+    state = builder.state
+    if not state.is_replacing_load or not decide_unattended(inputs, builder, gate).authorities:
+        return False
+    waited = inputs.now - parse_timestamp(clocks.last_progress(state))
+    return waited < _SUCCESSOR_DELAY and timing.gate_timing(inputs, builder, gate).may_open
 
 
 def _handle_recreation(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder | None:

@@ -63,7 +63,7 @@ PODS_PER_INTERRUPTION = 4
 
 def record_health(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
     """Record that the candidate began or stopped serving."""
-    if not builder.rolling_out:
+    if not builder.state.runs_candidate:
         return builder
     before = builder.state.health or Health()
     serving = inputs.observation.answer_to(_serving_fact(builder))
@@ -235,7 +235,7 @@ def _interruptions_within(inputs: PlanInput, health: Health, window: timedelta) 
 
 def reject_unhealthy(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder | None:
     """Start the rollback of an unhealthy candidate; None when there is no reason to."""
-    if not builder.rolling_out:
+    if not builder.state.runs_candidate:
         return None
     health = builder.state.health or Health()
     cause = (

@@ -21,9 +21,11 @@ from gitops_rollout.kinds.values import with_field, without
 from gitops_rollout.revision.history import add_revision_label, build_pod_labels, unused_revision_id
 from gitops_rollout.revision.record import Revision
 from gitops_rollout.revision.release_groups import add_release_group_label, group_by_component
+from gitops_rollout.rollout.phases import _fix_forward
 from gitops_rollout.rollout.phases.source_spec import replica_ownership
 from gitops_rollout.rollout.state.builder import PlanBuilder, end_attempt
 from gitops_rollout.rollout.state.facts import Answer, Fact, FactType
+from gitops_rollout.rollout.state.gate import rollout_steps
 from gitops_rollout.rollout.state.inputs import PlanInput, Presence
 from gitops_rollout.rollout.state.model import Origin, State, Withdraw
 from gitops_rollout.rollout.state.phase import RolloutPhase
@@ -73,9 +75,10 @@ def accept_controls(inputs: PlanInput, builder: PlanBuilder, spec: Spec) -> Plan
     if new != wanted:
         why = _HELD_BY_ROLLOUT if state.candidate is not None else _HELD_BY_ABORT
         builder = builder.note("CONTROLS_HELD", f"{_differing_fields(inputs, builder, new, wanted)}: {why}")
+    leaving = [graph.revision for graph in state.graphs if graph.stage == "leaving"]
     components_in_use = {
         name
-        for revision in (state.stable, state.candidate, state.offered)
+        for revision in (state.stable, state.candidate, state.offered, *leaving)
         if revision is not None
         for name in kind.components(builder.history[revision].text)
     }
@@ -241,6 +244,8 @@ def continue_held_rollback(inputs: PlanInput, builder: PlanBuilder) -> PlanBuild
 
 def _move_towards(inputs: PlanInput, builder: PlanBuilder, wanted: Revision) -> PlanBuilder:
     """Offer `wanted`, roll back to it, or note why it has to wait."""
+    if builder.state.is_replacing_load and wanted.id != builder.state.offered:
+        builder = _offer_candidate_again(inputs, builder)
     state = builder.state
     # A rejection (decline, abort or failure) lasts only while that same revision is wanted.
     if state.rejected is not None and wanted.id != state.rejected.revision:
@@ -256,6 +261,16 @@ def _move_towards(inputs: PlanInput, builder: PlanBuilder, wanted: Revision) -> 
         if state.postponed is not None and wanted.id != state.postponed.revision:
             builder = builder.drop_postponement().with_state(origin=Origin(wanted.id))
         return builder.note("WAITING_FOR_ROLLBACK", "the current rollback must end first")
+    return _supersede(inputs, builder, state, wanted)
+
+
+def _supersede(inputs: PlanInput, builder: PlanBuilder, state: State, wanted: Revision) -> PlanBuilder:
+    """Offer a new revision, unless the candidate must finish or leave first. `state` has its rejection."""
+    may_replace = not state.is_declined and _fix_forward.may_replace_load(inputs, builder)
+    if may_replace and not _has_to_wait(builder, state, wanted):
+        offering = _offer_from_source(inputs, builder, wanted)
+        if _fix_forward.can_take_place(inputs, offering):
+            return offering
     if why := _why_rollout_ends_first(inputs, builder, state, wanted):
         return builder.note("WAITING_FOR_ROLLOUT", why)
     # A candidate with its own object cannot be replaced in place, so it is rolled back first.
@@ -267,6 +282,22 @@ def _move_towards(inputs: PlanInput, builder: PlanBuilder, wanted: Revision) -> 
         is_routine = state.held is None and state.published.has_traffic
         return builder.with_state(superseded=builder.state.attempt) if is_routine else builder
     return offer_revision(builder, wanted) if state.held else _offer_from_source(inputs, builder, wanted)
+
+
+def resume_candidate(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
+    """Go on with a candidate that has loaded before its successor was approved."""
+    if builder.state.is_replacing_load and not _fix_forward.may_replace_load(inputs, builder):
+        return _offer_candidate_again(inputs, builder)
+    return builder
+
+
+def _offer_candidate_again(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
+    """Withdraw the successor's gate. The candidate's only step is still approved."""
+    state = builder.state
+    builder = _start_attempt(builder, builder.history[state.candidate or ""])
+    if state.rewound == state.attempt:
+        builder = builder.require_merge()
+    return builder.with_published(step=rollout_steps(inputs.kind, builder.state)[-1].name)
 
 
 def _offer_from_source(inputs: PlanInput, builder: PlanBuilder, revision: Revision) -> PlanBuilder:
@@ -291,10 +322,11 @@ def _why_rollout_ends_first(inputs: PlanInput, builder: PlanBuilder, state: Stat
 def _is_stable_unavailable(inputs: PlanInput, builder: PlanBuilder, state: State) -> bool:
     """Return whether replacing the candidate would leave its traffic without enough pods."""
     kind = inputs.kind
-    has_stopped = state.candidate is not None and state.stops_stable_first and not state.lacks_room
+    is_alone = state.stops_stable_first or state.is_waking
+    has_stopped = state.candidate is not None and is_alone and not state.lacks_room
     pods = inputs.observation.pods
-    if pods is not None and not pods.ready and any(each.count for each in pods.restarts):
-        has_stopped = False  # the candidate has crashed, and the new revision is probably its correction
+    if pods is not None and not pods.ready and any(each.count > 1 for each in pods.restarts):
+        has_stopped = False  # the candidate keeps crashing, and the new revision is probably its correction
     # Without a route, ready pods serve although no weight is published.
     is_ready = inputs.observation.answer_to(Fact(FactType.ROUTABLE, state.candidate or "")) is Answer.YES
     stands_in = is_ready and not state.has_route and stable_capacity.cannot_grow(inputs, builder)
@@ -304,7 +336,7 @@ def _is_stable_unavailable(inputs: PlanInput, builder: PlanBuilder, state: State
     if one_object and routing.is_stable_undersized(kind, builder.history, state):
         return True
     # A `rollback` command is urgent, and a declined rollout would never end.
-    if state.held is not None or state.rejected is not None:
+    if state.held is not None or state.is_declined:
         return False
     is_short = inputs.observation.answer_to(Fact(FactType.ROUTABLE, state.stable)) is Answer.NO
     is_down = is_short and stable_capacity.why_stable_cannot_serve(inputs, builder)
@@ -339,7 +371,13 @@ def offer_revision(builder: PlanBuilder, revision: Revision) -> PlanBuilder:
         before = history[revision.id].number
         history = history.with_newest(revision.id)
         builder = builder.note("RETURNING", f"back to revision {before} (now {history[revision.id].number})")
-    builder = replace(builder, history=history, approved=None)
+    return _start_attempt(replace(builder, history=history), revision)
+
+
+def _start_attempt(builder: PlanBuilder, revision: Revision) -> PlanBuilder:
+    if builder.state.is_waking and builder.state.candidate is not None:
+        builder = builder.with_state(waking=builder.state.attempt + 1)
+    builder = replace(builder, approved=None)
     builder = builder.with_state(offered=revision.id, attempt=builder.state.attempt + 1, origin=None)
     builder = builder.with_state(
         affectsClients=revision.id if _may_break_clients(builder, revision) else None

@@ -37,8 +37,15 @@ def update_graphs(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
     state = builder.state
     if state.candidate is None:
         return _update_without_candidate(inputs, builder)
+    wanted = (state.candidate, state.offered)
+    kept = tuple(graph for graph in state.graphs if graph.stage != "named" or graph.revision in wanted)
+    builder = builder.with_state(graphs=kept)
     if builder.rolling_back:
         return _roll_back(inputs, builder)
+    if state.is_replacing_load:
+        loading = replace(builder.state, offered=state.candidate)
+        sized = sizing.graphs_after_step(inputs.kind, builder.history, loading, state.partition or {})
+        return creation.add_offered_graph(inputs, builder.with_state(graphs=sized))
     builder = _shrink_to_approved(inputs, builder)
     state = builder.state
     sized = sizing.graphs_after_step(inputs.kind, builder.history, state, state.partition or {})
@@ -172,6 +179,8 @@ def shrink_stable_for_step(inputs: PlanInput, builder: PlanBuilder, partition: T
     them. See `stable_replicas_after_step`.
     """
     kind, history, state = inputs.kind, builder.history, builder.state
+    if state.is_replacing_load:
+        return builder.with_state(graphs=sizing.graphs_after_step(kind, history, state, partition))
     if not sizing.is_unrouted(kind, state):
         if not no_surge.find_budgets(kind, state):
             return builder
@@ -302,7 +311,7 @@ def scale_graphs(inputs: PlanInput, builder: PlanBuilder, new_controls: Object) 
         builder = builder.with_published(split=min(state.published.split, share) or None)
     graph, full_size = state.graph(state.stable), sizing.full_replicas(kind, history, after, state.stable)
     # Without recorded replicas, stable follows the source's counts anyway.
-    if graph is None or graph.replicas is None:
+    if graph is None or graph.replicas is None or state.is_waking:
         return builder
     old_full_size = sizing.full_replicas(kind, history, state, state.stable)
     running = {**old_full_size, **graphs.replicas_of(state, state.stable)}
@@ -363,7 +372,7 @@ def _rescaled_partition(kind: Kind, builder: PlanBuilder, before: State) -> Thre
     new = replica_bounds(kind, history, after)
     # With few replicas, an early step can replace all of stable. Nothing is then left to share the new ones.
     is_alone = no_surge.find_budgets(kind, before) and graphs.is_shut_down(before, before.stable)
-    if builder.rolling_out and (before.published.split == 100 or is_alone):
+    if after.is_replacing_load or (builder.rolling_out and (before.published.split == 100 or is_alone)):
         return new.clamp(dict.fromkeys(new.counts, 0))
     old_by_step = gates.step_partitions(kind, before, old)
     new_by_step = gates.step_partitions(kind, after, new)

@@ -72,7 +72,7 @@ def _stage_gate(
     For example, with 8 replicas, `maxSurge: 2` and a step to 50%, the gates grow the candidate to 2, move 25%
     of the traffic and shrink stable to 6. Then they repeat for the next 2 replicas.
     """
-    current = state.partition if state.candidate is not None else None
+    current = state.partition if state.candidate == state.offered else None
     final = _target_partition(kind, state, stage, bounds)
     target = sizing.limit_to_surge(kind, history, state, final)
     # The first gate of the rollout, which creates the candidate's graph.

@@ -328,6 +328,8 @@ def graphs_after_step(kind: Kind, history: History, state: State, partition: Thr
 
     If stable still followed the source's counts, they are now recorded, so that it can shrink later.
     """
+    if state.is_replacing_load:
+        state = replace(state, graphs=_graphs_without_candidate(state), candidate=state.offered)
     stable = state.graph(state.stable)
     if stable is not None and stable.replicas is None:
         full_size = full_replicas(kind, history, state, state.stable)
@@ -337,6 +339,19 @@ def graphs_after_step(kind: Kind, history: History, state: State, partition: Thr
         state = replace(state, graphs=graphs.graphs_with_replicas(state, state.stable, kept))
     replicas = candidate_replicas(kind, history, state, partition)
     return graphs.graphs_with_replicas(state, state.offered or state.candidate, replicas)
+
+
+def _graphs_without_candidate(state: State) -> tuple[Graph, ...]:
+    """Stop a candidate that has never had traffic. Its empty object is removed when the rollout ends."""
+    result = []
+    for graph in state.graphs:
+        if graph.revision == state.offered:  # it may have been replaced earlier in this downtime
+            result.append(replace(graph, stage="serving"))
+        elif graph.revision != state.candidate:
+            result.append(graph)
+        elif all(other is graph or other.name != graph.name for other in state.graphs):
+            result.append(replace(graph, replicas=dict.fromkeys(graph.replicas or {}, 0), stage="leaving"))
+    return tuple(result)
 
 
 def candidate_exists(state: State) -> bool:
