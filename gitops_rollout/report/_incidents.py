@@ -66,7 +66,7 @@ class IncidentFinder:
     def _classify_downtime(self) -> Downtime:
         state = self.state
         accepts = state.accepted.parsed_policy.capacity.accepts_downtime
-        if state.phase is RolloutPhase.ROLLING_OUT:
+        if state.runs_candidate:
             is_loading = self._is_first_load_of_round() and self._is_on_its_way(self.revisions[-1])
             if is_loading and state.is_waking:
                 return Downtime.STARTING
