@@ -1,6 +1,6 @@
 """Read from a workload's earlier states how its attempts to roll out a revision went."""
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, replace
 from itertools import groupby, takewhile
 
@@ -41,6 +41,10 @@ class AttemptRecord:
 def read_attempts(lineage: Lineage, stable: str | None = None) -> Iterator[AttemptRecord]:
     """Yield the attempts, newest first. With `stable`, only those since that revision became stable."""
     entries = takewhile(lambda entry: stable in (None, entry[1].stable), lineage.states())
+    return _group_attempts(lineage, entries)
+
+
+def _group_attempts(lineage: Lineage, entries: Iterable[tuple[str, State]]) -> Iterator[AttemptRecord]:
     newest = following = None
     for (_, revision), group in groupby(entries, lambda entry: (entry[1].attempt, entry[1].offered)):
         streak = list(group)
@@ -68,10 +72,22 @@ def read_attempts(lineage: Lineage, stable: str | None = None) -> Iterator[Attem
 
 
 def follow_attempt(lineage: Lineage, number: int) -> list[AttemptRecord]:
-    """Return an attempt, followed by those that continued it after a postponement; empty if it is unknown."""
+    """Return an attempt, followed by those that continued it; empty if it is unknown."""
+    # A later offer does not end the attempt of a candidate that keeps loading.
+    entries = (
+        (
+            commit,
+            replace(state, offered=state.candidate)
+            if state.is_replacing_load and state.attempt > number
+            else state,
+        )
+        for commit, state in lineage.states()
+    )
     chain: list[AttemptRecord] = []
-    for attempt in read_attempts(lineage):
-        chain = [attempt, *chain] if attempt.is_postponed else [attempt]
+    for attempt in _group_attempts(lineage, entries):
+        after = attempt.after
+        keeps_loading = after is not None and after.is_in_downtime and after.offered == attempt.revision
+        chain = [attempt, *chain] if attempt.is_postponed or keeps_loading else [attempt]
         if attempt.last.attempt <= number:
             return chain if attempt.last.attempt == number else []
     return []

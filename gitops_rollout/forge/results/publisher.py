@@ -10,7 +10,7 @@ from contextlib import suppress
 from dataclasses import dataclass, replace
 from datetime import datetime, timedelta
 from hashlib import sha256
-from itertools import islice
+from itertools import islice, pairwise
 from typing import Literal, NamedTuple
 
 from gitops_rollout.api.pull_request import PullRequest, PullRequestState
@@ -113,8 +113,8 @@ class ResultComments:
                     trouble,
                     now,
                 )
-                for later in attempts[1:]:
-                    if number := last_gates.get((key, later.last.attempt)):
+                for earlier, later in pairwise(attempts):
+                    if earlier.is_postponed and (number := last_gates.get((key, later.last.attempt))):
                         update = _refer_to(rollout, number)
             else:
                 continue
