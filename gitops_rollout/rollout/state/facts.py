@@ -146,6 +146,8 @@ class StartingPod:
     crash: Crash | None = None
     ended_at: str = ""
     """When it failed, if it has since been deleted or will not run again."""
+    quick_exits: int = 0
+    """How often the container of `crash` has exited, if it is down after a very short run. Otherwise 0."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -2,6 +2,7 @@
 
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
+from datetime import timedelta
 
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
 from gitops_rollout.cluster.observe._reading import event_time
@@ -22,11 +23,14 @@ from gitops_rollout.rollout.state.facts import (
     StartingPod,
 )
 from gitops_rollout.rollout.state.model import Crash
+from gitops_rollout.rollout.state.timestamps import parse_timestamp
 
 _STARTUP_REASONS = frozenset(
     {"", "ContainerCreating", "PodInitializing", "ContainersNotReady", "ContainersNotInitialized"}
 )
 """The reasons that every healthy pod shows while it starts."""
+_QUICK_EXIT = timedelta(minutes=1)
+"""Enough for an engine to import its libraries and reject a flag."""
 _AFTER_FAILURE = ("CrashLoopBackOff", "RunContainerError")
 _FAILURE_WORDS = ("Err", "BackOff", "Invalid", "Unschedulable")
 """Parts of the reasons that mean a failure, such as `ErrImagePull` or `CreateContainerConfigError`."""
@@ -104,7 +108,19 @@ def _as_starting(
     name, uid, created = (text(at(pod, "metadata", key)) for key in ("name", "uid", "creationTimestamp"))
     has_ended = is_deleted or at(pod, "status", "phase") in _TERMINAL_PHASES
     ended_at = _failure_time(pod) if has_ended else ""
-    return StartingPod(components.get(name, ""), name, uid, created, crash, ended_at)
+    return StartingPod(components.get(name, ""), name, uid, created, crash, ended_at, _count_quick_exits(pod))
+
+
+def _count_quick_exits(pod: Object) -> int:
+    container, ended, _ = find_failed_container(pod)
+    started = text(at(ended, "startedAt"))
+    finished = text(at(ended, "finishedAt"))
+    if not started or not finished or parse_timestamp(finished) - parse_timestamp(started) > _QUICK_EXIT:
+        return 0
+    status = next(status for status in container_statuses(pod) if text(at(status, "name")) == container)
+    restarts = read_count(at(status, "restartCount"), 0) - expected_restarts(pod, container)
+    # A try that is running may yet succeed.
+    return 0 if "running" in mapping(at(status, "state")) else restarts + 1
 
 
 def has_failed(pod: Object) -> bool:
