@@ -30,7 +30,7 @@ from dataclasses import replace
 from datetime import timedelta
 
 from gitops_rollout.api.duration import format_duration
-from gitops_rollout.api.policy.policy import ReplicasFrom
+from gitops_rollout.api.policy.policy import FAILURE_THRESHOLD, ReplicasFrom
 from gitops_rollout.api.text.wording import plural
 from gitops_rollout.rollout.phases.observation import _start_errors
 from gitops_rollout.rollout.phases.observation.replacements import describe_watched, watch_pods
@@ -39,7 +39,7 @@ from gitops_rollout.rollout.state.builder import PlanBuilder, end_attempt
 from gitops_rollout.rollout.state.clocks import last_progress
 from gitops_rollout.rollout.state.facts import LIVE, Answer, CapacityWait, Fact, FactType, SyncState
 from gitops_rollout.rollout.state.inputs import PlanInput
-from gitops_rollout.rollout.state.model import Health, Rejected
+from gitops_rollout.rollout.state.model import Crash, Health, Rejected
 from gitops_rollout.rollout.state.timestamps import format_timestamp, parse_timestamp
 from gitops_rollout.rollout.traffic._rounds import has_given_up_capacity
 
@@ -241,6 +241,7 @@ def reject_unhealthy(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder | N
     cause = (
         _describe_crash_loop(inputs, builder)
         or _describe_replacements(inputs, builder, health)
+        or _describe_repeated_exit(inputs, builder, health)
         or _start_errors.describe_lasting_error(inputs, builder.state, health)
         or _describe_flapping(inputs, builder, health)
         or _describe_outage(inputs, builder, health)
@@ -315,6 +316,26 @@ def _describe_crash_loop(inputs: PlanInput, builder: PlanBuilder) -> str:
             )
             return f"{restarted}; {crash}" if is_explained else restarted + reason
     return ""
+
+
+def _describe_repeated_exit(inputs: PlanInput, builder: PlanBuilder, health: Health) -> str:
+    """Describe a container that has exited at once again while nothing serves, or return ""."""
+    pods = inputs.observation.pods
+    expects_retries = builder.policy.failure_threshold > FAILURE_THRESHOLD
+    if pods is None or expects_retries or not builder.state.is_in_downtime:
+        return ""
+    # The record has the first crash that was seen. Kthena makes each try a new pod of the same name.
+    for watched in health.watched:
+        tries = [pod for pod in pods.starting if pod.name == watched.name]
+        exits = sum(pod.quick_exits for pod in tries if _is_same_error(pod.crash, watched.crash))
+        if exits > 1:
+            return f"pod {watched.name} failed {exits} times as soon as it started; its {watched.crash}"
+    return ""
+
+
+def _is_same_error(first: Crash | None, second: Crash | None) -> bool:
+    """The last words are ignored, because they may contain a time."""
+    return first is not None and second is not None and replace(first, detail=second.detail) == second
 
 
 def _describe_last_failure(inputs: PlanInput) -> str:
