@@ -89,4 +89,4 @@ class Approvals:
         if state.offered in (None, state.candidate) or state.affectsClients != state.offered:
             return False
         has_started = state.postponed is not None and state.postponed.revision == state.offered
-        return not has_started and self.promotion is None
+        return not has_started and not state.brokenStable and self.promotion is None

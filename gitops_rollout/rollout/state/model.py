@@ -543,6 +543,8 @@ class State:
     """The last offered revision, if it may break clients. Only a person starts it, and so accepts that."""
     waking: int | None = None
     """The attempt that scales up from zero replicas, and leaves stable there."""
+    brokenStable: bool = False  # noqa: N815
+    """Whether stable was last seen unable to start, so that a downtime can break no client."""
 
     @property
     def is_waking(self) -> bool:

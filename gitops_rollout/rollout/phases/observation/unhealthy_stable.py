@@ -58,6 +58,26 @@ def is_stable_down(inputs: PlanInput, builder: PlanBuilder) -> bool:
     return any(not count and desired.get(component, 1) for component, count in ready.items())
 
 
+def record_broken_stable(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
+    """Record that stable cannot start, before a downtime removes the pods that show it."""
+    state = builder.state
+    if state.candidate is not None:
+        return builder
+    if not state.stops_stable_first:
+        return builder.with_state(brokenStable=False)
+    if inputs.observation.observed_pods is None:
+        return builder
+    # One crash is not enough: stable may be loading again.
+    cannot_start = any(
+        pod.reason.startswith(("CrashLoopBackOff", "ImagePullBackOff"))
+        or (pod.start_error is not None and pod.start_error.is_definite)
+        for pod in inputs.observation.observed_pods
+        if state.stable in pod.revisions
+    )
+    is_broken = (cannot_start or state.brokenStable) and is_stable_down(inputs, builder)
+    return builder.with_state(brokenStable=is_broken)
+
+
 def warn_of_unhealthy_stable(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
     """Warn that the rollout continues without a healthy revision to go back to."""
     stable = builder.state.stable
