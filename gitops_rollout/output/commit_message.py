@@ -354,7 +354,9 @@ def _describe_new_verdicts(before: State, after: State) -> str:
         for answers in after.stableAnswers
         if answers not in before.stableAnswers
     )
-    return ", ".join((*new, *unknown, *recorded))
+    early = sorted(after.earlyTraffic.items() - before.earlyTraffic.items())
+    sound = (f"check {name} has its first sound answers" for name, _ in early)
+    return ", ".join((*new, *unknown, *recorded, *sound))
 
 
 def _describe_rejection(state: State) -> str:

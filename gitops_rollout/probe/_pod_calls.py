@@ -1,6 +1,7 @@
 """Run one probe against its pods: first the ports that clients call, then the questions."""
 
 import secrets
+from collections.abc import Callable
 from dataclasses import replace
 from functools import partial
 
@@ -40,12 +41,19 @@ def record_stable(probe: Probe, client: PodClient, blank: StableAnswers) -> Stab
 
 
 def probe_candidate(
-    probe: Probe, client: PodClient, answers: StableAnswers | None, *, may_be_loading: bool
+    probe: Probe,
+    client: PodClient,
+    answers: StableAnswers | None,
+    *,
+    may_be_loading: bool,
+    on_sound: Callable[[], None] | None = None,
 ) -> Finding:
     """Compare the candidate with the client's stable pod, or else with stable's recorded `answers`."""
     try:
         result = _check_ports(client, answers, may_be_loading=may_be_loading)
-        result = result or _ask_questions(probe, client, answers, may_be_loading=may_be_loading)
+        result = result or _ask_questions(
+            probe, client, answers, may_be_loading=may_be_loading, on_sound=on_sound
+        )
     except Stopped:
         result = _OUT_OF_TIME
     alone = "" if client.stable or answers else " (stable has no Ready pod, so only the candidate was called)"
@@ -67,7 +75,12 @@ def _check_ports(client: PodClient, answers: StableAnswers | None, *, may_be_loa
 
 
 def _ask_questions(
-    probe: Probe, client: PodClient, answers: StableAnswers | None, *, may_be_loading: bool
+    probe: Probe,
+    client: PodClient,
+    answers: StableAnswers | None,
+    *,
+    may_be_loading: bool,
+    on_sound: Callable[[], None] | None,
 ) -> Finding:
     candidate = _avoid_login(client, client.candidate)
     if candidate is None:
@@ -76,7 +89,14 @@ def _ask_questions(
     client = replace(client, stable=stable, candidate=candidate)
     send = replay_stable(answers, client.send) if answers and not stable else client.send
     lists_only = not all(target.answers_alone for target in (stable, candidate) if target)
-    return run_probe(probe, send, nonce=_draw_nonce(), may_be_loading=may_be_loading, lists_only=lists_only)
+    return run_probe(
+        probe,
+        send,
+        nonce=_draw_nonce(),
+        may_be_loading=may_be_loading,
+        lists_only=lists_only,
+        on_sound=on_sound,
+    )
 
 
 def _list_open_ports(client: PodClient, target: Target) -> tuple[str, ...]:

@@ -110,15 +110,22 @@ class Judgement(NamedTuple):
     """The API that a model has answered."""
 
 
-def run_probe(
-    probe: Probe, send: Send, *, nonce: str = "", may_be_loading: bool = False, lists_only: bool = False
+def run_probe(  # noqa: PLR0913  # all but two are optional keywords
+    probe: Probe,
+    send: Send,
+    *,
+    nonce: str = "",
+    may_be_loading: bool = False,
+    lists_only: bool = False,
+    on_sound: Callable[[], None] | None = None,
 ) -> Finding:
     """Probe a candidate. The answer is YES if it passes, NO if it fails, and else UNKNOWN with the remedy.
 
     `nonce` makes the prompts unique, so that no prefix cache has them. `may_be_loading` means that the pod
     is Ready without proof that its model is loaded. `lists_only` is for pods that cannot answer alone.
+    `on_sound` is called once every request has passed and the first answers are sound, before the slow tests.
     """
-    conversation = _Conversation(probe, send, nonce)
+    conversation = _Conversation(probe, send, nonce, on_sound)
     listing = conversation.ask(ProbeRequest("the list of models", Api.MODELS))
     stable, candidate = listing.pair
     if listing.outcome is Outcome.FAILED and candidate.models and not lists_only:
@@ -171,6 +178,9 @@ def _test_models(conversation: "_Conversation", models: Sequence[str], called: S
             undecided.append(_conclude(judgement, f"correct it in ProbeRequests {probe.requests_name}"))
         elif judgement.outcome is not Outcome.PASSED:
             return _conclude(judgement)
+    # Changed vectors need a person's consent before any traffic.
+    if undecided or not all(judgement.api.generates for judgement in answered.values()):
+        conversation = replace(conversation, on_sound=None)
     read = _read_answers(conversation, answered, _summarize(models, [*answered], len(probe.requests)))
     return undecided[0] if undecided and read.answer is not Answer.NO else read
 
@@ -186,6 +196,7 @@ def _read_answers(conversation: "_Conversation", answered: dict[str, Judgement],
 
     ask = replace(conversation, send=send).send_once
     reader: Reader = Reader(conversation.probe, ask, conversation.nonce)
+    reader.on_sound = conversation.on_sound or reader.on_sound
     forms: FormComparer = FormComparer(conversation.probe, ask, reader.warnings)
     first = next(iter(answered), "")
     suspects_first = sorted(answered, key=lambda model: not _describe_garbage(answered[model].pair))
@@ -264,6 +275,7 @@ class _Conversation:
     probe: Probe
     send: Send
     nonce: str
+    on_sound: Callable[[], None] | None = None
     listed: list[Reply] = field(default_factory=list)
     """The latest lists of models, stable's first."""
     numbers: Iterator[int] = field(default_factory=count)

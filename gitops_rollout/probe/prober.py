@@ -15,6 +15,7 @@ from pathlib import Path
 from threading import Event, Thread
 
 from gitops_rollout.api.json_values import Object, at, text
+from gitops_rollout.api.policy.policy import Proof
 from gitops_rollout.api.policy.probe import Probe
 from gitops_rollout.api.settings.settings import ProbeKey
 from gitops_rollout.api.workload import WorkloadKey
@@ -61,6 +62,8 @@ class _Run:
     retry_at: float = 0
     recorded: StableAnswers | None = None
     is_unconfirmed: bool = False
+    is_sound: bool = False
+    """Whether its first answers may end a downtime."""
 
     def keep(self, outcome: StableAnswers | Finding) -> None:
         if isinstance(outcome, Finding):
@@ -128,6 +131,9 @@ class Prober:
                     runs[name] = self._start(name, probe, inputs, finder, keys)
             except (NoTarget, CredentialsRefused) as error:
                 results[name] = _end_long_outage(Finding(Answer.UNKNOWN, str(error)), name, inputs, state)
+        unfinished = (name for name, run in runs.items() if run.is_sound and not run.finished.is_set())
+        if sound := tuple(name for name in unfinished if _is_running(runs[name].target, finder)):
+            inputs = replace(inputs, sound_probes=sound)
         new = tuple(answers for answers in recorded if answers not in state.stableAnswers)
         return replace(inputs, probe_results=results, stable_answers=new) if results or new else inputs
 
@@ -187,6 +193,11 @@ class Prober:
         key = _read_key(keys, inputs.key)
         is_young = _is_young(name, inputs, finder, may_be_loading=may_be_loading)
 
+        def report_sound() -> None:
+            if _may_end_downtime(state, name):
+                run.is_sound = True
+                self.on_finish()
+
         def work() -> None:
             try:
                 # Imported lazily: the HTTP client is slow to load.
@@ -201,7 +212,9 @@ class Prober:
                     )
                 else:
                     relaxed = allow_accepted_changes(probe, finder.history, state)
-                    result = probe_candidate(relaxed, client, answers, may_be_loading=may_be_loading)
+                    result = probe_candidate(
+                        relaxed, client, answers, may_be_loading=may_be_loading, on_sound=report_sound
+                    )
                     run.is_unconfirmed = is_young and result.answer is Answer.NO
                     if run.is_unconfirmed:
                         run.result = _await_confirmation(result, inputs)
@@ -221,6 +234,12 @@ class Prober:
 def _subject(state: State, probe: Probe | None) -> tuple[object, ...]:
     """Return the values for which alone a result is valid."""
     return state.attempt, state.stable, state.candidate, probe
+
+
+def _may_end_downtime(state: State, name: str) -> bool:
+    """Return whether sound answers give traffic. After a run that raised a doubt, only the verdict does."""
+    is_observed = state.accepted.parsed_policy.proof is Proof.CLUSTER
+    return is_observed and state.is_in_downtime and state.has_route and not undecided_result(state, name)
 
 
 def _blank_answers(state: State, name: str, probe: Probe) -> StableAnswers:

@@ -69,6 +69,8 @@ class Reader:
     vectors_changed: bool = False
     is_suspicious: bool = False
     """Whether the candidate is behind in questions that have not ended."""
+    on_sound: Callable[[], None] = lambda: None
+    """Called when a model has answered the short questions soundly."""
     _first_tokens: list[float] = field(default_factory=list, init=False)
     """The seconds to the first token of a running stable, in the current model's answers."""
     _has_only_garbage: bool = field(default=False, init=False)
@@ -136,6 +138,8 @@ class Reader:
             self.warnings.append(f"{reason}, but stable has no sound one to compare")
             self._has_only_garbage = all(pair.stable in GARBAGE for pair in graded)
         self._keep(samples)
+        if not padding and all(pair.candidate in SOUND for pair in graded):
+            self.on_sound()
         return None
 
     def _ask_questions(self, request: ProbeRequest, model: str, limit: int) -> tuple[list[_Graded], bool]:

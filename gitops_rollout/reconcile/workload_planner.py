@@ -124,7 +124,8 @@ class WorkloadPlanner:
                 inputs = self.prober.add_results(
                     inputs, published, cluster.pods if cluster else None, keys, services
                 )
-            return inputs, None if inputs.probe_results or inputs.stable_answers else trial_plan
+            has_results = inputs.probe_results or inputs.stable_answers or inputs.sound_probes
+            return inputs, None if has_results else trial_plan
 
         return Surroundings(
             pipeline=snapshot.desired_state.pipeline,

@@ -59,6 +59,7 @@ class StateChanges(TypedDict, total=False):
     selectedAlone: int | None
     affectsClients: str | None
     waking: int | None
+    earlyTraffic: dict[str, int]
     brokenStable: bool
     kept: tuple[KeptField, ...]
 

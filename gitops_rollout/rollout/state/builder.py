@@ -115,6 +115,7 @@ class PlanBuilder:
             changedVectors=None,
             affectsClients=None,
             waking=None,
+            earlyTraffic={},
             brokenStable=False,
             deadlines={},
             postponed=self.state.postponed if self.rolling_back else None,

@@ -8,6 +8,7 @@ not the cluster is observed, and without Prometheus.
 
 The probe is an external check that the service reports itself. It calls the pods, and so needs no header.
 If stable stops before the candidate starts, it also blocks the first gate until stable's answers are stored.
+The candidate then gets its traffic after the first sound answers, and only later gates need the verdict.
 """
 
 from collections.abc import Callable, Iterable, Sequence
@@ -185,6 +186,18 @@ def definition_of(state: State, name: str) -> Check | None:
 
 def blocking_checks(state: State, gate: Gate | None) -> tuple[str, ...]:
     """Return the external checks that must pass before a gate may be opened or taken."""
+    names = _list_unpassed(state, gate)
+    if gate is None or gate.weight is None:
+        return names
+    return tuple(name for name in names if not _allows_early_traffic(state, name))
+
+
+def _allows_early_traffic(state: State, name: str) -> bool:
+    has_result = verdict_of(state, name) or undecided_result(state, name)
+    return state.earlyTraffic.get(name) == state.attempt and not has_result
+
+
+def _list_unpassed(state: State, gate: Gate | None) -> tuple[str, ...]:
     if _is_before_stop(state) and _starts_pods(gate):
         recorded = [answers.check for answers in current_stable_answers(state)]
         return _not_passed(state, (name for name in _probe_names(_steps(state)) if name not in recorded))

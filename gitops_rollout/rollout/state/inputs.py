@@ -278,6 +278,8 @@ class PlanInput:
     """The answers that probes have just taken from a stable that is about to stop."""
     search_change: Callable[[WorkloadKey], str] | None = field(default=None, compare=False)
     """Searches the source's history for `find_change`. Without it, the head counts as the change."""
+    sound_probes: tuple[str, ...] = ()
+    """The probes that are still running during a downtime, and whose first answers were sound."""
 
     def __post_init__(self) -> None:
         if Kind not in type(self.kind).__mro__:

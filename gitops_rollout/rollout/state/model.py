@@ -545,6 +545,8 @@ class State:
     """The attempt that scales up from zero replicas, and leaves stable there."""
     brokenStable: bool = False  # noqa: N815
     """Whether stable was last seen unable to start, so that a downtime can break no client."""
+    earlyTraffic: dict[str, int] = field(default_factory=dict)  # noqa: N815
+    """By probe, the attempt in which its first sound answers may end a downtime, until it has passed."""
 
     @property
     def is_waking(self) -> bool:

@@ -67,6 +67,7 @@ _OPTIONAL_FIELDS = {
     "selectedAlone",
     "affectsClients",
     "waking",
+    "earlyTraffic",
     "brokenStable",
 }
 """Fields that the first files lack. They are omitted when empty, so that those files keep their seals."""

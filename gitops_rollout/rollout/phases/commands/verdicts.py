@@ -99,7 +99,9 @@ def roll_back_on_failure(builder: PlanBuilder) -> PlanBuilder:
         if verdict.passed or verdict != verdict_of(state, verdict.check):
             continue
         check = definition_of(state, verdict.check)
-        if check is not None and check.on_failure is OnFailure.ROLLBACK:
+        # A hold would leave the candidate with traffic that this check was to withhold.
+        is_early = state.earlyTraffic.get(verdict.check) == state.attempt
+        if check is not None and (is_early or check.on_failure is OnFailure.ROLLBACK):
             evidence = verdict.link or (check.probe and verdict.reason) or "reported as failed"
             return checks.reject_for_check(builder, f"{check.name}: {evidence}")
     return builder
@@ -113,6 +115,9 @@ def record_probe_results(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder
         return builder
     for answers in inputs.stable_answers:
         builder = _store_answers(builder, replace(answers, at=answers.at or format_timestamp(inputs.now)))
+    builder = builder.with_state(
+        earlyTraffic=state.earlyTraffic | dict.fromkeys(inputs.sound_probes, state.attempt)
+    )
     waived = [answers.check for answers in current_stable_answers(state)] if probed.candidate is None else []
     for name, result in inputs.probe_results.items():
         if verdict_of(state, name) is not None or name in waived:
@@ -162,6 +167,9 @@ def _store(inputs: PlanInput, builder: PlanBuilder, verdict: CheckVerdict) -> Pl
     others = [
         other for other in builder.state.verdicts if other.attempt == verdict.attempt and other != earlier
     ]
+    if verdict.passed:
+        early = {name: number for name, number in builder.state.earlyTraffic.items() if name != verdict.check}
+        builder = builder.with_state(earlyTraffic=early)
     check = definition_of(builder.state, verdict.check)
     if earlier is None and check and check.probe and builder.state.current_quiet_steps:
         *before, last = builder.state.current_quiet_steps
