@@ -749,7 +749,7 @@ class State:
     def published_graphs(self, name: str) -> list[Graph]:
         """Return the published objects: one under the workload's `name`, or one for each revision."""
         graphs = [graph for graph in self.graphs if graph.stage != "named"]
-        if len(graphs) > 1 and self.shares_object:
+        if len(graphs) == 2 and graphs[0].name == graphs[1].name:
             stable, candidate = sorted(graphs, key=lambda graph: graph.revision != self.stable)
             runs_candidate = candidate.stage == "serving" and not any((stable.replicas or {}).values())
             return [candidate if runs_candidate else replace(stable, stage="serving")]

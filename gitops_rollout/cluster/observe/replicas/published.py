@@ -36,10 +36,10 @@ def published_replica_counts(
         for name, components in desired_by_object.items()
     }
     if state.shares_object:
-        (running,) = state.published_graphs("")
-        revision_by_graph = {running.name: running.revision}
-        stopped = dict.fromkeys(counts_by_object.get(running.name, ()), 0)
-        by_revision = {graph.revision: stopped for graph in state.graphs if graph.stage != "named"}
+        revision_by_graph = {graph.name: graph.revision for graph in state.published_graphs("")}
+        for graph in state.graphs:  # the revision that has the object gets its counts below
+            if graph.stage != "named":
+                by_revision[graph.revision] = dict.fromkeys(counts_by_object.get(graph.name, ()), 0)
     for name, components in desired_by_object.items():
         revision = revision_by_graph.get(name)
         if one_object or revision is None:
