@@ -13,6 +13,7 @@ from gitops_rollout.api.workload import WHOLE
 from gitops_rollout.kinds.registry import kind_of
 from gitops_rollout.onboarding.proposal.cluster_facts import ClusterFacts
 from gitops_rollout.onboarding.proposal.free_gpus import FreeGpus
+from tests.cli.shell import run
 from tests.cluster.support.installation import service_account_token
 from tests.onboarding.cluster import create
 from tests.onboarding.cluster import namespace as namespace  # noqa: PLC0414
@@ -208,3 +209,14 @@ def test_only_the_readable_limits_count(server, user, namespace, readable):
     is_known = "resourcequotas" in readable  # nodes alone do not show which GPUs are in use
     assert proposal["workloads"][0]["capacity"] == ({"maxSurge": 1} if is_known else {})
     assert ("--spare-gpus" in str(proposal["assumed"])) is not is_known
+
+
+@pytest.mark.parametrize("kind", KINDS)
+def test_recreate_is_refused_for_a_custom_resource(user, kind):
+    value = workload(kind, 1)
+    metadata = value["metadata"]
+    spec = {"workload": f"{value['kind']}/{metadata['name']}", "strategy": "Recreate"}
+    policy = {"apiVersion": "gitops-rollout.io/v1alpha1", "kind": "RevisionRollout", "metadata": metadata}
+    user.has({"specs/chat.yaml": yaml.dump_all([value, policy | {"spec": spec}])})
+    (problem,) = run("validate", "specs", "-o", "json").json["errors"]
+    assert "does not include Recreate" in problem["message"]

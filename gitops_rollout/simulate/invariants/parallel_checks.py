@@ -362,7 +362,9 @@ def routers_have_their_workers(_before: WorldSnapshot, after: WorldSnapshot) -> 
 
 def nothing_is_changed_in_place(_before: WorldSnapshot, after: WorldSnapshot) -> str:
     """Check that no pod is replaced by a rolling update: a new revision gets a new graph."""
-    if after.kind.parallel is not None and after.kind.parallel.keeps_name():
+    keeps_name = after.kind.parallel is not None and after.kind.parallel.keeps_name()
+    # Without a rollout file, only the object's own update limits show the strategy.
+    if keeps_name or (after.state is None and not any(after.min_available.values())):
         return ""  # that is how Recreate works
     rolled = [death.pod for death in after.deaths if death.cause is DeathCause.ROLLED]
     return f"{rolled[0].component} of {rolled[0].graph} gets a rolling update" if rolled else ""

@@ -3,6 +3,7 @@
 from collections.abc import Iterator
 
 from gitops_rollout.api.policy.policy import ReplicasFrom
+from gitops_rollout.api.policy.strategy import Strategy
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.text.wording import plural
 from gitops_rollout.api.workload import WHOLE
@@ -16,6 +17,12 @@ WITH_DOWNTIME = "capacity: {maxSurge: 0, maxUnavailable: 1, downtime: Accepted}"
 
 
 def capacity_warnings(forecast: StepForecast) -> Iterator[Problem]:
+    if forecast.policy.strategy is Strategy.RECREATE and (count := forecast.counts.get(WHOLE, 0)) > 1:
+        message = (
+            f"Recreate stops all {count} replicas at once. To replace them one at a time, write strategy: "
+            f"Parallel, renames: Accepted and {NO_SURGE}"
+        )
+        yield Problem(path="strategy", code="NONE_READY", message=message)
     if not strategy_traits(forecast.kind).object_per_revision or forecast.stops_stable_first:
         return
     if forecast.policy.capacity.forbids_surge and (message := _explain_surge(forecast)):
