@@ -33,8 +33,12 @@ pytestmark = pytest.mark.timeout(2400)
 def manifest(image, alias="small", flags=(), replicas=1):
     arguments = f"--model /models/{alias}.gguf --alias {alias} --host 0.0.0.0 --port 8000 --ctx-size 2048"
     probe = {"httpGet": {"path": "/health", "port": 8000}, "periodSeconds": 2}
-    fields = {"args": [*arguments.split(), "--threads", "1", *flags], "readinessProbe": probe}
-    return dump(deployment(f"registry.test/llama.cpp-{image}:1", replicas=replicas, **fields))
+    fields = {
+        "command": ["llama-server"],
+        "args": [*arguments.split(), "--threads", "1", *flags],
+        "readinessProbe": probe,
+    }
+    return dump(deployment(f"registry.test/{image}-llama-server:1", replicas=replicas, **fields))
 
 
 def push_engine(registry, folder):
@@ -45,8 +49,8 @@ def push_engine(registry, folder):
             archive.add(MODEL, f"models/{name}.gguf")
     layers = registry.add(BASE_LAYER), registry.add(folder / "llama.tar")
     for image in "abc":
-        config = {"Entrypoint": [str(prefix / "bin/llama-server")], "Env": [f"BUILD={image}"]}
-        registry.push(f"llama.cpp-{image}", config, *layers)
+        config = {"Env": [f"PATH={prefix}/bin", f"BUILD={image}"]}
+        registry.push(f"{image}-llama-server", config, *layers)
 
 
 @dataclass
@@ -70,7 +74,7 @@ class Owner:
         """The manifest's image and last argument of every pod so far."""
         pods = {change["object"]["metadata"]["uid"]: change["object"] for change in self.pod_changes}
         containers = (pod["spec"]["containers"][0] for pod in pods.values())
-        return [(container["image"][-3], container["args"][-1]) for container in containers]
+        return [(container["image"].partition("/")[2][0], container["args"][-1]) for container in containers]
 
     def answering_model(self):
         (front,) = self.get("/api/v1", "services")
