@@ -149,9 +149,10 @@ def owner(node_with_services, tmp_path):
         (policy,) = proposed.json["proposal"]["files"].values()
         report(policy)
         owner.commit(policy.replace("soak: 10m", "soak: 10s"), "specs/policy.yaml")
-        adopted = run("adopt", "--take", settings)
+        cache = f"--cache={tmp_path / 'cache'}"
+        adopted = run("adopt", "--take", settings, cache)
         assert adopted.code == 0, adopted.out + adopted.err
-        command = [sys.executable, "-m", "gitops_rollout", "run", settings]
+        command = [sys.executable, "-m", "gitops_rollout", "run", settings, cache]
         stack.enter_context(running(command, tmp_path / "service.log"))
         yield owner
 
