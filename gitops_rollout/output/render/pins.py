@@ -21,8 +21,12 @@ def pin_items(state: State) -> list[str]:
 
 
 def pin_paths(state: State) -> list[str]:
-    """List the files of the pins, relative to the workload's folder."""
-    return [_path(name) for name, _ in _pins(state)]
+    """List the files of the pins, relative to the workload's folder, with those that the first gate adds."""
+    names = [name for name, _ in _pins(state)]
+    offered = state.graph(state.offered)
+    if state.autoscaling is not None and offered is not None and offered.stage == "named":
+        names += [_name(offered.name, component) for component in state.autoscaling.components]
+    return [*map(_path, names)]
 
 
 def render_pins(context: RenderContext, state: State, seq: int) -> dict[str, bytes]:
@@ -45,7 +49,11 @@ def _pins(state: State) -> Iterator[tuple[str, Size]]:
             if record.pin is not None:
                 sizes.append(Size(graph.revision, graph.name, name, record.pin, pinned=True))
     for size in sizes:
-        yield f"{scale_target_name(size.object_name, size.component)}-step", size
+        yield _name(size.object_name, size.component), size
+
+
+def _name(object_name: str, component: str) -> str:
+    return f"{scale_target_name(object_name, component)}-step"
 
 
 def _path(name: str) -> str:

@@ -1,0 +1,40 @@
+"""A Deployment that KEDA has scaled to zero gets a new revision."""
+
+import pytest
+
+from tests.reconcile.support import clients
+from tests.reconcile.support.deployments import dump, list_pods
+from tests.reconcile.support.single_replica import open_owner
+from tests.takeover.team import manifest
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("tag", "woken"), [("new", "new"), ("garbage", "old")])
+@pytest.mark.sampled(1)
+def test_autoscaler_wakes_the_last_revision_that_was_approved_and_sound(tmp_path, monkeypatch, tag, woken):
+    counts = {"chat": 0}
+
+    def list_scaled_pods(value):
+        value["spec"].setdefault("replicas", counts.get(value["metadata"]["name"], 1))
+        return list_pods(value)
+
+    def target():
+        return owner.cluster().listed("", "ScaledObject", "", {})[0]["spec"]["scaleTargetRef"]["name"]
+
+    monkeypatch.setattr(clients, "list_pods", list_scaled_pods)
+    scaler = {"scaleTargetRef": {"name": "chat"}, "minReplicaCount": 0, "maxReplicaCount": 1}
+    with open_owner(tmp_path, monkeypatch) as owner:
+        owner.commit({"specs/keda.yaml": dump(manifest("keda.sh/v1alpha1", "ScaledObject", "chat", scaler))})
+        owner.adopt(None, replicasFrom="Cluster", steps=["100%"])
+        owner.write(tag, None)
+        owner.run_until(owner.gates)
+        assert (owner.started, target()) == ([], "chat")
+
+        owner.run_until(lambda: owner.started)
+        owner.turn(seconds=600)
+        owner.wait(4)
+        owner.run_until(lambda: tag == "garbage" or len(owner.cluster().deployments) == 1)
+        assert (owner.started, "garbage" in owner.answered, owner.merges) == ([tag], False, 1)
+
+        counts[target()] = 1
+        owner.run_until(lambda: owner.served == woken)
