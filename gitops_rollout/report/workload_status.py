@@ -10,6 +10,7 @@ from enum import StrEnum
 from typing import assert_never
 
 from gitops_rollout.api.hold import Hold, HoldKind
+from gitops_rollout.api.policy.strategy import Strategy
 from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.gates.text.external_checks_section import report_command
@@ -332,7 +333,13 @@ def describe_candidate_extent(key: WorkloadKey, state: State) -> str:
 def _has_replicas(key: WorkloadKey, state: State) -> bool:
     """Return whether the workload has any replicas. For an unknown kind, assume that it has."""
     kind = kind_named(key.kind)
-    return kind is None or any(kind.under(state.strategy).counts(state.accepted.controls).values())
+    if kind is None:
+        return True
+    controls = state.accepted.controls
+    if state.candidate is None and not controls.get("floor") and not controls.get("paused"):
+        # Nothing else withholds a first gate, so a graph's frontends do not count.
+        return all(kind.under(Strategy.PARALLEL).counts(controls).values())
+    return any(kind.under(state.strategy).counts(controls).values())
 
 
 def _describe_wait(report: WorkloadReport, reason: Reason, options: str) -> Waiting | None:

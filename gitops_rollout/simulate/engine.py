@@ -52,6 +52,7 @@ def describe_deliberate_hold(kind: Kind, report: WorkloadReport | None) -> str:
     remedy = status.waiting.how if status.waiting is not None else ""
     is_deliberate: dict[str, bool] = {
         Reason.SUSPENDED: True,
+        Reason.NOTHING_RUNS: state.candidate is None,
         Reason.CLOSED: report.hold is not None and report.hold.kind in _CALENDAR_HOLDS,
         Reason.PAUSED_BY_PARTITION: _is_held_by_source(kind, state),
     }

@@ -21,6 +21,7 @@ from functools import partial
 from gitops_rollout.api.json_values import Object, mapping
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.documents._objects import read_object
+from gitops_rollout.kinds._worker_counts import stopped_workers
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.output.render.context import RenderContext
 from gitops_rollout.output.render.kustomization import render_kustomization
@@ -266,6 +267,8 @@ def _render_object(context: RenderContext, state: State, history: History, graph
         # `released` lists the components whose replica counts are left out because a scaling adapter owns
         # them.
         controls = kind.without_counts(strategy_of(kind).controls_to_render(kind, state), graph.released)
+        if state.is_waking and state.candidate is None:
+            controls = kind.with_counts(controls, stopped_workers(kind, text, controls))
         if state.is_parked:
             # Protect all replicas with a partition, so that a controller upgrade cannot restart them.
             controls = kind.parked(controls)

@@ -5,6 +5,7 @@ become one gate. If that gate is declined or cannot open, stable starts after al
 """
 
 from gitops_rollout.api.policy.policy import ReplicasFrom
+from gitops_rollout.kinds._worker_counts import has_no_workers
 from gitops_rollout.rollout.phases import due_gate, timing
 from gitops_rollout.rollout.phases.settle import update_capacity_and_pools
 from gitops_rollout.rollout.state.builder import PlanBuilder
@@ -13,6 +14,7 @@ from gitops_rollout.rollout.state.inputs import PlanInput
 from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.rollout.state.router_state import manages_routers
+from gitops_rollout.rollout.strategies.traits import strategy_traits
 
 
 def update_waking(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
@@ -36,22 +38,32 @@ def starts_no_pods(inputs: PlanInput, builder: PlanBuilder, gate: Gate) -> bool:
     """Return whether a gate would begin a rollout without any pod. The scale-up asks for the approval."""
     state = builder.state
     is_first_step = state.candidate is None and gate.partition is not None
-    return is_first_step and bool(state.graphs) and _is_at_zero(inputs, state)
+    return is_first_step and _is_at_zero(inputs, builder, state)
 
 
-def _is_at_zero(inputs: PlanInput, state: State) -> bool:
-    counts = inputs.kind.counts(state.accepted.controls)
-    return bool(counts) and not any(counts.values())
+def _is_at_zero(inputs: PlanInput, builder: PlanBuilder, state: State) -> bool:
+    """Return whether the source has parked the workload. An autoscaler's counts say nothing about that."""
+    revision = builder.history.get(builder.state.offered)
+    if revision is None or _is_autoscaled(inputs, state):
+        return False
+    return has_no_workers(inputs.kind, revision.text, state.accepted.controls)
+
+
+def _is_autoscaled(inputs: PlanInput, state: State) -> bool:
+    scaled = inputs.kind.adapter_components(state.accepted.controls)
+    return state.accepted.parsed_policy.replicas_from is ReplicasFrom.CLUSTER or bool(scaled or state.planned)
 
 
 def _is_stable_off(inputs: PlanInput, builder: PlanBuilder) -> bool:
     """Return whether stable has no replica, and only the service could give it one."""
     state = builder.state
     previous = builder.previous
-    if previous is None or previous.candidate or not state.graphs or manages_routers(state):
+    if previous is None or previous.candidate or manages_routers(state):
         return False
-    if not previous.is_waking and not _is_at_zero(inputs, previous):
+    if not previous.is_waking and not _is_at_zero(inputs, builder, previous):
         return False
-    scaled = inputs.kind.adapter_components(state.accepted.controls)
-    is_autoscaled = builder.policy.replicas_from is ReplicasFrom.CLUSTER or scaled or state.planned
-    return not is_autoscaled and not any(graph.workers for graph in state.graphs)
+    # In one object, a route or a written partition keeps replicas on stable.
+    needs_stable = state.routed is not None or any(inputs.kind.floors(state.accepted.controls).values())
+    if needs_stable and not strategy_traits(inputs.kind).object_per_revision:
+        return False
+    return not _is_autoscaled(inputs, state) and not any(graph.workers for graph in state.graphs)

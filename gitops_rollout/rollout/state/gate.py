@@ -14,6 +14,7 @@ from gitops_rollout.api.json_values import Json, Object
 from gitops_rollout.api.policy.gateway import Traffic
 from gitops_rollout.api.policy.policy import STEP_ALL, GateMode, Step
 from gitops_rollout.api.policy.steps import Share
+from gitops_rollout.api.policy.strategy import Strategy
 from gitops_rollout.api.workload import Thresholds, WorkloadKey
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.revision.history import History
@@ -240,6 +241,8 @@ def why_steps_collapse(kind: Kind, state: State) -> str:
 def _single_step_reason(kind: Kind, state: State) -> str:
     if state.is_waking:
         return "stable is scaled to zero, and stays so"
+    if state.strategy is Strategy.RECREATE:
+        return "Recreate stops stable before the candidate starts"
     if state.stops_stable_first:
         return "a worker has no replica to give up, so stable stops before the candidate starts"
     return kind.guarantees(state.accepted.controls).single_step_reason

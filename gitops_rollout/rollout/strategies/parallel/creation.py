@@ -22,6 +22,7 @@ from gitops_rollout.api.policy.strategy import Contract
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.text.wording import plural
 from gitops_rollout.api.workload import WHOLE, Spec
+from gitops_rollout.kinds._worker_counts import stopped_workers
 from gitops_rollout.kinds.protocol import Kind, RouterOnlyUpdate, TextWithContracts
 from gitops_rollout.kinds.registry import deletion_labels
 from gitops_rollout.revision.record import Revision
@@ -40,9 +41,7 @@ def stable_graphs_at_rest(inputs: PlanInput, builder: PlanBuilder) -> tuple[Grap
     recorded = state.graph(state.stable) or _existing_object(inputs, state)
     stable = replace(
         recorded,
-        replicas=dict.fromkeys(sizing.full_replicas(kind, history, state, state.stable), 0)
-        if state.is_waking
-        else None,
+        replicas=_parked_replicas(inputs, builder) if state.is_waking else None,
         stopsStable=False,
         stage="serving",
         contracts=_stable_contracts(inputs, builder, recorded),
@@ -56,6 +55,13 @@ def stable_graphs_at_rest(inputs: PlanInput, builder: PlanBuilder) -> tuple[Grap
             workers_graph, replicas=graphs.worker_graph_replicas(state, full_size), stage="serving"
         )
     return (workers_graph, stable)
+
+
+def _parked_replicas(inputs: PlanInput, builder: PlanBuilder) -> dict[str, int]:
+    state = builder.state
+    full_size = sizing.full_replicas(inputs.kind, builder.history, state, state.stable)
+    stopped = stopped_workers(inputs.kind, builder.history[state.stable].text, state.accepted.controls)
+    return {name: stopped.get(name, count) for name, count in full_size.items()}
 
 
 def _existing_object(inputs: PlanInput, state: State) -> Graph:
