@@ -103,7 +103,8 @@ def test_error_text_cannot_mention_link_or_escape():
 @pytest.mark.parametrize(
     ("old", "new"), [(("a",), ("b",)), (("a", "lora"), ("a",)), (("a:latest",), ("b:latest",))]
 )
-def test_printed_remedy_for_a_lost_model_works_also_without_the_default_tag(old, new):
+def test_printed_remedy_for_a_lost_model_works_also_without_the_default_tag(monkeypatch, old, new):
+    monkeypatch.setattr("gitops_rollout.probe.client._PAUSE_SECONDS", 0)
     with serve_engine(Engine(models=old)) as first, serve_engine(Engine(models=new)) as second:
         line = probe_ports((first, second)).description.partition(", write ")[2]
         written = yaml.safe_load(line.replace(":latest", ""))

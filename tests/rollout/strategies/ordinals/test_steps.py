@@ -133,9 +133,11 @@ def test_complete_gate_stays_closed_at_zero_replicas() -> None:
     assert stage.source(groups(B, 2)).settle().gate is not None
 
 
-def test_rollout_can_start_at_zero_replicas() -> None:
-    stage = idle_workload(0).source(groups(B, 0)).settle().through("100pct")
-    assert (stage.image, stage.gate) == (B, None)
+def test_rollout_waits_at_zero_replicas_and_then_starts_whole() -> None:
+    stage = idle_workload(0).source(groups(B, 0)).settle()
+    assert (stage.image, stage.gate) == ("engine:a", None)
+    stage.source(groups(B, 4)).settle().through("all")
+    assert (stage.image, stage.partition) == (B, 0)
 
 
 def test_without_steps_one_gate_asks_for_everything() -> None:
