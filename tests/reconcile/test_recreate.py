@@ -30,7 +30,10 @@ def run_until(owner, holds):
         (value,) = owner.cluster().deployments
         assert (value["metadata"]["name"], is_protected(value)) == ("chat", True)
         assert value["spec"]["selector"] == {"matchLabels": {"app": "chat"}}
-        assert value["spec"]["strategy"]["rollingUpdate"] == {"maxSurge": 0, "maxUnavailable": "100%"}
+        if owner.merges:
+            assert value["spec"]["strategy"]["rollingUpdate"] == {"maxSurge": 0, "maxUnavailable": "100%"}
+        else:
+            assert "strategy" not in value["spec"], "an adoption changes no field"
         return holds()
 
     owner.turn()

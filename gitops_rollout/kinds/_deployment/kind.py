@@ -208,7 +208,7 @@ class _RecreatedKind(DeploymentKind):
         return (problem("spec.selector", "IMMUTABLE", message),)
 
     def fit_to_published(self, value: Object, read_published: Callable[[], Object]) -> Object:
-        return manifest.fit_strategy(manifest.without_surge(value), read_published)
+        return manifest.without_surge(value, read_published)
 
 
 def _count_pods(spec: Spec, verdict: Verdict, pods: int) -> ComponentImpact:

@@ -7,7 +7,7 @@ from gitops_rollout.api.json_values import Json, Object, at, mapping, with_at
 from gitops_rollout.kinds._deployment.defaults import without_pod_defaults
 from gitops_rollout.kinds.chart_labels import without_version_labels
 from gitops_rollout.kinds.observation._owner_label import OWNER_LABEL
-from gitops_rollout.kinds.rendering.metadata import label_template, publishable_metadata
+from gitops_rollout.kinds.rendering.metadata import OUR_PREFIX, label_template, publishable_metadata
 from gitops_rollout.kinds.values import drop_nulls, without
 from gitops_rollout.semantics.canonical import canonicalize, fold_aliases_unless_conflicting
 from gitops_rollout.semantics.go_types import POD_TEMPLATE, Table, TypeRef, core_types
@@ -121,7 +121,15 @@ def fit_strategy(value: Object, read_published: Callable[[], Object]) -> Object:
     return with_at(value, ("spec", "strategy"), _ALL_AT_ONCE)
 
 
-def without_surge(value: Object) -> Object:
-    """Make the old pods stop without waiting for the new ones, which need their GPUs."""
-    is_recreated = at(value, "spec", "strategy", "type") == "Recreate"
-    return value if is_recreated else with_at(value, ("spec", "strategy"), _ALL_AT_ONCE)
+def without_surge(value: Object, read_published: Callable[[], Object]) -> Object:
+    """Make the old pods stop without waiting for the new ones, which need their GPUs.
+
+    An adopted object stays as it runs until its first rollout. From then on a rollback needs this too.
+    """
+    if at(value, "spec", "strategy", "type") == "Recreate":
+        return fit_strategy(value, read_published)
+    labels = mapping(at(template_of(value), "metadata", "labels"))
+    is_rolled_out = any(name.startswith(OUR_PREFIX) for name in labels)
+    if is_rolled_out or at(read_published(), "spec", "strategy") == _ALL_AT_ONCE:
+        return with_at(value, ("spec", "strategy"), _ALL_AT_ONCE)
+    return value
