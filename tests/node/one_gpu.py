@@ -149,10 +149,11 @@ def owner(node_with_services, tmp_path):
         (policy,) = proposed.json["proposal"]["files"].values()
         report(policy)
         owner.commit(policy.replace("soak: 10m", "soak: 10s"), "specs/policy.yaml")
-        cache = f"--cache={tmp_path / 'cache'}"
-        adopted = run("adopt", "--take", settings, cache)
+        with (tmp_path / "gitops-rollout.yaml").open("a", encoding="utf-8") as file:
+            file.write(f"\ncache: {tmp_path / 'cache'}\n")
+        adopted = run("adopt", "--take", settings)
         assert adopted.code == 0, adopted.out + adopted.err
-        command = [sys.executable, "-m", "gitops_rollout", "run", settings, cache]
+        command = [sys.executable, "-m", "gitops_rollout", "run", settings]
         stack.enter_context(running(command, tmp_path / "service.log"))
         yield owner
 
