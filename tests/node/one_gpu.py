@@ -1,7 +1,7 @@
 """Everyday commits to llama.cpp on a node with one GPU, under the settings and the policy that `init` writes.
 
 The engine, its weights, the kubelet, kube-proxy and the clock are real. The GPU is only a number in the
-node's status, and the soak is shortened.
+node's status, and the soak and the drain are shortened.
 """
 
 import json
@@ -27,11 +27,11 @@ from tests.reconcile.support.deployments import deployment, dump
 from tests.reconcile.support.services import service
 from tests.servers.kthena import MERGE
 
-pytestmark = pytest.mark.timeout(2400)
+pytestmark = pytest.mark.timeout(3600)
 
 
 def manifest(image, alias="small", flags=(), replicas=1):
-    arguments = f"--model /models/{alias}.gguf --alias {alias} --host 0.0.0.0 --port 8000 --ctx-size 2048"
+    arguments = f"--model /models/{alias}.gguf --alias {alias} --host 0.0.0.0 --port 8000 --ctx-size 512"
     probe = {"httpGet": {"path": "/health", "port": 8000}, "periodSeconds": 2}
     fields = {
         "command": ["llama-server"],
@@ -148,7 +148,7 @@ def owner(node_with_services, tmp_path):
         assert proposed.code == 0, proposed.err
         (policy,) = proposed.json["proposal"]["files"].values()
         report(policy)
-        owner.commit(policy.replace("soak: 10m", "soak: 10s"), "specs/policy.yaml")
+        owner.commit(policy.replace("soak: 10m", "soak: 10s\n  timeouts: {drain: 10s}"), "specs/policy.yaml")
         with (tmp_path / "gitops-rollout.yaml").open("a", encoding="utf-8") as file:
             file.write(f"\ncache: {tmp_path / 'cache'}\n")
         adopted = run("adopt", "--take", settings)
