@@ -119,6 +119,11 @@ class ClusterWatch:
             self.waiting_for_cluster.set()
         else:
             self.waiting_for_cluster.clear()
+        # A commit that only records a verdict changes nothing in the cluster, but the next one is urgent.
+        for workload in report.workloads:
+            state = workload.state
+            if workload.change_summary and state and (state.stops_stable_first or state.is_waking):
+                self.change_seen.set()
 
     def _listen(self, api_version: str, kind: str, label: str) -> None:
         while self.waiting_for_cluster.wait() and not self.stopped.is_set():
