@@ -34,6 +34,8 @@ def describe_moved_pods(key: WorkloadKey, context: GateContext, gate: Gate) -> s
         added = _describe_added_pods(key, context, gate)
         if kept := stable_replicas_making_room(context, gate):
             added = f"first {describe_stopped_pods(key, context, kept)}, then {added}"
+        elif context.state.is_replacing_load:
+            added += f" in place of {context.state.candidate}"
         elif added != NO_RESTART:
             added += " next to stable" if outcome else " and restarts none"
         return added + outcome + peak

@@ -107,7 +107,9 @@ def _is_successor_imminent(inputs: PlanInput, builder: PlanBuilder, gate: Gate |
     if not state.is_replacing_load or not decide_unattended(inputs, builder, gate).authorities:
         return False
     waited = inputs.now - parse_timestamp(clocks.last_progress(state))
-    return waited < _SUCCESSOR_DELAY and timing.gate_timing(inputs, builder, gate).may_open
+    # An urgent pass never reads the source, and leaves this decision to the full pass.
+    hold = timing.gate_timing(inputs, builder, gate).hold
+    return waited < _SUCCESSOR_DELAY and hold in (None, timing.SOURCE_UNREADABLE)
 
 
 def _handle_recreation(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder | None:

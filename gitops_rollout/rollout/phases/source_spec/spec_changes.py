@@ -192,6 +192,10 @@ def _acceptable_controls(inputs: PlanInput, builder: PlanBuilder, spec: Spec) ->
     """Return the source's controls without the changes that have to wait."""
     state, controls = builder.state, _with_retained_counts(inputs, builder, spec)
     old = state.accepted.controls
+    if state.is_replacing_load:  # further replicas are meant for the successor
+        wanted = inputs.kind.counts(controls)
+        kept = {name: count for name, count in inputs.kind.counts(old).items() if wanted.get(name, 0) > count}
+        controls = inputs.kind.with_counts(controls, kept) if kept else controls
     if state.candidate is not None and not _is_empty_rollback(inputs, builder):
         # Keep the old value wherever the new one would let unapproved pods update.
         return inputs.kind.hold_loosening(old, controls)
