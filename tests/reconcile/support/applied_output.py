@@ -1,15 +1,24 @@
 """A cluster that holds the manifests of an output branch."""
 
+from copy import deepcopy
+from functools import lru_cache
+
 import yaml
 
 from gitops_rollout.errors import NotReadable
 from tests import gitrepo
 
 
+@lru_cache(256)
+def _read_blob(output, blob):
+    return yaml.load(gitrepo.git(output, "cat-file", "blob", blob) + "\n", yaml.CSafeLoader)
+
+
 class AppliedOutput:
     def __init__(self, output):
-        paths = (path for path in gitrepo.paths(output) if path.endswith(".yaml"))
-        manifests = (yaml.load(gitrepo.read(output, "main", path), yaml.CSafeLoader) for path in paths)
+        entries = gitrepo.git(output, "ls-tree", "-r", "-z", "main").split("\0")
+        blobs = (entry.split()[2] for entry in entries if entry.endswith(".yaml"))
+        manifests = (deepcopy(_read_blob(output, blob)) for blob in blobs)
         self.objects = [manifest for manifest in manifests if "metadata" in manifest]
         self.forbidden = ()
 
