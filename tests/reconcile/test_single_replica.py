@@ -1,7 +1,16 @@
 """One replica behind its Service: model swaps, quick fixes, parking and waking. A load takes ten minutes."""
 
+from threading import Event
+
 import pytest
 
+from gitops_rollout.kinds.registry import kind_named
+from gitops_rollout.output.attempts import follow_attempt
+from gitops_rollout.output.lineage import Lineage
+from gitops_rollout.output.workload_folder import WorkloadLocation
+from gitops_rollout.probe._form_comparison import FormComparer
+from gitops_rollout.probe.prober import Prober
+from gitops_rollout.rollout.state.facts import Answer, Finding
 from gitops_rollout.rollout.state.inputs import Command
 from tests.reconcile.support.single_replica import DOWNTIME, open_owner
 
@@ -34,35 +43,125 @@ def test_merge_accepts_only_the_predicted_name(owner):
     assert "renamed" not in owner.answered
 
 
-def crash(owner):
-    owner.adopt(capacity=DOWNTIME)
-    owner.write("crash")
+def start(owner, tag="crash", **policy):
+    owner.adopt(capacity=DOWNTIME, **policy)
+    owner.write(tag)
     owner.run_until(lambda: owner.started)
     owner.turn()
     owner.turn(seconds=180)
 
 
 def test_fix_of_a_crash_does_not_wait_for_stable_to_load(owner):
-    crash(owner)
+    start(owner)
     owner.write("fix")
-    assert owner.run_until(lambda: "fix" in owner.started) < 3
+    assert owner.run_until(lambda: "fix" in owner.started) < 1
     owner.run_until(lambda: owner.served == "fix")
-    assert owner.merges == 2
+    assert (owner.started, owner.merges) == (["crash", "fix"], 2)
 
 
-def test_unapproved_fix_does_not_delay_stable(owner):
-    crash(owner)
-    owner.write("fix")
-    assert owner.run_until(lambda: owner.served == "old", merging=False) < 13
+@pytest.mark.parametrize(("gate", "model"), [("Merge", "chat"), ("Automatic", "large")])
+@pytest.mark.sampled(1)
+def test_unapproved_fix_does_not_delay_stable(owner, gate, model):
+    start(owner, gate=gate)
+    owner.write("fix", model=model)
+    owner.wait(2)
+    assert "this merge stops the start of" in owner.gate_text()
+    owner.turn(seconds=120)  # the third restart
     assert owner.started == ["crash", "old"]
+    owner.run_until(lambda: owner.served == "old", merging=False)
+    assert owner.gates()
+
+
+def test_automatic_fix_comes_before_the_rollback(owner):
+    start(owner, gate="Automatic")
+    owner.write("fix")
+    owner.turn(seconds=150)
+    owner.turn(seconds=60)  # the third restart
+    assert owner.started == ["crash", "fix"]
+
+
+@pytest.mark.parametrize("command", [None, Command.DECLINE], ids=["open", "declined"])
+@pytest.mark.sampled(1)
+def test_unapproved_commit_lets_a_load_finish(owner, command):
+    start(owner, "new")
+    owner.write("next")
+    owner.wait(2)
+    owner.turn(command)
+    owner.turn(seconds=330)
+    assert owner.run_until(lambda: owner.served == "new", merging=False) < 1
+    owner.run_until(lambda: len(owner.cluster().deployments) == 1, merging=False)
+    owner.wait(3)
+    assert (owner.started, bool(owner.gates())) == (["new"], command is None)
+
+    with owner.open() as runner:
+        location = WorkloadLocation(runner.output, "rollouts", owner.workload, kind_named("Deployment"))
+        last = follow_attempt(Lineage(location, owner.head()), 1)[-1]
+    assert last.after.stable == last.revision
+
+
+def test_fixes_replace_a_waking_revision_and_may_return_to_it(owner):
+    owner.adopt(0, gate="Automatic")
+    for tag, replicas in (("new", 1), ("crash", 1), ("new", 2)):
+        owner.write(tag, replicas)
+        owner.wait(3)
+    owner.run_until(lambda: len(owner.cluster().deployments) == 1)
+    assert (owner.served, owner.started) == ("new", ["new", "crash", "new", "new"])
+
+
+def test_automatic_fix_may_affect_clients_if_stable_cannot_start(owner):
+    owner.adopt(tag="flag", capacity=DOWNTIME, gate="Automatic")
+    for tag in ("crash", "fix"):
+        owner.write(tag, model="small")
+        owner.wait(3)
+    assert owner.started == ["crash", "fix"]
+
+
+@pytest.mark.parametrize(
+    ("tag", "seconds", "threshold", "returns"),
+    [("flag", 20, 3, True), ("flag", 20, 4, False), ("crash", 120, 3, False)],
+)
+def test_second_quick_exit_ends_a_downtime(owner, tag, seconds, threshold, returns):
+    owner.adopt(capacity=DOWNTIME, failureThreshold=threshold, gate="Automatic")
+    owner.write(tag)
+    owner.run_until(lambda: owner.started)
+    owner.turn(seconds=seconds)
+    assert owner.started == [tag]
+    owner.turn(seconds=seconds)
+    assert ("old" in owner.started) is returns
+
+
+@pytest.mark.parametrize("result", [None, Finding(Answer.NO, "no tool call")], ids=["passes", "fails"])
+def test_candidate_serves_while_its_probe_finishes(owner, monkeypatch, result):
+    start(owner, "new", on_failure="Hold")
+    sound = Event()
+    released = Event()
+    monkeypatch.setattr(FormComparer, "compare", lambda *_: released.wait(60) and result)
+    prober = Prober(sound.set)
+
+    def run_passes(count):
+        for _ in range(count):
+            owner.later(minutes=10)
+            with owner.open() as runner:
+                runner.prober = prober
+                runner.run_pass(owner.now)
+
+    run_passes(1)
+    assert sound.wait(60)
+    run_passes(6)
+    assert (owner.served, len(owner.cluster().deployments)) == ("new", 2)
+
+    released.set()
+    prober.finish()
+    run_passes(4)
+    assert (owner.served, len(owner.cluster().deployments)) == ("old" if result else "new", 1)
 
 
 def test_bad_fix_is_compared_with_stable_and_ends_on_it(owner):
-    crash(owner)
+    start(owner)
     owner.write("renamed")
     owner.run_until(lambda: "renamed" in owner.started)
     owner.run_until(lambda: owner.served)
-    assert owner.served == "old"
+    assert (owner.served, owner.started) == ("old", ["crash", "renamed", "old"])
 
 
 @pytest.mark.parametrize(

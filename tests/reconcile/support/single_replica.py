@@ -1,6 +1,7 @@
 """The owner of one replica behind its Service. A load takes ten minutes."""
 
 from contextlib import ExitStack, contextmanager
+from copy import deepcopy
 from dataclasses import dataclass, field
 from datetime import timedelta
 
@@ -16,19 +17,26 @@ from tests.reconcile.support.services import rollout, service
 from tests.servers.engine import PORT, Engine, loopback_address, serve_engine
 
 LOAD = timedelta(minutes=10)
+RUNS = {"crash": timedelta(minutes=2), "flag": timedelta(seconds=20)}
 DOWNTIME = {"maxSurge": 0, "maxUnavailable": 1, "downtime": "Accepted"}
 
 
 @dataclass
 class Owner(Team):
-    """An image's tag names its fault: `crash`, `garbage`, or `renamed` for a name that no flag shows."""
+    """An image's tag names its fault: `crash`, `garbage`, or `renamed` for a name that no flag shows.
+
+    `crash` exits after two minutes, and `flag` at once. Anything after a dash only makes another revision.
+    """
 
     stack: ExitStack = field(default_factory=ExitStack)
     running: dict = field(default_factory=dict)
     """The start and the address of each pod."""
+    engines: dict = field(default_factory=dict)
     started: list = field(default_factory=list)
     answered: set = field(default_factory=set)
     merges: int = 0
+    applied: tuple = ("", None)
+    """The last head that was read, and its cluster."""
 
     def write(self, tag, replicas=1, model="chat"):
         fields = {
@@ -37,14 +45,14 @@ class Owner(Team):
         }
         self.commit({"specs/chat.yaml": dump(deployment(f"vllm:{tag}", replicas=replicas, **fields))})
 
-    def write_policy(self, **fields):
-        checks = [{"preset": "probe", "onFailure": "Rollback"}]
+    def write_policy(self, on_failure="Rollback", **fields):
+        checks = [{"preset": "probe", "onFailure": on_failure}]
         policy = rollout("Deployment", "Service/chat", proof="Cluster", checks=checks, **fields)
         self.commit({"specs/rollout.yaml": policy})
 
-    def adopt(self, replicas=1, **policy):
+    def adopt(self, replicas=1, tag="old", **policy):
         self.commit({"specs/service.yaml": service({"app": "chat"})})
-        self.write("old", replicas)
+        self.write(tag, replicas)
         self.turn()
         self.cluster()
         self.now += 2 * LOAD
@@ -54,20 +62,24 @@ class Owner(Team):
         self.answered.clear()
 
     def cluster(self):
-        cluster = super().cluster()
+        head = (self.output / "refs/heads/main").read_text()
+        if self.blocked or head != self.applied[0]:
+            self.applied = head, super().cluster()
+        cluster = deepcopy(self.applied[1])
         self.running = {
             pod["metadata"]["uid"]: self.running.get(pod["metadata"]["uid"]) or self._start(pod)
             for pod in cluster.pods
         }
+        for uid in self.engines.keys() - self.running.keys():
+            self.engines.pop(uid).close()
         for pod in cluster.pods:
             began, address = self.running[pod["metadata"]["uid"]]
-            crashes = tag_of(pod) == "crash"
-            is_ready = self.now - began >= LOAD and not crashes
+            run = RUNS.get(fault_of(pod))
+            is_ready = self.now - began >= LOAD and not run
             since = format_timestamp(began + LOAD * is_ready)
             container = {"name": "engine", "ready": is_ready, "state": {"running": {}}}
-            if crashes and (count := (self.now - began) // timedelta(minutes=2)):
-                last = {"exitCode": 2, "reason": "Error", "finishedAt": format_timestamp(self.now)}
-                container |= {"restartCount": count, "lastState": {"terminated": last}}
+            if run:
+                container |= crash_status(began, run, self.now)
             pod["metadata"]["creationTimestamp"] = format_timestamp(began)
             pod["status"] |= {"podIP": address, "containerStatuses": [container]}
             pod["status"]["conditions"] = [
@@ -80,8 +92,9 @@ class Owner(Team):
         self.started.append(tag)
         model = "other" if tag == "renamed" else pod["spec"]["containers"][0]["args"][-1]
         address = loopback_address()
-        engine = Engine(models=(model,), **(MARKS if tag == "garbage" else {}))
-        self.stack.enter_context(serve_engine(engine, address, PORT))
+        engine = Engine(models=(model,), **(MARKS if fault_of(pod) == "garbage" else {}))
+        stack = self.engines[pod["metadata"]["uid"]] = self.stack.enter_context(ExitStack())
+        stack.enter_context(serve_engine(engine, address, PORT))
         return self.now, address
 
     def turn(self, command=None, seconds=30):
@@ -120,6 +133,32 @@ class Owner(Team):
 
     def gate_text(self):
         return " ".join(gitrepo.git(self.output, "log", "-1", "--format=%B", self.gates()[0]).split())
+
+
+def list_tries(began, run):
+    """Yield the start and the exit of each try, with the kubelet's back-off."""
+    pause = 0
+    while True:
+        yield began, began + run
+        began += run + timedelta(seconds=pause)
+        pause = min(300, 2 * pause or 10)
+
+
+def crash_status(began, run, now):
+    status = {}
+    for count, (start, end) in enumerate(list_tries(began, run)):
+        if now < start:
+            return status | {"state": {"waiting": {"reason": "CrashLoopBackOff"}}}
+        status["restartCount"] = count
+        if now < end:
+            break
+        times = {"startedAt": format_timestamp(start), "finishedAt": format_timestamp(end)}
+        status["lastState"] = {"terminated": {"exitCode": 2, "reason": "Error", **times}}
+    return status
+
+
+def fault_of(pod):
+    return tag_of(pod).partition("-")[0]
 
 
 def tag_of(pod):
