@@ -13,7 +13,7 @@ from gitops_rollout.rollout.state.builder import PlanBuilder
 from gitops_rollout.rollout.state.inputs import PlanInput
 from gitops_rollout.rollout.state.ready_replicas import ready_units
 from gitops_rollout.rollout.state.router_state import manages_routers
-from gitops_rollout.rollout.strategies.parallel import creation
+from gitops_rollout.rollout.strategies.registry import strategy_of
 
 
 def may_replace_load(inputs: PlanInput, builder: PlanBuilder) -> bool:
@@ -37,6 +37,6 @@ def may_replace_load(inputs: PlanInput, builder: PlanBuilder) -> bool:
 
 def can_take_place(inputs: PlanInput, offering: PlanBuilder) -> bool:
     """Return whether the offered revision needs no more of stable than the candidate does."""
-    state = creation.add_offered_graph(inputs, offering).state
+    state = strategy_of(inputs.kind).hold(inputs, offering).state
     graph = state.graph(state.offered)
     return graph is not None and not graph.workers and (graph.stopsStable or state.is_waking)
