@@ -10,6 +10,7 @@ from contextlib import contextmanager
 from typing import TypeAlias
 
 from gitops_rollout.api.json_values import Json, Object, mapping, text
+from gitops_rollout.cluster.client._unplaced import list_unplaced_pods
 from gitops_rollout.errors import NotReadable, NotServed
 from gitops_rollout.ports import Admission, Cluster
 
@@ -67,6 +68,9 @@ class BatchedCluster:
             with self._if_served(api_version, kind):
                 return self._cluster.listed(api_version, kind, namespace, labels)
         return index.get((namespace, *(labels[name] for name in names)), ())
+
+    def _list_unplaced(self) -> tuple[Object, ...]:
+        return list_unplaced_pods(self._cluster)
 
     def said(self, pod: Object, port: int, path: str) -> Json:
         return self._cluster.said(pod, port, path)

@@ -76,6 +76,19 @@ class KubernetesCluster:
             return self._list_crd_outlines(labels)
         selector = ",".join(f"{name}={value}" if value else name for name, value in sorted(labels.items()))
         trim = _choose_trim(kind, is_whole_cluster=not namespace and not labels)
+        return self._list_pages(api_version, kind, namespace, {"label_selector": selector}, trim)
+
+    def _list_unplaced(self) -> tuple[Object, ...]:
+        return self._list_pages("v1", "Pod", "", {"field_selector": "spec.nodeName="}, _trim_pod)
+
+    def _list_pages(
+        self,
+        api_version: str,
+        kind: str,
+        namespace: str,
+        selectors: Mapping[str, str],
+        trim: Callable[[Object], Object],
+    ) -> tuple[Object, ...]:
         items: list[Object] = []
         continue_token: str | None = ""
         with api_errors(f"{kind} in {namespace or 'the whole cluster'}"):
@@ -83,7 +96,7 @@ class KubernetesCluster:
             while continue_token is not None:
                 parameters = {
                     "namespace": namespace or None,
-                    "label_selector": selector,
+                    **selectors,
                     "limit": PAGE_SIZE,
                     "_continue": continue_token or None,
                     "header_params": self._headers("List"),

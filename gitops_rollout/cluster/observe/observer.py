@@ -19,6 +19,7 @@ from gitops_rollout.api.json_values import Json, Object, at, mapping, text
 from gitops_rollout.api.policy.strategy import Strategy, uses_component_partitions
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.workload import WorkloadKey
+from gitops_rollout.cluster.client._unplaced import list_unplaced_pods
 from gitops_rollout.cluster.client.batching import BatchedCluster
 from gitops_rollout.cluster.observe._failed_pods import FailedPod, FailedPodStore
 from gitops_rollout.cluster.observe._planned_counts import add_planned_counts
@@ -285,6 +286,14 @@ class ClusterObserver:
         if isinstance(pods, Unreadable):
             raise ClusterUnavailable(pods.why)
         return pods
+
+    def _list_unplaced_pods(self) -> Sequence[Object]:
+        """List the whole cluster's pods that have no node. A missing permission is no failure."""
+        try:
+            return () if self._outage else [*map(with_derived_labels, list_unplaced_pods(self.cluster))]
+        except ClusterUnavailable as error:
+            self._record_failure(error, "")
+            return ()
 
     def router_objects(self, namespace: str) -> RouterObjects | Unreadable:
         """List the ModelRoutes and ModelServers that concern the workloads of a namespace."""
