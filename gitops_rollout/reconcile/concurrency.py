@@ -16,10 +16,13 @@ from datetime import UTC, datetime
 
 from gitops_rollout.api.hold import Hold, HoldKind
 from gitops_rollout.api.workload import WorkloadKey
+from gitops_rollout.cluster.observe.observer import ClusterObserver
 from gitops_rollout.kinds.registry import workload_ref
 from gitops_rollout.output.workload_folder import WorkloadLocation
 from gitops_rollout.reconcile.rendered_plan import RenderedPlan
 from gitops_rollout.reconcile.rules._contender import Contender
+from gitops_rollout.reconcile.rules._managed_pods import ManagedPods
+from gitops_rollout.reconcile.rules._neighbours import may_make_room
 from gitops_rollout.reconcile.rules.turns import assign_turns, find_demands, find_slot_hold
 from gitops_rollout.reconcile.snapshot import Snapshot
 from gitops_rollout.reconcile.waiting_rollouts import WaitingRollout
@@ -34,18 +37,20 @@ MAX_NAMED_ROLLOUTS = 10
 """A hold names at most this many rollouts, because every queued workload has a copy of the list."""
 
 
-def decide_within_limit(
+def decide_within_limit(  # noqa: PLR0913
     snapshot: Snapshot,
     unchanged: Collection[str],
     limit: int | None,
     decide: PlanWorkload,
     now: datetime | None = None,
+    *,
+    cluster: ClusterObserver | None = None,
 ) -> Iterator[WorkloadDecision]:
     """Plan every workload that is not in `unchanged`, with at most `limit` rollouts in progress.
 
     `unchanged` names the workloads with the same inputs as in the last pass. Workloads that would start a
     rollout are planned last, when the number of occupied slots is known. Among them, those that already have
-    a gate branch come first.
+    a gate branch come first. With `cluster`, canaries also give way to workloads that are not planned.
     """
     in_progress: list[WorkloadKey] = []
     queue: list[tuple[bool, str, WorkloadKey]] = []  # (has no gate yet, waiting since, workload)
@@ -56,8 +61,9 @@ def decide_within_limit(
         elif limit is not None and snapshot.gates_of(key):
             # An unchanged workload can only have its first gate open, and that occupies a slot.
             in_progress.append(key)
+    pods = ManagedPods(cluster, snapshot.workload_kinds, snapshot.source.specs) if cluster else None
     for key, (location, decision) in _take_turns(
-        snapshot, sorted(changed), limit, decide, now or datetime.now(UTC)
+        snapshot, sorted(changed), limit, decide, now or datetime.now(UTC), pods=pods
     ):
         if limit is not None and isinstance(decision, RenderedPlan) and _starts_rollout(decision):
             queue.append((not snapshot.gates_of(key), decision.state.since.changed, key))
@@ -72,8 +78,14 @@ def decide_within_limit(
             yield decide(key, "")
 
 
-def _take_turns(
-    snapshot: Snapshot, keys: Sequence[WorkloadKey], limit: int | None, decide: PlanWorkload, now: datetime
+def _take_turns(  # noqa: PLR0913
+    snapshot: Snapshot,
+    keys: Sequence[WorkloadKey],
+    limit: int | None,
+    decide: PlanWorkload,
+    now: datetime,
+    *,
+    pods: ManagedPods | None,
 ) -> Iterator[tuple[WorkloadKey, WorkloadDecision]]:
     """Plan the workloads. Those that compete for GPUs come last, when their competitors are known."""
     contenders = []
@@ -86,14 +98,14 @@ def _take_turns(
         )
         contender = _as_contender(key, decision)
         contenders += [contender] if contender else []
-        if contender and contender.needs_turn:
+        if contender and (contender.needs_turn or (pods and may_make_room(contender) and pods.pending)):
             deferred.append((contender, (location, decision)))
         else:
             yield key, (location, decision)
     if deferred:
         specs = snapshot.source.specs
         rivals = [replace(rival, demands=find_demands(specs.get(rival.key))) for rival in contenders]
-        holds = assign_turns(rivals, now)
+        holds = assign_turns(rivals, now, pods)
         lacks_slots = limit is not None and slots_wanted > limit
         for contender, unheld in deferred:
             hold = holds.get(contender.key) or (find_slot_hold(contender, now) if lacks_slots else None)

@@ -249,7 +249,9 @@ class Reconciler:
             str(key): found.fingerprint for key, found in reusable.items() if isinstance(found, AtRest)
         }
         decide = partial(self._decide, snapshot, reusable, waiting)
-        in_order = decide_within_limit(snapshot, unchanged, self.pipeline.max_concurrent, decide, now)
+        in_order = decide_within_limit(
+            snapshot, unchanged, self.pipeline.max_concurrent, decide, now, cluster=self.cluster_observer
+        )
         for done, (location, decision) in enumerate(in_order, 1):
             report_progress(f"planning workload {done} of {len(snapshot.workload_kinds) - len(unchanged)}")
             decisions.add(snapshot, publisher, location, decision)

@@ -67,7 +67,7 @@ def test_one_commit_updates_all_workloads_with_room_for_one_canary(
 
 
 def test_partly_placed_candidates_deadlock_without_turns(monkeypatch):
-    monkeypatch.setattr(turns, "assign_turns", lambda _contenders, _now: {})
+    monkeypatch.setattr(turns, "assign_turns", lambda *_: {})
     fleet = start_fleet(2, "multi-node", "", 1, GpuPool(2, places_gangs=False))
     fleet.run(hours=4)
     assert [len(member.world.scheduler.partly_placed) for member in fleet.members] == [1, 1]

@@ -12,7 +12,7 @@ from gitops_rollout.rollout.plan import Plan, Progress
 from gitops_rollout.rollout.state._room import Shortage
 from gitops_rollout.rollout.state._room_use import NO_ROOM_USE, RoomUse
 from gitops_rollout.rollout.state.clocks import last_progress
-from gitops_rollout.rollout.state.facts import LIVE, Answer, CapacityWait
+from gitops_rollout.rollout.state.facts import LIVE, Answer, CapacityWait, ObservedPod
 from gitops_rollout.rollout.state.gate import targets_former_stable
 from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.state.timestamps import parse_timestamp
@@ -52,6 +52,7 @@ class Contender:
     takes_gate: bool = False
     """Whether it takes a gate without a merge, which a hold would still stop."""
     is_unsynced: bool = False
+    pods: tuple[ObservedPod, ...] = ()
 
     @classmethod
     def from_plan(cls, key: WorkloadKey, before: State | None, after: State, plan: Progress) -> "Contender":
@@ -67,6 +68,7 @@ class Contender:
             waits=tuple(wait for wait in waits if wait.shortage is not Shortage.NO_MATCHING_NODE),
             takes_gate=isinstance(plan, Plan) and plan.takes_proven_gate,
             is_unsynced=plan.seen.answer_to(LIVE) is Answer.NO,
+            pods=plan.seen.observed_pods or (),
         )
 
     @property

@@ -8,7 +8,8 @@ cluster with enough GPUs runs all rollouts at once.
 3. A rollout that finds no room even alone moves to the back of the queue.
 
 The result is a CAPACITY hold for each rollout that must give way or stay queued. The planner acts on it.
-`_serving_first` adds the rules for rollouts that stop serving pods.
+`_serving_first` adds the rules for rollouts that stop serving pods, and `_neighbours` the rule for workloads
+that have lost pods.
 """
 
 from collections.abc import Iterator, Sequence
@@ -22,6 +23,8 @@ from gitops_rollout.kinds.accelerators import accelerators_by_resource
 from gitops_rollout.kinds.pod_sets import list_pod_sets
 from gitops_rollout.kinds.values import count_pod_gpus
 from gitops_rollout.reconcile.rules._contender import PATIENCE, Contender, GpuDemand, hold_behind
+from gitops_rollout.reconcile.rules._managed_pods import ManagedPods
+from gitops_rollout.reconcile.rules._neighbours import make_room_for_neighbours
 from gitops_rollout.reconcile.rules._serving_first import protect_serving_pods
 from gitops_rollout.rollout.state.clocks import last_progress
 from gitops_rollout.rollout.state.timestamps import parse_timestamp
@@ -40,7 +43,9 @@ def find_demands(spec: Spec | None) -> frozenset[GpuDemand]:
     return frozenset(demands)
 
 
-def assign_turns(contenders: Sequence[Contender], now: datetime) -> dict[WorkloadKey, Hold]:
+def assign_turns(
+    contenders: Sequence[Contender], now: datetime, pods: ManagedPods | None = None
+) -> dict[WorkloadKey, Hold]:
     """Return the holds of the rollouts that must give way or stay queued."""
     holds: dict[WorkloadKey, Hold] = {}
     for demands in {contender.demands for contender in contenders if contender.needs_turn}:
@@ -54,7 +59,7 @@ def assign_turns(contenders: Sequence[Contender], now: datetime) -> dict[Workloa
         for rival in rivals:
             if rival.demands == demands and rival.key in found:
                 holds[rival.key] = found[rival.key]
-    return holds
+    return holds | make_room_for_neighbours(contenders, pods, now) if pods else holds
 
 
 def find_slot_hold(contender: Contender, now: datetime) -> Hold | None:
