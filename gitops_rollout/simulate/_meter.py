@@ -34,6 +34,8 @@ class CapacityMeter:
     """How long the present shortfall has lasted with no pod loading or stopping, and without an excuse."""
     excused: Mapping[Excuse, timedelta] = field(default_factory=dict)
     """The same time with an excuse, over the whole run."""
+    spent: Mapping[Excuse, timedelta] = field(default_factory=dict)
+    """The part of `excused` since the capacity was last whole, or a pod loaded or stopped."""
 
     def after_step(self, before: WorldSnapshot, after: WorldSnapshot) -> "CapacityMeter":
         meter = self

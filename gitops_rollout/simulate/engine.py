@@ -12,11 +12,15 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field
 from datetime import datetime, timedelta
 
-from gitops_rollout.api.hold import HoldKind
+from gitops_rollout.api.hold import Hold, HoldKind
 from gitops_rollout.api.policy.policy import Proof
 from gitops_rollout.api.workload import WHOLE
+from gitops_rollout.cluster.observe.observer import ClusterObserver
 from gitops_rollout.errors import BadSettings
 from gitops_rollout.kinds.protocol import Kind
+from gitops_rollout.reconcile.rules._contender import Contender
+from gitops_rollout.reconcile.rules._managed_pods import ManagedPods
+from gitops_rollout.reconcile.rules._neighbours import make_room_for_neighbours
 from gitops_rollout.report.pass_report import WorkloadReport
 from gitops_rollout.report.reasons import Reason
 from gitops_rollout.report.workload_status import status_of
@@ -28,10 +32,11 @@ from gitops_rollout.simulate.actors.actions import Actor, Actors
 from gitops_rollout.simulate.actors.observer import first_out_of_sync
 from gitops_rollout.simulate.actors.pod_faults import PodFaults
 from gitops_rollout.simulate.actors.service import POLL_INTERVAL
+from gitops_rollout.simulate.cluster.api_view import ApiView
 from gitops_rollout.simulate.cluster.model_loading import ModelLoading
 from gitops_rollout.simulate.cluster.scheduler import GpuPool
 from gitops_rollout.simulate.faults import Faults
-from gitops_rollout.simulate.invariants._shortfall import find_urgent_poll, judge_shortfall
+from gitops_rollout.simulate.invariants._shortfall import find_urgent_poll, judge_shortfall, judge_standstill
 from gitops_rollout.simulate.invariants.capacity_checks import judge_wait
 from gitops_rollout.simulate.invariants.catalog import ENDS
 from gitops_rollout.simulate.invariants.excuses import Excuse
@@ -88,7 +93,6 @@ def _describe_position(state: State) -> str:
 NO_FAULTS = Faults()
 STEP_DURATION = timedelta(seconds=5)
 """The simulated time that one step takes."""
-_FOREVER = timedelta(days=1)
 _MAX_LOAD_MINUTES = 120
 _MAX_STEPS = 4000  # limit on the steps of one round-robin phase
 _IDLE_POLLS = 20  # idle polls after which the interval grows to this fraction of the time bound
@@ -198,10 +202,22 @@ class Simulation:
         start, liveness = self.world.tick, Liveness(self.world)
         while self.world.tick - start < _MAX_STEPS:
             tick = self.world.tick
+            self.actors.observer.turn = self._find_turn()
             yield from self.take_turns(liveness)
             if self.world.tick == tick and not self._wait(liveness):
                 return
         self.unfinished_reason = f"the simulation does not settle within {_MAX_STEPS} ticks"
+
+    def _find_turn(self) -> Hold | None:
+        """Return the hold of a canary that has the GPUs of a pod which its own stable has lost."""
+        world = self.world
+        key = world.location.key
+        rendered = world.services[0].last_rendered
+        if rendered is None or rendered.state.stable not in rendered.plan.seen.capacity_waits:
+            return None
+        contender = Contender.from_plan(key, rendered.previous_state, rendered.state, rendered.plan)
+        pods = ManagedPods(ClusterObserver(lambda: ApiView(world)), {key: world.source.kind}, {})
+        return make_room_for_neighbours([contender], pods, world.now).get(key)
 
     def take_turns(self, liveness: Liveness) -> Iterator[WorldSnapshot]:
         """Give each actor one turn, and yield a snapshot for each that acts."""
@@ -258,9 +274,10 @@ class Simulation:
         if polls:
             times.append(find_urgent_poll(self.world) or self._next_poll(liveness))
         due = min(times, default=None)
-        judge_shortfall(self.world, due or self.world.now + _FOREVER)
         if due is None:
+            judge_standstill(self.world)
             return False
+        judge_shortfall(self.world, due)
         self._idle_polls += 1
         self.world.now = due
         return True

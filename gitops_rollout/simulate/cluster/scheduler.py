@@ -128,12 +128,20 @@ class Scheduler:
     namespace: str = ""
     takes_turns: bool = True
     """False under Manual proof, where the workload is an outsider to the others."""
+    size: int = 0
+    """The GPUs that the old spec held."""
+
+    @property
+    def surplus(self) -> int:
+        """The GPUs that it holds beyond `size`. Negative if it holds fewer."""
+        return sum(replica.gpus for replica in (self.placed | self.partly_placed).values()) - self.size
 
     def limit_to(self, pool: GpuPool, controller: SimulatedController, now: datetime) -> None:
         """Take further GPUs from `pool`. The existing pods have theirs already."""
         self.pool = pool
         pool.schedulers = (*pool.schedulers, self)
         self.placed = self._find_new_replicas(controller, now)
+        self.size = sum(replica.gpus for replica in self.placed.values())
 
     def schedule(self, controller: SimulatedController, now: datetime) -> set[int]:
         """Free the GPUs of stopped pods and place waiting ones. Return the UIDs that were placed."""

@@ -498,6 +498,7 @@ _KEEPS_CAPACITY = Invariant(
     excuses=(
         Excuse.SYNC_BEHIND,
         Excuse.ROOM_TAKEN,
+        Excuse.MAKING_ROOM,
         Excuse.ABORT,
         Excuse.POD_FAULT,
         Excuse.AWAITS_MERGE,

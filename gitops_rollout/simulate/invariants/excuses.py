@@ -35,6 +35,7 @@ class Excuse(StrEnum):
     POD_FAULT = "pod-fault"
     AWAITS_MERGE = "awaits-merge"
     HEADER_STEP = "header-step"
+    MAKING_ROOM = "making-room"
 
 
 def excuses_of_step(snapshot: WorldSnapshot) -> set[Excuse]:

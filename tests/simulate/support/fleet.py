@@ -4,11 +4,14 @@ from dataclasses import replace
 from datetime import timedelta
 
 from gitops_rollout.api.hold import HoldKind
+from gitops_rollout.cluster.observe.observer import ClusterObserver
 from gitops_rollout.reconcile.concurrency import _as_contender
 from gitops_rollout.reconcile.publisher import GATE_REF_PATTERN
 from gitops_rollout.reconcile.rules import turns
+from gitops_rollout.reconcile.rules._managed_pods import ManagedPods
 from gitops_rollout.rollout.state.facts import FactType
 from gitops_rollout.simulate.actors.service import POLL_INTERVAL
+from gitops_rollout.simulate.cluster.api_view import ApiView
 from gitops_rollout.simulate.faults import Faults
 from gitops_rollout.simulate.invariants._shortfall import judge_shortfall
 from gitops_rollout.simulate.invariants.capacity_checks import judge_wait
@@ -134,6 +137,20 @@ def _is_draining(world):
     return any(fact.type is FactType.DRAINED for fact in plan.unproven)
 
 
+class _FleetView:
+    """One API server for all members. Each member's own view has all nodes, and all pods as a whole."""
+
+    def __init__(self, members):
+        self._views = [ApiView(member.world) for member in members]
+
+    def live(self, *address):
+        return next(filter(None, (view.live(*address) for view in self._views)), None)
+
+    def listed(self, version, kind, namespace, labels):
+        views = self._views[:1] if kind in ("Node", "Pod") and not labels else self._views
+        return tuple(value for view in views for value in view.listed(version, kind, namespace, labels))
+
+
 class Fleet:
     """One commit has changed all sources. `members` replaces them with prepared workloads."""
 
@@ -209,11 +226,15 @@ class Fleet:
         for member in awake:
             member.update_contender(has_pool_changed=queue != self._queue)
         self._queue = queue
-        return turns.assign_turns([member.contender for member in self.members if member.contender], self.now)
+        contenders = [member.contender for member in self.members if member.contender]
+        kinds = {member.key: member.world.source.kind for member in self.members}
+        specs = {member.key: member.world.source_state.desired.spec for member in self.members}
+        cluster = ClusterObserver(lambda: _FleetView(self.members))
+        return turns.assign_turns(contenders, self.now, ManagedPods(cluster, kinds, specs) if queue else None)
 
     def _wait(self, until):
         for member in self.members:
             if member._polled_at == self.now:
                 judge_wait(member.world)
-            judge_shortfall(member.world, until)
+            judge_shortfall(member.world, until, [other.world for other in self.members])
         self.now = until
