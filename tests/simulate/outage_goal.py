@@ -1,6 +1,6 @@
 """Run random policies, fleets and faults, and compare the lost minutes with those that the policies need.
 
-python -m tests.simulate.outage_goal --runs 1000 --first-seed 10000 --jobs 2
+python -m tests.simulate.outage_goal --runs 1000 --first-seed 100000 --jobs 2
 python -m tests.simulate.outage_goal --runs 1 --first-seed 7 --trace
 """
 
@@ -11,31 +11,35 @@ import sys
 import time
 from collections import Counter
 from concurrent.futures import ProcessPoolExecutor
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from datetime import timedelta
 from fractions import Fraction
 from functools import partial
 from random import Random
 from unittest.mock import patch
 
+from gitops_rollout.api.hold import HoldKind
 from gitops_rollout.reconcile import publisher
+from gitops_rollout.rollout.state.inputs import Command
 from gitops_rollout.simulate.actors.observer import observe_world
 from gitops_rollout.simulate.cluster._nodes import UNMATCHED_LABEL
 from gitops_rollout.simulate.cluster.scheduler import GpuPool
 from gitops_rollout.simulate.faults import Faults
 from gitops_rollout.simulate.invariants.excuses import Excuse
 from gitops_rollout.simulate.mistakes import Mistake
-from gitops_rollout.simulate.source import THIRD
+from gitops_rollout.simulate.source import AFTER, BEFORE, THIRD
 from tests.simulate.support.fault_groups import FAULT_GROUPS
 from tests.simulate.support.fleet import Fleet, Member
 from tests.simulate.support.needed_minutes import Rounds
-from tests.simulate.support.random_policies import build_source, draw_policy
+from tests.simulate.support.random_policies import build_source, draw_policy, with_service_route
 
+FIRST_WIDE_SEED = 100_000
+"""Lower seeds draw no Deployment, Service route or everyday event, so pinned ones keep their scenarios."""
 _MINUTE = timedelta(minutes=1)
 _HOURS = 60
 """Short windows and slow reviews together let one gate take eight hours."""
-_ASKED_FOR = (Excuse.AWAITS_MERGE, Excuse.HEADER_STEP)
-"""The policy itself asks for these waits, and puts no limit on them."""
+_NOT_COUNTED = (Excuse.AWAITS_MERGE, Excuse.HEADER_STEP, Excuse.SYNC_BEHIND, Excuse.MAKING_ROOM)
+"""These waits do not depend on the workload's rounds. `capacity-is-kept` limits each of them."""
 _STARVATION = timedelta(hours=3)
 _FAULTS = Faults.parse(f"{FAULT_GROUPS['holds']},{FAULT_GROUPS['nodes']}")
 _FLEET_FAULTS = Faults.parse(f"{FAULT_GROUPS['holds']},node-drains")
@@ -49,10 +53,14 @@ class Outcome:
     totals: Counter = field(default_factory=Counter)
 
 
-def draw_member(rng, name, pool, faults, load_minutes):
+def draw_member(rng, name, pool, faults, load_minutes, *, is_wide):
     """Return a workload whose source has just changed, and the rounds that its policy needs."""
     kind = rng.choice(("serving", "serving", "serving", "serving", "multi-node", "graph"))
+    if is_wide and rng.random() < 0.4:
+        kind = "deployment"
     policy = draw_policy(rng, kind, load_minutes)
+    if is_wide and {"strategy", "gateway"} <= policy.keys() and rng.random() < 0.5:
+        policy = with_service_route(policy, kind)
     replicas = rng.choice((1, 1, 2, 2, 3, 4))
     if "downtime" in policy.get("capacity", ()) and rng.random() < 0.6:
         replicas = 1
@@ -65,6 +73,10 @@ def draw_member(rng, name, pool, faults, load_minutes):
     member.summary = f"{name}: {kind}, {replicas} replicas, review {member.review_time}, {json.dumps(shown)}"
     member.rounds = Rounds(member.world.written_policy, replicas, load_minutes, 2 if kind == "graph" else 1)
     _draw_user_actions(rng, member, 3 * load_minutes + 20)
+    member.is_aborted = False
+    member.burst = []
+    if is_wide:
+        _draw_everyday_events(rng, member, 3 * load_minutes + 20)
     return member
 
 
@@ -73,7 +85,8 @@ def _draw_user_actions(rng, member, horizon):
     schedule = member.simulation.disruptions.schedule
 
     def commit(name=None, mistake=None):
-        world.source_state = world.source.state(name or world.source_state.name, None, mistake)
+        state = world.source_state
+        world.source_state = world.source.state(name or state.name, state.replicas, mistake)
         return f"changes to {world.source_state}"
 
     def fail(faults):
@@ -92,33 +105,81 @@ def _draw_user_actions(rng, member, horizon):
         schedule(rng.randrange(horizon) * _MINUTE, "outside", partial(fail, faults))
 
 
+def _draw_everyday_events(rng, member, horizon):
+    world = member.world
+    schedule = member.simulation.disruptions.schedule
+
+    def commit(**changes):
+        state = replace(world.source_state, **changes)
+        world.source_state = world.source.state(state.name, state.replicas, state.mistake)
+        return f"changes to {world.source_state}"
+
+    def abort():
+        description = member.simulation.actors._ordered(Command.ABORT)
+        member.is_aborted = bool(description)
+        return description
+
+    def stall(agent, length):
+        agent.stall(world.now + length)
+        return f"the sync of {agent.folder} stalls"
+
+    if rng.random() < 0.15:
+        start = rng.choice((0, rng.randrange(horizon))) * _MINUTE
+        schedule(start, "source", partial(commit, replicas=0))
+        schedule(start + rng.randint(5, 180) * _MINUTE, "source", partial(commit, replicas=None))
+    if rng.random() < 0.15:
+        start = timedelta()
+        for name in (THIRD, rng.choice((BEFORE, AFTER)), THIRD, AFTER)[: rng.randint(2, 4)]:
+            start += rng.randint(1, 20) * _MINUTE
+            schedule(start, "source", partial(commit, name=name))
+            member.burst.append(world.now + start)
+    if rng.random() < 0.15:
+        schedule(rng.randrange(horizon) * _MINUTE, "command", abort)
+    if rng.random() < 0.15:
+        act = partial(stall, rng.choice(world.sync_agents), rng.randint(1, 60) * _MINUTE)
+        schedule(rng.randrange(horizon) * _MINUTE, "outside", act)
+
+
 def draw_fleet(seed):
     rng = Random(f"goal {seed}")
     pool = GpuPool(rng.choice((0, 0, 1, 2, 2, 4, 8)))
     load_minutes = rng.choice((5, 20, 40))
     members = [
-        draw_member(rng, f"m{index}", pool, _FLEET_FAULTS if index else _FAULTS, load_minutes)
+        draw_member(
+            rng,
+            f"m{index}",
+            pool,
+            _FLEET_FAULTS if index else _FAULTS,
+            load_minutes,
+            is_wide=seed >= FIRST_WIDE_SEED,
+        )
         for index in range(rng.choice((1, 1, 1, 2, 2, 3)))
     ]
     return Fleet((), pool, members, is_eager=rng.random() < 0.2)
 
 
 def find_need(member):
-    """Add up the need of each revision that was started. A second try of one needs nothing."""
+    """Add up the need of each started revision. A second try needs nothing, unless a commit asks for it."""
     world = member.world
     reached = Counter()
+    completed = set()
+    candidate = start = None
     for snapshot in member.snapshots:
-        candidate = snapshot.state.candidate
+        if snapshot.state.stable == candidate:
+            completed.add(start)
+        if snapshot.state.candidate != candidate:
+            candidate = snapshot.state.candidate
+            start = (candidate, sum(time <= snapshot.now for time in member.burst))
         parts = snapshot.component_counts.get(candidate, {})
-        reached |= Counter({candidate: max((count.existing for count in parts.values()), default=0)})
-    completed = {snapshot.state.stable for snapshot in member.snapshots}
+        reached |= Counter({start: max((count.existing for count in parts.values()), default=0)})
     need = member.rounds.to_replace(world.evictions)
-    for revision, replicas in reached.items():
+    for start, replicas in reached.items():
+        revision, _ = start
         if UNMATCHED_LABEL in repr(world.revision_specs[revision]) and world.scheduler.takes_turns:
             continue
         need += member.rounds.to_reach(replicas)
-        if revision not in completed:
-            need += member.rounds.to_return(replicas, has_failed=bool(world.faults))
+        if start not in completed:
+            need += member.rounds.to_return(replicas, has_failed=bool(world.faults) or member.is_aborted)
     return need
 
 
@@ -128,12 +189,8 @@ def judge(member, fleet, outcome):
     failures = [
         f"{found.invariant.id} at tick {found.tick}: {found.description}" for found in world.violations
     ]
-    is_good = not (world.faults or world.evictions)
-    # The GPU of an evicted pod goes to an older pending pod, even to the rollout's own.
-    evicts_beside_pending = any(
-        snapshot.actor == "pods" and snapshot.pending_gpus for snapshot in member.snapshots
-    )
-    if Excuse.ROOM_TAKEN in meter.excused or evicts_beside_pending:
+    is_good = not (world.faults or world.evictions or member.is_aborted)
+    if Excuse.ROOM_TAKEN in meter.excused:
         outcome.totals["workloads that lost a GPU"] += 1
         least = 1 - Fraction(member.rounds.missing, member.rounds.replicas)
         if is_good and meter.lowest < least:
@@ -141,7 +198,7 @@ def judge(member, fleet, outcome):
     else:
         need = find_need(member)
         outage = meter.outage / _MINUTE
-        waits = {name: meter.excused.get(name, timedelta()) / _MINUTE for name in _ASKED_FOR}
+        waits = {name: meter.excused.get(name, timedelta()) / _MINUTE for name in _NOT_COUNTED}
         outcome.totals.update({f"minutes not counted, {name}": minutes for name, minutes in waits.items()})
         waited = sum(waits.values())
         short = outage + meter.reduced / _MINUTE - waited
@@ -162,25 +219,32 @@ def judge(member, fleet, outcome):
             }
         )
     rejections = [snapshot.state.rejected for snapshot in member.snapshots if snapshot.state.rejected]
+    if member.is_aborted:
+        rejections = [rejection for rejection in rejections if rejection.unhealthy]
     if rejections and not world.faults:
         failures.append(f"a good revision is rejected: {rejections[0]}")
     outcome.totals["workloads updated"] += member.is_updated
     # Under `parking`, Kthena may never have recorded stable's revision. The status names the remedy.
     is_held = world.faults or observe_world(world).stable_history_lost
-    if not (member.has_ended or is_held or fleet.violations or _lacks_room(fleet)):
+    if not (member.has_ended or is_held or fleet.violations or _lacks_room(member)):
         failures.append(f"the rollout does not end: {member.simulation._unfinished()}")
     outcome.failures += [f"{member.key.name}: {failure}" for failure in failures]
 
 
-def _lacks_room(fleet):
-    """Return whether a pod had no room, or a rollout was postponed, when the run ended."""
-    worlds = [member.world for member in fleet.members]
-    return any(world.scheduler.pending or world.snapshot.state.postponed for world in worlds)
+def _lacks_room(member):
+    """Return whether its pods have no room, or its rollout is postponed or held for lack of room."""
+    world = member.world
+    hold = world.services[0].last_rendered.plan.hold
+    is_held = hold is not None and hold.kind is HoldKind.ROOM
+    return bool(world.scheduler.pending or world.snapshot.state.postponed or is_held)
 
 
 def _is_starved(fleet):
     """Return whether whole workloads have for hours only taken turns at a pool that is too small."""
-    if not _lacks_room(fleet) or fleet.pool.foreign_pods or fleet.now - fleet.loaded_at < _STARVATION:
+    if fleet.pool.foreign_pods or fleet.now - fleet.loaded_at < _STARVATION:
+        return False
+    unfinished = [member for member in fleet.members if not member.has_ended]
+    if not unfinished or not all(map(_lacks_room, unfinished)):
         return False
     return not any(
         member.world.meter.capacity < 1 or member.simulation.disruptions.events for member in fleet.members
@@ -221,7 +285,7 @@ def print_trace(fleet):
 def main():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawTextHelpFormatter)
     parser.add_argument("--runs", type=int, default=20)
-    parser.add_argument("--first-seed", type=int, default=0)
+    parser.add_argument("--first-seed", type=int, default=FIRST_WIDE_SEED)
     parser.add_argument("--jobs", type=int, default=1, help="processes")
     parser.add_argument("--trace", action="store_true", help="print the policies and the timeline")
     args = parser.parse_args()

@@ -13,7 +13,7 @@ from gitops_rollout.simulate.cluster.scheduler import GpuPool
 from gitops_rollout.simulate.invariants.excuses import Excuse
 from gitops_rollout.simulate.source import THIRD
 from tests.drawn import LONG, SEED
-from tests.simulate.outage_goal import run_seed
+from tests.simulate.outage_goal import FIRST_WIDE_SEED, run_seed
 from tests.simulate.support.fleet import Fleet, Member
 from tests.simulate.support.full_cluster import DOWNTIME, LOAD_TIME, NO_SURGE, gpu_source, prepare
 from tests.simulate.support.graph_runs import CLUSTER, MANAGED_ROUTERS, NEW_GRAPH
@@ -225,6 +225,15 @@ def test_an_outsider_is_excused_only_if_it_came_after_the_pod_stopped():
     assert [name for _, _, name, _ in fleet.violations] == ["capacity-is-kept"]
 
 
+@pytest.mark.xfail(strict=True, reason="the controller takes the later rounds of a step by itself")
+def test_a_step_in_place_stops_no_pod_while_an_outsiders_pod_is_pending():
+    fleet = Fleet([build_source("chat", "serving", 2, {"proof": "Cluster", "steps": ["100%"]})], GpuPool(0))
+    fleet.run(hours=0.3)
+    fleet.pool.queue_foreign_pod(fleet.now, HOUR)
+    fleet.run(hours=1)
+    assert fleet.violations == []
+
+
 def test_the_meter_counts_a_downtime_as_one_load():
     simulation = prepare(gpu_source("serving", DOWNTIME, 1), 0)
     list(simulation.snapshots())
@@ -268,16 +277,17 @@ FOUND_FAULTS = {
     "a newer commit under a hold left the replicas updated in place idle under Manual proof": 80391,
     "a return did not report that the candidate had lost its last pod": 80988,
 }
+DRAWN_SEEDS = range(FIRST_WIDE_SEED + SEED, FIRST_WIDE_SEED + SEED + (200 if LONG else 4))
 
 
-@pytest.mark.parametrize("seed", sorted({*range(SEED, SEED + (200 if LONG else 4)), *FOUND_FAULTS.values()}))
+@pytest.mark.parametrize("seed", sorted({*DRAWN_SEEDS, *FOUND_FAULTS.values()}))
 def test_random_rollouts_lose_only_the_minutes_that_their_policies_need(seed):
     assert run_seed(seed).failures == []
 
 
 KNOWN_FAULTS = {
     "an edit of the policy restarts the wait of cleanup: Deadline": 70892,
-    "the controller takes the later rounds of a step in place although an outsider's pod is pending": 70486,
+    "a revision that is committed with zero replicas fails its progress deadline": 100069,
     "without a cluster, an autoscaled step in place that rounds to no group gets traffic": 80140,
     "a step in place of several rounds keeps the replicas of its first round without traffic": 80205,
 }

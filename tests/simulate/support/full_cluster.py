@@ -10,6 +10,7 @@ from gitops_rollout.rollout.state.inputs import Command
 from gitops_rollout.simulate.faults import Faults
 from gitops_rollout.simulate.run import prepare_simulation
 from gitops_rollout.simulate.source import AFTER, BEFORE, SimulatedSource
+from tests.reconcile.support.deployments import deployment, dump
 from tests.simulate.support.graph_runs import CLUSTER, NEW_GRAPH, beta
 from tests.simulate.support.policies import PARALLEL_ROUTED
 from tests.simulate.support.runs import workload
@@ -26,6 +27,8 @@ def _manifest(kind, image, replicas):
     gpu = b"name: main, resources: {limits: {nvidia.com/gpu: 1}},"
     if kind == "serving":
         return workload(image, replicas).replace(b"name: main,", gpu)
+    if kind == "deployment":
+        return dump(deployment(f"engine:{image}", replicas=replicas)).encode()
     if kind == "multi-node":
         value = yaml.safe_load(_manifest("serving", image, replicas))
         for role in value["spec"]["template"]["roles"]:

@@ -5,7 +5,9 @@ import json
 import yaml
 
 from gitops_rollout.api.controllers import Kthena
+from gitops_rollout.kinds.values import without
 from gitops_rollout.simulate.source import AFTER, BEFORE, SimulatedSource
+from tests.reconcile.support.services import service
 from tests.simulate.support.full_cluster import _manifest
 from tests.simulate.support.graph_runs import CONTRACT, MANAGED_ROUTERS, NEW_GRAPH
 from tests.simulate.support.policies import PARALLEL_ROUTED, ROUTED
@@ -24,6 +26,7 @@ _CAPACITIES = (
     {"maxSurge": 0, "maxUnavailable": 1, "downtime": "Accepted"},
     {"maxSurge": 0, "maxUnavailable": 1, "downtime": "Accepted"},
 )
+_SHORT_NAMES = {"graph": "dgd", "deployment": "deploy"}
 _GRAPH = yaml.safe_load(NEW_GRAPH + CONTRACT + MANAGED_ROUTERS)["spec"]
 _IN_PLACE = yaml.safe_load(ROUTED)["spec"]
 _PARALLEL = yaml.safe_load(PARALLEL_ROUTED)["spec"]
@@ -32,7 +35,7 @@ _PARALLEL = yaml.safe_load(PARALLEL_ROUTED)["spec"]
 def draw_policy(rng, kind, load_minutes):
     """Return the fields of a RevisionRollout."""
     is_observed = rng.random() < 0.8
-    is_parallel = rng.random() < 0.8
+    is_parallel = rng.random() < 0.8 or kind == "deployment"
     policy = {"proof": "Cluster" if is_observed else "Manual"}
 
     def maybe(chance, name, *values):
@@ -46,6 +49,8 @@ def draw_policy(rng, kind, load_minutes):
             policy |= {name: _GRAPH[name] for name in ("gateway", "releaseGroups")}
             maybe(0.2, "compatibility", _GRAPH["compatibility"])
             maybe(0.1 * is_observed, "routerPolicy", _GRAPH["routerPolicy"])
+        elif kind == "deployment":
+            maybe(0.9, "gateway", without(_PARALLEL["gateway"], ("component",)))
         else:
             maybe(0.7, "gateway", _PARALLEL["gateway"])
         maybe(0.5 * ("gateway" in policy and not is_observed), "cleanup", "Deadline")
@@ -73,6 +78,15 @@ def draw_policy(rng, kind, load_minutes):
     }
     maybe(0.4, "timeouts", timeouts)
     return policy
+
+
+def with_service_route(policy, kind):
+    """Return the policy with a Service in place of its gateway."""
+    policy = without(policy, ("gateway", "routerPolicy", "compatibility", "releaseGroups"))
+    if kind == "graph" and "maxSurge" in policy["capacity"]:
+        policy["capacity"] = {}  # rounds behind a Service need a frontend for each worker
+    steps = [without(step, ("traffic",)) for step in policy["steps"]]
+    return policy | {"steps": steps, "route": "Service/chat-frontend" if kind == "graph" else "Service/chat"}
 
 
 def _draw_steps(rng, policy):
@@ -110,9 +124,13 @@ def build_source(name, kind, replicas, policy):
         "apiVersion": "gitops-rollout.io/v1alpha1",
         "kind": "RevisionRollout",
         "metadata": {"name": name, "namespace": "serving"},
-        "spec": {"workload": f"{'dgd' if kind == 'graph' else 'ms'}/{name}", **policy},
+        "spec": {"workload": f"{_SHORT_NAMES.get(kind, 'ms')}/{name}", **policy},
     }
     # Kthena v1.0 cannot hold the partition of a single object.
     kthena = Kthena.V1_0 if "strategy" in policy else Kthena.MAIN
     files = {"policy.yaml": json.dumps(rollout).replace("chat", name).encode()}
+    if "route" in policy and kind != "graph":
+        label = "app" if kind == "deployment" else "modelserving.volcano.sh/name"
+        selector = {label: name} | ({"modelserving.volcano.sh/entry": "true"} if kind == "multi-node" else {})
+        files["service.yaml"] = service(selector, name).encode()
     return SimulatedSource(manifests, dict.fromkeys(manifests, "workload.yaml"), files, kthena)
