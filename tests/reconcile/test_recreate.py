@@ -3,7 +3,9 @@
 import pytest
 
 from gitops_rollout.kinds.rendering.prune_protection import is_protected
+from gitops_rollout.report.pass_report import Report
 from gitops_rollout.rollout.state.inputs import Command
+from gitops_rollout.service.cluster_watches import ClusterWatch
 from tests.reconcile.support.deployments import deployment, dump
 from tests.reconcile.support.single_replica import DOWNTIME, open_owner
 
@@ -153,3 +155,14 @@ def test_new_selector_is_refused_before_anything_stops(owner):
     report = owner.turn()
     assert [problem.code for problem in report.problems] == ["IMMUTABLE"]
     assert (owner.started, owner.gates(), owner.served) == ([], [], "old")
+
+
+def test_commit_that_changes_no_object_requests_the_next_pass(owner):
+    owner.adopt(**RECREATE)
+    owner.write("new")
+    requests = []
+    for _ in range(3):  # the offer, stable's answers, and the gate
+        watch = ClusterWatch("test", pytest.fail, pytest.fail)
+        watch.update_after_pass(Report("test", "", "", (owner.turn(),)))
+        requests.append(watch.change_seen.is_set())
+    assert requests == [True, True, False]
