@@ -1,7 +1,7 @@
 """Everyday commits to llama.cpp on a node with one GPU, under the settings and the policy that `init` writes.
 
 The engine, its weights, the kubelet, kube-proxy and the clock are real. The GPU is only a number in the
-node's status, and the soak and the drain are shortened.
+node's status, and the policy's waits are shortened.
 """
 
 import json
@@ -31,7 +31,7 @@ pytestmark = pytest.mark.timeout(3600)
 
 
 def manifest(image, alias="small", flags=(), replicas=1):
-    arguments = f"--model /models/{alias}.gguf --alias {alias} --host 0.0.0.0 --port 8000 --ctx-size 512"
+    arguments = f"--model /models/{alias}.gguf --alias {alias} --host 0.0.0.0 --port 8000 --ctx-size 256"
     probe = {"httpGet": {"path": "/health", "port": 8000}, "periodSeconds": 2}
     fields = {
         "command": ["llama-server"],
@@ -77,7 +77,7 @@ class Owner:
         return [(container["image"].partition("/")[2][0], container["args"][-1]) for container in containers]
 
     def answering_model(self):
-        (front,) = self.get("/api/v1", "services")
+        front = self.front
         url = f"http://{front['spec']['clusterIP']}:{front['spec']['ports'][0]['port']}/v1/chat/completions"
         question = {"role": "user", "content": "What is the capital of France?"}
         with suppress(requests.RequestException, KeyError):
@@ -112,7 +112,11 @@ class Owner:
 
     @property
     def selector(self):
-        return self.get("/api/v1", "services")[0]["spec"]["selector"]
+        return self.front["spec"]["selector"]
+
+    @property
+    def front(self):
+        return self.node.server.ask("GET", "/api/v1/namespaces/serving/services/chat").body
 
     def is_selected(self):
         pods = self.get("/api/v1", "pods")
@@ -148,7 +152,10 @@ def owner(node_with_services, tmp_path):
         assert proposed.code == 0, proposed.err
         (policy,) = proposed.json["proposal"]["files"].values()
         report(policy)
-        owner.commit(policy.replace("soak: 10m", "soak: 10s\n  timeouts: {drain: 10s}"), "specs/policy.yaml")
+        owner.commit(
+            policy.replace("soak: 10m", "soak: 10s\n  timeouts: {drain: 10s, settle: 3s}"),
+            "specs/policy.yaml",
+        )
         with (tmp_path / "gitops-rollout.yaml").open("a", encoding="utf-8") as file:
             file.write(f"\ncache: {tmp_path / 'cache'}\n")
         adopted = run("adopt", "--take", settings)
