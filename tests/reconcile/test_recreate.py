@@ -130,7 +130,7 @@ def wake_as_another_revision(owner):
         wake_as_another_revision,
     ],
 )
-@pytest.mark.sampled(1)
+@pytest.mark.sampled(2)
 def test_only_the_wanted_pods_start(owner, interfere):
     owner.adopt(**RECREATE, soak="5m")
     owner.write("new")

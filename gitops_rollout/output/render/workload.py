@@ -19,6 +19,7 @@ from dataclasses import replace
 from functools import partial
 
 from gitops_rollout.api.json_values import Object, mapping
+from gitops_rollout.api.policy.strategy import Strategy
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.documents._objects import read_object
 from gitops_rollout.kinds._worker_counts import stopped_workers
@@ -94,6 +95,9 @@ def render_gate_folder(
         published = replace(state, candidate=state.offered, published=after_merge, graphs=graphs)
     fence = Fence(state.seq + 1, "")
     files = _render_files(context, published, history, fence.seq)
+    if state.strategy is Strategy.RECREATE:
+        # A pool's selector follows in the next commit: a merge that changes one may count as void.
+        files |= render_traffic(context, state, history, fence.seq)
     return render_fenced_folder(
         RolloutFile(context.key, fence, gate.approval(str(base)), state, seal=""), files
     )
