@@ -138,7 +138,7 @@ def _is_draining(world):
 
 
 class _FleetView:
-    """One API server for all members. Each member's own view has all nodes, and all pods as a whole."""
+    """One API server for all members. Only its own member's view gives a pod annotations and true times."""
 
     def __init__(self, members):
         self._views = [ApiView(member.world) for member in members]
@@ -147,8 +147,13 @@ class _FleetView:
         return next(filter(None, (view.live(*address) for view in self._views)), None)
 
     def listed(self, version, kind, namespace, labels):
-        views = self._views[:1] if kind in ("Node", "Pod") and not labels else self._views
-        return tuple(value for view in views for value in view.listed(version, kind, namespace, labels))
+        found = {}
+        for view in self._views:
+            for value in view.listed(version, kind, namespace, labels):
+                name = value["metadata"]["name"]
+                if name not in found or "annotations" in value["metadata"]:
+                    found[name] = value
+        return tuple(found.values())
 
 
 class Fleet:
