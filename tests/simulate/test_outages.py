@@ -276,6 +276,7 @@ FOUND_FAULTS = {
     "a canary kept one of the two GPUs that a graph had given up": 80314,
     "a newer commit under a hold left the replicas updated in place idle under Manual proof": 80391,
     "a return did not report that the candidate had lost its last pod": 80988,
+    "a revision that was committed with zero replicas failed its progress deadline": 100069,
 }
 DRAWN_SEEDS = range(FIRST_WIDE_SEED + SEED, FIRST_WIDE_SEED + SEED + (200 if LONG else 4))
 
@@ -287,7 +288,6 @@ def test_random_rollouts_lose_only_the_minutes_that_their_policies_need(seed):
 
 KNOWN_FAULTS = {
     "an edit of the policy restarts the wait of cleanup: Deadline": 70892,
-    "a revision that is committed with zero replicas fails its progress deadline": 100069,
     "without a cluster, an autoscaled step in place that rounds to no group gets traffic": 80140,
     "a step in place of several rounds keeps the replicas of its first round without traffic": 80205,
 }
