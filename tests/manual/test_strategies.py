@@ -5,8 +5,13 @@ import re
 import pytest
 
 from tests.manual.rollout_pages import block, code_spans, example, problem_codes, revision_rollout, table
+from tests.reconcile.support.deployments import deployment, dump
 
 PAGE = "start/strategies.md"
+GRACEFUL = {
+    "readinessProbe": {"tcpSocket": {"port": 8000}},
+    "lifecycle": {"preStop": {"sleep": {"seconds": 20}}},
+}
 CASES = [
     pytest.param(row, kthena, id=f"{number}-{kthena}")
     for number, row in enumerate(table(PAGE, "Choose a strategy"))
@@ -20,11 +25,14 @@ def test_row_matches_validation(row, kthena, tmp_path):
     workload, strategy, steps, traffic, _, renames, _ = row
     name, spec = ("dgd/assist", "06/assist.yaml") if "graph" in workload else ("ms/chat", "05/chat.yaml")
 
+    manifest = example(spec)
+    if workload == "Deployment":
+        name = "deploy/chat"
+        manifest = dump(deployment(**GRACEFUL))
+
     def validate(**fields):
         rollout = revision_rollout(name, steps=["50%", "100%"], **fields)
-        return problem_codes(
-            tmp_path, {"spec.yaml": example(spec), "rollout.yaml": rollout}, "--kthena", kthena
-        )
+        return problem_codes(tmp_path, {"spec.yaml": manifest, "rollout.yaml": rollout}, "--kthena", kthena)
 
     chosen = {} if "default" in strategy else {"strategy": code_spans(strategy)[0]}
     accepted = {**chosen, "renames": "Accepted"} if renames == "yes" else chosen

@@ -7,7 +7,7 @@ import yaml
 
 from gitops_rollout.report.room_wait import find_room_wait
 from gitops_rollout.rollout.state.timestamps import format_timestamp
-from tests.reconcile.cache.test_waiting_rollouts import chat_of, converge, copy_of, poll
+from tests.reconcile.support.cached_passes import chat_of, converge, copy_of, poll
 from tests.reconcile.support.deployments import deployment, dump, list_pods
 from tests.reconcile.support.observed import ObservedWorld
 from tests.reconcile.support.services import SERVING, model_serving, rollout

@@ -11,6 +11,7 @@ from gitops_rollout.diff.read_side import read_side
 from gitops_rollout.kinds.registry import kinds_of
 from gitops_rollout.source.ineffective import audit_source, lint_ended_freezes, lint_source
 from gitops_rollout.source.lint.fields import RULES
+from tests.reconcile.support.deployments import deployment, dump
 from tests.reconcile.support.specs import policy, serving
 from tests.source.policy_files import ADOPT, CHAT, GRAPH, HEADER, PARALLEL, ROUTE, files, write
 
@@ -111,6 +112,8 @@ CASES = [
         f"{NEW_GRAPH[:-1]}, endpointPicker: {{name: p, port: 1}}}}".replace("Service", "InferencePool"),
         NEW_GRAPH,
     ),
+    ("capacity", dump(deployment()), "strategy: Recreate, capacity: {maxSurge: 1}", "strategy: Recreate"),
+    ("renames", dump(deployment()), "strategy: Recreate, renames: Accepted", "strategy: Recreate"),
     ("adopt", GRAPH, f"{NEW_GRAPH}, {ADOPT}", NEW_GRAPH),
     (
         "gateway.canaryHeader",

@@ -51,7 +51,8 @@ def test_a_field_weakens_the_policy_only_if_it_is_declared_to(name):
     (field,) = (field for field in POLICY_FIELDS.values() if field.name == name)
     policies = [merged(), *(merged(**{name: value}) for value in values_of(name))]
     found = [find_weakenings(policies, policy, {}) for policy in policies]
-    assert any(found) == (field.weaker is not Weaker.NEVER or name == "soak")  # the steps inherit the soak
+    # The steps inherit the soak, and Recreate sets the capacity.
+    assert any(found) == (field.weaker is not Weaker.NEVER or name in ("soak", "strategy"))
 
 
 def test_a_ranking_has_every_choice():

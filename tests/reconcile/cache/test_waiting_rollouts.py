@@ -1,8 +1,6 @@
 """A rollout that waits at a gate is not planned again, and yet every pass equals one without a cache."""
 
-import shutil
 from copy import deepcopy
-from dataclasses import replace
 from datetime import timedelta
 from threading import Barrier
 from types import SimpleNamespace
@@ -23,44 +21,12 @@ from gitops_rollout.report.workload_status import status_of
 from gitops_rollout.rollout.state.inputs import Command
 from tests import gitrepo
 from tests.drawn import drawn
+from tests.reconcile.support.cached_passes import chat_of, converge, copy_of, poll
 from tests.reconcile.support.observed import ObservedWorld
 from tests.reconcile.support.specs import config, policy, routed, serving
 from tests.reconcile.support.world import World, codes, key
 
 STEPS = "steps: [1, 50%, 100%]"
-
-
-def poll(world, command=None):
-    """Run a pass, check that one without a cache decides the same, and return it with what it planned."""
-    with world.open() as runner:
-        expected = runner.preview(world.now, {world.workload: command} if command else None)
-    with patch.object(
-        Reconciler, "plan_workload", autospec=True, side_effect=Reconciler.plan_workload
-    ) as spy:
-        report = world.poll(command)
-    # Workloads at rest are left out of a report, and with them their warnings.
-    reported = {workload.key for workload in report.workloads}
-    assert all(other.is_skippable or report.idle for other in expected.workloads if other.key not in reported)
-    assert report.workloads == tuple(other for other in expected.workloads if other.key in reported)
-    assert (report.commits, report.gate_branch_updates) == (expected.commits, expected.gate_branch_updates)
-    if len(reported) == len(expected.workloads):
-        assert report.warnings == expected.warnings
-        # Only a real pass records since when a failure lasts.
-        assert set(expected.failures) <= {replace(failure, since="") for failure in report.failures}
-    return report, {call.args[2].key.name for call in spy.call_args_list}
-
-
-def chat_of(report):
-    return next(workload for workload in report.workloads if workload.key == key())
-
-
-def converge(world):
-    for _ in range(8):
-        world.later(seconds=20)
-        world.sync()
-        if world.poll().had_nothing_to_push:
-            return
-    raise AssertionError("the passes come to no end")
 
 
 def set_policy(world, fields=""):
@@ -90,16 +56,6 @@ def original(tmp_path_factory):
     world.merge()
     converge(world)
     world.later(minutes=10)
-    return world
-
-
-def copy_of(original, folder):
-    for repository in (original.source, original.output):
-        shutil.copytree(repository, folder / repository.name)
-    cluster, controllers = deepcopy((original.cluster, original.controllers))
-    world = ObservedWorld(folder, original.now, cluster=cluster, controllers=controllers)
-    world.poll()
-    world.poll()
     return world
 
 

@@ -90,7 +90,7 @@ def test_condition_reports_whether_the_crd_keeps_the_rollout_field() -> None:
 def test_graph_without_replicas_is_not_promoted() -> None:
     none = dict.fromkeys(("Frontend", "Decode", "Prefill"), 0)
     stage = resting(wanted=graph(OLD, none)).source(graph(NEW, none)).settle()
-    stage.merge()
+    assert stage.gate is None
     assert (stage.state.stable, conditions(stage)["reason"]) == (stage.revision_of(OLD), ("NothingRuns", ""))
 
 
