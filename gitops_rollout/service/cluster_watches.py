@@ -24,6 +24,8 @@ from gitops_rollout.kinds.observation._owner_label import HASH_LABEL, OWNER_LABE
 from gitops_rollout.kinds.registry import KINDS, kind_named, known_kinds
 from gitops_rollout.pipeline.connections import open_failed_pods, open_watch
 from gitops_rollout.report.pass_report import Report
+from gitops_rollout.report.reasons import Reason
+from gitops_rollout.report.workload_status import status_of
 from gitops_rollout.revision.history import REVISION_LABEL
 from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.state.phase import RolloutPhase
@@ -119,10 +121,13 @@ class ClusterWatch:
             self.waiting_for_cluster.set()
         else:
             self.waiting_for_cluster.clear()
-        # A commit that only records a verdict changes nothing in the cluster, but the next one is urgent.
+        # Neither a recorded verdict nor the end of `timeouts.settle` changes anything in the cluster.
         for workload in report.workloads:
             state = workload.state
-            if workload.change_summary and state and (state.stops_stable_first or state.is_waking):
+            if state is None or not (state.stops_stable_first or state.is_waking):
+                continue
+            is_settling = state.is_in_downtime and status_of(workload).reason == Reason.FOLLOWING
+            if workload.change_summary or is_settling:
                 self.change_seen.set()
 
     def _listen(self, api_version: str, kind: str, label: str) -> None:

@@ -157,12 +157,17 @@ def test_new_selector_is_refused_before_anything_stops(owner):
     assert (owner.started, owner.gates(), owner.served) == ([], [], "old")
 
 
-def test_commit_that_changes_no_object_requests_the_next_pass(owner):
+def test_end_of_a_downtime_waits_for_no_poll(owner):
+    def requests_pass(seconds):
+        watch = ClusterWatch("test", pytest.fail, pytest.fail)
+        watch.update_after_pass(Report("test", "", "", (owner.turn(seconds=seconds),)))
+        return watch.change_seen.is_set()
+
     owner.adopt(**RECREATE)
     owner.write("new")
-    requests = []
-    for _ in range(3):  # the offer, stable's answers, and the gate
-        watch = ClusterWatch("test", pytest.fail, pytest.fail)
-        watch.update_after_pass(Report("test", "", "", (owner.turn(),)))
-        requests.append(watch.change_seen.is_set())
-    assert requests == [True, True, False]
+    owner.run_until(lambda: owner.started)
+    assert not requests_pass(30), "it loads"
+    assert requests_pass(600)
+    assert requests_pass(5)
+    assert requests_pass(5)
+    assert owner.served == "new"
