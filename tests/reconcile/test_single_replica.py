@@ -99,6 +99,16 @@ def test_unapproved_commit_lets_a_load_finish(owner, command):
     assert last.after.stable == last.revision
 
 
+def test_parking_before_the_rollout_ends_leaves_stable_stopped(owner):
+    start(owner, "new")
+    owner.turn(seconds=420)
+    owner.run_until(lambda: owner.served)
+    for replicas in (0, 1):
+        owner.write("new", replicas)
+        owner.turn()
+    assert owner.started == ["new", "new"]
+
+
 def test_fixes_replace_a_waking_revision_and_may_return_to_it(owner):
     owner.adopt(0, gate="Automatic")
     for tag, replicas in (("new", 1), ("crash", 1), ("new", 2)):

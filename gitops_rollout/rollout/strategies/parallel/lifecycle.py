@@ -310,8 +310,9 @@ def scale_graphs(inputs: PlanInput, builder: PlanBuilder, new_controls: Object) 
         share = sizing.max_candidate_share(kind, history, builder.state, partition)
         builder = builder.with_published(split=min(state.published.split, share) or None)
     graph, full_size = state.graph(state.stable), sizing.full_replicas(kind, history, after, state.stable)
+    stays_stopped = state.runs_candidate and (state.is_waking or state.stops_stable_first)
     # Without recorded replicas, stable follows the source's counts anyway.
-    if graph is None or graph.replicas is None or state.is_waking:
+    if graph is None or graph.replicas is None or stays_stopped:
         return builder
     old_full_size = sizing.full_replicas(kind, history, state, state.stable)
     running = {**old_full_size, **graphs.replicas_of(state, state.stable)}
@@ -328,7 +329,7 @@ def scale_graphs(inputs: PlanInput, builder: PlanBuilder, new_controls: Object) 
     # A graph that is being removed is not scaled.
     replicas |= {name: count for name, count in running.items() if name in retired}
     builder = builder.with_state(graphs=graphs.graphs_with_replicas(builder.state, state.stable, replicas))
-    if not builder.rolling_out or state.stops_stable_first:
+    if not builder.rolling_out:
         return builder
     return _fit_surge(kind, builder)
 
