@@ -14,6 +14,7 @@ from pathlib import Path
 
 import pytest
 import requests
+import yaml
 
 from tests import gitrepo
 from tests.cli.shell import run
@@ -39,6 +40,11 @@ def manifest(image, alias="small", flags=(), replicas=1):
         "readinessProbe": probe,
     }
     return dump(deployment(f"registry.test/{image}-llama-server:1", replicas=replicas, **fields))
+
+
+def describe_pod(pod):
+    container = pod["spec"]["containers"][0]
+    return container["image"], container["args"]
 
 
 def push_engine(registry, folder):
@@ -104,9 +110,12 @@ class Owner:
         report(f"{title}: {time.monotonic() - began:.0f} s, {len(self.merged)} merges so far")
 
     def roll_out(self, title, content, model="small"):
-        count = len(self.started)
+        def has_started():
+            pods = self.get("/api/v1", "pods")
+            return [*map(describe_pod, pods)] == [describe_pod(yaml.safe_load(content)["spec"]["template"])]
+
         self.commit(content)
-        self.wait_for(f"{title} starts", lambda: len(self.started) > count)
+        self.wait_for(f"{title} starts", has_started)
         self.wait_for(f"{title} serves", lambda: self.is_selected() and self.answering_model() == model)
         self.wait_for(f"{title} is stable", lambda: self.selector == {"app": "chat"})
 
