@@ -11,6 +11,7 @@ from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.settings.settings import Pipeline
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.cluster.observe.observer import ClusterObserver
+from gitops_rollout.cluster.observe.own_objects import injected_labels
 from gitops_rollout.cluster.sync_tools._sync_state import add_sync_state
 from gitops_rollout.errors import Refused
 from gitops_rollout.kinds.registry import workload_ref
@@ -101,7 +102,8 @@ class WorkloadPlanner:
                 return WorkloadReport(key, blocked=(waits,), depends_on_cluster=True)
             # Without a cluster, the published file is the best evidence of the running spec.
             if running := location.kind.observed.read(remove_prune_protection(value)):
-                inputs = replace(inputs, live_workload=LiveWorkload(running))
+                labels = next(iter(injected_labels(value).values()), {})
+                inputs = replace(inputs, live_workload=LiveWorkload(running, pod_labels=labels))
         inputs = start_routes_idle(inputs, None, snapshot, self.cluster_observer)
         initial_plan = plan_new_workload(
             inputs, desired.spec, published.last_seq, location, self.cluster_observer, snapshot=snapshot

@@ -236,7 +236,8 @@ def plan_initial_state(inputs: PlanInput, spec: Spec, last_seq: int) -> Plan:
     builder = parking.postpone_for_new_workload(inputs, builder)
     builder = update_capacity_and_pools(with_accepted_strategy(inputs, builder), builder)
     builder = update_planned_counts(with_accepted_strategy(inputs, builder), builder)
-    is_new = bool(publication.revision.injection.labels) and not publication.uid
+    is_running = inputs.live_workload is not None and inputs.live_workload.spec is not None
+    is_new = bool(publication.revision.injection.labels) and not is_running
     if is_new and routing.wants_service_route(state):  # no pod runs yet that the label would restart
         graphs = tuple(replace(graph, serves=inputs.key.name) for graph in builder.state.graphs)
         builder = builder.with_state(graphs=graphs)

@@ -2,11 +2,13 @@
 
 import pytest
 
+from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.kinds.rendering.prune_protection import is_protected
 from gitops_rollout.report.pass_report import Report
 from gitops_rollout.rollout.state.inputs import Command
 from gitops_rollout.service.cluster_watches import ClusterWatch
-from tests.reconcile.support.deployments import deployment, dump
+from tests.reconcile.support.deployments import RunningOutput, deployment, dump
+from tests.reconcile.support.services import rollout
 from tests.reconcile.support.single_replica import DOWNTIME, open_owner
 
 pytestmark = pytest.mark.slow
@@ -171,3 +173,24 @@ def test_end_of_a_downtime_waits_for_no_poll(owner):
     assert requests_pass(5)
     assert requests_pass(5)
     assert owner.served == "new"
+
+
+def test_opting_out_and_in_without_a_cluster_restarts_nothing(world):
+    policy = rollout("Deployment", None, **RECREATE)
+    world.workload = WorkloadKey("serving", "Deployment", "chat")
+    for image in ("engine:1", "engine:2"):
+        world.commit({"specs/chat.yaml": dump(deployment(image)), "specs/rollout.yaml": policy})
+        world.settle()
+    while world.gates():
+        world.merge()
+        world.settle()
+    pods = RunningOutput(world.output).pods
+
+    for content in (None, policy):
+        world.commit({"specs/rollout.yaml": content})
+        for _ in range(3):
+            world.later(minutes=20)
+            world.poll()
+        cluster = RunningOutput(world.output)
+        assert cluster.pods == pods
+        assert bool(cluster.listed("", "ControllerRevision", "", {})) == bool(content)

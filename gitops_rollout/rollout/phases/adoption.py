@@ -11,7 +11,8 @@ from dataclasses import dataclass, replace
 from gitops_rollout.api.json_values import Json, Object
 from gitops_rollout.api.policy.policy import BUILT_IN_POLICY
 from gitops_rollout.api.problems import Problem
-from gitops_rollout.api.workload import Spec
+from gitops_rollout.api.workload import WHOLE, Spec
+from gitops_rollout.kinds.rendering.injection import Injection
 from gitops_rollout.kinds.revision.references import find_config_maps
 from gitops_rollout.revision.history import History, add_revision_label, build_pod_labels, unused_revision_id
 from gitops_rollout.revision.identity import revision_digest
@@ -37,25 +38,25 @@ def choose_first_publication(inputs: PlanInput, spec: Spec) -> FirstPublication:
     running = inputs.live_workload
     if running is None:
         return FirstPublication(
-            _unlabelled_revision(inputs, spec, inputs.find_change()),
+            _adopted_revision(inputs, spec, inputs.find_change()),
             spec.controls,
             (_CLUSTER_NOT_CHECKED,),
         )
     if running.spec is None and inputs.kind.needs_opt_in:  # as written, so that opting out restarts nothing
-        return FirstPublication(_unlabelled_revision(inputs, spec, inputs.find_change()), spec.controls)
+        return FirstPublication(_adopted_revision(inputs, spec, inputs.find_change()), spec.controls)
     if running.spec is None:
         return FirstPublication(_labelled_revision(inputs, spec), spec.controls)
     live, notes = running.spec, tuple(_warn_of_unread_config_maps(inputs, running, running.spec))
     if not forms_equal(inputs.kind.canonical(live.text), inputs.kind.canonical(spec.text)):
         return FirstPublication(
-            _unlabelled_revision(inputs, live, ""),
+            _adopted_revision(inputs, live, ""),
             live.controls,
             (_LIVE_SPEC_DIFFERS, *notes),
             running.uid or None,
         )
     spelled = spec if is_spelled_as(spec.text, live.text) else live
     return FirstPublication(
-        _unlabelled_revision(inputs, spelled, inputs.find_change()),
+        _adopted_revision(inputs, spelled, inputs.find_change()),
         spec.controls,
         notes,
         running.uid or None,
@@ -87,15 +88,17 @@ _LIVE_SPEC_DIFFERS = Problem(
 )
 
 
-def _unlabelled_revision(inputs: PlanInput, spec: Spec, commit: str) -> Revision:
+def _adopted_revision(inputs: PlanInput, spec: Spec, commit: str) -> Revision:
     digest = revision_digest(inputs.kind.canonical(spec.text))
     revision_id = unused_revision_id(History(), digest)
-    return Revision(revision_id, digest, 1, spec.text, NO_INJECTION, commit, spec.config_maps)
+    kept = inputs.live_workload.pod_labels if inputs.live_workload is not None else {}
+    injection = Injection({WHOLE: kept}) if kept else NO_INJECTION
+    return Revision(revision_id, digest, 1, spec.text, injection, commit, spec.config_maps)
 
 
 def _labelled_revision(inputs: PlanInput, spec: Spec) -> Revision:
     """Build a labelled revision. No pod runs yet, so the labels restart nothing."""
-    unlabelled = _unlabelled_revision(inputs, spec, inputs.find_change())
+    unlabelled = _adopted_revision(inputs, spec, inputs.find_change())
     policy = inputs.desired.policy or BUILT_IN_POLICY
     kind = inputs.kind.under(policy.strategy)
     workload_label = None if kind.labels_by_component(spec.controls) else unlabelled.id

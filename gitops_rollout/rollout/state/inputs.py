@@ -250,6 +250,8 @@ class LiveWorkload:
     """The revision history that the workload's own controller has recorded."""
     config_maps: Mapping[str, Object | None] = field(default_factory=dict)
     """The live ConfigMaps that `spec` names, if the pipeline versions them. Unreadable ones are left out."""
+    pod_labels: Mapping[str, str] = field(default_factory=dict)
+    """Our labels that its pods have kept since it opted out. Removing them would restart it."""
 
 
 @dataclass(frozen=True, slots=True)
