@@ -22,7 +22,7 @@ from gitops_rollout.output.workload_folder import WorkloadLocation
 from gitops_rollout.probe.prober import Prober
 from gitops_rollout.reconcile._moves import describe_move
 from gitops_rollout.reconcile.environments import EarlierEnvironments
-from gitops_rollout.reconcile.objects._opted_out import check_opt_out
+from gitops_rollout.reconcile.objects._opted_out import check_opt_out, check_tracking
 from gitops_rollout.reconcile.objects._stored import read_written_services
 from gitops_rollout.reconcile.objects.new_kinds import why_move_waits
 from gitops_rollout.reconcile.objects.routes_and_folders import find_dead_backend, find_route_conflict
@@ -62,6 +62,8 @@ class WorkloadPlanner:
                 raise Refused(f"{workload_ref(key)} is blocked, and the command had no effect: {published}")
             return WorkloadReport(key, blocked=(published,))
         desired, command = self._desired(snapshot, location, published), self.commands.get(key)
+        if desired.is_released and self.cluster_observer is not None and not self.pipeline.apply:
+            desired = check_tracking(desired, location.kind, key, self.cluster_observer)
         commit = snapshot.source.commit
         inputs = PlanInput(key, location.kind, desired, now, commit, self.pipeline.name, command)
         inputs = replace(

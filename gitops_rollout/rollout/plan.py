@@ -347,7 +347,9 @@ def _finish_plan(inputs: PlanInput, builder: PlanBuilder) -> Plan:
     gate = live_ordinals.count_renumbered(inputs, builder, gate)
     builder = live_ordinals.warn_of_renumbering(builder, gate)
     removing = state.withdraw is not None and state.withdraw.stage == "remove"  # the last stage of a deletion
-    is_released = inputs.desired.is_released and builder.previous == state
+    is_released = (
+        inputs.desired.is_released and inputs.desired.is_tracked is False and builder.previous == state
+    )
     gate = None if gate is None or advance.is_gate_suppressed(inputs, builder, gate) else gate
     builder = stuck_rollback.warn_if_stuck(inputs, notes.warn_of_downtime(inputs, builder, gate), gate)
     builder = warn_of_low_traffic(inputs, builder)

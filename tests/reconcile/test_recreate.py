@@ -3,7 +3,7 @@
 import pytest
 
 from gitops_rollout.api.workload import WorkloadKey
-from gitops_rollout.kinds.rendering.prune_protection import is_protected
+from gitops_rollout.kinds.rendering.prune_protection import is_protected, with_annotations
 from gitops_rollout.report.pass_report import Report
 from gitops_rollout.rollout.state.inputs import Command
 from gitops_rollout.service.cluster_watches import ClusterWatch
@@ -194,3 +194,20 @@ def test_opting_out_and_in_without_a_cluster_restarts_nothing(world):
         cluster = RunningOutput(world.output)
         assert cluster.pods == pods
         assert bool(cluster.listed("", "ControllerRevision", "", {})) == bool(content)
+
+
+def test_opting_out_waits_until_argo_cd_lets_go(owner):
+    owner.adopt(**RECREATE)
+    owner.block("Deployment")
+    annotations = {"argocd.argoproj.io/tracking-id": "serving.chat.capacity:apps/Deployment:serving/chat"}
+    owner.blocked["Deployment"] = [with_annotations(owner.blocked["Deployment"][0], annotations)]
+    owner.commit({"specs/rollout.yaml": None})
+
+    report = owner.wait(3)
+
+    assert ([problem.code for problem in report.problems], report.change_summary) == (["OPT_OUT_HELD"], "")
+    for folder in ("chat/capacity", "_others"):
+        assert "deployment" not in owner.read(f"rollouts/serving/{folder}/kustomization.yaml")
+    owner.blocked["Deployment"][0]["metadata"]["annotations"].clear()
+    owner.turn()
+    assert "deployment" in owner.read("rollouts/serving/_others/kustomization.yaml")

@@ -14,6 +14,8 @@ class DeploymentPlayer:
 
     server: ApiServer
     namespace: str
+    owner_version: str = "apps/v1"
+    """The pods' ReplicaSets do not exist. A garbage collector spares them only if it lacks this API."""
 
     def tick(self) -> None:
         path = f"/apis/apps/v1/namespaces/{self.namespace}/deployments"
@@ -35,7 +37,7 @@ class DeploymentPlayer:
         for name in sorted(wanted.keys() - running):
             pod = wanted[name]
             (owner,) = pod["metadata"]["ownerReferences"]
-            owner |= {"apiVersion": "apps/v1", "uid": owner["name"]}
+            owner |= {"apiVersion": self.owner_version, "uid": owner["name"]}
             metadata = {"name": name, "labels": pod["metadata"]["labels"], "ownerReferences": [owner]}
             created = self.server.ask("POST", path, {"metadata": metadata, "spec": pod["spec"]})
             assert created.status == 201, created.message

@@ -191,6 +191,8 @@ def _render_capacity(context: RenderContext, state: State, history: History, seq
         files.update({path: context.published_files[path]} if path in context.published_files else {})
     files |= _render_copies(context, state, history) | render_pins(context, state, seq)
     resources = sorted(path.removeprefix("capacity/") for path in files)
+    if state.withdraw is not None and state.withdraw.unlisted:
+        resources.remove(context.kind.filename)
     files["capacity/kustomization.yaml"] = render_kustomization(resources)
     return files
 

@@ -5,11 +5,17 @@ object that runs. Until then the workload's folder stays as it is.
 """
 
 from collections.abc import Iterable
+from dataclasses import replace
 
+from gitops_rollout.api.json_values import Object, at, text
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.workload import WorkloadKey
+from gitops_rollout.cluster.observe.observer import ClusterObserver
+from gitops_rollout.cluster.observe.read_results import Unreadable
+from gitops_rollout.cluster.sync_tools.owners import TRACKING_ID
 from gitops_rollout.kinds.chart_labels import _list_version_labels
-from gitops_rollout.rollout.state.inputs import PublishedState
+from gitops_rollout.kinds.protocol import Kind
+from gitops_rollout.rollout.state.inputs import Desired, PublishedState
 from gitops_rollout.rollout.traffic import routing
 from gitops_rollout.semantics.canonical import forms_equal
 from gitops_rollout.source._opt_in import object_key_of
@@ -39,6 +45,26 @@ def check_opt_out(source: Source, key: WorkloadKey, published: PublishedState) -
     file = source.passthrough.file(found) if found in source.passthrough else ""
     message = f"no RevisionRollout names {key.kind} {key.name}, but it stays a workload and ignores its spec"
     return Problem(file=file, code="OPT_OUT_HELD", message=f"{message}: {why}")
+
+
+def check_tracking(desired: Desired, kind: Kind, key: WorkloadKey, cluster: ClusterObserver) -> Desired:
+    """Hold an object that has another Application's mark, for which Argo CD would refuse all of `_others`."""
+    metadata: Object = {"name": key.name, "namespace": key.namespace}
+    live = cluster.live({"apiVersion": kind.api_versions[0], "kind": key.kind, "metadata": metadata})
+    is_tracked = None
+    if isinstance(live, Unreadable):
+        why = f"the cluster can be read ({live.why})"
+    else:
+        application = text(at(live, "metadata", "annotations", TRACKING_ID)).partition(":")[0]
+        is_tracked = application.endswith(f"{key.name}.capacity")
+        if not is_tracked:
+            return desired
+        why = (
+            f"Argo CD lets go of it. Once Application {application} shows it as OutOfSync, run: "
+            f"kubectl annotate {key.kind.lower()} {key.name} -n {key.namespace} {TRACKING_ID}-"
+        )
+    message = f"{key.kind} {key.name} has opted out, but its spec is not published until {why}"
+    return replace(desired, is_tracked=is_tracked, problems=(Problem(code="OPT_OUT_HELD", message=message),))
 
 
 def _find_difference(source: Source, key: WorkloadKey, found: ObjectKey, published: PublishedState) -> str:

@@ -151,6 +151,8 @@ class Desired:
     """Whether the workload has opted out, and can become a pass-through object without a restart."""
     kept_fields: tuple[KeptField, ...] | None = None
     """The next `State.kept`; None to keep the recorded one."""
+    is_tracked: bool | None = False
+    """Whether Argo CD assigns a released object to its workload's Application; None if that is unknown."""
 
     @property
     def all_holds(self) -> tuple[Hold, ...]:

@@ -344,6 +344,8 @@ class Withdraw:
 
     stage: Literal["delete", "unprotected", "remove", "release"]
     since: str
+    unlisted: bool = False
+    """Whether the kustomization omits a released object, so that Argo CD stops marking it as the folder's."""
 
 
 @dataclass(frozen=True, slots=True)

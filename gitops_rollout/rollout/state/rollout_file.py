@@ -101,6 +101,7 @@ _OPTIONAL_NESTED_FIELDS = {
     "since": ("progress", "traffic", "paused", "pausedSeconds", "pauses", "unsynced", "began"),
     "published": ("emptied", "failing", "awaitsPods", "diverted", "groups"),
     "routed": ("removed", "services"),
+    "withdraw": ("unlisted",),
     "postponed": ("shortage",),
 }
 

@@ -47,9 +47,10 @@ def track_deletion(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
     if presence in (Presence.PRESENT, Presence.REFUSED):
         return builder.with_state(withdraw=None) if deletion else builder
     if inputs.desired.is_released:
-        is_recorded = deletion is not None and deletion.stage == "release"
-        released = Withdraw("release", format_timestamp(inputs.now))
-        return builder if is_recorded else builder.with_state(withdraw=released)
+        if deletion is None or deletion.stage != "release":
+            deletion = Withdraw("release", format_timestamp(inputs.now))
+        unlisted = deletion.unlisted or bool(inputs.desired.is_tracked)
+        return builder.with_state(withdraw=replace(deletion, unlisted=unlisted))
     if deletion is not None and deletion.stage == "release":
         builder, deletion = builder.with_state(withdraw=None), None
     if presence is Presence.HELD:
