@@ -16,6 +16,7 @@ import typer
 from rich.markup import escape
 
 from gitops_rollout.api.json_values import Object, text
+from gitops_rollout.api.policy.strategy import Strategy
 from gitops_rollout.api.settings.settings import ClusterSettings
 from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.cli.exit_codes import ExitCode
@@ -297,6 +298,8 @@ def _describe_strategy(kind: Kind | None, state: State | None) -> str:
     if kind is None or state is None:
         return ""
     kind = kind.under(state.strategy)
+    if state.strategy is Strategy.RECREATE:
+        return Strategy.RECREATE.value
     if strategy_traits(kind).object_per_revision:  # each revision is an object of its own
         return "beside each other"
     one_step_reason = why_one_step(kind, state.accepted.controls)

@@ -9,6 +9,7 @@ from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 
 from gitops_rollout.api.json_values import Json, Object, at, text
+from gitops_rollout.cluster._tracking import tracking_application, untrack_command
 from gitops_rollout.cluster.observe.fields.drift import find_drift
 from gitops_rollout.cluster.observe.fields.managers import format_path, managers_of, value_at
 from gitops_rollout.cluster.observe.read_results import Listed, Live, Unreadable
@@ -95,9 +96,10 @@ def _check_change_number(name: str, published: Object, live: Object) -> SyncStat
     if published_change is None or published_change == live_change:
         return None
     if live_change is None:
-        return _not_synced(
-            "NotOurs", f"{name} in the cluster was not applied from the output: it has no {LABEL_DOMAIN}/seq"
-        )
+        message = f"{name} in the cluster was not applied from the output: it has no {LABEL_DOMAIN}/seq"
+        if tracking_application(live).endswith(".others"):  # it was a pass-through object
+            message += f". To let Argo CD move it out of `_others`, run `{untrack_command(live)}`"
+        return _not_synced("NotOurs", message)
     if live_change > published_change:
         return _not_synced(
             "Ahead",

@@ -7,12 +7,12 @@ object that runs. Until then the workload's folder stays as it is.
 from collections.abc import Iterable
 from dataclasses import replace
 
-from gitops_rollout.api.json_values import Object, at, text
+from gitops_rollout.api.json_values import Object
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.workload import WorkloadKey
+from gitops_rollout.cluster._tracking import tracking_application, untrack_command
 from gitops_rollout.cluster.observe.observer import ClusterObserver
 from gitops_rollout.cluster.observe.read_results import Unreadable
-from gitops_rollout.cluster.sync_tools.owners import TRACKING_ID
 from gitops_rollout.kinds.chart_labels import _list_version_labels
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.rollout.state.inputs import Desired, PublishedState
@@ -55,13 +55,13 @@ def check_tracking(desired: Desired, kind: Kind, key: WorkloadKey, cluster: Clus
     if isinstance(live, Unreadable):
         why = f"the cluster can be read ({live.why})"
     else:
-        application = text(at(live, "metadata", "annotations", TRACKING_ID)).partition(":")[0]
+        application = tracking_application(live)
         is_tracked = application.endswith(f"{key.name}.capacity")
         if not is_tracked:
             return desired
         why = (
             f"Argo CD lets go of it. Once Application {application} shows it as OutOfSync, run: "
-            f"kubectl annotate {key.kind.lower()} {key.name} -n {key.namespace} {TRACKING_ID}-"
+            f"{untrack_command(live)}"
         )
     message = f"{key.kind} {key.name} has opted out, but its spec is not published until {why}"
     return replace(desired, is_tracked=is_tracked, problems=(Problem(code="OPT_OUT_HELD", message=message),))

@@ -1,4 +1,6 @@
-"""Under Flux and Argo CD, a Deployment survives a rollout by Recreate, an abort, and opting out."""
+"""Under Flux and Argo CD, a Deployment survives opting in, a rollout, an abort, and opting out."""
+
+import re
 
 import pytest
 import yaml
@@ -22,13 +24,25 @@ def stage(environment):
     stage = Stage(pipeline.team, pipeline.server, pipeline.namespace, settings, workload=workload, pace=600)
     stage.players = [DeploymentPlayer(pipeline.server, pipeline.namespace, "stand-in.test/v1")]
     policy = rollout("Deployment", "Service/chat", ["100%"], strategy="Recreate", renames=None)
-    commit_objects(stage, chat=dump(deployment()), service=service({"app": "chat"}), rollout=policy)
+    commit_objects(stage, chat=dump(deployment()), service=service({"app": "chat"}))
     stage.once()
     environment.apply(*environment.shipped())
     stage.sync = environment.tool.resync
     environment.until(lambda: "spec" in stage.live(*workload) and "spec" in stage.live("Service", "chat"))
-    stage.until("Stable")
+    stage.turn()
+    commit_objects(stage, rollout=policy)
+    for _ in range(4):
+        stage.turn()
     return stage
+
+
+def run_printed_command(stage):
+    output = " ".join(stage.typed("status", "chat", "-o", "json").out.split())
+    name, namespace, key = re.search(
+        r"kubectl annotate deployment (\S+) -n (\S+) ([\w./-]+)-", output
+    ).groups()
+    path = f"/apis/apps/v1/namespaces/{namespace}/deployments/{name}"
+    stage.server.ask("PATCH", path, {"metadata": {"annotations": {key: None}}}, MERGE)
 
 
 @pytest.mark.sampled(0)
@@ -37,6 +51,10 @@ def test_object_and_its_last_template_stay(stage, environment):
     uid = stage.live(*workload)["metadata"]["uid"]
 
     stage.change("engine:1", "engine:2")
+    if environment.tool.name == "argocd":
+        stage.turn()
+        run_printed_command(stage)
+        environment.until(lambda: "gitops-rollout.io/seq" in str(stage.live(*workload)["metadata"]))
     stage.until("Stable")
     template = stage.live(*workload)["spec"]["template"]
     assert template["spec"]["containers"][0]["image"] == "engine:2"
@@ -53,12 +71,10 @@ def test_object_and_its_last_template_stay(stage, environment):
     stage.team.commit({"rollout.yaml": None})
     if environment.tool.name == "argocd":
         commit_objects(stage, other=service({"app": "other"}, "other"))
-        (problem,) = stage.turn().problems
+        stage.turn()
         stage.sync()
         environment.until(lambda: "spec" in stage.live("Service", "other"))
-        removal = {"metadata": {"annotations": {problem.message.split()[-1].removesuffix("-"): None}}}
-        path = f"/apis/apps/v1/namespaces/{stage.namespace}/deployments/chat"
-        stage.server.ask("PATCH", path, removal, MERGE)
+        run_printed_command(stage)
     for _ in range(4):
         stage.once()
         stage.sync()
