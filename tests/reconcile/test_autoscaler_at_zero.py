@@ -37,4 +37,5 @@ def test_autoscaler_wakes_the_last_revision_that_was_approved_and_sound(tmp_path
         assert (owner.started, "garbage" in owner.answered, owner.merges) == ([tag], False, 1)
 
         counts[target()] = 1
+        owner.applied = (None, None)  # the cluster changes without a commit
         owner.run_until(lambda: owner.served == woken)

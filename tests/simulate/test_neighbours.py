@@ -13,6 +13,7 @@ from tests.simulate.support.fleet import Fleet, Member
 from tests.simulate.support.full_cluster import LOAD_TIME, prepare
 from tests.simulate.support.random_policies import build_source, with_service_route
 
+pytestmark = pytest.mark.slow
 MINUTE = timedelta(minutes=1)
 DAY = timedelta(days=1)
 

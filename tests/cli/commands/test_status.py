@@ -102,7 +102,7 @@ def test_partition_in_the_source_is_reported_as_the_reason(stable: Team) -> None
 def test_zero_replicas_is_reported_as_nothing_runs(stable: Team) -> None:
     commit_change(stable, replicas=0)
     stable("once")
-    assert stable("gate", "approve", *CHAT).code == 0
+    assert "has no open gate" in stable("gate", "approve", *CHAT).err
     assert reason_and_command(stable) == ("NothingRuns", "")
 
 
