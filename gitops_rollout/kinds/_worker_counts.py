@@ -1,4 +1,4 @@
-"""Count the replicas that a parked workload lacks. A graph is usually parked with its frontends running."""
+"""Count a workload's workers. Frontends are left out, because they often keep running in a parked graph."""
 
 from gitops_rollout.api.json_values import Object
 from gitops_rollout.api.policy.strategy import Strategy

@@ -124,7 +124,7 @@ class ClusterWatch:
         # Neither a recorded verdict nor the end of `timeouts.settle` changes anything in the cluster.
         for workload in report.workloads:
             state = workload.state
-            if state is None or not (state.stops_stable_first or state.is_waking):
+            if state is None or not state.runs_without_stable:
                 continue
             is_settling = state.is_in_downtime and status_of(workload).reason == Reason.FOLLOWING
             if workload.change_summary or is_settling:

@@ -88,7 +88,7 @@ class Contender:
         state = self.state
         if not is_parallel(state.strategy) or state.offered is None or targets_former_stable(state):
             return False
-        has_stable = not (state.stops_stable_first or state.is_waking or is_shut_down(state, state.stable))
+        has_stable = not (state.runs_without_stable or is_shut_down(state, state.stable))
         return has_stable and state.published.traffic_percent < 100 and state.rejected is None
 
     @property

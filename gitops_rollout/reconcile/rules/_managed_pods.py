@@ -1,4 +1,4 @@
-"""Tell the pods that a pipeline's workloads need in order to serve from those that a rollout has added."""
+"""Find the replicas that a pipeline's workloads lack, and the spare pods that its rollouts could free."""
 
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field

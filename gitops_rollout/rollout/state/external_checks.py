@@ -304,7 +304,7 @@ def _steps_up_to(state: State, step_name: str | None) -> tuple[Step, ...]:
     """Return the steps up to and including the named one."""
     steps = _steps(state)
     names = [step.name for step in steps]
-    if step_name in names and not state.stops_stable_first and not state.is_waking:
+    if step_name in names and not state.runs_without_stable:
         return steps[: names.index(step_name) + 1]
     # A controller that cannot roll out in parts takes all steps as one, under the built-in name.
     return steps if step_name in (STEP_ALL.name, *names) else ()

@@ -626,6 +626,11 @@ class State:
         return graph is not None and graph.stopsStable
 
     @property
+    def runs_without_stable(self) -> bool:
+        """Return whether stable's workers are stopped, or stay parked, while the new revision starts."""
+        return self.stops_stable_first or self.is_waking
+
+    @property
     def is_replacing_load(self) -> bool:
         """Return whether a newer revision is offered while a candidate of its own object keeps starting."""
         return self.phase is RolloutPhase.REPLACING and len(self.graphs) > 1
@@ -638,8 +643,7 @@ class State:
     @property
     def is_in_downtime(self) -> bool:
         """Return whether stable has no pods, and the candidate no traffic yet."""
-        is_alone = self.stops_stable_first or self.is_waking
-        return is_alone and self.runs_candidate and not self.published.has_traffic
+        return self.runs_without_stable and self.runs_candidate and not self.published.has_traffic
 
     @property
     def is_declined(self) -> bool:

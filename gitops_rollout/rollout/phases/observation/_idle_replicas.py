@@ -160,7 +160,7 @@ def _find_lasting_obstacle(inputs: PlanInput, builder: PlanBuilder, gate: Gate) 
         if check.state is CheckState.FAILED:
             return f"{check.name}: {check.reason or 'reported as failed'}"
     waited = inputs.now - parse_timestamp(state.since.changed)
-    limit = limits.outage if state.stops_stable_first or state.is_waking else limits.progress
+    limit = limits.outage if state.runs_without_stable else limits.progress
     awaited = []
     for check in blocking:
         if check.is_probe and check.obstacle and waited >= limits.load:  # the model may still be loading

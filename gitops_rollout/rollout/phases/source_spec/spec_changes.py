@@ -327,8 +327,7 @@ def _why_rollout_ends_first(inputs: PlanInput, builder: PlanBuilder, state: Stat
 def _is_stable_unavailable(inputs: PlanInput, builder: PlanBuilder, state: State) -> bool:
     """Return whether replacing the candidate would leave its traffic without enough pods."""
     kind = inputs.kind
-    is_alone = state.stops_stable_first or state.is_waking
-    has_stopped = state.candidate is not None and is_alone and not state.lacks_room
+    has_stopped = state.candidate is not None and state.runs_without_stable and not state.lacks_room
     pods = inputs.observation.pods
     if pods is not None and not pods.ready and any(each.count > 1 for each in pods.restarts):
         has_stopped = False  # the candidate keeps crashing, and the new revision is probably its correction

@@ -310,7 +310,7 @@ def scale_graphs(inputs: PlanInput, builder: PlanBuilder, new_controls: Object) 
         share = sizing.max_candidate_share(kind, history, builder.state, partition)
         builder = builder.with_published(split=min(state.published.split, share) or None)
     graph, full_size = state.graph(state.stable), sizing.full_replicas(kind, history, after, state.stable)
-    stays_stopped = state.runs_candidate and (state.is_waking or state.stops_stable_first)
+    stays_stopped = state.runs_candidate and state.runs_without_stable
     # Without recorded replicas, stable follows the source's counts anyway.
     if graph is None or graph.replicas is None or stays_stopped:
         return builder
