@@ -9,13 +9,13 @@ from typing import cast
 from gitops_rollout.api.json_values import at
 from gitops_rollout.api.policy.probe import Api, Probe, ProbeRequest
 from gitops_rollout.api.text.masking import mask_text
+from gitops_rollout.probe._conversation import _built_in_requests
 from gitops_rollout.probe._form import Mark, describe_form, find_case
 from gitops_rollout.probe.grading import Grade, grade_answer
 from gitops_rollout.probe.judge import (
     MIN_KEY_LENGTH,
     Call,
     Send,
-    _built_in_requests,
     describe_problem,
     is_ignored,
     is_sound,
