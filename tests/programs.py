@@ -32,8 +32,9 @@ PACKAGES = {
     "traefik": "traefik=3.7.1",
     "actionlint": "actionlint=1.7.12",
     "llama-server": "llama.cpp=9222",
+    "ollama": "ollama=0.24.0",
 }
-_DYNAMICALLY_LINKED = {"llama-server"}
+_DYNAMICALLY_LINKED = {"llama-server", "ollama"}
 _ONLY_BY_NAME = {"kubelet", "kube-proxy", "upstream-prometheus"}
 _PACKAGED_NAMES = {"helm3": "helm", "upstream-prometheus": "prometheus"}
 

@@ -9,7 +9,7 @@ The candidate fails only where stable succeeds, and only repeatedly:
     the candidate                          fails after
     refuses, hangs or breaks off           3 faults, within 5 pairs
     misses an expectation, or is garbled   5 pairs of 5, because sampling alone can cause a miss
-    is `maxRatio` times as slow            8 pairs of 8, each by a noticeable time
+    is `maxRatio` times as slow            8 pairs of 8, or 2 more for each slow answer of stable
 
 The client withholds a request that could harm an engine (`_engines`), which then counts as refused.
 """
@@ -26,6 +26,7 @@ from gitops_rollout.api.json_values import Object
 from gitops_rollout.api.policy.probe import Api, Expectation, Probe, ProbeRequest, _spellings
 from gitops_rollout.api.policy.probe_requests import prefix_prompt
 from gitops_rollout.api.text.wording import first_few
+from gitops_rollout.probe._circumstances import Circumstances
 from gitops_rollout.probe._form_comparison import describe_leak
 from gitops_rollout.probe.grading import SOUND, find_garbage
 from gitops_rollout.probe.replies import Ending, Pair, Reply, Withheld, describe_fault, describe_miss, excerpt
@@ -35,6 +36,10 @@ MAX_MODELS = 32
 """How many models get a request. Longer lists consist of adapters, which share their base model's code."""
 _MAX_RENAMES = 4
 _FAULTS, _PAIRS, _SLOW_PAIRS = 3, 5, 8
+_MAX_OUTLIERS = 2
+"""The slow answers of stable that do not excuse a slow candidate."""
+_STEADY = 1.25
+"""The ratio within which two of stable's times confirm each other."""
 _FIRST_TOKEN_DELAY = 0.5
 """The seconds by which a first token may always be later. A parser may hold some tokens back."""
 _ANSWER_DELAY = 0.25
@@ -75,6 +80,8 @@ class Call:
     """Whether a running stable is spared it. The candidate's reply then stands in."""
     is_for_suspect: bool = False
     """Whether the candidate is behind, so that the probe has no verdict if it stops now."""
+    extra_seconds: float = 0
+    """The time spent on models with a budget of their own, which does not count against the probe's."""
 
 
 class Stopped(Exception):
@@ -118,13 +125,16 @@ def judge_request(probe: Probe, request: ProbeRequest, pairs: Sequence[Pair]) ->
     faults = [why for pair in compared if (why := _describe_failure(probe, request, pair))]
     misses = [why for pair in compared if (why := problem(pair.candidate))]
     delays = [why for pair in pairs if (why := _describe_delay(probe, request, pair))]
-    for reasons, needed in ((faults, _FAULTS), (misses, max(_PAIRS, len(pairs))), (delays, _SLOW_PAIRS)):
+    outliers = len(pairs) - len(delays)
+    is_slow = outliers <= _MAX_OUTLIERS and _is_always_slow(probe, request, pairs)
+    slow_pairs = _SLOW_PAIRS + 2 * outliers
+    for reasons, needed in ((faults, _FAULTS), (misses, max(_PAIRS, len(pairs))), (delays, slow_pairs)):
         if len(reasons) >= needed:
             bare = replace(request, expect=Expectation(expect.status))
             never_served = all(describe_problem(bare, pair.candidate) for pair in pairs)
             reason = f"{request.name}: the candidate {reasons[-1]}"
             return Judgement(Outcome.FAILED, last, reason, never_served)
-    if len(delays) == len(pairs) or (faults and len(pairs) < _PAIRS):
+    if not outliers or is_slow or (faults and len(pairs) < _PAIRS):
         return None
 
     # Without stable's list, a lost model would go unnoticed.
@@ -158,6 +168,7 @@ class _Conversation:
     listed: list[Reply] = field(default_factory=list)
     """The latest lists of models, stable's first."""
     numbers: Iterator[int] = field(default_factory=count)
+    circumstances: Circumstances = field(default_factory=Circumstances)
 
     def ask(self, request: ProbeRequest, model: str = "", *, reads: bool = False) -> Judgement:
         """Repeat a request until it can be judged. `model` is stable's name for the model.
@@ -165,8 +176,10 @@ class _Conversation:
         With `reads`, garbage fails it. One built-in request cannot show that: a small model may be unlucky.
         """
         sent = self._send_repeatedly(request, model)
-        next(sent)  # the warm-up
+        warm_up = next(sent)
         pairs = [next(sent)]
+        if request.api is not Api.MODELS and _may_be_outlier(warm_up.stable, pairs[0]):
+            pairs.append(next(sent))
         while (judgement := judge_request(self.probe, request, pairs)) is None:
             pairs.append(next(sent))
         describe = partial(_describe_unusable, self.probe, request)
@@ -242,6 +255,16 @@ class _Conversation:
     ) -> Pair:
         call = Call(request.api, request=request, question=question, is_read=True, is_skipped=spares_stable)
         return self.send(*(replace(call, body={**body, "model": name}) for name in self._names(model)))
+
+    def list_again(self) -> Pair:
+        return self.send(Call(Api.MODELS), Call(Api.MODELS))
+
+    def new_name(self, model: str) -> str:
+        return [*self._names(model)][-1]
+
+    def is_other_model(self, model: str) -> bool:
+        """Return whether a person has approved other weights for a model, or declared its successor."""
+        return self.circumstances.has_approved_model or self.new_name(model) != model
 
     def required_models(self, listing: Reply) -> list[str]:
         return [model for model in listing.models if not is_ignored(self.probe, model)]
@@ -347,6 +370,23 @@ def _describe_delay(probe: Probe, request: ProbeRequest, pair: Pair) -> str:
                 f"takes {seconds:.1f} s for {what}, over {probe.max_ratio:g} times stable's {baseline:.2f} s"
             )
     return ""
+
+
+def _is_always_slow(probe: Probe, request: ProbeRequest, pairs: Sequence[Pair]) -> bool:
+    """Return whether one answer of stable is much faster than all of the candidate's."""
+    return any(
+        all(_describe_delay(probe, request, Pair(stable, pair.candidate)) for pair in pairs)
+        for stable, _ in pairs
+    )
+
+
+def _may_be_outlier(warm_up: Reply, pair: Pair) -> bool:
+    """Return whether stable's time needs a second pair, because it may hide a slow candidate."""
+    stable, candidate = pair
+    if candidate.seconds <= _ANSWER_DELAY or (stable.is_stand_in and not stable.is_for_record):
+        return False
+    faster, slower = sorted((warm_up.seconds, stable.seconds))
+    return 200 in (warm_up.status, stable.status) and slower > faster * _STEADY
 
 
 def _lost_models(probe: Probe, pair: Pair) -> list[str]:

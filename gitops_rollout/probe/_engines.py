@@ -18,6 +18,7 @@ from gitops_rollout.api.metrics.engines import Engine
 from gitops_rollout.api.policy.probe import Api
 from gitops_rollout.probe.judge import Call
 from gitops_rollout.probe.replies import Ending, Reply, Withheld, _parse_json
+from gitops_rollout.rollout.state.stable_answers import _ModelReport, fingerprint
 
 Fetch = Callable[[Call], Awaitable[Reply]]
 
@@ -26,6 +27,8 @@ _SAFE_OWNERS = frozenset({"vllm", "nvidia", "llamacpp"})
 _SGLANG_OWNER = "sglang"
 _SGLANG_ROUTER_OWNER = "local"
 _SWAPPING_OWNERS = frozenset({"library", "llama-swap"})
+_CONTEXT_PLACES = (("max_model_len",), ("meta", "n_ctx"), ("context_length",), ("context_window",))
+"""Those of vLLM and SGLang, llama.cpp, Ollama, and Dynamo's frontend."""
 _ALL = frozenset(Api)
 _EMBEDS = frozenset({Api.EMBEDDINGS})
 _RERANKS = frozenset({Api.RERANK})
@@ -54,13 +57,25 @@ class Guard:
         if call.body is None:
             return await self._learn(await fetch(call), fetch)
         model = text(call.body.get("model"))
+        if call.api is Api.UNLOAD:
+            return await self._unload(model, fetch)
         if call.is_for_stable and await self._would_evict(model, fetch):
             return _withhold(Withheld.NOT_LOADED)
         if refusal := await self._refuse_other_kind(call.api, model, fetch):
             return refusal
-        is_cold = model in self._cold
-        self._cold.discard(model)
-        return await fetch(replace(call, body={**call.body, "model": self._address(model)}, loads=is_cold))
+        is_cold = bool({model, f"{model}:latest"} & self._cold)
+        reply = await fetch(replace(call, body={**call.body, "model": self._address(model)}, loads=is_cold))
+        if is_cold and not 400 <= reply.status < 500:  # loading it may have evicted any other
+            self._cold = self._entries.keys() - {model, f"{model}:latest"}
+        return reply
+
+    async def _unload(self, model: str, fetch: Fetch) -> Reply:
+        self._cold.add(model)
+        if model not in (await self._loaded_models(fetch) or ()):
+            return Reply()
+        if _load_state(self._entries.get(model)):
+            return await fetch(Call(Api.ROUTER_UNLOAD, {"model": model}))
+        return await fetch(Call(Api.UNLOAD, {"model": model, "keep_alive": 0}))
 
     async def _learn(self, listing: Reply, fetch: Fetch) -> Reply:
         """Identify the engine by its list of models, and by asking it if the list does not suffice."""
@@ -72,10 +87,12 @@ class Guard:
             self._swaps_models = any(map(_load_state, self._entries.values()))
             if not self._owners <= _SAFE_OWNERS:
                 await self._identify(fetch)
-        loaded = await self._loaded_models(fetch) if self._swaps_models else set(listing.models)
+        loaded = await self._loaded_models(fetch) if self._swaps_models else self._entries
         unloaded = tuple(model for model in listing.models if model not in (loaded or ()))
         self._cold = set(unloaded)
-        return replace(listing, base_models=self._bases, unloaded=unloaded)
+        reports = (_read_report(name, entry) for name, entry in (loaded or {}).items())
+        known = tuple(report for report in reports if report.context or report.gpuPercent is not None)
+        return replace(listing, base_models=self._bases, unloaded=unloaded, reports=known)
 
     async def _identify(self, fetch: Fetch) -> None:
         has_info_path = False
@@ -104,19 +121,19 @@ class Guard:
         if not self._swaps_models or len(self._entries) == 1:
             return False
         loaded = await self._loaded_models(fetch)
-        return loaded is None or (bool(loaded) and not {model, f"{model}:latest"} & loaded)
+        return loaded is None or (bool(loaded) and not {model, f"{model}:latest"} & loaded.keys())
 
-    async def _loaded_models(self, fetch: Fetch) -> set[str] | None:
-        """Return the names of the models that take up memory; None if the engine does not say."""
+    async def _loaded_models(self, fetch: Fetch) -> dict[str, Object] | None:
+        """Return the models that take up memory, by name; None if the engine does not say."""
         if any(map(_load_state, self._entries.values())):
             entries = _read_entries(await fetch(Call(Api.MODELS)))
             loaded = [entry for entry in entries.values() if _load_state(entry) != "unloaded"]
-            names = (name for entry in loaded for name in (entry["id"], *sequence(entry.get("aliases"))))
-            return set(map(text, names)) if entries else None
+            aliases = {text(name): entry for entry in loaded for name in sequence(entry.get("aliases"))}
+            return aliases | {text(entry["id"]): entry for entry in loaded} if entries else None
         running = _read_body(await fetch(Call(Api.LOADED_MODELS))).get("models")
         if not isinstance(running, list):
             return None
-        return {text(at(entry, "name")) or text(at(entry, "model")) for entry in running}
+        return {text(at(entry, "name")) or text(at(entry, "model")): mapping(entry) for entry in running}
 
     async def _refuse_other_kind(self, api: Api, model: str, fetch: Fetch) -> Reply | None:
         """Return the reply in place of a request that may end the server; None if the request is safe."""
@@ -162,6 +179,16 @@ class Guard:
             return model
         # SGLang ignores the first part. Some versions split at the first colon, also within `s3://`.
         return f"{parent.replace(':', '')}:{model}"
+
+
+def _read_report(model: str, entry: Object) -> _ModelReport:
+    lengths = (at(entry, *place) for place in _CONTEXT_PLACES)
+    context = next((length for length in lengths if isinstance(length, int) and 0 < length <= 10**9), 0)
+    size = entry.get("size")
+    on_gpu = entry.get("size_vram")
+    if isinstance(size, int) and isinstance(on_gpu, int) and size and 0 <= on_gpu <= size:
+        return _ModelReport(fingerprint(model), context, 100 * on_gpu // size)
+    return _ModelReport(fingerprint(model), context)
 
 
 def _apis_from_info(info: Object) -> frozenset[Api]:

@@ -6,6 +6,7 @@ from dataclasses import replace
 from functools import partial
 
 from gitops_rollout.api.policy.probe import Api, Probe
+from gitops_rollout.probe._circumstances import Circumstances
 from gitops_rollout.probe._client_ports import asks_for_login, check_port, is_answer
 from gitops_rollout.probe.client import MAX_SECONDS, PodClient
 from gitops_rollout.probe.judge import Call, Stopped, run_probe
@@ -40,19 +41,25 @@ def record_stable(probe: Probe, client: PodClient, blank: StableAnswers) -> Stab
     return Finding(Answer.UNKNOWN, client.mask(f"before stable stops: {result.description}"))
 
 
-def probe_candidate(
+def probe_candidate(  # noqa: PLR0913  # half are keywords
     probe: Probe,
     client: PodClient,
     answers: StableAnswers | None,
     *,
     may_be_loading: bool,
     on_sound: Callable[[], None] | None = None,
+    circumstances: Circumstances | None = None,
 ) -> Finding:
     """Compare the candidate with the client's stable pod, or else with stable's recorded `answers`."""
     try:
         result = _check_ports(client, answers, may_be_loading=may_be_loading)
         result = result or _ask_questions(
-            probe, client, answers, may_be_loading=may_be_loading, on_sound=on_sound
+            probe,
+            client,
+            answers,
+            may_be_loading=may_be_loading,
+            on_sound=on_sound,
+            circumstances=circumstances,
         )
     except Stopped:
         result = _OUT_OF_TIME
@@ -74,13 +81,14 @@ def _check_ports(client: PodClient, answers: StableAnswers | None, *, may_be_loa
     return None
 
 
-def _ask_questions(
+def _ask_questions(  # noqa: PLR0913  # half are keywords
     probe: Probe,
     client: PodClient,
     answers: StableAnswers | None,
     *,
     may_be_loading: bool,
     on_sound: Callable[[], None] | None,
+    circumstances: Circumstances | None,
 ) -> Finding:
     candidate = _avoid_login(client, client.candidate)
     if candidate is None:
@@ -96,6 +104,7 @@ def _ask_questions(
         may_be_loading=may_be_loading,
         lists_only=lists_only,
         on_sound=on_sound,
+        circumstances=circumstances,
     )
 
 

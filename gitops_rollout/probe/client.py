@@ -121,7 +121,7 @@ class PodClient:
                     if len(body) > MAX_RESPONSE_BYTES or len(arrivals) > MAX_RESPONSE_LINES:
                         return Reply(Ending.TOO_LONG, status)
         except (ClientError, OSError, ValueError) as error:
-            return Reply(_classify(error), status)
+            return Reply(_classify(error), status, time.monotonic() - started)
         seconds, text = time.monotonic() - started, body.decode(errors="replace")
         if proxy and status != 200 and at(_parse_json(text), "kind") == "Status":
             return Reply(Ending.UNREACHABLE, 0)  # the API server's own answer
@@ -149,7 +149,7 @@ class PodClient:
 
 
 def _is_out_of_time(call: Call, seconds: float) -> bool:
-    return seconds > (_MAX_SECONDS_FOR_SUSPECT if call.is_for_suspect else MAX_SECONDS)
+    return seconds - call.extra_seconds > (_MAX_SECONDS_FOR_SUSPECT if call.is_for_suspect else MAX_SECONDS)
 
 
 def _route(target: Target, call: Call, proxy: PodProxy | None) -> dict[str, Any]:

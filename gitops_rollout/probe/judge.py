@@ -1,14 +1,16 @@
 """The sequence of one probe, from the list of models to its verdict. No I/O.
 
-`_conversation` tests that the candidate serves each request. Then `reading` compares its answers to the
-built-in questions.
+`_extra_models` tests the models that only the candidate can answer. For the others, `_conversation` tests
+that it serves each request. Then `reading`, `_context` and `_form_comparison` compare it with stable.
 """
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 
 from gitops_rollout.api.policy.probe import Api, Probe, ProbeRequest
 from gitops_rollout.api.text.wording import first_few, plural
+from gitops_rollout.probe._circumstances import Circumstances
+from gitops_rollout.probe._context import ContextComparer
 from gitops_rollout.probe._conversation import (
     MAX_MODELS,
     Call,
@@ -27,8 +29,9 @@ from gitops_rollout.probe._conversation import (
     is_sound,
     judge_request,
 )
+from gitops_rollout.probe._extra_models import ExtraModels, choose_compared
 from gitops_rollout.probe._form_comparison import FormComparer
-from gitops_rollout.probe.reading import Reader
+from gitops_rollout.probe.reading import Reader, _choose_limit
 from gitops_rollout.probe.replies import Pair, Reply, Withheld, excerpt
 from gitops_rollout.rollout.state.facts import Answer, Finding
 
@@ -49,6 +52,7 @@ __all__ = [
 
 MIN_KEY_LENGTH = 8
 """A shorter API key may be part of a model's name or of an answer by chance."""
+_MAX_NAMED = 32
 
 
 def run_probe(  # noqa: PLR0913  # all but two are optional keywords
@@ -59,6 +63,7 @@ def run_probe(  # noqa: PLR0913  # all but two are optional keywords
     may_be_loading: bool = False,
     lists_only: bool = False,
     on_sound: Callable[[], None] | None = None,
+    circumstances: Circumstances | None = None,
 ) -> Finding:
     """Probe a candidate. The answer is YES if it passes, NO if it fails, and else UNKNOWN with the remedy.
 
@@ -66,7 +71,7 @@ def run_probe(  # noqa: PLR0913  # all but two are optional keywords
     is Ready without proof that its model is loaded. `lists_only` is for pods that cannot answer alone.
     `on_sound` is called once every request has passed and the first answers are sound, before the slow tests.
     """
-    conversation = _Conversation(probe, send, nonce, on_sound)
+    conversation = _Conversation(probe, send, nonce, on_sound, circumstances=circumstances or Circumstances())
     listing = conversation.ask(ProbeRequest("the list of models", Api.MODELS))
     stable, candidate = listing.pair
     if listing.outcome is Outcome.FAILED and candidate.models and not lists_only:
@@ -87,85 +92,161 @@ def run_probe(  # noqa: PLR0913  # all but two are optional keywords
     if not models:
         return Finding(Answer.UNKNOWN, "no model is listed that ignoredModels leaves to be tested")
     if lists_only:
-        return Finding(Answer.YES, _summarize(models, (), 0))
-    # An engine that loads models on demand is tested with those that stable's clients use.
-    called = [model for model in models if model not in stable.unloaded] or models[:1]
-    finding = _test_models(conversation, models, called)
-    if finding.answer is Answer.YES and (unlisted := _lost_models(probe, listing.pair)):
+        return Finding(Answer.YES, _summarize(models, (), 0, {}))
+    if not stable.models:
+        conversation = replace(conversation, send=lambda old, new: send(replace(old, is_skipped=True), new))
+    unlisted = _lost_models(probe, listing.pair)
+    known = {*models, *map(conversation.new_name, models)}
+    if unlisted and len(candidate.base_models) == 1:  # it answers under stable's name
+        known.update(candidate.base_models)
+    added = [model for model in conversation.required_models(candidate) if model not in known]
+    finding = _Examination(conversation, models, added).run()
+    if finding.answer is Answer.YES and unlisted:
         note = f"it answers for {first_few([*map(excerpt, unlisted)])}, which it no longer lists"
         return replace(finding, description=f"{finding.description}; {note}")
     return finding
 
 
-def _test_models(conversation: "_Conversation", models: Sequence[str], called: Sequence[str]) -> Finding:
-    """Send the built-in requests, then the user's. A failure ends this, and wins over an unknown result."""
-    probe = conversation.probe
-    answered: dict[str, Judgement] = {}
-    undecided = []
-    for model in called[:MAX_MODELS]:
-        judgement = conversation.ask_model(model)
-        if judgement.outcome is Outcome.PASSED:
-            answered[model] = judgement
-        elif judgement.outcome is not Outcome.BOTH_FAIL:
-            return replace(_conclude(judgement), fails_most_requests=judgement.never_served and not answered)
-        elif not all(map(_rejects_api, judgement.pair)):
-            undecided.append(_conclude(judgement, "fix the engine, or list the model under ignoredModels"))
-    for request in probe.requests:
-        named = replace(request, name=f"request {request.name}")
-        judgement = conversation.ask(named, request.model or called[0], reads=True)
-        if judgement.pair.candidate.withheld is Withheld.NOT_LOADED:
-            continue  # stable is being recorded, and the candidate will get the request alone
-        if judgement.outcome is Outcome.BOTH_FAIL:
-            undecided.append(_conclude(judgement, f"correct it in ProbeRequests {probe.requests_name}"))
-        elif judgement.outcome is not Outcome.PASSED:
-            return _conclude(judgement)
-    # Changed vectors need a person's consent before any traffic.
-    if undecided or not all(judgement.api.generates for judgement in answered.values()):
-        conversation = replace(conversation, on_sound=None)
-    read = _read_answers(conversation, answered, _summarize(models, [*answered], len(probe.requests)))
-    return undecided[0] if undecided and read.answer is not Answer.NO else read
+class _Examination:
+    """The tests of a candidate that lists the right models. A failure wins over an unknown result."""
 
+    def __init__(self, conversation: _Conversation, models: Sequence[str], added: Sequence[str]) -> None:
+        self.send = conversation.send
+        self.probe = conversation.probe
+        self.models = models
+        self.extra = ExtraModels(conversation, added)
+        self.conversation = replace(conversation, send=self._send)
+        self.context = ContextComparer(self.conversation)
+        self.reader = Reader(self.probe, self.conversation.send_once, conversation.nonce)
+        self.forms = FormComparer(self.probe, self.conversation.send_once, self.reader.warnings)
+        self.answered: dict[str, Judgement] = {}
+        self.undecided: list[Finding] = []
+        self.began_with_garbage = False
+        """Whether the model that is being read did."""
 
-def _read_answers(conversation: "_Conversation", answered: dict[str, Judgement], summary: str) -> Finding:
-    """Read each model's answers for as long as there is time. Only the first gets the long prompt."""
-
-    def is_suspect() -> bool:
-        return reader.is_suspicious or forms.is_suspicious or bool(_describe_garbage(served.pair))
-
-    def send(stable_call: Call, candidate_call: Call) -> Pair:
-        return conversation.send(stable_call, replace(candidate_call, is_for_suspect=is_suspect()))
-
-    ask = replace(conversation, send=send).send_once
-    reader: Reader = Reader(conversation.probe, ask, conversation.nonce)
-    reader.on_sound = conversation.on_sound or reader.on_sound
-    forms: FormComparer = FormComparer(conversation.probe, ask, reader.warnings)
-    first = next(iter(answered), "")
-    suspects_first = sorted(answered, key=lambda model: not _describe_garbage(answered[model].pair))
-    for index, model in enumerate(suspects_first):
-        served = answered[model]
+    def run(self) -> Finding:
+        compared = choose_compared(self.conversation, self.models)
         try:
-            if found := reader.read(model, served.api, served.pair, with_long_prompt=model == first):
-                return found
-            if served.api is Api.CHAT and (found := forms.compare(model, served.pair)):
-                return found
+            # The models that clients use come last, so that they stay loaded.
+            found = self.extra.test([model for model in self.models if model not in compared])
+            if found and found.answer is Answer.UNKNOWN:
+                self.undecided.append(found)
+                found = None
+            found = found or self._ask_models(compared[:MAX_MODELS]) or self._ask_own_requests(compared[0])
         except Stopped:
-            if found := forms.conclude():
-                return found
-            if is_suspect():
+            if self.answered.keys() >= {*compared[:MAX_MODELS]}:
                 raise
-            unread = first_few([*map(excerpt, suspects_first[index:])])
-            reader.warnings.append(f"no time was left to read the answers of {unread}")
-            break
-    warnings = reader.warnings[:2]
-    if more := reader.warnings[2:]:
-        warnings.append(plural(len(more), "more warning"))
-    return Finding(
-        Answer.YES,
-        "; ".join((*warnings, summary)),
-        samples=tuple(reader.samples),
-        requests=len(answered),
-        vectors_changed=reader.vectors_changed,
-    )
+            return Finding(Answer.UNKNOWN, f"no time was left: {self._summarize(0)}; write ignoredModels")
+        if found:
+            return found
+        # Changed vectors need a person's consent before any traffic.
+        if not self.undecided and all(judgement.api.generates for judgement in self.answered.values()):
+            self.reader.on_sound = self.conversation.on_sound or self.reader.on_sound
+        found = self._read_answers()
+        if self.undecided and not (found and found.answer is Answer.NO):
+            return self.undecided[0]
+        return found or self._pass()
+
+    @property
+    def _is_suspect(self) -> bool:
+        return self.reader.is_suspicious or self.forms.is_suspicious or self.began_with_garbage
+
+    def _send(self, stable_call: Call, candidate_call: Call) -> Pair:
+        has_users = self.conversation.circumstances.has_users
+        call = replace(
+            candidate_call,
+            is_for_stable=has_users,
+            is_for_suspect=self._is_suspect,
+            extra_seconds=self.extra.seconds,
+        )
+        pair = self.send(stable_call, call)
+        if has_users and call.is_read and pair.candidate.withheld is Withheld.NOT_LOADED:
+            raise Stopped  # its clients have turned to another model
+        return pair
+
+    def _ask_models(self, models: Sequence[str]) -> Finding | None:
+        for model in models:
+            judgement = self.conversation.ask_model(model)
+            if judgement.pair.candidate.withheld is Withheld.NOT_LOADED:
+                continue
+            if judgement.outcome is Outcome.PASSED:
+                self.answered[model] = judgement
+                if found := self.context.compare_reports(model):
+                    return found
+            elif judgement.outcome is not Outcome.BOTH_FAIL:
+                is_dead = judgement.never_served and not self.answered
+                return replace(_conclude(judgement), fails_most_requests=is_dead)
+            elif not all(map(_rejects_api, judgement.pair)):
+                remedy = "fix the engine, or list the model under ignoredModels"
+                self.undecided.append(_conclude(judgement, remedy))
+        return None
+
+    def _ask_own_requests(self, default_model: str) -> Finding | None:
+        for request in self.probe.requests:
+            named = replace(request, name=f"request {request.name}")
+            judgement = self.conversation.ask(named, request.model or default_model, reads=True)
+            if judgement.pair.candidate.withheld is Withheld.NOT_LOADED:
+                continue  # this pod has clients; the candidate gets the request while it has none
+            if judgement.outcome is Outcome.BOTH_FAIL:
+                remedy = f"correct it in ProbeRequests {self.probe.requests_name}"
+                self.undecided.append(_conclude(judgement, remedy))
+            elif judgement.outcome is not Outcome.PASSED:
+                return _conclude(judgement)
+        return None
+
+    def _read_answers(self) -> Finding | None:
+        """Read answers for as long as there is time. The first model that generates gets the long prompt."""
+        answered = self.answered
+        first = next((model for model in answered if answered[model].api.generates), "")
+        suspects_first = sorted(answered, key=lambda model: not _describe_garbage(answered[model].pair))
+        for index, model in enumerate(suspects_first):
+            try:
+                if found := self._read_model(model, with_long_prompt=model == first):
+                    return found
+            except Stopped:
+                if found := self.forms.conclude():
+                    return found
+                if self._is_suspect:
+                    raise
+                unread = first_few([*map(excerpt, suspects_first[index:])], _MAX_NAMED)
+                self.reader.warnings.append(f"no time was left to read the answers of {unread}")
+                break
+        return None
+
+    def _read_model(self, model: str, *, with_long_prompt: bool) -> Finding | None:
+        served = self.answered[model]
+        self.began_with_garbage = bool(_describe_garbage(served.pair))
+        found = self.reader.read(model, served.api, served.pair, with_long_prompt=with_long_prompt)
+        if found is None and served.api.generates:
+            limit = _choose_limit(self.probe, served.api, served.pair)
+            found = self.context.compare_prompts(model, served.api, self.reader.padding, limit)
+        if found is None and served.api is Api.CHAT:
+            found = self.forms.compare(model, served.pair)
+        return found
+
+    def _pass(self) -> Finding:
+        warnings = (*_shorten(self.reader.warnings), *_shorten(self.context.warnings))
+        return Finding(
+            Answer.YES,
+            "; ".join((*warnings, self._summarize(len(self.probe.requests)))),
+            samples=tuple(self.reader.samples),
+            requests=len(self.answered) + len(self.extra.answered),
+            vectors_changed=self.reader.vectors_changed,
+        )
+
+    def _summarize(self, requests: int) -> str:
+        extra = self.extra
+        answered = (*extra.answered, *self.answered)
+        summary = _summarize((*extra.added, *self.models), answered, requests, extra.obstacles)
+        alone = first_few([*map(excerpt, extra.answered)])
+        return f"{summary}; tested without stable: {alone}" if alone else summary
+
+
+def _shorten(warnings: Sequence[str]) -> Sequence[str]:
+    """Keep the last, which says if time ran out."""
+    if len(warnings) <= 3:
+        return warnings
+    return (*warnings[:2], plural(len(warnings) - 3, "more warning"), warnings[-1])
 
 
 def _looks_unloaded(listing: Reply) -> bool:
@@ -173,8 +254,16 @@ def _looks_unloaded(listing: Reply) -> bool:
     return not listing.models and listing.status not in (401, 403, 404)
 
 
-def _summarize(models: Sequence[str], answered: Sequence[str], requests: int) -> str:
+def _summarize(
+    models: Sequence[str], answered: Sequence[str], requests: int, obstacles: Mapping[str, str]
+) -> str:
     parts = [f"lists {plural(len(models), 'model')}", f"answers for {len(answered)}"]
     parts += [f"passes {plural(requests, 'request')}"] if requests else []
-    untested = [excerpt(model) for model in models if model not in answered]
-    return f"the candidate {', '.join(parts)}" + (f"; not tested: {first_few(untested)}" if untested else "")
+    untested: dict[str, list[str]] = {}
+    for model in models:
+        if model not in answered:
+            untested.setdefault(obstacles.get(model, ""), []).append(excerpt(model))
+    summary = f"the candidate {', '.join(parts)}"
+    for obstacle, names in untested.items():
+        summary += f"; not tested: {first_few(names, _MAX_NAMED)}" + (obstacle and f" ({obstacle})")
+    return summary

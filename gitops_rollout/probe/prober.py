@@ -22,7 +22,8 @@ from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.errors import ClusterUnavailable, CredentialsRefused
 from gitops_rollout.net._pod_proxy import PodProxy
 from gitops_rollout.net.secrets import SecretReader
-from gitops_rollout.probe._accepted_changes import allow_accepted_changes
+from gitops_rollout.probe._accepted_changes import allow_accepted_changes, has_approved_model
+from gitops_rollout.probe._circumstances import Circumstances
 from gitops_rollout.probe.targets import NoTarget, Target, TargetFinder
 from gitops_rollout.rollout.phases.due_gate import next_gate_due
 from gitops_rollout.rollout.state.clocks import step_started
@@ -206,6 +207,7 @@ class Prober:
 
                 proxy = self.find_proxy(inputs.key.namespace)
                 client = PodClient(stable, target, probe.timeout, key, run.cancelled, proxy=proxy)
+                circumstances = _find_circumstances(finder, stable, target)
                 if state.candidate is None:
                     run.keep(
                         record_stable(probe, replace(client, stable=None), _blank_answers(state, name, probe))
@@ -213,7 +215,12 @@ class Prober:
                 else:
                     relaxed = allow_accepted_changes(probe, finder.history, state)
                     result = probe_candidate(
-                        relaxed, client, answers, may_be_loading=may_be_loading, on_sound=report_sound
+                        relaxed,
+                        client,
+                        answers,
+                        may_be_loading=may_be_loading,
+                        on_sound=report_sound,
+                        circumstances=circumstances,
                     )
                     run.is_unconfirmed = is_young and result.answer is Answer.NO
                     if run.is_unconfirmed:
@@ -229,6 +236,15 @@ class Prober:
 
         Thread(target=work, name=f"probe {inputs.key}", daemon=True).start()
         return run
+
+
+def _find_circumstances(finder: TargetFinder, stable: Target | None, target: Target) -> Circumstances:
+    state = finder.state
+    return Circumstances(
+        has_users=bool(state.published.traffic_percent),
+        shares_gpu=stable is not None and stable.shared_node == target.shared_node != "",
+        has_approved_model=has_approved_model(finder.history, state),
+    )
 
 
 def _subject(state: State, probe: Probe | None) -> tuple[object, ...]:

@@ -33,6 +33,20 @@ QUESTIONS = (
 )
 """No prompt contains its answer, so an echo is wrong. Names and numbers are alike in many languages."""
 
+_FACTS = (
+    "The dog is called Biscuit. The ship sails to Lisbon. The cook grows tulips. The flag is purple. "
+    "The captain plays the violin."
+)
+_RECALL = "recall"
+_RECALL_QUESTIONS = (
+    Question("What is the dog called?", "The dog is called", "biscuit"),
+    Question("Where does the ship sail to?", "The ship sails to", "lisbo[na]"),
+    Question("What does the cook grow?", "The cook grows", "tulips?"),
+    Question("What color is the flag?", "The flag is", "purple"),
+    Question("What does the captain play?", "The captain plays the", "violin"),
+)
+"""Only the beginning of the long prompt answers these."""
+
 _TEXTS = (
     "Bake the bread for forty minutes.",
     "Paris is the capital of France.",
@@ -52,6 +66,11 @@ _PHRASES = (
 
 def long_text(tokens: int, nonce: str) -> str:
     """Return about this many tokens. Its sentences vary, because repetition makes a small model repeat."""
+    ending = "That was the story. Now a question of general knowledge.\n\n"
+    return _tell_story(tokens, nonce) + ending if tokens else ""
+
+
+def _tell_story(tokens: int, nonce: str) -> str:
     draws = shake_128(nonce.encode()).digest(tokens // 10 * len(_PHRASES))
     story = " ".join(phrases[draw % len(phrases)] for draw, phrases in zip(draws, cycle(_PHRASES)))
-    return story and f"{story}\n\nThat was the story. Now a question of general knowledge.\n\n"
+    return f"{_FACTS} {story}\n\n"

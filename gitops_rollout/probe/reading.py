@@ -13,7 +13,7 @@ from typing import NamedTuple
 
 from gitops_rollout.api.json_values import Object
 from gitops_rollout.api.policy.probe import Api, Expectation, Probe, ProbeRequest
-from gitops_rollout.probe.grading import _ENOUGH_TOKENS, GARBAGE, SOUND, Grade, grade_answer
+from gitops_rollout.probe.grading import _ENOUGH_TOKENS, _TOO_LONG, GARBAGE, SOUND, Grade, grade_answer
 from gitops_rollout.probe.questions import QUESTIONS, VECTOR_BODIES, long_text
 from gitops_rollout.probe.replies import Ending, Pair, Reply, describe_fault, excerpt, quote
 from gitops_rollout.probe.vectors import best_document, describe_drift
@@ -71,6 +71,8 @@ class Reader:
     """Whether the candidate is behind in questions that have not ended."""
     on_sound: Callable[[], None] = lambda: None
     """Called when a model has answered the short questions soundly."""
+    padding: int = field(default=0, init=False)
+    """The length of the long prompt that both revisions of the current model have read; else 0."""
     _first_tokens: list[float] = field(default_factory=list, init=False)
     """The seconds to the first token of a running stable, in the current model's answers."""
     _has_only_garbage: bool = field(default=False, init=False)
@@ -85,6 +87,7 @@ class Reader:
             return found
         max_tokens = _choose_limit(self.probe, api, served)
         self._first_tokens.clear()
+        self.padding = 0
         self._has_only_garbage = False
         found = self._read_text(model, api, (0,), max_tokens)
         if found is None and with_long_prompt and not self._has_only_garbage:
@@ -113,6 +116,7 @@ class Reader:
             request = ProbeRequest("questions", api, padding=padding)
             graded, is_alone = self._ask_questions(request, model, max_tokens)
             if graded:
+                self.padding = 0 if is_alone else padding
                 break
         else:
             self.warnings.append(f"not compared: {subject}")
@@ -158,6 +162,8 @@ class Reader:
                 candidate = Grade.FAILED
             if Grade.SKIPPED in (stable, candidate) and (story or candidate not in GARBAGE):
                 if not graded and (story or number >= _ENOUGH):
+                    if story and stable in SOUND and _TOO_LONG.search(pair.candidate.error):
+                        self.warnings.append(f"{request.padding} tokens fit only stable's context")
                     break
                 continue
             if stable not in (Grade.FAILED, Grade.SKIPPED) and not pair.stable.is_stand_in:
@@ -234,7 +240,8 @@ class Reader:
 
 def _choose_limit(probe: Probe, api: Api, served: Pair) -> int:
     """Return the tokens that an answer may have, so that it takes at most half of the timeout."""
-    per_token = max(1e-3, *(reply.seconds / max(1, reply.tokens) for reply in served))
+    complete = (reply for reply in served if reply.ending is Ending.COMPLETE)
+    per_token = max([1e-3, *(reply.seconds / max(1, reply.tokens) for reply in complete)])
     affordable = int(probe.timeout / 2 / per_token)
     useful = max(_ENOUGH_TOKENS, int(_ANSWER_SECONDS / per_token))
     return max(_MIN_TOKENS, min(_MAX_TOKENS[api], affordable, useful))

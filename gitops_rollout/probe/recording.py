@@ -13,6 +13,7 @@ from gitops_rollout.probe._conversation import _built_in_requests
 from gitops_rollout.probe._form import Mark, describe_form, find_case
 from gitops_rollout.probe.grading import Grade, grade_answer
 from gitops_rollout.probe.judge import (
+    MAX_MODELS,
     MIN_KEY_LENGTH,
     Call,
     Send,
@@ -20,12 +21,13 @@ from gitops_rollout.probe.judge import (
     is_ignored,
     is_sound,
 )
-from gitops_rollout.probe.questions import QUESTIONS
+from gitops_rollout.probe.questions import _RECALL, _RECALL_QUESTIONS, QUESTIONS
 from gitops_rollout.probe.replies import Ending, Pair, Reply
 from gitops_rollout.rollout.state.stable_answers import (
     RecordedReading,
     RecordedReply,
     StableAnswers,
+    _ModelReport,
     fingerprint,
 )
 
@@ -37,31 +39,41 @@ _MAX_SAMPLED = 2
 
 @dataclass(frozen=True, slots=True)
 class Recorder:
-    """Keeps stable's last reply to each request."""
+    """Keeps stable's fastest good reply to each request, or else its last."""
 
     call_stable: Send
     _replies: dict[str, tuple[ProbeRequest, Reply]] = field(default_factory=dict)
     _readings: dict[str, RecordedReading] = field(default_factory=dict)
+    _reports: dict[str, _ModelReport] = field(default_factory=dict)
 
     def send(self, call: Call, same_call: Call) -> Pair:
         pair = self.call_stable(call, replace(same_call, is_for_stable=True))
         if call.is_read:
             self._add_reading(call, pair.stable)
-            return Pair(replace(pair.stable, is_for_record=True), pair.candidate)
-        if call.request is not None:
-            self._replies[_identify(call)] = (call.request, pair.stable)
-        return pair
+        elif call.request is not None:
+            self._add_reply(_identify(call), call.request, pair.stable)
+        self._reports.update((report.model, report) for report in pair.stable.reports)
+        return Pair(replace(pair.stable, is_for_record=True), pair.candidate)
+
+    def _add_reply(self, identity: str, request: ProbeRequest, reply: Reply) -> None:
+        _, earlier = self._replies.get(identity, (request, reply))
+        if earlier.seconds < reply.seconds and is_sound(earlier) and not describe_problem(request, earlier):
+            reply = earlier
+        self._replies[identity] = (request, reply)
 
     def _add_reading(self, call: Call, reply: Reply) -> None:
         identity = _identify(call)
-        reading = self._readings.get(identity) or RecordedReading(identity, vectors=reply.vectors)
+        reading = self._readings.get(identity) or RecordedReading(
+            identity, vectors=reply.vectors, promptTokens=reply.usage[0]
+        )
         max_tokens = cast("int", at(call.body, "max_tokens"))
-        millis = max(reading.millis, round(reply.seconds * 1000))
+        millis = max(reading.millis, round(reply.seconds * 1000) if reply.ending is Ending.COMPLETE else 0)
         if call.question is not None and (case := find_case(call.request)):
             form = " ".join(sorted(describe_form(case, call.question, reply, max_tokens)))
             reading = replace(reading, millis=millis, forms=(*reading.forms, form))
         elif call.question is not None:
-            grade = grade_answer(reply, QUESTIONS[call.question], max_tokens)
+            questions = _RECALL_QUESTIONS if call.request and call.request.name == _RECALL else QUESTIONS
+            grade = grade_answer(reply, questions[call.question], max_tokens)
             reading = replace(reading, millis=millis, grades=(*reading.grades, grade.value))
             sampled = sum(any(other.samples) for other in self._readings.values())
             if reading.samples or sampled < _MAX_SAMPLED:
@@ -94,7 +106,13 @@ class Recorder:
             )
             replies.append(recorded)
         readings = tuple(self._readings.values())
-        return replace(blank, models=tuple(models[:_MAX_NAMES]), replies=tuple(replies), readings=readings)
+        return replace(
+            blank,
+            models=tuple(models[:_MAX_NAMES]),
+            replies=tuple(replies),
+            readings=readings,
+            modelReports=tuple(self._reports.values())[:MAX_MODELS],
+        )
 
 
 def replay_stable(answers: StableAnswers, call_candidate: Send) -> Send:
@@ -117,6 +135,8 @@ def replay_stable(answers: StableAnswers, call_candidate: Send) -> Send:
             return Pair(_replay_reading(reading, stable_call.question) or pair.stable, pair.candidate)
         recorded = by_request.get(_identify(stable_call))
         is_listing = stable_call.api is Api.MODELS
+        if is_listing and stable_call.request is None:
+            return Pair(Reply(reports=answers.modelReports, is_recorded=True), pair.candidate)
         if recorded is None or (is_listing and not recorded.passed):
             return pair
         stable = Reply(
@@ -126,7 +146,7 @@ def replay_stable(answers: StableAnswers, call_candidate: Send) -> Send:
             first_token=recorded.firstTokenMillis / 1000,
             tokens=recorded.tokens,
             models=answers.models if is_listing else (),
-            unloaded=tuple(filter(was_not_called, pair.candidate.unloaded)),
+            unloaded=tuple(filter(was_not_called, answers.models)) if pair.candidate.unloaded else (),
             defect="" if recorded.passed else "failed it before it stopped",
             is_recorded=True,
             recorded_grade=Grade.RIGHT if recorded.sound else "",
@@ -137,7 +157,12 @@ def replay_stable(answers: StableAnswers, call_candidate: Send) -> Send:
 
 
 def _replay_reading(reading: RecordedReading, question: int | None) -> Reply | None:
-    reply = Reply(seconds=reading.millis / 1000, vectors=reading.vectors, is_recorded=True)
+    reply = Reply(
+        seconds=reading.millis / 1000,
+        vectors=reading.vectors,
+        usage=(reading.promptTokens, 0, 0),
+        is_recorded=True,
+    )
     if question is None:
         return reply
     if question < len(reading.forms):

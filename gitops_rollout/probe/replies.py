@@ -11,7 +11,7 @@ from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, 
 from gitops_rollout.api.policy.probe import Api, Expectation
 from gitops_rollout.api.text.masking import mask_text
 from gitops_rollout.probe.vectors import read_embeddings, read_scores
-from gitops_rollout.rollout.state.stable_answers import Vectors
+from gitops_rollout.rollout.state.stable_answers import Vectors, _ModelReport, fingerprint
 
 
 class Ending(Enum):
@@ -95,6 +95,11 @@ class Reply:
     """The prompt, completion and total tokens that it reports."""
     has_call_id: bool = False
     recorded_form: str = ""
+    reports: tuple[_ModelReport, ...] = ()
+
+    def report_on(self, model: str) -> _ModelReport:
+        name = fingerprint(model)
+        return next((report for report in self.reports if report.model == name), _ModelReport(name))
 
     @property
     def sample(self) -> str:
@@ -130,7 +135,7 @@ def parse_reply(api: Api, status: int, lines: Sequence[tuple[float, str]], secon
             return replace(reply, defect="returns no result")
         read = read_embeddings if api is Api.EMBEDDINGS else read_scores
         return replace(reply, tokens=len(entries), vectors=read(entries))
-    if not isinstance(at(document, "data"), list):
+    if not isinstance(mapping(document).get("data", ""), list | None):  # Ollama's empty list is null
         return replace(reply, defect="returns no list of models")
     names = (text(at(entry, "id")) for entry in sorted(entries, key=lambda entry: bool(at(entry, "parent"))))
     return replace(reply, models=tuple(dict.fromkeys(filter(None, names))))

@@ -4,6 +4,7 @@ It is a Ready pod of the workload that the route would send requests to, at the 
 sidecar's. No address ever comes from a user's file.
 """
 
+import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from ipaddress import ip_address
@@ -44,6 +45,8 @@ class Target:
     client_ports: tuple[ClientPort, ...] = ()
     engine_port: int = 0
     """The engine's own port, if it declares only one."""
+    shared_node: str = ""
+    """Its node, unless the pod has whole GPUs of its own."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -157,7 +160,14 @@ class TargetFinder:
             engine=infer_engine([*engines]),
             client_ports=client_ports,
             engine_port=own[0] if len(own) == 1 else 0,
+            shared_node="" if _has_own_gpu(containers) else text(at(pod, "spec", "nodeName")),
         )
+
+
+def _has_own_gpu(containers: Sequence[Object]) -> bool:
+    """A pod without such a limit may still use a GPU, through its runtime class, a claim or a host path."""
+    names = " ".join(name for each in containers for name in mapping(at(each, "resources", "limits")))
+    return bool(re.search("/(gpu|mig-)", names)) and not re.search("shared|gpu-?(mem|core)", names)
 
 
 def _has_labels(pod: Object, labels: Mapping[str, Json]) -> bool:

@@ -24,7 +24,15 @@ from tests.manual.guide import DOCS
 from tests.manual.rollout_pages import block, code_spans, example, problem_codes, revision_rollout, table
 
 SETTINGS, POLICY, CHECKS = "reference/settings.md", "reference/policy.md", "reference/checks.md"
-PROBE_FIELDS = {"requests", "renamedModels", "ignoredModels", "vectorLength", "answerChanges", "timeout"}
+PROBE_FIELDS = {
+    "requests",
+    "renamedModels",
+    "ignoredModels",
+    "vectorLength",
+    "contextLength",
+    "answerChanges",
+    "timeout",
+}
 
 
 def fields_of(model):

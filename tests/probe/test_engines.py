@@ -38,7 +38,7 @@ def probe_engines(*engines, **options):
     ("stable", "candidate", "answer", "words"),
     [
         ({}, {}, YES, "lists 1 model, answers for 1"),
-        ({}, {"models": ("chat", "new")}, YES, "lists 1 model"),
+        ({}, {"models": ("chat", "new")}, YES, "answers for 2"),
         (THINKS, THINKS, YES, "answers for 1"),
         ({}, THINKS, NO, "write answerChanges: [newReasoning"),
         (EMBEDS, EMBEDS, YES, "answers for 1"),
@@ -176,7 +176,7 @@ def test_blocked_network_is_unknown():
     [
         ((), YES, "answers for 1, passes 1 request"),
         (("--alias", "other"), YES, "it answers for chat, which it no longer lists"),
-        (("--ctx-size", "256"), NO, "exceeds the available context size"),
+        (("--ctx-size", "256"), NO, "write contextLength: 256"),
         (("--api-key", "another"), NO, "status 401: Invalid API Key"),
         (None, NO, "does not answer"),
     ],

@@ -137,7 +137,7 @@ def test_slow_engine_that_never_ends_its_reasoning_is_reported():
 
 
 def test_lack_of_time_does_not_pass_a_suspect():
-    budget = iter(range(14))
+    budget = iter(range(16))
 
     def send(*calls):
         if next(budget, None) is None:

@@ -1,6 +1,8 @@
 """Judge simulated replies: noise must not fail a candidate, and a large, consistent difference must."""
 
 import json
+from functools import partial
+from itertools import repeat
 from random import Random
 
 import pytest
@@ -73,12 +75,21 @@ def test_fast_engine_is_held_to_the_ratio_unless_the_delay_is_tiny(stable, candi
     assert result.answer is expected
 
 
+@pytest.mark.parametrize("slow", [answer(decode=9), Reply(Ending.TIMED_OUT, 0, 30)], ids=["slow", "timeout"])
+@pytest.mark.parametrize("position", range(9))
+def test_one_slow_answer_of_stable_does_not_excuse_a_slow_candidate(position, slow):
+    for candidate, expected in ((answer(decode=4), Answer.NO), (answer(), Answer.YES)):
+        stable = iter([*[answer()] * position, slow])
+        assert judge(partial(next, stable, answer()), repeat(candidate).__next__)[0].answer is expected
+
+
 def test_a_thousand_adapters_get_few_requests():
     result, pairs = judge(answer, answer, models=tuple(f"lora-{number}" for number in range(1000)))
     # Four models get a tool and a schema, which these miss five times each way.
     form = 2 * MAX_MODELS + 2 + 4 * 4 * 5
-    long_prompt = 1 + 4  # the first of them measures stable's speed
-    assert (result.answer, pairs) == (Answer.YES, 2 + (2 + 4) * MAX_MODELS + long_prompt + form)
+    long_prompt = 1 + 4 + 1  # the first measures stable's speed, and the last needs the beginning
+    counted = 4
+    assert (result.answer, pairs) == (Answer.YES, 2 + (2 + 4) * MAX_MODELS + long_prompt + counted + form)
 
 
 def test_base_models_come_before_adapters():

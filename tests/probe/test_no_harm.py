@@ -9,44 +9,18 @@ import requests
 from gitops_rollout.api.metrics.engines import Engine
 from gitops_rollout.api.policy.probe import Api, Probe, ProbeRequest
 from gitops_rollout.probe import client
-from gitops_rollout.probe.judge import run_probe
-from gitops_rollout.probe.recording import Recorder, replay_stable
-from gitops_rollout.probe.targets import Target
 from gitops_rollout.rollout.state.facts import Answer
-from gitops_rollout.rollout.state.stable_answers import StableAnswers
 from tests.probe.support import CHAT, probe_ports, with_request
 from tests.servers import llama
-from tests.servers.other_engines import Ollama, SGLang, serve
+from tests.servers.other_engines import Ollama, SGLang
 from tests.servers.ports import reserve_port
 
 YES, NO, UNKNOWN = Answer.YES, Answer.NO, Answer.UNKNOWN
-PLAIN = Probe()
 
 
 @pytest.fixture(autouse=True)
 def _no_pauses(monkeypatch):
     monkeypatch.setattr(client, "_PAUSE_SECONDS", 0)
-
-
-@pytest.fixture(params=["side by side", "stable stops first"])
-def compare(request):
-    """Probe two stand-ins, and check that stable is unharmed."""
-
-    def run(stable, candidate, probe=PLAIN, engine=None):
-        with serve(stable) as first, serve(candidate) as second:
-            old, new = (Target("pod", "uid", "127.0.0.1", port, engine=engine) for port in (first, second))
-            send = client.PodClient(old, new, 10, stable.key).send
-            if request.param == "stable stops first":
-                recorder = Recorder(client.PodClient(None, old, 10, stable.key).send)
-                result = run_probe(probe, recorder.send)
-                answers = recorder.fill(StableAnswers("probe", 1, ""), probe, "")
-                replay = replay_stable(answers, client.PodClient(None, new, 10, stable.key).send)
-                send = replay if result.answer is YES else None
-            result = run_probe(probe, send) if send else result
-        assert stable.harm == []
-        return result
-
-    return run
 
 
 @pytest.mark.parametrize("kind", ["chat", "embed", "rank"])
@@ -129,11 +103,11 @@ def test_unlisted_name_counts_if_a_made_up_one_is_refused(compare):
 
 @pytest.mark.parametrize("owner", ["library", "someone"])
 @pytest.mark.parametrize("loaded", [["chat:latest"], ["chat:latest", "old:7b"], []])
-def test_ollama_is_asked_only_for_loaded_models_or_else_the_first(compare, loaded, owner):
+def test_stable_ollama_is_asked_only_for_loaded_models_or_else_the_first(compare, loaded, owner):
     stable = Ollama(loaded=[*loaded], slots=len(loaded) or 1, owner=owner)
     candidate = Ollama(slots=stable.slots, owner=owner)
     result = compare(stable, candidate)
-    assert (result.answer, "not tested" in result.description) == (YES, True), result
+    assert (result.answer, "answers for 3" in result.description) == (YES, True), result
     assert (stable.loaded, candidate.loaded, candidate.harm) == (*[loaded or ["new:latest"]] * 2, [])
 
 
@@ -170,5 +144,5 @@ def test_router_of_llama_cpp_keeps_its_loaded_model(tmp_path):
         assert session.post(f"{url}/chat/completions", json={**CHAT, "model": "b"}, timeout=60).ok
         result = probe_ports((first, second), timeout=30)
         listed = session.get(f"{url}/models", timeout=10).json()["data"]
-    assert (result.answer, "not tested: a, c" in result.description) == (YES, True), result
+    assert (result.answer, "answers for 3" in result.description) == (YES, True), result
     assert [entry["id"] for entry in listed if entry["status"]["value"] == "loaded"] == ["b"]

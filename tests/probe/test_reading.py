@@ -111,8 +111,8 @@ def probe_within(pairs, stable, candidate):
     return run_probe(Probe(), send)
 
 
-def test_good_model_gets_fourteen_generating_requests():
-    assert probe_within(2 + 14, CHAT, CHAT).description == "the candidate lists 1 model, answers for 1"
+def test_good_model_gets_sixteen_generating_requests():
+    assert probe_within(2 + 16, CHAT, CHAT).description == "the candidate lists 1 model, answers for 1"
 
 
 def test_lack_of_time_neither_holds_good_adapters_nor_passes_a_suspect():

@@ -57,7 +57,8 @@ REFUSED_WHERE_UNUSED = {
     "SigningModel": "sshKeyFile gpgKeyFile gpgPassphraseFile",
     "RolloutModel": "proof strategy parking deletion replicasFrom policyRef route gateway routerPolicy",
     "StepModel": "traffic",
-    "CheckModel": "name noData requests renamedModels ignoredModels vectorLength answerChanges timeout",
+    "CheckModel": "name noData requests renamedModels ignoredModels vectorLength answerChanges timeout "
+    "contextLength",
     "ProbeKeyModel": "namespace workload keyFile",
     "GatewayModel": "parentRefs hostnames matches component backend",
     "ReleaseGroupModel": "components",

@@ -71,22 +71,45 @@ class Ollama:
     tells_loaded: bool = True
     key: str = ""
     harm: list = field(default_factory=list)
+    unloadable: tuple = ()
+    context: int = 4096
+    """In words. It cuts the beginning off a longer prompt, without an error."""
+    tells: tuple = ("context_length", "usage")
+    template_tokens: int = 10
+    gpu_percent: int = 100
+    loads: list = field(default_factory=list)
 
     def get(self, path):
         if path == "/api/ps" and self.tells_loaded:
-            return 200, {"models": [{"name": name} for name in self.loaded]}
-        listing = {"data": [{"id": name, "owned_by": self.owner} for name in self.models]}
+            numbers = {"size": 100, "size_vram": self.gpu_percent}
+            numbers |= {"context_length": self.context} if "context_length" in self.tells else {}
+            return 200, {"models": [{"name": name, **numbers} for name in self.loaded]}
+        listing = {"data": [{"id": name, "owned_by": self.owner} for name in self.models] or None}
         return (200, listing) if path == "/v1/models" else _NOT_FOUND
 
     def post(self, path, body):
         model = body["model"] if ":" in body["model"] else f"{body['model']}:latest"
-        if model not in self.models or "completions" not in path:
+        if model not in self.models or "rerank" in path:
             return _NOT_FOUND
+        if path == "/api/generate" and body["keep_alive"] == 0:
+            self.loaded.remove(model)
+            return 200, {"done_reason": "unload"}
+        if "embed" in model and "completions" in path:
+            return 400, {"error": {"message": "does not support chat"}}
+        if model in self.unloadable:
+            return 500, {"error": {"message": "llama runner process has terminated"}}
         if model not in self.loaded:
             self.loaded.append(model)
+            self.loads.append(model)
         if len(self.loaded) > self.slots:
             self.harm.append(self.loaded.pop(0))
-        return _answer(path, body, model in self.broken)
+        status, answer = _answer(path, body, model in self.broken)
+        if "messages" in body and model not in self.broken:
+            words = body["messages"][-1]["content"].split()[-self.context :]
+            answer["choices"][0]["message"]["content"] += " " + " ".join(words[:30])
+            if "usage" in self.tells:
+                answer["usage"] = {"prompt_tokens": len(words) + self.template_tokens}
+        return status, answer
 
 
 class _Handler(BaseHTTPRequestHandler):

@@ -93,7 +93,15 @@ def _parse_engine(value: object) -> object:
 
 _Limit = Annotated[Limit, BeforeValidator(_parse_limit)]
 _ModelName = Annotated[str, Field(min_length=1, max_length=512)]
-_PROBE_FIELDS = ("requests", "renamed_models", "ignored_models", "vector_length", "answer_changes", "timeout")
+_PROBE_FIELDS = (
+    "requests",
+    "renamed_models",
+    "ignored_models",
+    "vector_length",
+    "context_length",
+    "answer_changes",
+    "timeout",
+)
 
 
 class CheckModel(DocumentModel):
@@ -163,6 +171,9 @@ class CheckModel(DocumentModel):
     )
     vector_length: Annotated[int, Field(ge=1, le=1_000_000)] | None = Field(
         None, description="For the probe: the new length of the embeddings, if it differs from stable's."
+    )
+    context_length: Annotated[int, Field(ge=1, le=1_000_000_000)] | None = Field(
+        None, description="For the probe: the new context in tokens, if it is shorter than stable's."
     )
     answer_changes: list[Annotated[AnswerChange, Field(strict=False)]] | None = Field(
         None, description="For the probe: intended changes in the form of answers. A failure names them."
@@ -244,6 +255,7 @@ def _probe_from_model(model: CheckModel) -> Probe | None:
     return Probe(
         renamed_models=tuple(sorted((model.renamed_models or {}).items())),
         ignored_models=tuple(model.ignored_models or ()),
+        context_length=model.context_length or 0,
         vector_length=model.vector_length or 0,
         answer_changes=tuple(sorted({*(model.answer_changes or ())})),
         requests_name=model.requests or "",

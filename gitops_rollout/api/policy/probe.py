@@ -17,7 +17,7 @@ DEFAULT_RATIO = 3.0
 
 
 class Api(StrEnum):
-    """The only paths that the probe calls. None of them changes anything in an engine."""
+    """The only paths that the probe calls. None of them changes what an engine serves."""
 
     MODELS = "/v1/models"
     CHAT = "/v1/chat/completions"
@@ -29,6 +29,10 @@ class Api(StrEnum):
     OLD_MODEL_INFO = "/get_model_info"
     LOADED_MODELS = "/api/ps"
     """Ollama's list of the models in memory."""
+    UNLOAD = "/api/generate"
+    """Frees the memory of a model that the probe has made Ollama load."""
+    ROUTER_UNLOAD = "/models/unload"
+    """The same on llama.cpp's router."""
 
     @property
     def generates(self) -> bool:
@@ -49,6 +53,7 @@ class AnswerChange(StrEnum):
     NO_USAGE = "noUsage"
     NO_TOOLS = "noTools"
     NO_JSON_SCHEMA = "noJsonSchema"
+    CPU_OFFLOAD = "cpuOffload"
 
 
 @dataclass(frozen=True, slots=True)
@@ -129,6 +134,8 @@ class Probe:
     vector_length: int = 0
     """The length that the candidate's embeddings may have besides stable's; 0 if no change is declared."""
     answer_changes: tuple[AnswerChange, ...] = ()
+    context_length: int = 0
+    """The tokens to which the candidate's context may shrink; 0 if no change is declared."""
 
     def allows(self, change: AnswerChange | None) -> bool:
         return change in self.answer_changes
@@ -153,6 +160,7 @@ class Probe:
             "requests": [request.to_json() for request in self.requests],
             "timeout": self.timeout,
             "maxRatio": self.max_ratio,
+            "contextLength": self.context_length,
             "vectorLength": self.vector_length,
             "answerChanges": [change.value for change in self.answer_changes],
         }
@@ -170,6 +178,7 @@ class Probe:
             requests=tuple(map(ProbeRequest.from_json, sequence(fields.get("requests")))),
             timeout=int(_number(fields.get("timeout"), DEFAULT_TIMEOUT)),
             max_ratio=float(_number(fields.get("maxRatio"), DEFAULT_RATIO)),
+            context_length=int(_number(fields.get("contextLength"), 0)),
             vector_length=int(_number(fields.get("vectorLength"), 0)),
             answer_changes=tuple(AnswerChange(text(name)) for name in sequence(fields.get("answerChanges"))),
         )

@@ -36,8 +36,12 @@ class ClientChange:
     successor: str = ""
     """The name of the model that replaces those; empty for adapters."""
     answer_changes: tuple[AnswerChange, ...] = ()
+    context: int = 0
+    """The tokens that are left for one request."""
 
     def is_declared_in(self, probe: Probe) -> bool:
+        if self.context:
+            return 0 < probe.context_length <= self.context
         if self.lost_names:
             return all(probe.new_name_of(name) or probe.ignores(name) for name in self.lost_names)
         return any(change in probe.answer_changes for change in self.answer_changes)
@@ -100,6 +104,12 @@ class _Server:
         values += filter(None, map(self.variables.get, ("OLLAMA_CONTEXT_LENGTH", "LLAMA_ARG_CTX_SIZE")))
         size = _SIZE.fullmatch(values[0]) if values else None
         return (int(float(size[1]) * _UNITS[size[2]]) or None) if size else None
+
+    @property
+    def slots(self) -> int:
+        """Return the number of requests among which llama.cpp divides its context."""
+        count, *_ = (*self.values("--parallel", "-np"), self.variables.get("LLAMA_ARG_N_PARALLEL", ""))
+        return int(count) if self.engine is Engine.LLAMACPP and re.fullmatch(r"[1-9]\d{0,3}", count) else 1
 
     @property
     def parses_reasoning(self) -> bool | None:
@@ -181,16 +191,20 @@ def _show(names: Sequence[str]) -> str:
 def _compare_context(old: Sequence[_Server], new: Sequence[_Server]) -> Iterator[ClientChange]:
     before = min(filter(None, (server.context for server in old)), default=0)
     after = min(filter(None, (server.context for server in new)), default=0)
+    context = after // max(server.slots for server in new)
     if 0 < after < before:
         yield ClientChange(
-            f"the context shrinks from {before} to {after} tokens, so longer prompts fail or are cut"
+            f"the context shrinks from {before} to {after} tokens, so longer prompts fail or are cut",
+            context=context,
         )
     elif (
         after
         and not before
         and all(server.engine in _NEED_PARSERS and server.shows_all_flags for server in old)
     ):
-        yield ClientChange(f"the context is limited to {after} tokens, so longer prompts fail")
+        yield ClientChange(
+            f"the context is limited to {after} tokens, so longer prompts fail", context=context
+        )
 
 
 def _compare_features(old: Sequence[_Server], new: Sequence[_Server]) -> Iterator[ClientChange]:

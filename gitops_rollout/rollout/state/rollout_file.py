@@ -94,6 +94,9 @@ _OPTIONAL_PROBE_FIELDS = (
     "forms",
     "answer_changes",
     "openPorts",
+    "promptTokens",
+    "modelReports",
+    "context_length",
 )
 _OPTIONAL_NESTED_FIELDS = {
     "rejected": ("said", "unhealthy"),

@@ -35,11 +35,22 @@ class RecordedReading:
     vectors: Vectors | None = None
     forms: tuple[str, ...] = ()
     """The form of each answer, as marks between spaces."""
+    promptTokens: int = 0  # noqa: N815
+
+
+@dataclass(frozen=True, slots=True)
+class _ModelReport:
+    """An engine's own numbers for one model."""
+
+    model: str
+    """The fingerprint of its name."""
+    context: int = 0
+    gpuPercent: int | None = None  # noqa: N815
 
 
 @dataclass(frozen=True, slots=True)
 class RecordedReply:
-    """Stable's last reply to one request."""
+    """Stable's reply to one request."""
 
     request: str
     """The fingerprint of the request and its model."""
@@ -67,6 +78,7 @@ class StableAnswers:
     """When it was stored."""
     openPorts: tuple[str, ...] = ()  # noqa: N815
     """The ports of Services that led to an answer, such as `chat:80`."""
+    modelReports: tuple[_ModelReport, ...] = ()  # noqa: N815
 
 
 def fingerprint(value: Json) -> str:
