@@ -345,6 +345,11 @@ def _describe_new_verdicts(before: State, after: State) -> str:
     new = (
         f"check {verdict.check} {verdict.result}"
         + (" (vectors not comparable with stable's)" if verdict.vectorsChanged else "")
+        + (
+            " (answers differ from stable's)"
+            if after.changedAnswers not in (None, before.changedAnswers)
+            else ""
+        )
         for verdict in after.verdicts
         if verdict not in before.verdicts
     )

@@ -11,3 +11,5 @@ class Circumstances:
     """Whether a model of the candidate may take memory that stable needs."""
     has_approved_model: bool = False
     """Whether a person has approved a spec that names other weights."""
+    logprobs_risk: str = ""
+    """Why no pod may be asked for log-probabilities."""

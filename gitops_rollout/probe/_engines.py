@@ -61,6 +61,8 @@ class Guard:
             return await self._unload(model, fetch)
         if call.is_for_stable and await self._would_evict(model, fetch):
             return _withhold(Withheld.NOT_LOADED)
+        if call.is_read and "logprobs" in call.body and self._may_fail_on_logprobs:
+            return _withhold(Withheld.RISKY)
         if refusal := await self._refuse_other_kind(call.api, model, fetch):
             return refusal
         is_cold = bool({model, f"{model}:latest"} & self._cold)
@@ -111,6 +113,11 @@ class Guard:
     @property
     def _owners(self) -> set[str]:
         return {text(entry.get("owned_by")) for entry in self._entries.values()}
+
+    @property
+    def _may_fail_on_logprobs(self) -> bool:
+        """A spec that does not show SGLang does not show its speculative decoding either."""
+        return "tensorrt_llm" in self._owners or (self._is_sglang and self.engine is not Engine.SGLANG)
 
     @property
     def _bases(self) -> tuple[str, ...]:

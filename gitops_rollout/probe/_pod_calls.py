@@ -24,7 +24,9 @@ _ONLY_PROXY = Finding(
 )
 
 
-def record_stable(probe: Probe, client: PodClient, blank: StableAnswers) -> StableAnswers | Finding:
+def record_stable(
+    probe: Probe, client: PodClient, blank: StableAnswers, circumstances: Circumstances | None = None
+) -> StableAnswers | Finding:
     """Take the answers of the client's only pod, unless an obstacle would also stop the candidate's probe."""
     recorder = Recorder(client.send)
     try:
@@ -33,7 +35,13 @@ def record_stable(probe: Probe, client: PodClient, blank: StableAnswers) -> Stab
         if target is None:
             return blank
         recorder = Recorder(replace(client, candidate=target).send)
-        result = run_probe(probe, recorder.send, nonce=_draw_nonce(), lists_only=not target.answers_alone)
+        result = run_probe(
+            probe,
+            recorder.send,
+            nonce=_draw_nonce(),
+            lists_only=not target.answers_alone,
+            circumstances=circumstances,
+        )
     except Stopped:
         result = _OUT_OF_TIME
     if result.answer is Answer.YES or recorder.is_stable_broken:

@@ -2,6 +2,7 @@
 
 `_extra_models` tests the models that only the candidate can answer. For the others, `_conversation` tests
 that it serves each request. Then `reading`, `_context` and `_form_comparison` compare it with stable.
+`_changed_answers` comes last.
 """
 
 from collections.abc import Callable, Mapping, Sequence
@@ -9,6 +10,7 @@ from dataclasses import replace
 
 from gitops_rollout.api.policy.probe import Api, Probe, ProbeRequest
 from gitops_rollout.api.text.wording import first_few, plural
+from gitops_rollout.probe._changed_answers import AnswerComparer
 from gitops_rollout.probe._circumstances import Circumstances
 from gitops_rollout.probe._context import ContextComparer
 from gitops_rollout.probe._conversation import (
@@ -31,7 +33,7 @@ from gitops_rollout.probe._conversation import (
 )
 from gitops_rollout.probe._extra_models import ExtraModels, choose_compared
 from gitops_rollout.probe._form_comparison import FormComparer
-from gitops_rollout.probe.reading import Reader, _choose_limit
+from gitops_rollout.probe.reading import _LONG_PROMPTS, Reader, _choose_limit
 from gitops_rollout.probe.replies import Pair, Reply, Withheld, excerpt
 from gitops_rollout.rollout.state.facts import Answer, Finding
 
@@ -121,8 +123,8 @@ class _Examination:
         self.forms = FormComparer(self.probe, self.conversation.send_once, self.reader.warnings)
         self.answered: dict[str, Judgement] = {}
         self.undecided: list[Finding] = []
-        self.began_with_garbage = False
-        """Whether the model that is being read did."""
+        self.needs_overtime = False
+        self.longest_prompt = 0
 
     def run(self) -> Finding:
         compared = choose_compared(self.conversation, self.models)
@@ -145,11 +147,20 @@ class _Examination:
         found = self._read_answers()
         if self.undecided and not (found and found.answer is Answer.NO):
             return self.undecided[0]
-        return found or self._pass()
+        return found or self._compare_answers(self._pass())
+
+    def _compare_answers(self, passed: Finding) -> Finding:
+        if not self.probe.compare_answers:
+            return passed
+        self.needs_overtime = True
+        comparer = AnswerComparer(
+            self.conversation, with_long_prompts=self.longest_prompt > min(_LONG_PROMPTS)
+        )
+        return comparer.add_to(passed, self.answered)
 
     @property
     def _is_suspect(self) -> bool:
-        return self.reader.is_suspicious or self.forms.is_suspicious or self.began_with_garbage
+        return self.reader.is_suspicious or self.forms.is_suspicious or self.needs_overtime
 
     def _send(self, stable_call: Call, candidate_call: Call) -> Pair:
         has_users = self.conversation.circumstances.has_users
@@ -215,9 +226,10 @@ class _Examination:
 
     def _read_model(self, model: str, *, with_long_prompt: bool) -> Finding | None:
         served = self.answered[model]
-        self.began_with_garbage = bool(_describe_garbage(served.pair))
+        self.needs_overtime = bool(_describe_garbage(served.pair))
         found = self.reader.read(model, served.api, served.pair, with_long_prompt=with_long_prompt)
         if found is None and served.api.generates:
+            self.longest_prompt = max(self.longest_prompt, self.reader.padding)
             limit = _choose_limit(self.probe, served.api, served.pair)
             found = self.context.compare_prompts(model, served.api, self.reader.padding, limit)
         if found is None and served.api is Api.CHAT:

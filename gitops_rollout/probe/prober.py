@@ -24,6 +24,7 @@ from gitops_rollout.net._pod_proxy import PodProxy
 from gitops_rollout.net.secrets import SecretReader
 from gitops_rollout.probe._accepted_changes import allow_accepted_changes, has_approved_model
 from gitops_rollout.probe._circumstances import Circumstances
+from gitops_rollout.probe._logprobs_risk import find_logprobs_risk
 from gitops_rollout.probe.targets import NoTarget, Target, TargetFinder
 from gitops_rollout.rollout.phases.due_gate import next_gate_due
 from gitops_rollout.rollout.state.clocks import step_started
@@ -209,9 +210,8 @@ class Prober:
                 client = PodClient(stable, target, probe.timeout, key, run.cancelled, proxy=proxy)
                 circumstances = _find_circumstances(finder, stable, target)
                 if state.candidate is None:
-                    run.keep(
-                        record_stable(probe, replace(client, stable=None), _blank_answers(state, name, probe))
-                    )
+                    blank = _blank_answers(state, name, probe)
+                    run.keep(record_stable(probe, replace(client, stable=None), blank, circumstances))
                 else:
                     relaxed = allow_accepted_changes(probe, finder.history, state)
                     result = probe_candidate(
@@ -223,10 +223,11 @@ class Prober:
                         circumstances=circumstances,
                     )
                     run.is_unconfirmed = is_young and result.answer is Answer.NO
-                    if run.is_unconfirmed:
-                        run.result = _await_confirmation(result, inputs)
-                    else:
-                        run.result = _end_long_outage(result, name, inputs, state)
+                    run.result = (
+                        _await_confirmation(result, inputs)
+                        if run.is_unconfirmed
+                        else _end_long_outage(result, name, inputs, state)
+                    )
             except Exception:  # a bug must be logged, and must not leave the probe running for ever
                 log.exception("%s: unexpected error in its probe; please report it", inputs.key)
             pause = RETRY_SECONDS[min(turn, len(RETRY_SECONDS) - 1)]
@@ -240,7 +241,10 @@ class Prober:
 
 def _find_circumstances(finder: TargetFinder, stable: Target | None, target: Target) -> Circumstances:
     state = finder.state
+    specs = (finder.history[revision].text for revision in (state.stable, state.offered) if revision)
+    is_repeated = bool(state.current_quiet_steps)
     return Circumstances(
+        logprobs_risk="only the first run asks for them" if is_repeated else find_logprobs_risk(*specs),
         has_users=bool(state.published.traffic_percent),
         shares_gpu=stable is not None and stable.shared_node == target.shared_node != "",
         has_approved_model=has_approved_model(finder.history, state),

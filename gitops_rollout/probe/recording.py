@@ -9,7 +9,9 @@ from typing import cast
 from gitops_rollout.api.json_values import at
 from gitops_rollout.api.policy.probe import Api, Probe, ProbeRequest
 from gitops_rollout.api.text.masking import mask_text
+from gitops_rollout.probe._changed_answers import SCORED_REQUESTS
 from gitops_rollout.probe._conversation import _built_in_requests
+from gitops_rollout.probe._distance import PROMPTS, Prompt, decode_answers, encode_answers
 from gitops_rollout.probe._form import Mark, describe_form, find_case
 from gitops_rollout.probe.grading import Grade, grade_answer
 from gitops_rollout.probe.judge import (
@@ -68,7 +70,10 @@ class Recorder:
         )
         max_tokens = cast("int", at(call.body, "max_tokens"))
         millis = max(reading.millis, round(reply.seconds * 1000) if reply.ending is Ending.COMPLETE else 0)
-        if call.question is not None and (case := find_case(call.request)):
+        if prompt := _find_scored_prompt(call):
+            lines = encode_answers(call.api, {prompt: reply.scored})
+            reading = replace(reading, logprobs=(*reading.logprobs, *lines))
+        elif call.question is not None and (case := find_case(call.request)):
             form = " ".join(sorted(describe_form(case, call.question, reply, max_tokens)))
             reading = replace(reading, millis=millis, forms=(*reading.forms, form))
         elif call.question is not None:
@@ -126,6 +131,13 @@ def replay_stable(answers: StableAnswers, call_candidate: Send) -> Send:
 
     def send(stable_call: Call, candidate_call: Call) -> Pair:
         reading = readings.get(_identify(stable_call))
+        if prompt := _find_scored_prompt(stable_call):
+            scored = decode_answers(stable_call.api, reading.logprobs if reading else ()).get(prompt)
+            recalled = Reply(content=scored.sample if scored else "", logprobs=scored, is_recorded=True)
+            # Only the candidate can serve now, so it gets no request that stable has not survived.
+            return Pair(
+                recalled, call_candidate(stable_call, candidate_call).candidate if scored else recalled
+            )
         if reading and reading.forms and all(Mark.FAILED in form.split() for form in reading.forms):
             # It may have ended stable's engine, and now only the candidate can serve.
             refusal = Reply(is_recorded=True, recorded_form=reading.forms[0])
@@ -171,6 +183,12 @@ def _replay_reading(reading: RecordedReading, question: int | None) -> Reply | N
         return None
     sample = reading.samples[question] if reading.samples else ""
     return replace(reply, content=sample, recorded_grade=reading.grades[question])
+
+
+def _find_scored_prompt(call: Call) -> Prompt | None:
+    if call.question is None or call.request is None or call.request.name not in SCORED_REQUESTS:
+        return None
+    return PROMPTS[call.question]
 
 
 def _identify(call: Call) -> str:

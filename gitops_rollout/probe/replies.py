@@ -10,6 +10,7 @@ from typing import NamedTuple
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
 from gitops_rollout.api.policy.probe import Api, Expectation
 from gitops_rollout.api.text.masking import mask_text
+from gitops_rollout.probe._distance import ScoredAnswer, read_answer
 from gitops_rollout.probe.vectors import read_embeddings, read_scores
 from gitops_rollout.rollout.state.stable_answers import Vectors, _ModelReport, fingerprint
 
@@ -33,6 +34,7 @@ class Withheld(Enum):
 
     OTHER_KIND = "has another kind of model, so the request was not sent"
     UNKNOWN_KIND = "runs SGLang and does not say whether its model generates, so the request was not sent"
+    RISKY = "might fail on it, so the request was not sent"
     NOT_LOADED = "might evict another model to load this one, so the request was not sent"
 
 
@@ -96,6 +98,12 @@ class Reply:
     has_call_id: bool = False
     recorded_form: str = ""
     reports: tuple[_ModelReport, ...] = ()
+    logprobs: ScoredAnswer | None = None
+
+    @property
+    def scored(self) -> ScoredAnswer | None:
+        """Return its log-probabilities with its text, from which the client has removed the API key."""
+        return self.logprobs and replace(self.logprobs, sample=quote(self.content or self.reasoning))
 
     def report_on(self, model: str) -> _ModelReport:
         name = fingerprint(model)
@@ -127,6 +135,7 @@ def parse_reply(api: Api, status: int, lines: Sequence[tuple[float, str]], secon
         data = [(time, line[5:].strip()) for time, line in lines if line.startswith("data:")]
         events = [(time, mapping(_parse_json(event))) for time, event in data]
         is_done = any(event == "[DONE]" for _, event in data)
+        reply = replace(reply, logprobs=read_answer([document], ""))
         return _parse_generation(reply, events or [(0, mapping(document))], is_done=is_done)
     # Rerankers return `results`, or a bare list.
     entries = sequence(document) or sequence(at(document, "data")) or sequence(at(document, "results"))

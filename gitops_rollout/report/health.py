@@ -216,6 +216,8 @@ def _phase(evidence: Evidence) -> Iterator[Diagnosis]:
         yield Diagnosis(Health.PROGRESSING, "soaking", until=format_timestamp(report.gate_from))
     elif reason == Reason.ROLLING_BACK and find_return_cause(report.state) is ReturnCause.REPLACEMENT:
         yield Diagnosis(Health.PROGRESSING, "returning to stable, to make way for a newer revision")
+    elif reason == Reason.STABLE and report.state is not None and report.state.unreviewed_answers:
+        yield Diagnosis(Health.HEALTHY, "serving, but its answers differ from the previous revision's")
     elif reason in DISPLAYS and (health := DISPLAYS[reason].health):
         yield Diagnosis(*health)
     else:

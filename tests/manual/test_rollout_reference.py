@@ -30,6 +30,7 @@ PROBE_FIELDS = {
     "ignoredModels",
     "vectorLength",
     "contextLength",
+    "compareAnswers",
     "answerChanges",
     "timeout",
 }

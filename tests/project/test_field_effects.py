@@ -58,7 +58,7 @@ REFUSED_WHERE_UNUSED = {
     "RolloutModel": "proof strategy parking deletion replicasFrom policyRef route gateway routerPolicy",
     "StepModel": "traffic",
     "CheckModel": "name noData requests renamedModels ignoredModels vectorLength answerChanges timeout "
-    "contextLength",
+    "contextLength compareAnswers",
     "ProbeKeyModel": "namespace workload keyFile",
     "GatewayModel": "parentRefs hostnames matches component backend",
     "ReleaseGroupModel": "components",

@@ -4,6 +4,7 @@ Its events and errors follow llama.cpp's server; tests/probe/test_engines.py run
 """
 
 import json
+import math
 import secrets
 import time
 from collections.abc import Callable
@@ -42,6 +43,8 @@ class Engine:
     """Ends every hung request."""
     keeps_alive: bool = False
     """Whether a connection stays open after a JSON answer. Its first answer after `released` closes it."""
+    confidence: Callable[[], float] | None = lambda: 0.8
+    """The probability of an answer's first token. None makes a request for it fail."""
 
 
 class _Handler(BaseHTTPRequestHandler):
@@ -60,6 +63,7 @@ class _Handler(BaseHTTPRequestHandler):
         refusals = (
             (engine.key and self.headers["Authorization"] != f"Bearer {engine.key}", 401, "Invalid API Key"),
             (isinstance(engine.fault, int), engine.fault, f"no, {self.headers['Authorization']}"),
+            ("logprobs" in body and engine.confidence is None, 500, "The engine has died"),
             (self.path not in engine.paths, 501, "This server does not support it"),
             (body["model"] not in engine.models, 404, "The model does not exist"),
             (
@@ -87,7 +91,12 @@ class _Handler(BaseHTTPRequestHandler):
         if not body.get("stream"):
             fields = ("content", "reasoning", "reasoning_content")
             message = {name: "".join(delta.get(name, "") for delta in engine.deltas) for name in fields}
-            self._json(200, {"choices": [{"message": message, "finish_reason": "length"}]})
+            choice = {"message": message, "finish_reason": "length"}
+            if "logprobs" in body:
+                shares = {"one": (share := engine.confidence()), "two": 1 - share}
+                top = [{"token": token, "logprob": math.log(share)} for token, share in shares.items()]
+                choice["logprobs"] = {"content": [{**top[0], "top_logprobs": top}]}
+            self._json(200, {"choices": [choice]})
             return
         self._start(200, "text/event-stream")
         self._event({"delta": {"role": "assistant", "content": None}})

@@ -99,6 +99,7 @@ _PROBE_FIELDS = (
     "ignored_models",
     "vector_length",
     "context_length",
+    "compare_answers",
     "answer_changes",
     "timeout",
 )
@@ -174,6 +175,9 @@ class CheckModel(DocumentModel):
     )
     context_length: Annotated[int, Field(ge=1, le=1_000_000_000)] | None = Field(
         None, description="For the probe: the new context in tokens, if it is shorter than stable's."
+    )
+    compare_answers: bool | None = Field(
+        None, description="For the probe: ask for a merge if token probabilities differ from stable's."
     )
     answer_changes: list[Annotated[AnswerChange, Field(strict=False)]] | None = Field(
         None, description="For the probe: intended changes in the form of answers. A failure names them."
@@ -255,6 +259,7 @@ def _probe_from_model(model: CheckModel) -> Probe | None:
     return Probe(
         renamed_models=tuple(sorted((model.renamed_models or {}).items())),
         ignored_models=tuple(model.ignored_models or ()),
+        compare_answers=bool(model.compare_answers),
         context_length=model.context_length or 0,
         vector_length=model.vector_length or 0,
         answer_changes=tuple(sorted({*(model.answer_changes or ())})),

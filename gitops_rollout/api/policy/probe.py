@@ -136,6 +136,8 @@ class Probe:
     answer_changes: tuple[AnswerChange, ...] = ()
     context_length: int = 0
     """The tokens to which the candidate's context may shrink; 0 if no change is declared."""
+    compare_answers: bool = False
+    """Whether answers that are sound but unlike stable's need a person's merge."""
 
     def allows(self, change: AnswerChange | None) -> bool:
         return change in self.answer_changes
@@ -160,6 +162,7 @@ class Probe:
             "requests": [request.to_json() for request in self.requests],
             "timeout": self.timeout,
             "maxRatio": self.max_ratio,
+            "compareAnswers": self.compare_answers,
             "contextLength": self.context_length,
             "vectorLength": self.vector_length,
             "answerChanges": [change.value for change in self.answer_changes],
@@ -178,6 +181,7 @@ class Probe:
             requests=tuple(map(ProbeRequest.from_json, sequence(fields.get("requests")))),
             timeout=int(_number(fields.get("timeout"), DEFAULT_TIMEOUT)),
             max_ratio=float(_number(fields.get("maxRatio"), DEFAULT_RATIO)),
+            compare_answers=fields.get("compareAnswers") is True,
             context_length=int(_number(fields.get("contextLength"), 0)),
             vector_length=int(_number(fields.get("vectorLength"), 0)),
             answer_changes=tuple(AnswerChange(text(name)) for name in sequence(fields.get("answerChanges"))),

@@ -159,6 +159,8 @@ def _compare_probe(old: Probe, new: Probe) -> Iterator[str]:
         yield "ignores more models"
     if new.vector_length not in (0, old.vector_length):
         yield f"accepts vectors of length {new.vector_length}"
+    if old.compare_answers and not new.compare_answers:
+        yield "compareAnswers removed"
     if new.context_length and not 0 < old.context_length <= new.context_length:
         yield f"accepts a context of {new.context_length} tokens"
     if added := [change for change in new.answer_changes if change not in old.answer_changes]:

@@ -45,6 +45,9 @@ def _is_obsolete(record: Postponement, state: State, presence: Presence) -> bool
 def _carry_approvals(builder: PlanBuilder, record: Postponement) -> PlanBuilder:
     """Approve the current attempt as far as the postponed one was approved."""
     builder = builder.renew_approval() if record.steps else builder.require_merge()
+    changed = builder.state.changedAnswers
+    if record.steps and changed is not None and changed.revision == record.revision:
+        builder = builder.with_state(changedAnswers=replace(changed, attempt=builder.state.attempt))
     approved_once = None
     if record.once:
         approved_once = RolloutApproval(builder.state.attempt, record.revision, record.policy)

@@ -51,12 +51,18 @@ _VECTORS_CHANGED = Problem(
     message="the candidate's vectors are not comparable with stable's: merge its gate when the stored "
     "indexes can be rebuilt, or abort it",
 )
+_ANSWERS_CHANGED = Problem(
+    code="ANSWERS_CHANGED",
+    message="the candidate's answers differ from stable's: read the probe's samples, then merge its gate to "
+    "accept them, or abort it",
+)
 _CLIENTS_AFFECTED = Problem(
     code=CLIENTS_AFFECTED,
     message="this revision may break clients, so only a person starts it: merge its gate to accept the "
     "changes that it lists",
 )
 _OBJECTIONS = {
+    ApprovalLoss.ANSWERS_CHANGED: _ANSWERS_CHANGED,
     ApprovalLoss.CLIENTS_AFFECTED: _CLIENTS_AFFECTED,
     ApprovalLoss.COMMITS_LOST: _COMMITS_LOST,
     ApprovalLoss.OUTAGE: _OUTAGE_NOT_REPEATED,
@@ -142,7 +148,7 @@ def void_lost_approvals(inputs: PublishedPlanInput, builder: PlanBuilder) -> Pla
         return builder
     if inputs.command is not None and inputs.command.kind is CommandKind.PROMOTE:
         return builder.with_state(approvedOnce=None)
-    return builder.revoke_approvals().require_merge().with_state(changedVectors=None)
+    return builder.revoke_approvals().require_merge().with_state(changedVectors=None, changedAnswers=None)
 
 
 def _find_authorities(inputs: PlanInput, builder: PlanBuilder, gate: Gate) -> frozenset[Authority]:

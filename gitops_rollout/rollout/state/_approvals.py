@@ -24,6 +24,7 @@ class ApprovalLoss(Enum):
     VECTORS_CHANGED = auto()
     """Nobody who approved it knew that stored indexes must be rebuilt."""
     CLIENTS_AFFECTED = auto()
+    ANSWERS_CHANGED = auto()
 
 
 @dataclass(frozen=True, slots=True)
@@ -75,11 +76,18 @@ class Approvals:
         return self.state.immediate == self.state.attempt
 
     @property
+    def has_changed_answers(self) -> bool:
+        verdict = self.state.changedAnswers
+        return verdict is not None and verdict.attempt == self.state.attempt
+
+    @property
     def loss(self) -> ApprovalLoss | None:
         if self.state.rewound != self.state.attempt:
             return ApprovalLoss.CLIENTS_AFFECTED if self._awaits_consent else None
         if self.state.changedVectors == self.state.attempt:
             return ApprovalLoss.VECTORS_CHANGED
+        if self.has_changed_answers and not self.state.runs_without_stable:
+            return ApprovalLoss.ANSWERS_CHANGED
         record = self.state.postponed
         return ApprovalLoss.OUTAGE if record and record.causedOutage else ApprovalLoss.COMMITS_LOST
 

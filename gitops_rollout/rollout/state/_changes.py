@@ -51,6 +51,7 @@ class StateChanges(TypedDict, total=False):
     superseded: int | None
     rewound: int | None
     changedVectors: int | None
+    changedAnswers: CheckVerdict | None
     formerSizes: bool
     postponed: Postponement | None
     deadlines: dict[str, int]

@@ -14,6 +14,7 @@ from gitops_rollout.rollout.state._approvals import Approvals
 from gitops_rollout.rollout.state._changes import PostponementChanges, PublishedChanges, StateChanges
 from gitops_rollout.rollout.state._room_use import NO_ROOM_USE, RoomUse
 from gitops_rollout.rollout.state._time_limits import TimeLimits
+from gitops_rollout.rollout.state.check_verdict import CheckVerdict
 from gitops_rollout.rollout.state.model import FORMAT, Approval, Published, State, encode_partition
 from gitops_rollout.rollout.state.phase import RolloutPhase
 
@@ -91,6 +92,14 @@ class PlanBuilder:
             return self
         return self.require_merge().with_state(changedVectors=attempt)
 
+    def report_changed_answers(self, verdict: CheckVerdict) -> "PlanBuilder":
+        """Ask a person to accept changed answers, once in an attempt, unless only the candidate can serve."""
+        if self.approvals.has_changed_answers:
+            return self
+        builder = self.with_state(changedAnswers=verdict)
+        builder = builder.note("ANSWERS_CHANGED", f"{verdict.check}: {verdict.reason}")
+        return builder if self.state.runs_without_stable else builder.require_merge()
+
     def renew_approval(self) -> "PlanBuilder":
         """End `require_merge`."""
         return self.with_state(rewound=None)
@@ -99,6 +108,8 @@ class PlanBuilder:
         """End the rollout: clear the candidate, its published step, its approval and its clocks."""
         # Keep the results of external checks if the revision was rejected, so that reports can show them.
         verdicts = self.state.verdicts if self.state.rejected is not None else ()
+        is_unreviewed = self.approvals.has_changed_answers and self.state.runs_without_stable
+        keeps_answers = is_unreviewed if self.rolling_out else self.state.is_postponed
         ended = self.with_state(
             published=Published(),
             candidate=None,
@@ -113,6 +124,7 @@ class PlanBuilder:
             superseded=None,
             rewound=None,
             changedVectors=None,
+            changedAnswers=self.state.changedAnswers if keeps_answers else None,
             affectsClients=None,
             waking=None,
             earlyTraffic={},

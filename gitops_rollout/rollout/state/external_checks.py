@@ -78,11 +78,14 @@ class ExternalCheck:
 def external_checks(
     state: State, gate: Gate | None, unproven: Sequence[Fact] = ()
 ) -> tuple[ExternalCheck, ...]:
-    """List the external checks of the offered revision, or else the verdicts of the rejected one.
+    """List the external checks of the offered revision, or else the verdicts that an ended rollout left.
 
     `gate` is the gate that is due, and `unproven` lists the conditions that the cluster does not show yet.
     """
     if state.offered is None:
+        rejected = [
+            found for found in state.verdicts if state.rejected and found.attempt == state.rejected.attempt
+        ]
         return tuple(
             ExternalCheck(
                 recorded.check,
@@ -92,8 +95,8 @@ def external_checks(
                 verdict=recorded,
                 is_probe=recorded.check in _probe_names(state.accepted.parsed_policy.steps),
             )
-            for recorded in state.verdicts
-            if state.rejected is not None and recorded.attempt == state.rejected.attempt
+            for recorded in rejected
+            or filter(None, [state.unreviewed_answers if state.candidate is None else None])
         )
     route = state.routed.route if state.routed is not None else None
     header = route.header if route is not None and state.published.header and _is_rolling_out(state) else None

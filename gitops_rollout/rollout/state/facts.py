@@ -113,6 +113,8 @@ class Finding:
     """Both revisions' answers to some of the probe's built-in questions, as lines of plain text."""
     vectors_changed: bool = False
     """Whether the probe found the candidate's embeddings not comparable with stable's."""
+    answers_changed: bool = field(default=False, kw_only=True)
+    """Whether the probe found the candidate's answers unlike stable's, and nobody has approved that."""
     missing_metric: str = field(default="", kw_only=True)
     """The metric for lack of which a check has no data."""
 

@@ -527,6 +527,8 @@ class State:
     """The attempt that needs a merge or `promote`: see `ApprovalLoss`."""
     changedVectors: int | None = None  # noqa: N815
     """The attempt in which a person was asked to accept vectors that are not comparable with stable's."""
+    changedAnswers: CheckVerdict | None = field(default=None, kw_only=True)  # noqa: N815
+    """The probe's result that found answers unlike stable's. It outlasts a rollout with downtime."""
     formerSizes: bool = False  # noqa: N815
     """Keeps `has_former_sizes` true after the file's format has been raised."""
     postponed: Postponement | None = None
@@ -549,6 +551,12 @@ class State:
     """Whether stable was last seen unable to start, so that a downtime can break no client."""
     earlyTraffic: dict[str, int] = field(default_factory=dict)  # noqa: N815
     """By probe, the attempt in which its first sound answers may end a downtime, until it has passed."""
+
+    @property
+    def unreviewed_answers(self) -> CheckVerdict | None:
+        """Return the probe's result if stable came with changed answers, and no merge could wait for it."""
+        verdict = self.changedAnswers
+        return verdict if verdict is not None and verdict.revision == self.stable else None
 
     @property
     def is_waking(self) -> bool:

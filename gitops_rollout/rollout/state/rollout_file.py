@@ -58,6 +58,7 @@ _OPTIONAL_FIELDS = {
     "superseded",
     "rewound",
     "changedVectors",
+    "changedAnswers",
     "formerSizes",
     "postponed",
     "deadlines",
@@ -97,6 +98,8 @@ _OPTIONAL_PROBE_FIELDS = (
     "promptTokens",
     "modelReports",
     "context_length",
+    "compare_answers",
+    "logprobs",
 )
 _OPTIONAL_NESTED_FIELDS = {
     "rejected": ("said", "unhealthy"),

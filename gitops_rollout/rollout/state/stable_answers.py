@@ -36,6 +36,7 @@ class RecordedReading:
     forms: tuple[str, ...] = ()
     """The form of each answer, as marks between spaces."""
     promptTokens: int = 0  # noqa: N815
+    logprobs: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)

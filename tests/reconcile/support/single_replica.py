@@ -23,7 +23,7 @@ DOWNTIME = {"maxSurge": 0, "maxUnavailable": 1, "downtime": "Accepted"}
 
 @dataclass
 class Owner(Team):
-    """An image's tag names its fault: `crash`, `garbage`, or `renamed` for a name that no flag shows.
+    """An image's tag names its fault: `crash`, `garbage`, `changed`, or `renamed` for an unpredicted name.
 
     `crash` exits after two minutes, and `flag` at once. Anything after a dash only makes another revision.
     """
@@ -38,16 +38,16 @@ class Owner(Team):
     applied: tuple = ("", None)
     """The last head that was read, and its cluster."""
 
-    def write(self, tag, replicas=1, model="chat"):
+    def write(self, tag, replicas=1, model="chat", flags=()):
         fields = {
-            "args": ["--model", model],
+            "args": [*flags, "--model", model],
             "readinessProbe": {"httpGet": {"path": "/health", "port": PORT}},
         }
         self.commit({"specs/chat.yaml": dump(deployment(f"vllm:{tag}", replicas=replicas, **fields))})
 
-    def write_policy(self, on_failure="Rollback", **fields):
-        checks = [{"preset": "probe", "onFailure": on_failure}]
-        policy = rollout("Deployment", "Service/chat", proof="Cluster", checks=checks, **fields)
+    def write_policy(self, on_failure="Rollback", probe=(), **fields):
+        checks = [{"preset": "probe", "onFailure": on_failure, **dict(probe)}]
+        policy = rollout("Deployment", "Service/chat", checks=checks, **{"proof": "Cluster", **fields})
         self.commit({"specs/rollout.yaml": policy})
 
     def adopt(self, replicas=1, tag="old", **policy):
@@ -93,6 +93,8 @@ class Owner(Team):
         model = "other" if tag == "renamed" else pod["spec"]["containers"][0]["args"][-1]
         address = loopback_address()
         engine = Engine(models=(model,), **(MARKS if fault_of(pod) == "garbage" else {}))
+        if fault_of(pod) == "changed":
+            engine.confidence = lambda: 0.6
         stack = self.engines[pod["metadata"]["uid"]] = self.stack.enter_context(ExitStack())
         stack.enter_context(serve_engine(engine, address, PORT))
         return self.now, address

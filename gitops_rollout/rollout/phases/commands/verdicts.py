@@ -129,6 +129,8 @@ def record_probe_results(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder
             verdict = replace(verdict, vectorsChanged=True)
             builder = builder.note("VECTORS_CHANGED", f"{name}: {result.description}")
             builder = builder.require_merge_for_vectors() if passed else builder
+        if result.answers_changed:
+            builder = builder.report_changed_answers(verdict)
         earlier = undecided_result(state, name)
         if result.answer is not Answer.UNKNOWN:
             builder = _store(inputs, builder, verdict)

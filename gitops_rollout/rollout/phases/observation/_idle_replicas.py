@@ -14,6 +14,7 @@ from gitops_rollout.rollout.phases.observation import checks, unhealthy_stable
 from gitops_rollout.rollout.phases.unattended import decide_unattended
 from gitops_rollout.rollout.state import clocks, external_checks
 from gitops_rollout.rollout.state import gate as gates
+from gitops_rollout.rollout.state._approvals import ApprovalLoss
 from gitops_rollout.rollout.state.builder import PlanBuilder, end_attempt
 from gitops_rollout.rollout.state.external_checks import CheckState
 from gitops_rollout.rollout.state.facts import Answer, Fact, FactType
@@ -78,7 +79,8 @@ def _may_take_all_traffic(inputs: PlanInput, builder: PlanBuilder) -> bool:
         return True
     due = [check for check in found if check.state is not CheckState.EARLY]
     is_probed = any(check.is_probe for check in due) and all(check.verdict for check in due)
-    is_approved = state.rejected is None and not builder.approvals.loss and not inputs.desired.objection
+    may_serve = builder.approvals.loss in (None, ApprovalLoss.ANSWERS_CHANGED)  # other answers beat none
+    is_approved = state.rejected is None and may_serve and not inputs.desired.objection
     is_blocked = external_checks.checks_blocking_weight(state, state.published.step or "")
     is_reachable = not inputs.observation.missing(transitions.soak_facts(state))
     return is_probed and is_approved and is_reachable and not is_blocked
